@@ -3,7 +3,9 @@
 if(CONFMAN_CCACHE)
   find_program(CONFMAN_CCACHE_PROGRAM ccache)
   if(CONFMAN_CCACHE_PROGRAM)
-    set(CMAKE_CXX_COMPILER_LAUNCHER "${CONFMAN_CCACHE_PROGRAM}")
+    # With relative paths, all checkouts of a machine share what any of them has compiled.
+    set(CMAKE_CXX_COMPILER_LAUNCHER "${CMAKE_COMMAND}" -E env "CCACHE_BASEDIR=${PROJECT_SOURCE_DIR}"
+                                    CCACHE_NOHASHDIR=1 "${CONFMAN_CCACHE_PROGRAM}")
   endif()
 endif()
 
