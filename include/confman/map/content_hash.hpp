@@ -20,7 +20,10 @@ class content_hasher {
 
   // The first `filled` bytes are there.
   void update(const char* bytes, std::size_t filled) noexcept {
-    for (; total_ - done_ > 16 && filled - done_ >= 16; done_ += 16) step(bytes + done_);
+    // On a copy, which stays in registers: for all the compiler knows, `bytes` could point into this object.
+    content_hasher h = *this;
+    for (; h.total_ - h.done_ > 16 && filled - h.done_ >= 16; h.done_ += 16) h.step(bytes + h.done_);
+    *this = h;
   }
   // Of all that update() was given, the last few bytes included.
   [[nodiscard]] std::uint64_t so_far(const char* bytes, std::size_t filled) const noexcept {

@@ -110,7 +110,9 @@ class record {
   // Gives up a reference and says whether it was the last: then the caller destroys the record and frees its
   // memory.
   [[nodiscard]] bool release_only() const noexcept {
-    return references_.fetch_sub(1, std::memory_order_acq_rel) == 1;
+    // The only holder needs no locked instruction: nobody else can reach the record to acquire it.
+    return references_.load(std::memory_order_acquire) == 1 ||
+           references_.fetch_sub(1, std::memory_order_acq_rel) == 1;
   }
   ~record() {
     if (const record* const kept = note()) kept->release();
