@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <cstdint>
 #include <optional>
-#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -68,7 +67,7 @@ class log_reader {
   }
 
   [[nodiscard]] failure open(std::uint64_t sequence) {
-    window_.clear();
+    window_ = {};
     if (open_ == sequence) return {};
     path_ = directory_->segment_path(sequence);
     result<file> f = fs_->open_file(path_, open_mode::existing);
@@ -81,14 +80,15 @@ class log_reader {
   // `count` bytes at `offset`, at most window_bytes; valid until the next call.
   [[nodiscard]] result<std::string_view> bytes(std::uint64_t offset, std::size_t count) {
     if (offset < window_at_ || offset + count > window_at_ + window_.size()) {
-      window_.resize(window_bytes);
-      const result<std::size_t> got = fs_->read(*file_, offset, {window_.data(), window_.size()});
-      window_.resize(got ? *got : 0);
-      window_at_ = offset;
+      window_ = {};
+      shared_bytes::builder block(window_bytes);
+      const result<std::size_t> got = fs_->read(*file_, offset, {block.data(), block.size()});
       if (!got) return got.error();
+      window_ = std::move(block).freeze().slice(0, *got);
+      window_at_ = offset;
       if (count > window_.size()) return log_replay::damage(path_, offset, "the segment has been cut");
     }
-    return std::string_view(window_).substr(static_cast<std::size_t>(offset - window_at_), count);
+    return window_.view().substr(static_cast<std::size_t>(offset - window_at_), count);
   }
 
   // One frame; moves `at` behind it.
@@ -141,9 +141,7 @@ class log_reader {
       left_ = 0;
       return {};
     }
-    shared_bytes::builder payload(size);
-    if (failure f = fill(offset + log_format::entry_head_bytes, {payload.data(), size})) return f;
-    e.payload = std::move(payload).freeze();
+    if (failure f = payload(offset + log_format::entry_head_bytes, size, e.payload)) return f;
     if (extend_chain(hashes_[done_], e.term, static_cast<std::uint8_t>(e.type), e.payload.view()) != e.hash)
       return log_replay::damage(path_, offset,
                                 "entry " + std::to_string(e.index.value()) + " does not match its hash");
@@ -153,16 +151,18 @@ class log_reader {
     return {};
   }
 
-  [[nodiscard]] failure fill(std::uint64_t offset, std::span<char> into) {
-    if (into.size() <= window_bytes) {
-      const result<std::string_view> found = bytes(offset, into.size());
-      if (!found) return found.error();
-      std::copy(found->begin(), found->end(), into.begin());
+  // Small payloads stay in the window that they were read with, and share it.
+  [[nodiscard]] failure payload(std::uint64_t offset, std::size_t size, shared_bytes& into) {
+    if (size <= window_bytes / 4) {
+      if (const result<std::string_view> found = bytes(offset, size); !found) return found.error();
+      into = window_.slice(static_cast<std::size_t>(offset - window_at_), size);
       return {};
     }
-    const result<std::size_t> got = fs_->read(*file_, offset, into);
+    shared_bytes::builder block(size);
+    const result<std::size_t> got = fs_->read(*file_, offset, {block.data(), size});
     if (!got) return got.error();
-    if (*got != into.size()) return log_replay::damage(path_, offset, "the segment has been cut");
+    if (*got != size) return log_replay::damage(path_, offset, "the segment has been cut");
+    into = std::move(block).freeze();
     return {};
   }
 
@@ -172,7 +172,7 @@ class log_reader {
   std::optional<file> file_;
   std::uint64_t open_ = 0;  // the segment that file_ is, 0: none
   std::string path_;
-  std::string window_;
+  shared_bytes window_;
   std::uint64_t window_at_ = 0;
 
   log_index wanted_;                // the first entry asked for
