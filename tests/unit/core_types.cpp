@@ -84,6 +84,32 @@ TEST_CASE("shared_bytes: copies and slices share one block, and outlive the orig
   CHECK(part.slice(5, 0).empty());
 }
 
+TEST_CASE("shared_bytes: packed copies follow each other in a block, and outlive the packer") {
+  std::vector<shared_bytes> copies;
+  {
+    shared_bytes::packer packer(8);
+    for (const char* text : {"abc", "", "defgh", "i", "12345678"}) copies.push_back(packer.copy(text));
+  }
+  CHECK(copies[0].view() == "abc");
+  CHECK(copies[1].empty());
+  CHECK(copies[2].view() == "defgh");
+  CHECK(copies[2].data() - copies[0].data() == 3);
+  CHECK(copies[3].view() == "i");
+  CHECK(copies[4].view() == "12345678");
+}
+
+TEST_CASE("shared_bytes: a copy that is taken back leaves no hole, also at the beginning of a block") {
+  shared_bytes::packer packer(8);
+  const shared_bytes kept = packer.copy("abc");
+  (void)packer.copy("no");
+  packer.take_back();
+  CHECK(packer.copy("de").data() - kept.data() == 3);
+  const void* const next_block = packer.copy("too long").data();
+  packer.take_back();
+  CHECK(static_cast<const void*>(packer.copy("f").data()) == next_block);
+  CHECK(kept.view() == "abc");
+}
+
 TEST_CASE("shared_bytes: empty ones, moves and self-assignment") {
   shared_bytes nothing;
   CHECK(nothing.empty());

@@ -134,6 +134,26 @@ TEST_CASE("the core's bound on uncommitted bytes is busy, certainly not applied"
   CHECK_FALSE(d->value("/next"));
 }
 
+TEST_CASE("the leader's log packs small commands without holes for refused ones, and shares large ones") {
+  const auto d = lone_leader([](group_options& o) { o.raft.max_uncommitted_entries = 1; });
+  const auto last_payload = [&] { return d->g->core().log().at(d->g->core().log().last_index()).payload; };
+  test_write first("/a", "1"), refused("/b", "2"), second("/c", "3"), large("/d", std::string(2000, 'v'));
+  d->g->submit(first);
+  const shared_bytes before = last_payload();
+  d->g->submit(refused);
+  CHECK(refused.ended_with(errc::busy));
+  d->settle();
+  d->g->submit(second);
+  CHECK(last_payload() == second.command);
+  CHECK(last_payload().data() - before.data() == std::ssize(before));
+  d->settle();
+  d->g->submit(large);
+  CHECK(last_payload().data() - large.command.data() == 0);
+  d->settle();
+  CHECK(d->value("/a") == "1");
+  CHECK(d->value("/c") == "3");
+}
+
 TEST_CASE("reads beyond the bound are busy at once") {
   driven d(1, 3, [](group_options& o) { o.max_waiting = 1; });
   test_read a(read_mode::applied_version, {term_t(1), log_index(9)}), b(read_mode::applied_version, a.token);

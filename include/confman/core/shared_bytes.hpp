@@ -26,7 +26,7 @@ class shared_bytes {
    public:
     // Throws std::bad_alloc. The bytes are uninitialised.
     explicit builder(std::size_t size) : size_(size) {
-      if (size != 0) block_ = ::new (::operator new(sizeof(block) + size)) block{1};
+      if (size != 0) block_ = allocate(size);
     }
     builder(builder&& other) noexcept
         : block_(std::exchange(other.block_, nullptr)), size_(std::exchange(other.size_, 0)) {}
@@ -46,6 +46,40 @@ class shared_bytes {
    private:
     block* block_ = nullptr;
     std::size_t size_ = 0;
+  };
+
+  // Copies small things one behind the other into blocks that they share. A block lives as long as any of
+  // them, so this suits things that are dropped in about the order in which they came. One thread at a time.
+  class packer {
+   public:
+    explicit packer(std::size_t block_bytes) noexcept : block_bytes_(block_bytes) {}
+    packer(const packer&) = delete;
+    packer& operator=(const packer&) = delete;
+    ~packer() { release(block_); }
+
+    // Precondition: the bytes fit into a block. Throws std::bad_alloc.
+    [[nodiscard]] shared_bytes copy(std::string_view bytes) {
+      if (!block_ || bytes.size() > block_bytes_ - used_) {
+        release(std::exchange(block_, allocate(block_bytes_)));
+        used_ = 0;
+      }
+      last_ = std::exchange(used_, used_ + bytes.size());
+      block_->references.fetch_add(1, std::memory_order_relaxed);
+      bytes.copy(block_->bytes() + last_, bytes.size());
+      shared_bytes result;
+      result.block_ = block_;
+      result.data_ = block_->bytes() + last_;
+      result.size_ = bytes.size();
+      return result;
+    }
+    // The next copy takes the room of the last one. Precondition: nothing refers to that any more.
+    void take_back() noexcept { used_ = last_; }
+
+   private:
+    std::size_t block_bytes_;
+    block* block_ = nullptr;
+    std::size_t used_ = 0;
+    std::size_t last_ = 0;  // where the last copy begins
   };
 
   shared_bytes() noexcept = default;
@@ -89,6 +123,9 @@ class shared_bytes {
   }
 
  private:
+  [[nodiscard]] static block* allocate(std::size_t size) {
+    return ::new (::operator new(sizeof(block) + size)) block{1};
+  }
   static void release(block* b) noexcept {
     if (b && b->references.fetch_sub(1, std::memory_order_acq_rel) == 1) {
       b->~block();

@@ -147,9 +147,14 @@ class group_writes {
     return passed.needs == 0 ? cluster_format::answer::yes
                              : formats_.may_write(core_, passed.needs, gate_.written());
   }
+  // The log gets small commands packed into blocks, as a follower's has them: the caller's own buffer then
+  // goes back to the caller's thread while it is still in the cache, and the log frees many entries at once.
   [[nodiscard]] raft_core::proposed propose_stamped(shared_bytes command) {
     if (gate_.written() >= 2) clock_.before_write();
-    return core_.propose(std::move(command));
+    if (command.size() > largest_packed) return core_.propose(std::move(command));
+    const raft_core::proposed proposed = core_.propose(packer_.copy(command.view()));
+    if (proposed.code) packer_.take_back();
+    return proposed;
   }
   // The write isn't applied this time; an earlier try may have been.
   static void refuse(write_operation& operation, std::error_code why);
@@ -180,12 +185,15 @@ class group_writes {
   void respond(node_id to, forward_response response) { send(to, std::move(response)); }
   void send(node_id to, message_body body) { owner_.send(core_.envelope(to, std::move(body))); }
 
+  static constexpr std::size_t largest_packed = 1024;  // bytes; a block then wastes a sixteenth at most
+
   write_limits limits_;
   raft_core& core_;
   group_owner& owner_;
   write_gate& gate_;
   cluster_format& formats_;
   cluster_clock& clock_;
+  shared_bytes::packer packer_{16 * largest_packed};
   proposals proposals_;
   forwarded_writes forwarded_;
   forward_filter filter_;
