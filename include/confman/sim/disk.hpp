@@ -36,6 +36,8 @@ enum class survival : std::uint8_t {
 class disk {
  public:
   static constexpr std::size_t sector_bytes = 512;
+  static constexpr std::size_t block_bytes =
+      2 * sector_bytes;  // so that a log pads its frames, as on a real disk
 
   class file {
    public:
