@@ -18,6 +18,8 @@ option(CONFMAN_WARNINGS_AS_ERRORS "Treat warnings in confman's own build as erro
 option(CONFMAN_SIM "Build confman::sim, the simulator" ${PROJECT_IS_TOP_LEVEL})
 option(CONFMAN_CHECK "Build confman::check, the checkers of histories" ${PROJECT_IS_TOP_LEVEL})
 option(CONFMAN_FILES "Build confman::files, which reads and writes configuration files" OFF)
+option(CONFMAN_TLS "Build confman::tls, TLS by OpenSSL" OFF)
+option(CONFMAN_CLI "Build the command line, confman; needs CONFMAN_FILES" OFF)
 option(CONFMAN_INSTALL "Generate the install rules" ${PROJECT_IS_TOP_LEVEL})
 set(CONFMAN_RAPIDJSON "AUTO" CACHE STRING "Histories in files, by RapidJSON: AUTO (if found), ON or OFF")
 set_property(CACHE CONFMAN_RAPIDJSON PROPERTY STRINGS AUTO ON OFF)
@@ -73,6 +75,10 @@ if(CONFMAN_FILES)
   confman_add_files("${PROJECT_SOURCE_DIR}/src/files")
 endif()
 
+if(CONFMAN_TLS)
+  include(cmake/confman-tls.cmake OPTIONAL)
+endif()
+
 # A simulation with sanitizers takes minutes without any optimisation; the tests themselves do without.
 if(CONFMAN_SANITIZE MATCHES "address")
   set_source_files_properties(src/core.cpp src/group.cpp src/map.cpp src/storage.cpp
@@ -107,6 +113,9 @@ if(CONFMAN_INSTALL)
   endif()
 endif()
 
+if(CONFMAN_CLI AND EXISTS "${PROJECT_SOURCE_DIR}/tools/confman/CMakeLists.txt")
+  add_subdirectory(tools/confman)
+endif()
 if(CONFMAN_BUILD_TESTS)
   enable_testing()
   add_subdirectory(tests)

@@ -31,6 +31,9 @@ add_executable(confman_live_bench live_bench.cpp)
 target_link_libraries(confman_live_bench PRIVATE confman::confman)
 confman_own_target(confman_live_bench)
 
+include(tls_bench.cmake OPTIONAL)
+include(clients_bench.cmake OPTIONAL)
+
 add_executable(confman_parts_bench parts_bench.cpp raw_limits.cpp)
 target_link_libraries(confman_parts_bench PRIVATE confman::confman)
 confman_own_target(confman_parts_bench)

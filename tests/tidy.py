@@ -31,14 +31,16 @@ RANKS = {
     'core': 0, 'clock': 0, 'wire': 1, 'storage': 2, 'transport': 3, 'map': 4, 'group': 5, 'runtime': 6,
     'transaction.hpp': 5, 'edit.hpp': 5, 'options.hpp': 7, 'live_session.hpp': 7, 'conformance': 7,
     'settings': 7, 'setting.hpp': 8, 'config_map.hpp': 8, 'restore.hpp': 9, 'scope.hpp': 9, 'lock.hpp': 9,
-    'confman.hpp': 10,
+    'confman.hpp': 10, 'metrics.hpp': 1, 'prometheus.hpp': 2, 'client_access.hpp': 1, 'tls': 4, 'tls.hpp': 5,
+    'client': 7, 'client.hpp': 8, 'service': 8,
 }
-EVERYWHERE = {'config.hpp', 'error.hpp'}
+EVERYWHERE = {'config.hpp', 'error.hpp', 'event.hpp'}
 SIM_SEES = {'core', 'clock', 'wire', 'storage', 'transport', 'map', 'group', 'runtime', 'options.hpp',
             'settings', 'setting.hpp', 'sim'}
 STANDING_APART = {'sim': SIM_SEES, 'check': {'check'}, 'files': {'wire', 'map', 'files', 'transaction.hpp'}}
 CHECK_LIBRARIES = {'fmt', 'rapidjson', 'cereal'}
-ASIO_LAYERS = {'transport', 'runtime', 'conformance', 'config_map.hpp', 'options.hpp', 'lock.hpp'}
+ASIO_LAYERS = {'transport', 'runtime', 'conformance', 'config_map.hpp', 'options.hpp', 'lock.hpp',
+               'client', 'client.hpp', 'service'}
 
 STANDARD_HEADERS = set('''
 algorithm any array atomic barrier bit bitset cassert cctype cerrno cfenv cfloat charconv chrono cinttypes

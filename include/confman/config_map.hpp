@@ -21,6 +21,7 @@
 
 #include "confman/edit.hpp"
 #include "confman/impl/config_map_live.hpp"
+#include "confman/impl/config_map_parts.hpp"
 #include "confman/live_session.hpp"
 #include "confman/map/map_reader.hpp"
 #include "confman/options.hpp"
@@ -37,49 +38,6 @@
 
 namespace confman {
 
-namespace detail {
-
-// A write by this node, checked and encoded, or why it may not be proposed.
-[[nodiscard]] CONFMAN_DECL result<prepared_write> prepare(const options& o, command_kind kind,
-                                                          std::string_view key, std::string_view value,
-                                                          std::uint64_t expected_revision, const once& token);
-// The same for a transaction.
-[[nodiscard]] CONFMAN_DECL result<prepared_commit> prepare_commit(const options& o, const transaction& t,
-                                                                  const once& token);
-// The same for what concerns a session itself: to open one, which stays open while it isn't idle for longer
-// than `time_to_live`; or to close or keep alive `session`.
-[[nodiscard]] CONFMAN_DECL result<prepared_write> prepare_session(const options& o, command_kind kind,
-                                                                  std::uint64_t session,
-                                                                  std::chrono::milliseconds time_to_live);
-
-[[noreturn]] CONFMAN_DECL void throw_failure(const failure& error);
-
-// The path from today's working directory: what is done later finds the same file.
-[[nodiscard]] CONFMAN_DECL std::string from_here(const std::string& path);
-
-// Something with a thread of its own that works with a map. Threads: any.
-class part_of_map {
- public:
-  virtual ~part_of_map() = default;
-  [[nodiscard]] virtual bool forked() const noexcept = 0;
-  // It asks the map for nothing any more when this returns.
-  virtual void end() = 0;
-  // After all it has asked for was answered: its thread has ended when this returns.
-  virtual void finish() = 0;
-};
-
-// Asks for the end of a live session.
-[[nodiscard]] CONFMAN_DECL result<prepared_write> prepare_revocation(const options& o,
-                                                                     std::uint64_t live_session_id);
-
-class lock_desk;
-class working_desk;
-class event_gate;
-class blocking_read;
-struct cluster_answer;
-
-}  // namespace detail
-
 // What a write did: result.at is its version, result.previous_revision the key's revision before it (0:
 // none).
 using write_result = apply_result;
@@ -87,6 +45,8 @@ using write_result = apply_result;
 class map_scope;      // confman/scope.hpp, which a file that has one includes
 struct lock_options;  // confman/lock.hpp, the same
 class held_lock;
+struct tcp_options;
+struct connection_counters;
 
 // What a map does, whatever its transport and its storage are; how one is made: basic_config_map below. A
 // function for maps of all kinds takes an any_config_map&.
@@ -476,6 +436,9 @@ class any_config_map : public past_reads<any_config_map>,
   CONFMAN_DECL void live_in(std::shared_ptr<any_node> node);
 
   [[nodiscard]] const options& given_options() const noexcept { return options_; }
+  // Once, by the constructor of a map over TCP: the options of its transport, which hands clients to this
+  // map.
+  [[nodiscard]] CONFMAN_DECL tcp_options options_of_tcp();
   // Of a map with a thread of its own for callbacks.
   [[nodiscard]] CONFMAN_DECL executor_type own_executor() const;
 
@@ -485,6 +448,7 @@ class any_config_map : public past_reads<any_config_map>,
   friend class live_settings<any_config_map>;
   friend class elected;
   friend class detail::working_desk;
+  friend class detail::client_service;
 
   template <class CompletionToken>
   auto write(command_kind kind, std::string_view key, std::string_view value, std::uint64_t expected,
@@ -534,6 +498,8 @@ class any_config_map : public past_reads<any_config_map>,
   std::shared_ptr<detail::settings_of_map> settings_;
   std::once_flag locks_made_;
   std::shared_ptr<detail::part_of_map> locks_;
+  std::shared_ptr<detail::part_of_map> clients_;  // null with a transport of your own, as is the next
+  std::shared_ptr<connection_counters> connections_;
 };
 
 // A replicated configuration map.
@@ -592,6 +558,7 @@ extern template class basic_config_map<tcp_transport, file_storage>;
 
 #include "confman/impl/config_map.ipp"
 #include "confman/impl/config_map_blocking.ipp"
+#include "confman/impl/config_map_clients.ipp"
 #include "confman/impl/config_map_coordination.ipp"
 #include "confman/impl/config_map_settings.ipp"
 #endif

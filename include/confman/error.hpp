@@ -79,6 +79,10 @@ enum class errc {
   key_owned,         // a write: the key belongs to a live session, and goes with it
   clock_ahead,       // a time stamp that is further ahead than clocks of a cluster may be apart
   lock_taken,        // others had the lock until the time was up
+  not_allowed,       // a client's role lacks the right; nothing was done
+  bad_certificate,   // a certificate is unreadable, not valid now, not trusted, or of somebody else
+  tls_mismatch,      // one side speaks TLS and the other plain text
+  unreachable,       // a client got an answer from no member; nothing was done
 };
 
 [[nodiscard]] CONFMAN_DECL const std::error_category& confman_category() noexcept;

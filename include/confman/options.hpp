@@ -5,13 +5,18 @@
 #include <cstddef>
 #include <functional>
 #include <map>
+#include <memory>
 #include <string>
 
+#include "confman/client_access.hpp"
 #include "confman/core/ids.hpp"
 #include "confman/error.hpp"
+#include "confman/event.hpp"
 #include "confman/map/limits.hpp"
 
 namespace confman {
+
+class security;  // transport/security.hpp; confman/tls.hpp makes one
 
 struct options {
   // This process. Must be one of `members`.
@@ -94,6 +99,16 @@ struct options {
   // destroy it, or end the process. What it throws is dropped, and so are events while 1,024 wait. Never
   // called after the map's destructor has returned.
   std::function<void(const failure&)> on_event;
+  // Called with all that on_event gets, and with what else an operator wants in a log: changes of leader,
+  // slow disks, lagging members, full bounds. Each event has a severity and a kind. Runs as on_event does,
+  // and never at the same time.
+  std::function<void(const event&)> on_log;
+
+  // TLS for members and clients, see confman/tls.hpp. Null: plain text, and whoever reaches the port may do
+  // everything.
+  std::shared_ptr<security> tls;
+  // The members' port serves clients, too: the command line and confman::client.
+  client_access clients;
 };
 
 // Says which option is wrong, what it is and what it may be. Changes nothing, touches nothing.

@@ -11,7 +11,7 @@ using namespace confman;
 
 TEST_CASE("every code has a text of its own, which says what happened and what to do") {
   std::set<std::string> texts;
-  const int last = static_cast<int>(errc::lock_taken);
+  const int last = static_cast<int>(errc::unreachable);
   for (int value = 1; value <= last; ++value) {
     CAPTURE(value);
     const std::string text = std::error_code(value, confman_category()).message();

@@ -51,8 +51,8 @@ template <class Transport, class Storage>
 [[nodiscard]] CONFMAN_DECL tcp_options translate_tcp(const options& o);
 
 template <class Transport>
-[[nodiscard]] transport_maker<Transport> make_by_options(const options& o) {
-  return [tcp = translate_tcp(o)](asio::any_io_executor queue) {
+[[nodiscard]] transport_maker<Transport> make_by_options(tcp_options given) {
+  return [tcp = std::move(given)](asio::any_io_executor queue) {
     return std::make_unique<Transport>(std::move(queue), tcp);
   };
 }
@@ -63,7 +63,7 @@ template <class Transport, class Storage>
 basic_config_map<Transport, Storage>::basic_config_map(executor_type executor, options o)
     : any_config_map(std::move(o), false) {
   live_in(detail::make_node_of<Transport, Storage>(std::move(executor), given_options(), false,
-                                                   detail::make_by_options<Transport>(given_options())));
+                                                   detail::make_by_options<Transport>(options_of_tcp())));
 }
 
 template <class Transport, class Storage>
@@ -85,7 +85,7 @@ basic_config_map<Transport, Storage>::basic_config_map(executor_type executor, o
 template <class Transport, class Storage>
 basic_config_map<Transport, Storage>::basic_config_map(options o) : any_config_map(std::move(o), true) {
   live_in(detail::make_node_of<Transport, Storage>(own_executor(), given_options(), true,
-                                                   detail::make_by_options<Transport>(given_options())));
+                                                   detail::make_by_options<Transport>(options_of_tcp())));
 }
 
 }  // namespace confman

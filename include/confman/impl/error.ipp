@@ -143,6 +143,16 @@ class category_t final : public std::error_category {
                "that made it";
       case errc::lock_taken:
         return "others had the lock until the time was up: wait longer, or ask holder() who has it";
+      case errc::not_allowed:
+        return "the client's role doesn't allow this: use another certificate, or grant the right in "
+               "options.clients on every member";
+      case errc::bad_certificate:
+        return "a certificate or its key is unreadable, not valid now, not trusted, or names somebody else: "
+               "install one that the cluster's authority has issued for this member or client";
+      case errc::tls_mismatch:
+        return "one side speaks TLS and the other plain text: give both a certificate, or neither";
+      case errc::unreachable:
+        return "no member could be reached: check the addresses, and that the members run";
       case errc::bad_address:
         return "the address is not of the form host:port, is unknown, is not of this machine, or is another "
                "member's: correct it";

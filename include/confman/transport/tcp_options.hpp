@@ -6,14 +6,17 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <string>
 
 #include "confman/core/ids.hpp"
 #include "confman/error.hpp"
+#include "confman/transport/connection_counters.hpp"
 #include "confman/transport/lane.hpp"
 
 namespace confman {
 
+class security;        // transport/security.hpp
 class host_addresses;  // transport/host_addresses.hpp
 // Turns the name of a host into its addresses, best first. Called on a thread of its own each time, where it
 // may block for as long as it likes; that thread may outlive the transport.
@@ -51,6 +54,12 @@ struct tcp_options {
   // The id that a newcomer which knows only the cluster's name takes for the cluster's; 0: it has no name.
   cluster_id named;
   host_lookup look_up;  // empty: getaddrinfo()
+
+  std::shared_ptr<security> tls;                  // null: plain text
+  std::shared_ptr<connection_counters> counters;  // may be null
+  // Gets the descriptor of a connection that began with a client's preamble, and owns it. The preamble is
+  // read, and nothing else. Called on the transport's executor. Empty: clients are refused.
+  std::function<void(int descriptor)> on_client;
 };
 
 }  // namespace confman

@@ -1,0 +1,59 @@
+// What any_config_map is made of, as far as its declaration has to know.
+#pragma once
+
+#include "confman/config.hpp"
+
+#include <chrono>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "confman/options.hpp"
+#include "confman/runtime/client_session.hpp"
+#include "confman/runtime/commit.hpp"
+#include "confman/runtime/large_write.hpp"
+#include "confman/transaction.hpp"
+
+namespace confman::detail {
+
+// A write by this node, checked and encoded, or why it may not be proposed.
+[[nodiscard]] CONFMAN_DECL result<prepared_write> prepare(const options& o, command_kind kind,
+                                                          std::string_view key, std::string_view value,
+                                                          std::uint64_t expected_revision, const once& token);
+// The same for a transaction.
+[[nodiscard]] CONFMAN_DECL result<prepared_commit> prepare_commit(const options& o, const transaction& t,
+                                                                  const once& token);
+// The same for what concerns a session itself: to open one, which stays open while it isn't idle for longer
+// than `time_to_live`; or to close or keep alive `session`.
+[[nodiscard]] CONFMAN_DECL result<prepared_write> prepare_session(const options& o, command_kind kind,
+                                                                  std::uint64_t session,
+                                                                  std::chrono::milliseconds time_to_live);
+
+[[noreturn]] CONFMAN_DECL void throw_failure(const failure& error);
+
+// The path from today's working directory: what is done later finds the same file.
+[[nodiscard]] CONFMAN_DECL std::string from_here(const std::string& path);
+
+// Something with a thread of its own that works with a map. Threads: any.
+class part_of_map {
+ public:
+  virtual ~part_of_map() = default;
+  [[nodiscard]] virtual bool forked() const noexcept = 0;
+  // It asks the map for nothing any more when this returns.
+  virtual void end() = 0;
+  // After all it has asked for was answered: its thread has ended when this returns.
+  virtual void finish() = 0;
+};
+
+// Asks for the end of a live session.
+[[nodiscard]] CONFMAN_DECL result<prepared_write> prepare_revocation(const options& o,
+                                                                     std::uint64_t live_session_id);
+
+class lock_desk;
+class working_desk;
+class client_service;
+class event_gate;
+class blocking_read;
+struct cluster_answer;
+
+}  // namespace confman::detail

@@ -1,0 +1,11 @@
+# The target of what confmand takes apart needs cpp-httplib, as confmand does.
+include("${PROJECT_SOURCE_DIR}/cmake/confman-httplib.cmake")
+if(TARGET httplib::httplib)
+  set(confman_fuzz_http fuzz/http/http.cpp)
+  foreach(name http_request json percent problem)
+    list(APPEND confman_fuzz_http "${PROJECT_SOURCE_DIR}/examples/cluster/${name}.cpp")
+  endforeach()
+  target_sources(confman_fuzz PRIVATE ${confman_fuzz_http})
+  target_include_directories(confman_fuzz PRIVATE "${PROJECT_SOURCE_DIR}/examples")
+  target_link_libraries(confman_fuzz PRIVATE httplib::httplib)
+endif()
