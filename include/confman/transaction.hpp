@@ -84,6 +84,11 @@ class transaction {
   [[nodiscard]] CONFMAN_DECL std::string describe() const;
   // As a log entry has it: docs/format/command.md.
   [[nodiscard]] std::string encoded() const { return note_ + owner_ + items_ + others_; }
+  // The transaction that encoded() gave these bytes for; no bytes are an empty one. With `actor`, every
+  // branch has a note of that actor, and the comment that it had. Errors: bad_command; bad_option (that actor
+  // can't be, or the notes make it too large).
+  [[nodiscard]] CONFMAN_DECL static result<transaction> decoded(std::string_view items,
+                                                                std::string_view actor = {});
 
  private:
   friend class detail::scope_keys;

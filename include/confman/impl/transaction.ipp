@@ -104,6 +104,28 @@ CONFMAN_DECL transaction& transaction::otherwise(const transaction& other) & {
   return *this;
 }
 
+CONFMAN_DECL result<transaction> transaction::decoded(std::string_view items, std::string_view actor) {
+  if (const char* const wrong = items.empty() ? nullptr : detail::wrong_transaction(items))
+    return failure(errc::bad_command, std::string("these bytes are no transaction: ") + wrong);
+  std::vector<transaction> branches(1);
+  if (!actor.empty()) branches[0].note(actor, {});  // also that of the branches without one
+  detail::transaction_item item;
+  for (detail::transaction_reader reader(items); reader.next(item);) {
+    if (item.kind == detail::item_kind::otherwise)
+      branches.emplace_back();
+    else if (item.kind == detail::item_kind::note)
+      branches.back().note(actor.empty() ? item.key : actor, item.value);
+    else if (item.kind == detail::item_kind::owner)
+      branches.back().owned_by(item.revision);
+    else
+      branches.back().add(item);
+  }
+  transaction all = std::move(branches[0]);
+  for (std::size_t i = 1; i < branches.size(); ++i) all.otherwise(branches[i]);
+  if (all.problem_) return all.problem_;
+  return all;
+}
+
 CONFMAN_DECL failure transaction::problem() const {
   if (problem_ || count_ != 0) return problem_;
   return {errc::bad_option, "the transaction is empty: say what it expects or changes"};
