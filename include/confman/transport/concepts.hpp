@@ -11,6 +11,7 @@
 #include "confman/core/ids.hpp"
 #include "confman/core/message.hpp"
 #include "confman/error.hpp"
+#include "confman/event.hpp"
 
 namespace confman {
 
@@ -52,6 +53,8 @@ struct transport_handlers {
   std::function<void(node_id, const std::string&)> on_address;
   // This peer refuses the node, which isn't in its list of members.
   std::function<void(node_id)> on_unknown_here;
+  // For the log alone, since nothing has failed: a certificate was renewed, say.
+  std::function<void(const event&)> on_news{};
 };
 
 // A transport that has addresses to listen at, and makes sure that only members of one cluster meet.

@@ -55,10 +55,16 @@ struct tcp_options {
   cluster_id named;
   host_lookup look_up;  // empty: getaddrinfo()
 
+  // TLS handshakes of members that connect here: so many at a time, and so many begin in a second.
+  std::size_t max_handshakes = 32;
+  std::size_t handshakes_per_second = 50;
+
   std::shared_ptr<security> tls;                  // null: plain text
   std::shared_ptr<connection_counters> counters;  // may be null
   // Gets the descriptor of a connection that began with a client's preamble, and owns it. The preamble is
-  // read, and nothing else. Called on the transport's executor. Empty: clients are refused.
+  // read, and nothing else; the socket doesn't block, is closed on exec, and has no other options set. Called
+  // on the thread that accepts, between start() and the return of stop(), which waits for it: it must neither
+  // block nor throw. Empty: clients get a refusal frame with not_allowed.
   std::function<void(int descriptor)> on_client;
 };
 
