@@ -1,0 +1,55 @@
+// Joins the parts of the page. The URL's fragment says which key is chosen.
+import * as changes from './changes.js';
+import * as key from './key.js';
+import * as members from './members.js';
+import {byId, decoded, fragmentOf, keyOfFragment} from './text.js';
+import * as tree from './tree.js';
+
+// Calls `work` again and again, never twice at once, and not while nobody looks.
+async function repeat(everyMs, work) {
+  try {
+    if (!document.hidden) await work();
+  } finally {
+    setTimeout(repeat, everyMs, everyMs, work);
+  }
+}
+
+function showChosen() {
+  const chosen = keyOfFragment(location.hash);
+  document.title = chosen ? `${decoded(chosen)} – confman` : 'confman';
+  const hadFocus = byId('key').contains(document.activeElement);
+  key.show(chosen);
+  if (hadFocus) byId('key-title').focus();
+  tree.select(chosen);
+}
+
+// A change only marks what it makes stale. Those parts ask again at their own pace.
+function changed(which) {
+  tree.changed(which);
+  key.changed(which);
+}
+
+tree.start(chosen => { location.hash = fragmentOf(chosen); });
+key.start();
+changes.start(changed, () => byId('key-title').focus());
+addEventListener('hashchange', showChosen);
+// A browser has six connections to a server for all its tabs, and a stream takes one.
+document.addEventListener('visibilitychange', () => document.hidden && changes.hangUp());
+addEventListener('keydown', event => {
+  if (event.key !== '/' || event.ctrlKey || event.metaKey || event.target.matches('[type=text], dialog *')) return;
+  event.preventDefault();
+  byId('find-text').focus();
+  byId('find-text').select();
+});
+
+showChosen();
+repeat(1000, async () => {
+  const status = await members.refresh();
+  if (!status) return changes.hangUp();
+  key.setReadOnly(Boolean(status.read_only));
+  if (!document.hidden) changes.connect(status);
+  // Without a stream nothing tells of changes.
+  if (!changes.isLive()) changed();
+});
+repeat(500, tree.refresh);
+repeat(500, key.refresh);

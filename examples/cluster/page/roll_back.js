@@ -1,0 +1,76 @@
+// The question before a roll back. The request names the version that the dialog shows as the present one,
+// and the cluster refuses it if the key has another by then: nobody undoes a write that they haven't seen.
+import * as api from './api.js';
+import {shownDifference} from './diff.js';
+import {byId, say, shown, shownKey} from './text.js';
+
+const dialog = byId('confirm'), yes = byId('confirm-yes');
+let question = null;  // {key, target, seen, ready, sending, done}
+
+function setReady(ready) {
+  question.ready = ready;
+  yes.setAttribute('aria-disabled', !ready);
+}
+
+function wordsFor(error) {
+  if (error.code === 'compare_failed')
+    return 'The key has changed since you looked, so this request undid nothing. Close this, and look at its history.';
+  if (error.code === 'outcome_unknown' || error.code === 'no_answer')
+    return 'There was no clear answer: the key may or may not have been rolled back. It is safe to try again.';
+  return `Nothing was rolled back. ${error.message}`;
+}
+
+async function onSubmit(event) {
+  event.preventDefault();
+  const q = question;
+  if (!q.ready) return;
+  const actor = byId('actor').value.trim();
+  if (!actor) {
+    say(byId('confirm-problem'), 'Give your name: the history tells who rolled back.');
+    return byId('actor').focus();
+  }
+  setReady(false);
+  say(byId('confirm-problem'), '');
+  say(yes, 'Rolling back…');
+  q.sending = true;
+  try {
+    const comment = byId('comment').value.trim() || `Roll back to revision ${q.target.revision}`;
+    const answer = await api.rollBack(q.key, q.target, q.seen, actor, comment);
+    q.done = answer.changed ? `Rolled back to revision ${q.target.revision}, as revision ${answer.revision}.`
+                            : 'The key is like that already: nothing was written.';
+    dialog.close();
+  } catch (error) {
+    say(byId('confirm-problem'), wordsFor(error));
+    setReady(error.code !== 'compare_failed');
+  }
+  q.sending = false;
+  say(yes, 'Roll back');
+}
+
+byId('confirm-form').addEventListener('submit', onSubmit);
+byId('cancel').addEventListener('click', () => dialog.close());
+// A request that is under way can't be taken back, so the dialog stays for its answer.
+dialog.addEventListener('close', () => {
+  if (question.sending) dialog.showModal();
+  else if (!dialog.open) question.finish(question.done);
+});
+
+// Asks whether `key` shall go from the version `seen` back to `target`, and does it. Gives a sentence about
+// what was done, or nothing.
+export function ask(key, target, seen, valueOf) {
+  const q = question = {key, target, seen};
+  setReady(false);
+  say(byId('confirm-title'), `Roll back to revision ${target.revision}?`);
+  byId('confirm-text').replaceChildren(
+    shownKey(key), target.erased ? ' will be erased, as it was then.' : ' gets the value that it had then.',
+    ` This undoes all changes up to revision ${seen.revision}`, ...seen.actor ? [' by ', shown(seen.actor)] : [], '.');
+  for (const id of ['confirm-diff', 'confirm-problem']) byId(id).replaceChildren();
+  byId('comment').value = '';
+  dialog.showModal();
+  Promise.all([valueOf(seen), valueOf(target)]).then(values => {
+    if (q !== question) return;
+    byId('confirm-diff').replaceChildren(...shownDifference(...values));
+    setReady(true);
+  }, error => q === question && say(byId('confirm-problem'), error.message));
+  return new Promise(finish => { q.finish = finish; });
+}
