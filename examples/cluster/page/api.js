@@ -1,7 +1,7 @@
 // confmand's routes (../README.md). Keys and values come and go as bytes: see text.js.
 import {bytesOfArray, bytesOfText, percentEncoded} from './text.js';
 
-export const largestValue = 1 << 20;  // the page reads no further
+export const largestValue = 1 << 20; // the page reads no further
 
 // `code` is that of the server's problem, or 'no_answer'.
 class Problem extends Error {
@@ -20,23 +20,30 @@ function address(path, parameters = {}) {
 // Browsers resolve "." and ".." in a path, however they are written. Slashes go as %2F for that reason,
 // and the two keys that this doesn't help go in the query.
 const addressOfKey = (route, key, parameters) =>
-  /^\/\.\.?$/.test(key) ? address(`${route}/`, {key, ...parameters})
-                        : address(`${route}/${percentEncoded(key.slice(1))}`, parameters);
+  /^\/\.\.?$/.test(key)
+    ? address(`${route}/`, {key, ...parameters})
+    : address(`${route}/${percentEncoded(key.slice(1))}`, parameters);
 
 async function ask(url, {seconds = 8, read = response => response.json(), ...options} = {}) {
   try {
-    const response = await fetch(url, {cache: 'no-store', signal: AbortSignal.timeout(seconds * 1000), ...options});
+    const response = await fetch(url, {
+      cache: 'no-store',
+      signal: AbortSignal.timeout(seconds * 1000),
+      ...options,
+    });
     if (response.ok) return await read(response);
     // A proxy in between answers in its own way.
     const problem = await response.json().catch(() => ({}));
-    throw new Problem(problem.code ?? 'no_answer',
-                      problem.code ? `${problem.title}: ${problem.detail}` : `The answer was HTTP ${response.status}.`);
+    throw new Problem(
+      problem.code ?? 'no_answer',
+      problem.code ? `${problem.title}: ${problem.detail}` : `The answer was HTTP ${response.status}.`,
+    );
   } catch (error) {
     throw error instanceof Problem ? error : new Problem('no_answer', "The server doesn't answer.");
   }
 }
 
-const keyIn = json => 'key' in json ? bytesOfText(json.key) : atob(json.key_base64);
+const keyIn = json => ('key' in json ? bytesOfText(json.key) : atob(json.key_base64));
 export const revisionIn = json => Number(json.version.split(':')[1]);
 
 const changeIn = json => ({
@@ -60,8 +67,11 @@ export async function level(prefix, after, limit) {
 // the history can reach it.
 export async function history(key, limit) {
   const page = await ask(addressOfKey('history', key, {limit, keys_only: 1}));
-  const versions = page.changes.map((change, i) =>
-    ({...changeIn(change), until: i ? page.changes[i - 1].revision - 1 : revisionIn(page), newest: !i}));
+  const versions = page.changes.map((change, i) => ({
+    ...changeIn(change),
+    until: i ? page.changes[i - 1].revision - 1 : revisionIn(page),
+    newest: !i,
+  }));
   return {versions, more: page.more, oldest: page.oldest_revision};
 }
 
@@ -92,11 +102,14 @@ export async function value(key, version) {
 
 // Fails with 'compare_failed' unless `seen` is still the key's newest version.
 export const rollBack = (key, target, seen, actor, comment) =>
-  ask(address('rollback', {key, to: target.until, actor: bytesOfText(actor), comment: bytesOfText(comment)}), {
-    method: 'POST',
-    headers: seen.erased ? {'If-None-Match': '*'} : {'If-Match': `"${seen.revision}"`},
-    seconds: 20,
-  });
+  ask(
+    address('rollback', {key, to: target.until, actor: bytesOfText(actor), comment: bytesOfText(comment)}),
+    {
+      method: 'POST',
+      headers: seen.erased ? {'If-None-Match': '*'} : {'If-Match': `"${seen.revision}"`},
+      seconds: 20,
+    },
+  );
 
 export const watch = after => new EventSource(address('watch', {prefix: '/', keys_only: 1, after}));
 

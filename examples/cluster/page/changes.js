@@ -1,23 +1,55 @@
 // Changes as they come. However fast that is, the page keeps the newest few, draws them a few times a
 // second, and hangs up for a while if it is sent more than anybody could read.
 import * as api from './api.js';
-import {arrange, byId, counted, element, fragmentOf, say, shown, shownKey, shownTime, sizeInWords} from './text.js';
+import {
+  arrange,
+  byId,
+  counted,
+  element,
+  fragmentOf,
+  say,
+  shown,
+  shownKey,
+  shownTime,
+  sizeInWords,
+} from './text.js';
 
-const kept = 100, drawEveryMs = 200, mostPerSecond = 2000;
+const kept = 100,
+  drawEveryMs = 200,
+  mostPerSecond = 2000;
 const list = byId('changes');
 
-const newest = [];  // oldest first: changes, and {gap: why}
-let source = null, connected = false, paused = false, unseen = 0, drawing = 0, onChange;
-let after;        // the stream has told all up to this revision; undefined: begin at the present
-let told = new Set(), toldRevision = 0;  // a stream that broke within a transaction repeats that
-let second = 0, inSecond = 0, restUntil = 0, waits = 0;
+const newest = []; // oldest first: changes, and {gap: why}
+let source = null,
+  connected = false,
+  paused = false,
+  unseen = 0,
+  drawing = 0,
+  onChange;
+let after; // the stream has told all up to this revision; undefined: begin at the present
+let told = new Set(),
+  toldRevision = 0; // a stream that broke within a transaction repeats that
+let second = 0,
+  inSecond = 0,
+  restUntil = 0,
+  waits = 0;
 
 function rowOf(change) {
   if (change.gap) return element('li', {class: 'gap'}, change.gap);
   const what = change.erased ? 'erased' : `put, ${sizeInWords(change.size)}`;
-  const facts = element('p', {class: 'quiet'}, shownTime(change.time ?? new Date(), {withDay: false}), ` · ${what}`);
+  const facts = element(
+    'p',
+    {class: 'quiet'},
+    shownTime(change.time ?? new Date(), {withDay: false}),
+    ` · ${what}`,
+  );
   if (change.actor) facts.append(' · ', shown(change.actor));
-  return element('li', {}, element('a', {href: fragmentOf(change.key), tabindex: -1}, shownKey(change.key)), facts);
+  return element(
+    'li',
+    {},
+    element('a', {href: fragmentOf(change.key), tabindex: -1}, shownKey(change.key)),
+    facts,
+  );
 }
 
 const links = () => [...list.querySelectorAll('a')];
@@ -29,19 +61,27 @@ function makeCurrent(link) {
 
 function draw() {
   drawing = 0;
-  const inside = list.contains(document.activeElement);  // rows must not go from under the focus
+  const inside = list.contains(document.activeElement); // rows must not go from under the focus
   if (!paused && !inside) {
     unseen = 0;
-    arrange(list, newest.map(change => change.row ??= rowOf(change)).reverse());
+    arrange(list, newest.map(change => (change.row ??= rowOf(change))).reverse());
     makeCurrent(links()[0]);
   }
   const waiting = unseen ? ` ${counted(unseen, 'change')} since.` : '';
-  say(byId('feed-state'),
-      paused ? `Paused.${waiting}`
-      : inside ? `Held while you are in the list.${waiting}`
-      : performance.now() < restUntil ? 'Too many to show each.'
-      : !connected ? 'Not connected. Trying again.'
-      : newest.length ? 'Live, newest first.' : 'Live. Nothing has changed yet.');
+  say(
+    byId('feed-state'),
+    paused
+      ? `Paused.${waiting}`
+      : inside
+        ? `Held while you are in the list.${waiting}`
+        : performance.now() < restUntil
+          ? 'Too many to show each.'
+          : !connected
+            ? 'Not connected. Trying again.'
+            : newest.length
+              ? 'Live, newest first.'
+              : 'Live. Nothing has changed yet.',
+  );
 }
 
 function drawSoon() {
@@ -92,7 +132,8 @@ function onEvent(event) {
 function onError(event) {
   const code = event.data && JSON.parse(event.data).code;
   if (code === 'watch_lagged') skip('Changes came too fast: some are left out here.');
-  else if (code === 'compacted') skip("The server's history doesn't reach back to here: changes may be missing.");
+  else if (code === 'compacted')
+    skip("The server's history doesn't reach back to here: changes may be missing.");
   else hangUp();
 }
 
@@ -121,7 +162,8 @@ export function connect(status) {
 }
 
 function onKey(event) {
-  const all = links(), at = all.indexOf(event.target);
+  const all = links(),
+    at = all.indexOf(event.target);
   const to = {ArrowDown: at + 1, ArrowUp: at - 1, Home: 0, End: all.length - 1}[event.key];
   if (to === undefined || event.altKey || event.ctrlKey || event.metaKey) return;
   event.preventDefault();

@@ -2,24 +2,43 @@
 import * as api from './api.js';
 import {shownDifference} from './diff.js';
 import * as rollBack from './roll_back.js';
-import {arrange, byId, counted, decoded, element, hexLines, isBinary, say, shown, shownKey, shownTime,
-        sizeInWords} from './text.js';
+import {
+  arrange,
+  byId,
+  counted,
+  decoded,
+  element,
+  hexLines,
+  isBinary,
+  say,
+  shown,
+  shownKey,
+  shownTime,
+  sizeInWords,
+} from './text.js';
 
-const shownText = 64 << 10, shownBinary = 4 << 10;  // bytes of a value
-const firstVersions = 50, mostVersions = 1000;
+const shownText = 64 << 10,
+  shownBinary = 4 << 10; // bytes of a value
+const firstVersions = 50,
+  mostVersions = 1000;
 
 // Made anew for each key, so that a late answer about the one before can tell that it is late.
 let view = null;
 let readOnly = false;
 
 const newView = key => ({
-  key, stale: true, loading: false, limit: firstVersions,
-  versions: [],       // newest first
-  rows: new Map(),    // revision -> <tr>
-  values: new Map(),  // revision -> value, of the versions on the screen
-  from: 0, to: 0,     // revisions
-  picked: false,      // by the user; until then they follow the newest change
-  drawnValue: null, drawnDifference: null,
+  key,
+  stale: true,
+  loading: false,
+  limit: firstVersions,
+  versions: [], // newest first
+  rows: new Map(), // revision -> <tr>
+  values: new Map(), // revision -> value, of the versions on the screen
+  from: 0,
+  to: 0, // revisions
+  picked: false, // by the user; until then they follow the newest change
+  drawnValue: null,
+  drawnDifference: null,
 });
 
 const versionAt = (v, revision) => v.versions.find(version => version.revision === revision);
@@ -27,56 +46,92 @@ const versionAt = (v, revision) => v.versions.find(version => version.revision =
 async function valueOf(v, version) {
   for (const revision of v.values.keys())
     if (![v.from, v.to, v.versions[0]?.revision].includes(revision)) v.values.delete(revision);
-  const value = v.values.get(version.revision) ?? await api.value(v.key, version);
+  const value = v.values.get(version.revision) ?? (await api.value(v.key, version));
   v.values.set(version.revision, value);
   return value;
 }
 
 function showValue(v, version, value) {
-  const facts = !version ? 'There is no such key, and this member remembers none.'
-                : version.erased ? `Erased at revision ${version.revision}`
-                : `Revision ${version.revision} · ${sizeInWords(version.size)}`;
+  const facts = !version
+    ? 'There is no such key, and this member remembers none.'
+    : version.erased
+      ? `Erased at revision ${version.revision}`
+      : `Revision ${version.revision} · ${sizeInWords(version.size)}`;
   say(byId('key-facts'), facts);
   byId('value-part').hidden = !value;
   if (!value || v.drawnValue === version.revision) return;
   v.drawnValue = version.revision;
-  const binary = isBinary(value.bytes, value.cut), most = binary ? shownBinary : shownText;
+  const binary = isBinary(value.bytes, value.cut),
+    most = binary ? shownBinary : shownText;
   const bytes = value.bytes.slice(0, most);
-  byId('value').replaceChildren(!bytes ? element('span', {class: 'quiet'}, '(empty)')
-                                : binary ? hexLines(bytes).join('\n') : shown(decoded(bytes), {lines: true}));
-  say(byId('value-note'), (binary ? 'Binary, in hex. ' : '') +
-                          (value.size > most ? `The first ${sizeInWords(most)} of ${sizeInWords(value.size)}.` : ''));
+  byId('value').replaceChildren(
+    !bytes
+      ? element('span', {class: 'quiet'}, '(empty)')
+      : binary
+        ? hexLines(bytes).join('\n')
+        : shown(decoded(bytes), {lines: true}),
+  );
+  say(
+    byId('value-note'),
+    (binary ? 'Binary, in hex. ' : '') +
+      (value.size > most ? `The first ${sizeInWords(most)} of ${sizeInWords(value.size)}.` : ''),
+  );
   byId('download').href = api.addressOfValue(v.key);
   byId('download').download = decoded(v.key).split('/').at(-1) || 'value';
 }
 
 function rowOf(version) {
-  const radio = (name, label) => element('td', {}, element('input', {
-    type: 'radio', name, value: version.revision, 'aria-label': `${label} revision ${version.revision}`}));
+  const radio = (name, label) =>
+    element(
+      'td',
+      {},
+      element('input', {
+        type: 'radio',
+        name,
+        value: version.revision,
+        'aria-label': `${label} revision ${version.revision}`,
+      }),
+    );
   const what = element('span', {class: 'quiet'}, version.erased ? 'erased' : sizeInWords(version.size));
-  const who = version.actor ? element('strong', {}, shown(version.actor))
-                            : element('span', {class: 'quiet'}, 'no name given');
-  return element('tr', {}, radio('from', 'From'), radio('to', 'To'),
-                 element('th', {scope: 'row'}, `${version.revision} `, what),
-                 element('td', {}, version.time ? shownTime(version.time) : 'not known'),
-                 element('td', {}, who, ' ', shown(version.comment, {lines: true})));
+  const who = version.actor
+    ? element('strong', {}, shown(version.actor))
+    : element('span', {class: 'quiet'}, 'no name given');
+  return element(
+    'tr',
+    {},
+    radio('from', 'From'),
+    radio('to', 'To'),
+    element('th', {scope: 'row'}, `${version.revision} `, what),
+    element('td', {}, version.time ? shownTime(version.time) : 'not known'),
+    element('td', {}, who, ' ', shown(version.comment, {lines: true})),
+  );
 }
 
 function showHistory(v, {versions, more, oldest}) {
   const focused = byId('history').contains(document.activeElement) ? Number(document.activeElement.value) : 0;
   // Newer changes don't push out a version that the user has picked or stands on.
   const held = v.picked || focused ? [v.from, v.to, focused] : [];
-  const older = v.versions.filter(old => held.includes(old.revision) && old.revision < versions.at(-1)?.revision);
+  const older = v.versions.filter(
+    old => held.includes(old.revision) && old.revision < versions.at(-1)?.revision,
+  );
   v.versions = [...versions, ...older];
   if (!held.length || !versionAt(v, v.from) || !versionAt(v, v.to))
     [v.to, v.from] = [versions[0]?.revision, (versions[1] ?? versions[0])?.revision];
-  v.rows = new Map(v.versions.map(version => [version.revision, v.rows.get(version.revision) ?? rowOf(version)]));
+  v.rows = new Map(
+    v.versions.map(version => [version.revision, v.rows.get(version.revision) ?? rowOf(version)]),
+  );
   arrange(byId('history'), [...v.rows.values()]);
-  for (const radio of byId('history').querySelectorAll('input')) radio.checked = Number(radio.value) === v[radio.name];
+  for (const radio of byId('history').querySelectorAll('input'))
+    radio.checked = Number(radio.value) === v[radio.name];
   byId('earlier').hidden = !more || v.limit >= mostVersions;
-  say(byId('history-note'),
-      more ? `The newest ${counted(versions.length, 'change')}${older.length ? ', and those you picked' : ''}.`
-      : oldest ? `This member's history begins at revision ${oldest}.` : '');
+  say(
+    byId('history-note'),
+    more
+      ? `The newest ${counted(versions.length, 'change')}${older.length ? ', and those you picked' : ''}.`
+      : oldest
+        ? `This member's history begins at revision ${oldest}.`
+        : '',
+  );
 }
 
 async function showDifference(v) {
@@ -86,9 +141,11 @@ async function showDifference(v) {
   const button = byId('roll-back');
   say(button, readOnly ? 'Read-only: no roll back' : `Roll back to revision ${from.revision}…`);
   button.setAttribute('aria-disabled', readOnly || from === v.versions[0]);
-  const pair = () => `${v.from} to ${v.to}`, wanted = pair();
+  const pair = () => `${v.from} to ${v.to}`,
+    wanted = pair();
   if (v.drawnDifference === wanted) return;
-  let rows, failed = false;
+  let rows,
+    failed = false;
   try {
     rows = shownDifference(await valueOf(v, from), await valueOf(v, to));
   } catch (error) {
@@ -107,8 +164,9 @@ export async function refresh() {
   if (!v?.stale || v.loading) return;
   [v.stale, v.loading] = [false, true];
   try {
-    const history = await api.history(v.key, v.limit), [newest] = history.versions;
-    const value = newest && await valueOf(v, newest);
+    const history = await api.history(v.key, v.limit),
+      [newest] = history.versions;
+    const value = newest && (await valueOf(v, newest));
     if (v !== view) return;
     const focused = byId('key').contains(document.activeElement) && document.activeElement;
     say(byId('key-problem'), '');
@@ -120,7 +178,7 @@ export async function refresh() {
     if (focused && !focused.offsetParent) byId('key-title').focus({preventScroll: true});
     await drawn;
   } catch (error) {
-    v.stale ||= !/^(key_|bad_request|url_)/.test(error.code);  // asking again won't mend a wrong key
+    v.stale ||= !/^(key_|bad_request|url_)/.test(error.code); // asking again won't mend a wrong key
     if (v === view) say(byId('key-problem'), error.message);
   } finally {
     v.loading = false;
@@ -130,7 +188,10 @@ export async function refresh() {
 export function show(key) {
   view = key ? newView(key) : null;
   byId('key-title').replaceChildren(key ? shownKey(key) : 'No key chosen');
-  say(byId('key-facts'), key ? 'Loading…' : 'Choose one in the tree or among the changes, to see its value and history.');
+  say(
+    byId('key-facts'),
+    key ? 'Loading…' : 'Choose one in the tree or among the changes, to see its value and history.',
+  );
   for (const id of ['key-problem', 'key-done', 'history', 'diff']) byId(id).replaceChildren();
   byId('key-parts').hidden = true;
   refresh();

@@ -15,7 +15,8 @@ async function repeat(everyMs, work) {
 }
 
 function showChosen() {
-  const chosen = keyOfFragment(location.hash);
+  const named = keyOfFragment(location.hash);
+  const chosen = !named || named.startsWith('/') ? named : '/' + named;
   document.title = chosen ? `${decoded(chosen)} – confman` : 'confman';
   const hadFocus = byId('key').contains(document.activeElement);
   key.show(chosen);
@@ -29,14 +30,17 @@ function changed(which) {
   key.changed(which);
 }
 
-tree.start(chosen => { location.hash = fragmentOf(chosen); });
+tree.start(chosen => {
+  location.hash = fragmentOf(chosen);
+});
 key.start();
 changes.start(changed, () => byId('key-title').focus());
 addEventListener('hashchange', showChosen);
 // A browser has six connections to a server for all its tabs, and a stream takes one.
 document.addEventListener('visibilitychange', () => document.hidden && changes.hangUp());
 addEventListener('keydown', event => {
-  if (event.key !== '/' || event.ctrlKey || event.metaKey || event.target.matches('[type=text], dialog *')) return;
+  if (event.key !== '/' || event.ctrlKey || event.metaKey || event.target.matches('[type=text], dialog *'))
+    return;
   event.preventDefault();
   byId('find-text').focus();
   byId('find-text').select();

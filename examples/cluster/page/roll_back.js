@@ -4,8 +4,9 @@ import * as api from './api.js';
 import {shownDifference} from './diff.js';
 import {byId, say, shown, shownKey} from './text.js';
 
-const dialog = byId('confirm'), yes = byId('confirm-yes');
-let question = null;  // {key, target, seen, ready, sending, done}
+const dialog = byId('confirm'),
+  yes = byId('confirm-yes');
+let question = null; // {key, target, seen, ready, sending, done}
 
 function setReady(ready) {
   question.ready = ready;
@@ -14,9 +15,9 @@ function setReady(ready) {
 
 function wordsFor(error) {
   if (error.code === 'compare_failed')
-    return 'The key has changed since you looked, so this request undid nothing. Close this, and look at its history.';
+    return 'The key has changed since you looked, so this request undid nothing. Cancel, and look again.';
   if (error.code === 'outcome_unknown' || error.code === 'no_answer')
-    return 'There was no clear answer: the key may or may not have been rolled back. It is safe to try again.';
+    return 'No clear answer: the key may or may not have been rolled back. It is safe to try again.';
   return `Nothing was rolled back. ${error.message}`;
 }
 
@@ -36,8 +37,9 @@ async function onSubmit(event) {
   try {
     const comment = byId('comment').value.trim() || `Roll back to revision ${q.target.revision}`;
     const answer = await api.rollBack(q.key, q.target, q.seen, actor, comment);
-    q.done = answer.changed ? `Rolled back to revision ${q.target.revision}, as revision ${answer.revision}.`
-                            : 'The key is like that already: nothing was written.';
+    q.done = answer.changed
+      ? `Rolled back to revision ${q.target.revision}, as revision ${answer.revision}.`
+      : 'The key is like that already: nothing was written.';
     dialog.close();
   } catch (error) {
     say(byId('confirm-problem'), wordsFor(error));
@@ -58,19 +60,28 @@ dialog.addEventListener('close', () => {
 // Asks whether `key` shall go from the version `seen` back to `target`, and does it. Gives a sentence about
 // what was done, or nothing.
 export function ask(key, target, seen, valueOf) {
-  const q = question = {key, target, seen};
+  const q = (question = {key, target, seen});
   setReady(false);
   say(byId('confirm-title'), `Roll back to revision ${target.revision}?`);
   byId('confirm-text').replaceChildren(
-    shownKey(key), target.erased ? ' will be erased, as it was then.' : ' gets the value that it had then.',
-    ` This undoes all changes up to revision ${seen.revision}`, ...seen.actor ? [' by ', shown(seen.actor)] : [], '.');
+    shownKey(key),
+    target.erased ? ' will be erased, as it was then.' : ' gets the value that it had then.',
+    ` This undoes all changes up to revision ${seen.revision}`,
+    ...(seen.actor ? [' by ', shown(seen.actor)] : []),
+    '.',
+  );
   for (const id of ['confirm-diff', 'confirm-problem']) byId(id).replaceChildren();
   byId('comment').value = '';
   dialog.showModal();
-  Promise.all([valueOf(seen), valueOf(target)]).then(values => {
-    if (q !== question) return;
-    byId('confirm-diff').replaceChildren(...shownDifference(...values));
-    setReady(true);
-  }, error => q === question && say(byId('confirm-problem'), error.message));
-  return new Promise(finish => { q.finish = finish; });
+  Promise.all([valueOf(seen), valueOf(target)]).then(
+    values => {
+      if (q !== question) return;
+      byId('confirm-diff').replaceChildren(...shownDifference(...values));
+      setReady(true);
+    },
+    error => q === question && say(byId('confirm-problem'), error.message),
+  );
+  return new Promise(finish => {
+    q.finish = finish;
+  });
 }

@@ -49,12 +49,17 @@ export const keyOfFragment = fragment =>
 // One character of more than a byte (RFC 3629), or else a stray byte.
 const beyondAscii = new RegExp(
   '[\xc2-\xdf][\x80-\xbf]|(?:\xe0[\xa0-\xbf]|\xed[\x80-\x9f]|[\xe1-\xec\xee\xef][\x80-\xbf])[\x80-\xbf]|' +
-  '(?:\xf0[\x90-\xbf]|[\xf1-\xf3][\x80-\xbf]|\xf4[\x80-\x8f])[\x80-\xbf]{2}|[\x80-\xff]', 'g');
+    '(?:\xf0[\x90-\xbf]|[\xf1-\xf3][\x80-\xbf]|\xf4[\x80-\x8f])[\x80-\xbf]{2}|[\x80-\xff]',
+  'g',
+);
 
 // A stray byte becomes the lone surrogate U+DC00 + byte, which no real text has.
-export const decoded = bytes => bytes.replace(beyondAscii, found =>
-  found.length === 1 ? String.fromCharCode(0xdc00 + found.charCodeAt(0))
-                     : decodeURIComponent(percentEncoded(found)));
+export const decoded = bytes =>
+  bytes.replace(beyondAscii, found =>
+    found.length === 1
+      ? String.fromCharCode(0xdc00 + found.charCodeAt(0))
+      : decodeURIComponent(percentEncoded(found)),
+  );
 
 // The last three bytes of a value that was cut short may be the beginning of a character.
 export const isBinary = (bytes, cut = false) =>

@@ -5,9 +5,12 @@ import {arrange, byId, bytesOfText, decoded, element, say, shownKey} from './tex
 
 const pageSize = 100;
 const tree = byId('tree');
-const entryOf = new WeakMap();  // treeitem -> {name, directory} or {name, key} or {turn}
-let chosen = '', current = null, choose;
-let typed = '', typedAt = 0;
+const entryOf = new WeakMap(); // treeitem -> {name, directory} or {name, key} or {turn}
+let chosen = '',
+  current = null,
+  choose;
+let typed = '',
+  typedAt = 0;
 
 const items = () => [...tree.querySelectorAll('[role=treeitem]')];
 const parentOf = item => item.parentElement.closest('[role=treeitem]');
@@ -38,9 +41,9 @@ class Directory {
   constructor(path, item = null) {
     this.path = path;
     this.item = item;
-    this.list = item ? null : tree;  // null while it is closed
+    this.list = item ? null : tree; // null while it is closed
     this.children = new Map();
-    this.starts = [''];  // the last entry before each page up to the one that is shown
+    this.starts = ['']; // the last entry before each page up to the one that is shown
     this.asked = 0;
     this.stale = true;
   }
@@ -105,7 +108,8 @@ class Directory {
   }
 
   show({entries, more}) {
-    const old = this.children, now = new Map();
+    const old = this.children,
+      now = new Map();
     const keep = (id, make) => now.set(id, old.get(id) ?? make());
     // A page that find() has turned to doesn't know the one before it.
     const back = this.starts.at(-1) === this.jumpedTo ? 'First entries' : 'Earlier entries';
@@ -116,7 +120,9 @@ class Directory {
     this.last = entries.at(-1)?.path;
 
     // If the current item goes, its nearest neighbour takes over, and the focus with it if it had that.
-    const before = [...old.values()], after = [...now.values()], stays = item => after.includes(item);
+    const before = [...old.values()],
+      after = [...now.values()],
+      stays = item => after.includes(item);
     const going = before.findIndex(item => item.contains(current) && !stays(item));
     const hadFocus = going >= 0 && document.activeElement === current;
     arrange(this.list, after);
@@ -144,7 +150,7 @@ class Directory {
     if (!look() || this.starts.at(-1) >= path) await this.load(['']);
     if (!look() && this.children.has('on')) {
       this.jumpedTo = justBefore(path);
-      if (await this.load(['', this.jumpedTo]) && !look()) await this.load(['']);
+      if ((await this.load(['', this.jumpedTo])) && !look()) await this.load(['']);
     }
     return look();
   }
@@ -165,7 +171,7 @@ async function reveal(path) {
   if (root.stale) await root.load();
   for (;;) {
     const slash = path.indexOf('/', directory.path.length);
-    if (!directory.list) return null;  // closed meanwhile
+    if (!directory.list) return null; // closed meanwhile
     const item = await directory.find(slash < 0 ? path : path.slice(0, slash + 1));
     if (!item || slash < 0) return item;
     directory = entryOf.get(item).directory;
@@ -189,14 +195,16 @@ function typeAhead(letter, all, at) {
 }
 
 function onKey(event) {
-  const item = event.target, {directory} = entryOf.get(item) ?? {};
+  const item = event.target,
+    {directory} = entryOf.get(item) ?? {};
   if (!entryOf.has(item) || event.ctrlKey || event.altKey || event.metaKey || event.key === '/') return;
-  const all = items(), at = all.indexOf(item);
+  const all = items(),
+    at = all.indexOf(item);
   const action = {
     ArrowDown: () => focus(all[at + 1]),
     ArrowUp: () => focus(all[at - 1]),
-    ArrowRight: () => directory?.list ? focus(directory.list.firstElementChild) : directory?.open(),
-    ArrowLeft: () => directory?.list ? directory.close() : focus(parentOf(item)),
+    ArrowRight: () => (directory?.list ? focus(directory.list.firstElementChild) : directory?.open()),
+    ArrowLeft: () => (directory?.list ? directory.close() : focus(parentOf(item))),
     Home: () => focus(all[0]),
     End: () => focus(all.at(-1)),
     PageDown: () => focus(all[at + 10] ?? all.at(-1)),
@@ -213,7 +221,8 @@ function onKey(event) {
 
 async function onFind(event) {
   event.preventDefault();
-  const field = byId('find-text'), text = field.value;
+  const field = byId('find-text'),
+    text = field.value;
   const path = bytesOfText(text.startsWith('/') ? text : '/' + text);
   const item = await reveal(path);
   if (document.activeElement !== field) return;
@@ -231,10 +240,12 @@ export async function select(key) {
   const keys = items().filter(item => entryOf.get(item).key);
   for (const item of keys) item.setAttribute('aria-selected', entryOf.get(item).key === key);
   if (!key) return;
-  const item = keys.find(item => entryOf.get(item).key === key) ?? await reveal(key);
-  if (!item || chosen !== key || entryOf.get(item).key !== key || tree.contains(document.activeElement)) return;
+  const item = keys.find(item => entryOf.get(item).key === key) ?? (await reveal(key));
+  if (!item || chosen !== key || entryOf.get(item).key !== key || tree.contains(document.activeElement))
+    return;
   makeCurrent(item);
-  tree.scrollTop += item.getBoundingClientRect().top - tree.getBoundingClientRect().top - tree.clientHeight / 2;
+  tree.scrollTop +=
+    item.getBoundingClientRect().top - tree.getBoundingClientRect().top - tree.clientHeight / 2;
 }
 
 // A key was written or erased; without `key`, any may have been.
