@@ -1,5 +1,5 @@
 // confmand's routes (../README.md). Keys and values come and go as bytes: see text.js.
-import {bytesOfArray, bytesOfText, percentEncoded} from './text.js';
+import {bytesOfArray, bytesOfText, pathOf, percentEncoded} from './text.js';
 
 export const largestValue = 1 << 20; // the page reads no further
 
@@ -17,12 +17,9 @@ function address(path, parameters = {}) {
   return `v1/${path}${query && '?' + query}`;
 }
 
-// Browsers resolve "." and ".." in a path, however they are written. Slashes go as %2F for that reason,
-// and the two keys that this doesn't help go in the query.
+// Browsers resolve "." and ".." in a path, however they are written, so such a key's slashes go as %2F.
 const addressOfKey = (route, key, parameters) =>
-  /^\/\.\.?$/.test(key)
-    ? address(`${route}/`, {key, ...parameters})
-    : address(`${route}/${percentEncoded(key.slice(1))}`, parameters);
+  address(route + (/\/\.\.?(\/|$)/.test(key) ? percentEncoded(key) : pathOf(key)), parameters);
 
 async function ask(url, {seconds = 8, read = response => response.json(), ...options} = {}) {
   try {

@@ -56,6 +56,7 @@ const part = text => shown(text, {lines: true});
 function lineBeside(line, other) {
   const letters = [...line];
   const [head, tail] = sharedEnds(letters, [...other]);
+  if (head + tail === 0) return [part(front(line, longestPart))];
   const piece = (from, to) => letters.slice(from, to).join('');
   const end = letters.length - tail;
   return [

@@ -92,7 +92,7 @@ function rowOf(version) {
         'aria-label': `${label} revision ${version.revision}`,
       }),
     );
-  const what = element('span', {class: 'quiet'}, version.erased ? 'erased' : sizeInWords(version.size));
+
   const who = version.actor
     ? element('strong', {}, shown(version.actor))
     : element('span', {class: 'quiet'}, 'no name given');
@@ -101,7 +101,8 @@ function rowOf(version) {
     {},
     radio('from', 'From'),
     radio('to', 'To'),
-    element('th', {scope: 'row'}, `${version.revision} `, what),
+    element('th', {scope: 'row'}, version.revision),
+    element('td', {}, version.erased ? 'erased' : sizeInWords(version.size)),
     element('td', {}, version.time ? shownTime(version.time) : 'not known'),
     element('td', {}, who, ' ', shown(version.comment, {lines: true})),
   );

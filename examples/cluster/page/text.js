@@ -41,7 +41,8 @@ const hex = (number, digits = 2) => number.toString(16).toUpperCase().padStart(d
 
 export const percentEncoded = bytes => bytes.replace(/[^\w.~-]/g, c => '%' + hex(c.charCodeAt(0)));
 
-export const fragmentOf = key => '#' + key.split('/').map(percentEncoded).join('/');
+export const pathOf = key => key.split('/').map(percentEncoded).join('/');
+export const fragmentOf = key => '#' + pathOf(key);
 
 export const keyOfFragment = fragment =>
   bytesOfText(fragment.slice(1)).replace(/%([0-9a-f]{2})/gi, (_, n) => String.fromCharCode(parseInt(n, 16)));
@@ -65,8 +66,9 @@ export const decoded = bytes =>
 export const isBinary = (bytes, cut = false) =>
   /[\0\p{Cs}]/u.test(decoded(cut ? bytes.replace(/[\xc2-\xf4][\x80-\xbf]{0,2}$/, '') : bytes));
 
-// What can't be seen, or changes how its neighbours look: controls, marks of direction, stray bytes.
-const hidden = /([\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}]+)/u;
+// What can't be seen, or changes how its neighbours look: controls, marks of direction, stray bytes,
+// and spaces at the ends of a name.
+const hidden = /([\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}]+|^\s+|\s+$)/u;
 const hiddenInLines = /((?:(?![\n\t])[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}])+)/u;
 
 function escaped(character) {

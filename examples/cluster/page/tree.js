@@ -128,7 +128,8 @@ class Directory {
     arrange(this.list, after);
     if (going >= 0) {
       const heir = before.slice(going).find(stays) ?? before.findLast(stays) ?? after[0] ?? this.item;
-      (hadFocus && heir ? focus : makeCurrent)(heir);
+      makeCurrent(heir);
+      if (hadFocus) (heir ?? byId('find-text')).focus();
     }
     if (!current) makeCurrent(tree.firstElementChild);
   }

@@ -4,6 +4,7 @@ import shutil
 import time
 
 from selenium import webdriver
+from selenium.common.exceptions import StaleElementReferenceException
 from selenium.webdriver.chrome.service import Service
 from selenium.webdriver.common.action_chains import ActionChains
 from selenium.webdriver.common.keys import Keys
@@ -79,7 +80,10 @@ class Browser:
 
     def focused(self):
         """The name that a screen reader says for what has the focus."""
-        return self.driver.switch_to.active_element.accessible_name
+        try:
+            return self.driver.switch_to.active_element.accessible_name
+        except StaleElementReferenceException:  # the page has just removed it
+            return None
 
     def texts(self, selector):
         """Of those that are displayed."""

@@ -220,7 +220,7 @@ def text_stays_text(c, b):
 
     # In the order of their bytes: the key's name, its value, and how the page shows each.
     odd = [(b"", b"slash", "(empty name)", "slash"),
-           (b" a+b%20?c#d&e", b"", "a+b%20?c#d&e", "(empty)"),
+           (b" a+b%20?c#d&e", b"", "\\x20a+b%20?c#d&e", "(empty)"),
            (b"..", b"a\r\n\x1b[2J\tb", "..", "a\\r\n\\x1B[2J\tb"),
            (b"l" * 500, b"x" * (2 << 20), "l" * 500, "x" * (64 << 10)),
            ("é\n\u202egpj".encode(), "日本\u200b".encode(), "é\\n\\u{202E}gpj", "日本\\u{200B}"),
