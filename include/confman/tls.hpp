@@ -36,7 +36,7 @@ struct tls_options {
 // The result's reload() reads them again. Several clients may share it. Blocks for the disk; any thread.
 // Errors: bad_certificate (a file is unreadable, no PEM, or encrypted; the key isn't the certificate's; the
 // certificate is not valid now, is not from one of the authorities, or names no member or client); bad_option
-// (a path is empty, a time is negative).
+// (a path is empty, a time is negative, check_interval is more than a day).
 [[nodiscard]] result<std::shared_ptr<security>> load_tls(tls_options options);
 
 // "accept", "dial" or "only", for flags and configuration files. Errors: bad_option.

@@ -124,7 +124,9 @@ struct hello {
 
 // Why the accepting side refuses.
 struct refusal {
-  std::error_code code;  // wrong_cluster, wrong_node, unknown_peer, protocol_mismatch, busy or bad_frame
+  // wrong_cluster, wrong_node, unknown_peer, protocol_mismatch, busy, bad_certificate, tls_mismatch,
+  // not_allowed or bad_frame
+  std::error_code code;
   std::string text;
 };
 

@@ -34,7 +34,7 @@ struct tcp_options {
   std::size_t max_queued_bytes = std::size_t{64} << 20;  // of the ordinary lane
   std::size_t max_bulk_bytes = default_max_bulk_bytes;
   std::size_t max_queued_messages = 16384;         // per peer and lane
-  std::size_t max_incoming = 256;                  // connections accepted at a time
+  std::size_t max_incoming = 256;                  // connections of members, accepted at a time
   std::size_t max_guests = 16;                     // of those, from nodes that want to join
   std::chrono::milliseconds guest_timeout{10000};  // after a guest's last question
 
@@ -55,7 +55,11 @@ struct tcp_options {
   cluster_id named;
   host_lookup look_up;  // empty: getaddrinfo()
 
-  // TLS handshakes of members that connect here: so many at a time, and so many begin in a second.
+  // Where clients are served: connections that haven't sent their first four bytes, and at most a quarter of
+  // the descriptors that the process may have. The oldest makes room. Elsewhere max_incoming bounds them.
+  std::size_t max_silent = 16384;
+  // TLS handshakes of members that connect here: so many at a time, and so many begin in a second. Members in
+  // plain text are let in ten times as fast.
   std::size_t max_handshakes = 32;
   std::size_t handshakes_per_second = 50;
 

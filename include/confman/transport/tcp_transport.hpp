@@ -24,10 +24,11 @@ class tcp_engine;
 // One outgoing connection per peer to send on; what peers send arrives on connections they made.
 //
 // Thread safety: all methods must be called on `executor`, which must run one handler at a time (a strand, or
-// a context with one thread); the handlers run there too. Only names of hosts need threads: each look-up has
-// one, which blocks signals, and which neither stop() nor the destructor nor the end of the process waits
-// for. Lifetime: the executor's context must outlive this object. It may be destroyed, and so may its
-// context, with operations pending.
+// a context with one thread); the handlers run there too. Each look-up of a host's name has a thread, which
+// neither stop() nor the destructor nor the end of the process waits for. With options.tls or
+// options.on_client one more thread accepts connections, until stop(). These threads block signals. Lifetime:
+// the executor's context must outlive this object. It may be destroyed, and so may its context, with
+// operations pending.
 class tcp_transport {
  public:
   CONFMAN_DECL tcp_transport(asio::any_io_executor executor, tcp_options options);
@@ -37,13 +38,14 @@ class tcp_transport {
   // Takes the listen address, before anything else starts; nothing is accepted yet. Once. Where it is a name
   // whose look-up takes longer than 200 ms, or this node's own name and not known yet, the address is taken
   // later, and events say what is missing meanwhile. Errors: address_in_use; bad_address (here or of a peer);
-  // bad_option.
+  // bad_option; bad_certificate (options.tls names another node or cluster).
   [[nodiscard]] CONFMAN_DECL failure listen();
 
   // For a newcomer that has no data directory yet: which cluster the peers belong to. Blocks the calling
   // thread, which may be any, for at most a second where options.named says what to assume without an answer,
   // else 10 s. Sends `incarnation` along. Errors: stopped (soon after `cancelled` was set); wrong_cluster
-  // (they are of one that has a name, and this node knows none); timed_out (none answered).
+  // (they are of one that has a name, and this node knows none); bad_certificate, tls_mismatch; timed_out
+  // (none answered).
   [[nodiscard]] CONFMAN_DECL result<cluster_id> ask_cluster(incarnation_id incarnation,
                                                             const std::atomic<bool>& cancelled) const;
 

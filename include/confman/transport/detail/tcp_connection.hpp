@@ -14,37 +14,23 @@
 #include "confman/transport/detail/outbox.hpp"
 #include "confman/transport/detail/tcp_context.hpp"
 #include "confman/transport/framing.hpp"
+#include "confman/transport/stream.hpp"
 
 namespace confman::detail {
-
-// A view of buffers that live elsewhere: Asio copies its buffer sequence, and a vector's copy would allocate.
-template <class Buffer>
-class buffer_view {
- public:
-  buffer_view(const Buffer* begin, std::size_t size) noexcept : begin_(begin), end_(begin + size) {}
-  [[nodiscard]] const Buffer* begin() const noexcept { return begin_; }
-  [[nodiscard]] const Buffer* end() const noexcept { return end_; }
-
- private:
-  const Buffer* begin_;
-  const Buffer* end_;
-};
 
 // Belongs to a tcp_dial until the peer has welcomed this node, then to its tcp_link. Owned by its pending
 // operations as well, because their buffers are in it; whoever gives it up closes the socket, and the
 // handlers find that it is nobody's any more.
 struct tcp_connection {
   explicit tcp_connection(const asio::any_io_executor& executor)
-      : socket(executor), limit(executor), reader(max_greeting_bytes, 512) {}
+      : wire(executor), limit(executor), reader(max_greeting_bytes, 512) {}
 
   void close() {
-    std::error_code ignored;
-    if (socket.is_open()) end_for_children(socket.native_handle());
-    socket.close(ignored);
+    wire.close();
     limit.cancel();
   }
 
-  tcp_socket socket;
+  stream wire;
   asio::steady_timer limit;  // of the time until the welcome
   frame_reader reader;
   // Its bytes. Not in `buffers`: Asio looks at those of a write once more when that has ended, which may be

@@ -3,6 +3,7 @@
 
 #include <asio/any_io_executor.hpp>
 #include <asio/ip/tcp.hpp>
+#include <atomic>
 #include <chrono>
 #include <functional>
 #include <map>
@@ -16,7 +17,9 @@
 #include "confman/core/message.hpp"
 #include "confman/error.hpp"
 #include "confman/transport/concepts.hpp"
+#include "confman/transport/detail/repeat_filter.hpp"
 #include "confman/transport/framing.hpp"
+#include "confman/transport/security.hpp"
 #include "confman/transport/tcp_options.hpp"
 
 namespace confman::detail {
@@ -28,7 +31,7 @@ using tcp_socket = asio::ip::tcp::socket;
 
 // Who owns whom: the engine owns this, the links and the acceptor; links and sessions own this; pending
 // operations own their link, session or engine. Nothing here owns any of those, so there is no cycle. Used on
-// `executor` only.
+// `executor` only, but for what is constant or atomic.
 class tcp_context : public std::enable_shared_from_this<tcp_context> {
  public:
   CONFMAN_DECL tcp_context(asio::any_io_executor executor_in, tcp_options options_in);
@@ -36,6 +39,8 @@ class tcp_context : public std::enable_shared_from_this<tcp_context> {
   const asio::any_io_executor executor;
   const tcp_options options;
   const std::shared_ptr<name_lookup> names;
+  const std::shared_ptr<connection_counters> counters;  // never null
+  std::atomic<std::size_t> handed_over{0};              // connections on their way from the entrance
   cluster_id cluster;
   incarnation_id incarnation;
   std::string advertised;
@@ -65,6 +70,10 @@ class tcp_context : public std::enable_shared_from_this<tcp_context> {
   CONFMAN_DECL void found_at(node_id peer, std::string address);
   // Calls on_event later, unless the same text was reported within the last ten seconds.
   CONFMAN_DECL void report(failure event);
+  // Calls on_news now.
+  CONFMAN_DECL void tell(const event& news);
+  // Any thread.
+  void count_refusal(std::error_code why) const noexcept { counters->count_refusal(why); }
 
   // What this node says to `to` at the start of a connection.
   [[nodiscard]] CONFMAN_DECL hello greeting(node_id to) const;
@@ -74,7 +83,6 @@ class tcp_context : public std::enable_shared_from_this<tcp_context> {
  private:
   void schedule_notices();
   void deliver_notices();
-  [[nodiscard]] bool admit(const std::string& text);
 
   std::shared_ptr<const transport_handlers> handlers_;  // empty before start() and after stop()
   std::set<node_id> unreachable_;
@@ -82,7 +90,7 @@ class tcp_context : public std::enable_shared_from_this<tcp_context> {
   std::vector<failure> events_;
   std::map<node_id, std::string> found_at_;
   bool notices_scheduled_ = false;
-  std::map<std::string, std::chrono::steady_clock::time_point> reported_;
+  repeat_filter reported_{128};
 };
 
 // Options every connection gets; failures are of no consequence. The kernel's send queue is kept short: what
@@ -97,6 +105,14 @@ CONFMAN_DECL void end_for_children(tcp_socket::native_handle_type handle) noexce
 
 // For errors of the system that a person can mend: what to do, to follow the system's text. Else empty.
 [[nodiscard]] CONFMAN_DECL std::string advice(std::error_code error);
+
+// Whether the certificate of a connection, if it has one, is that of the node which its hello names. `where`:
+// for the message. Errors: bad_certificate.
+[[nodiscard]] CONFMAN_DECL failure check_certified(const tls_identity* certified, const hello& theirs,
+                                                   const std::string& where);
+
+// Of the other side; an IPv4 address as such, also where it has come to an IPv6 socket.
+[[nodiscard]] CONFMAN_DECL asio::ip::address remote_address(const tcp_socket& socket);
 
 // "1.2.3.4:5", for messages.
 [[nodiscard]] CONFMAN_DECL std::string endpoint_text(const asio::ip::tcp::endpoint& endpoint);

@@ -68,6 +68,7 @@ class tcp_dial : public std::enable_shared_from_this<tcp_dial> {
   void try_next();
   void on_connect(const connection_ptr& c, std::error_code error);
   void greet(const connection_ptr& c);
+  void say_hello(const connection_ptr& c);
   void read(const connection_ptr& c);
   void on_read(const connection_ptr& c, std::error_code error, std::size_t size);
   void on_frame(const connection_ptr& c, const frame& f);

@@ -37,7 +37,9 @@ class tcp_engine : public std::enable_shared_from_this<tcp_engine> {
 
  private:
   void begin_link(node_id peer, peer_addresses addresses);
-  void on_accepted(tcp_socket socket);
+  [[nodiscard]] failure check_own_certificate() const;
+  void observe_certificate();
+  void on_accepted(std::unique_ptr<stream> wire);
   [[nodiscard]] bool make_room();
   void on_peer(const hello& theirs, const asio::ip::address& from, bool again);
   void look_for_company();
@@ -51,7 +53,8 @@ class tcp_engine : public std::enable_shared_from_this<tcp_engine> {
   std::map<node_id, peer_addresses> addresses_;  // of the options, and what add_peer() said before start()
   std::map<node_id, std::shared_ptr<tcp_link>> links_;
   std::vector<std::weak_ptr<tcp_session>> sessions_;
-  bool reached_ = false;  // a peer has connected to this node
+  std::shared_ptr<void> observing_;  // options.tls
+  bool reached_ = false;             // a peer has connected to this node
   bool looks_for_company_ = false;
   int seconds_together_ = 0;  // a link of this node has been up for so long, and reached_ is false
   int seconds_alone_ = 0;     // none has

@@ -71,7 +71,6 @@ class tcp_link : public std::enable_shared_from_this<tcp_link> {
   void take_frames(const connection_ptr& c);
   void on_answer(const connection_ptr& c, const frame& f);
   void write_next();
-  [[nodiscard]] static std::error_code write_at_once(tcp_connection& c);
   void on_written(const connection_ptr& c, std::error_code error);
 
   [[nodiscard]] bool idle() const;
@@ -87,6 +86,7 @@ class tcp_link : public std::enable_shared_from_this<tcp_link> {
 
   std::shared_ptr<tcp_context> context_;
   node_id peer_;
+  std::shared_ptr<connection_counters::link> figures_;
   peer_addresses addresses_;
   std::optional<host_port> answered_;                      // where it last did, as it is written ...
   std::optional<asio::ip::tcp::endpoint> answered_there_;  // ... and in numbers

@@ -1,32 +1,40 @@
 // Where this node accepts connections.
 #pragma once
 
+#include <asio/executor_work_guard.hpp>
+#include <asio/io_context.hpp>
 #include <asio/ip/tcp.hpp>
 #include <asio/steady_timer.hpp>
 #include <cstdint>
-#include <functional>
-#include <list>
 #include <memory>
 #include <optional>
 #include <string>
 #include <system_error>
+#include <thread>
+#include <vector>
 
 #include "confman/transport/address.hpp"
 #include "confman/transport/detail/tcp_context.hpp"
+#include "confman/transport/detail/tcp_entrance.hpp"
 
 namespace confman::detail {
 
 // The listen address may be a name: then it is looked up, which nobody waits for longer than a moment, and
 // the port is taken as soon as the name is known.
+//
+// With clients or TLS the entrance has a thread of its own: however many connect, neither accepting them nor
+// their handshakes take the time of the transport's executor, and no member waits behind them for its turn
+// there.
 class tcp_listener : public std::enable_shared_from_this<tcp_listener> {
  public:
   CONFMAN_DECL explicit tcp_listener(std::shared_ptr<tcp_context> context);
 
   // Takes the address, or begins to look it up. Sets context.advertised. Once.
-  // Errors: address_in_use, bad_address.
+  // Errors: address_in_use, bad_address; the system's, if there can be no thread.
   [[nodiscard]] CONFMAN_DECL failure listen();
-  // Gives accepted connections to `accepted` from now on.
-  CONFMAN_DECL void start(std::function<void(tcp_socket)> accepted);
+  // Gives connections that may be members' to `accepted` from now on.
+  CONFMAN_DECL void start(tcp_entrance::member_handler accepted);
+  // The port is free when this returns.
   CONFMAN_DECL void stop();
   // listen() succeeded.
   [[nodiscard]] bool listening() const noexcept { return listening_; }
@@ -43,20 +51,31 @@ class tcp_listener : public std::enable_shared_from_this<tcp_listener> {
  private:
   using acceptor = asio::ip::tcp::acceptor;
 
+  struct own_loop {
+    asio::io_context io{1};
+    asio::executor_work_guard<asio::io_context::executor_type> work{io.get_executor()};
+    std::thread thread;
+  };
+
+  [[nodiscard]] failure make_entrance();
   [[nodiscard]] failure begin();
   [[nodiscard]] failure open_any(const host_addresses& found);
   [[nodiscard]] failure open_at(const asio::ip::tcp::endpoint& endpoint);
   [[nodiscard]] bool own_name() const;
   void look_up();
   void look_up_later(const failure& why);
-  void accept(acceptor& place);
-  void on_accept(acceptor& place, std::error_code error, tcp_socket socket);
+  void open_entrance();
 
   std::shared_ptr<tcp_context> context_;
   host_port wanted_;
   asio::steady_timer timer_;
-  std::list<acceptor> places_;  // whose addresses stay
-  std::function<void(tcp_socket)> accepted_;
+  std::unique_ptr<own_loop> loop_;  // null where the entrance runs on the transport's executor
+  std::shared_ptr<tcp_entrance> entrance_;
+  // As a pending accept would, this keeps the context of the transport's executor from running out of work.
+  std::optional<asio::any_io_executor> expecting_;
+  std::vector<acceptor> unopened_;  // listen, and the entrance doesn't have them yet
+  std::vector<asio::ip::tcp::endpoint> places_;
+  bool started_ = false;
   bool listening_ = false;
   bool stopped_ = false;
 };

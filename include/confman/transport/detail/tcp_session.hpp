@@ -11,6 +11,7 @@
 
 #include "confman/transport/detail/tcp_context.hpp"
 #include "confman/transport/framing.hpp"
+#include "confman/transport/stream.hpp"
 #include "confman/wire/gather_buffer.hpp"
 
 namespace confman::detail {
@@ -26,7 +27,7 @@ namespace confman::detail {
 //      time.
 class tcp_session : public std::enable_shared_from_this<tcp_session> {
  public:
-  CONFMAN_DECL tcp_session(std::shared_ptr<tcp_context> context, tcp_socket socket);
+  CONFMAN_DECL tcp_session(std::shared_ptr<tcp_context> context, std::unique_ptr<stream> wire);
 
   CONFMAN_DECL void start();
   CONFMAN_DECL void close();
@@ -60,7 +61,7 @@ class tcp_session : public std::enable_shared_from_this<tcp_session> {
   void fail(const failure& why);
 
   std::shared_ptr<tcp_context> context_;
-  tcp_socket socket_;
+  std::unique_ptr<stream> wire_;
   asio::steady_timer timer_;      // limits the wait for the hello, then for a guest's questions
   std::uint64_t timer_turn_ = 0;  // tells a wait that was begun anew from one that had already ended
   frame_reader reader_;

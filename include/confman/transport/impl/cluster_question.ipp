@@ -17,6 +17,11 @@
 
 namespace confman::detail {
 
+// Only a person can mend these.
+inline bool fault_of_tls(const failure& why) {
+  return why.code == errc::bad_certificate || why.code == errc::tls_mismatch;
+}
+
 // A question on a loop of its own, which ends with it.
 class cluster_question {
  public:
@@ -50,7 +55,7 @@ class cluster_question {
     if (cancelled.load(std::memory_order_relaxed)) return failure(errc::stopped);
     failure why(errc::timed_out, "no member that options.members names said which cluster this node joins");
     for (const auto& [peer, one] : contacts_) {
-      if (one.why.code == errc::wrong_cluster) why.code = one.why.code;
+      if (one.why.code == errc::wrong_cluster || fault_of_tls(one.why)) why.code = one.why.code;
       if (one.why) why.what += "; " + one.why.what;
     }
     return why;
@@ -65,8 +70,9 @@ class cluster_question {
   };
 
   [[nodiscard]] bool all_refuse() const {
-    return std::all_of(contacts_.begin(), contacts_.end(),
-                       [](const auto& c) { return c.second.why.code == errc::wrong_cluster; });
+    return std::all_of(contacts_.begin(), contacts_.end(), [](const auto& c) {
+      return c.second.why.code == errc::wrong_cluster || fault_of_tls(c.second.why);
+    });
   }
 
   void begin(node_id peer, contact& one) {
@@ -102,7 +108,8 @@ CONFMAN_DECL result<cluster_id> ask_cluster(tcp_options options, incarnation_id 
   const cluster_id named = options.named;
   cluster_question question(std::move(options), incarnation);
   result<cluster_id> answer = question.ask(std::chrono::milliseconds(named ? 1000 : 10000), cancelled);
-  if (answer || !named || cancelled.load(std::memory_order_relaxed)) return answer;
+  if (answer || !named || fault_of_tls(answer.error()) || cancelled.load(std::memory_order_relaxed))
+    return answer;
   return named;
 }
 

@@ -17,8 +17,9 @@ namespace detail {
 inline constexpr std::uint32_t hello_magic = 0x4E4D4643;  // "CFMN" as bytes
 
 // The reasons a refusal can carry, by their number on the wire (the index). Never reordered.
-inline constexpr errc refusal_reasons[] = {errc::bad_frame,    errc::wrong_cluster,     errc::wrong_node,
-                                           errc::unknown_peer, errc::protocol_mismatch, errc::busy};
+inline constexpr errc refusal_reasons[] = {errc::bad_frame,       errc::wrong_cluster,     errc::wrong_node,
+                                           errc::unknown_peer,    errc::protocol_mismatch, errc::busy,
+                                           errc::bad_certificate, errc::tls_mismatch,      errc::not_allowed};
 
 // Appends a frame around what `write_body` appends, then fills in length and checksum.
 template <class F>

@@ -19,9 +19,9 @@ inline constexpr std::size_t tls_record_bytes = 16384;  // of plain text, at mos
 inline constexpr std::size_t tls_turn_bytes = std::size_t{512} << 10;
 
 // A view of buffers that live elsewhere: Asio copies its buffer sequence, and a vector's copy would allocate.
-class buffer_list {
+class buffer_view {
  public:
-  explicit buffer_list(std::span<const asio::const_buffer> all) noexcept : all_(all) {}
+  explicit buffer_view(std::span<const asio::const_buffer> all) noexcept : all_(all) {}
   [[nodiscard]] const asio::const_buffer* begin() const noexcept { return all_.data(); }
   [[nodiscard]] const asio::const_buffer* end() const noexcept { return all_.data() + all_.size(); }
 
@@ -258,7 +258,7 @@ CONFMAN_DECL void stream::async_write(std::span<const asio::const_buffer> buffer
   if (channel_) return write_securely({buffers}, std::move(done));
   // The condition is here because Asio's default would cut the write into system calls of 64 KiB.
   asio::async_write(
-      socket_, buffer_list(buffers),
+      socket_, buffer_view(buffers),
       [](std::error_code error, std::size_t) { return error ? std::size_t{0} : std::size_t{1} << 30; },
       [done = std::move(done)](std::error_code error, std::size_t) { done(error); });
 }
@@ -270,7 +270,7 @@ CONFMAN_DECL std::error_code stream::write_now(std::vector<asio::const_buffer>& 
     error = encrypt_and_send(rest);
   } else {
     if (!socket_.non_blocking()) socket_.non_blocking(true, error);
-    if (!error) rest.offset = socket_.write_some(buffer_list(buffers), error);
+    if (!error) rest.offset = socket_.write_some(buffer_view(buffers), error);
     for (; !rest.buffers.empty() && rest.offset >= rest.buffers[0].size();
          rest.buffers = rest.buffers.subspan(1))
       rest.offset -= rest.buffers[0].size();

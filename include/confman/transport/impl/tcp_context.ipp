@@ -22,7 +22,8 @@ namespace confman::detail {
 CONFMAN_DECL tcp_context::tcp_context(asio::any_io_executor executor_in, tcp_options options_in)
     : executor(std::move(executor_in)),
       options(std::move(options_in)),
-      names(std::make_shared<name_lookup>(executor, options.look_up)) {}
+      names(std::make_shared<name_lookup>(executor, options.look_up)),
+      counters(options.counters ? options.counters : std::make_shared<connection_counters>()) {}
 
 CONFMAN_DECL void tcp_context::start(transport_handlers handlers) {
   handlers_ = std::make_shared<const transport_handlers>(std::move(handlers));
@@ -71,7 +72,7 @@ CONFMAN_DECL void tcp_context::found_at(node_id peer, std::string address) {
 }
 
 CONFMAN_DECL void tcp_context::report(failure event) {
-  if (!running() || !admit(event.what)) return;
+  if (!running() || !reported_.passes(event.what)) return;
   events_.push_back(std::move(event));
   schedule_notices();
 }
@@ -103,19 +104,8 @@ CONFMAN_DECL void tcp_context::deliver_notices() {
   if (!peers.empty()) end_batch();
 }
 
-CONFMAN_DECL bool tcp_context::admit(const std::string& text) {
-  constexpr std::chrono::seconds quiet{10};
-  constexpr std::size_t max_texts = 128;
-  const auto now = std::chrono::steady_clock::now();
-  const auto it = reported_.find(text);
-  if (it != reported_.end() && now - it->second < quiet) return false;
-  if (reported_.size() >= max_texts) {
-    for (auto old = reported_.begin(); old != reported_.end();)
-      old = now - old->second >= quiet ? reported_.erase(old) : std::next(old);
-    if (reported_.size() >= max_texts) return false;  // a flood of distinct texts: say no more for a while
-  }
-  reported_[text] = now;
-  return true;
+CONFMAN_DECL void tcp_context::tell(const event& news) {
+  if (handlers_ && handlers_->on_news) handlers_->on_news(news);
 }
 
 CONFMAN_DECL hello tcp_context::greeting(node_id to) const {
@@ -209,6 +199,24 @@ CONFMAN_DECL std::string advice(std::error_code error) {
     return "; this process needs more files at a time than it may have: raise the limit (ulimit -n, or "
            "LimitNOFILE of systemd)";
   return {};
+}
+
+CONFMAN_DECL failure check_certified(const tls_identity* certified, const hello& theirs,
+                                     const std::string& where) {
+  // A hello of a version that this build can't read names nobody, and is refused for that.
+  if (!certified || (certified->member && (certified->member == theirs.from || !theirs.from))) return {};
+  return {errc::bad_certificate, "a process at " + where + " speaks as node " +
+                                     std::to_string(theirs.from.value()) + ", with the certificate of " +
+                                     to_string(*certified) + ": give each member its own certificate"};
+}
+
+// Where [::] is listened at, IPv4 peers come as ::ffff:10.0.0.1, which nobody else calls them.
+CONFMAN_DECL asio::ip::address remote_address(const tcp_socket& socket) {
+  std::error_code ignored;
+  asio::ip::address from = socket.remote_endpoint(ignored).address();
+  if (from.is_v6() && from.to_v6().is_v4_mapped())
+    from = asio::ip::make_address_v4(asio::ip::v4_mapped, from.to_v6());
+  return from;
 }
 
 CONFMAN_DECL std::string endpoint_text(const asio::ip::tcp::endpoint& endpoint) {

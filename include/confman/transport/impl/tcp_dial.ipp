@@ -4,7 +4,6 @@
 #include <array>
 #include <asio/error.hpp>
 #include <asio/ip/address.hpp>
-#include <asio/write.hpp>
 #include <utility>
 
 #include "confman/transport/detail/name_lookup.hpp"
@@ -143,13 +142,13 @@ CONFMAN_DECL void tcp_dial::try_next() {
   // As early as can be, so that hardly any program that the host starts inherits it. async_connect() tells of
   // an error.
   std::error_code ignored;
-  c->socket.open(c->endpoint.protocol(), ignored);
+  c->wire.socket().open(c->endpoint.protocol(), ignored);
   if (!ignored) {
-    close_on_exec(c->socket.native_handle());
+    close_on_exec(c->wire.socket().native_handle());
     // The port from which this calls may be one that a member of this machine is to listen at.
-    c->socket.set_option(asio::socket_base::reuse_address(true), ignored);
+    c->wire.socket().set_option(asio::socket_base::reuse_address(true), ignored);
   }
-  c->socket.async_connect(
+  c->wire.socket().async_connect(
       c->endpoint, [self = shared_from_this(), c](std::error_code error) { self->on_connect(c, error); });
   timer_armed_ = false;
   timer_.cancel();
@@ -175,10 +174,10 @@ CONFMAN_DECL void tcp_dial::on_connect(const connection_ptr& c, std::error_code 
   if (!has(c)) return;
   if (error)
     return fail(c, {error, "can't connect to " + name(c->address) + ": " + error.message() + advice(error)});
-  if (met_itself(c->socket))
+  if (met_itself(c->wire.socket()))
     return fail(c, {asio::error::connection_refused,
                     "can't connect to " + name(c->address) + ": nobody listens there"});
-  tune_socket(c->socket, context_->options.dead_peer_timeout);
+  tune_socket(c->wire.socket(), context_->options.dead_peer_timeout);
   if (!greeting_) return greet(c);
   connected_.push_back(c);
   c->limit.expires_at(std::chrono::steady_clock::time_point::max());  // until it is its turn
@@ -214,16 +213,22 @@ CONFMAN_DECL void tcp_dial::fail(const connection_ptr& c, failure why) {
 CONFMAN_DECL void tcp_dial::greet(const connection_ptr& c) {
   greeting_ = c;
   limit(c, hello_time());
+  const std::shared_ptr<security>& tls = context_->options.tls;
+  if (!tls || tls->stage() == tls_stage::accept) return say_hello(c);
+  c->wire.async_open(tls, {}, [self = shared_from_this(), c](const failure& why) {
+    if (why) return self->fail(c, {why.code, "no TLS with " + self->name(c->address) + ": " + why.what});
+    if (self->has(c)) self->say_hello(c);
+  });
+}
+
+CONFMAN_DECL void tcp_dial::say_hello(const connection_ptr& c) {
   hello mine = context_->greeting(plan_.peer);
   mine.guest = plan_.guest;
   gather_buffer bytes;
   append_hello_frame(frame_kind::hello, mine, bytes);
   c->greeting = bytes.str();
-  asio::async_write(
-      c->socket, asio::buffer(c->greeting),
-      [self = shared_from_this(), c](std::error_code error, std::size_t) {
-        if (error) self->fail(c, {error, "can't send to " + self->name(c->address) + ": " + error.message()});
-      });
+  // If this fails, so does the read, after it has got the peer's reason.
+  c->wire.async_write(asio::buffer(c->greeting), [c](std::error_code) {});
   read(c);
 }
 
@@ -231,13 +236,15 @@ CONFMAN_DECL void tcp_dial::read(const connection_ptr& c) {
   const auto spans = c->reader.prepare();
   const std::array<asio::mutable_buffer, 2> buffers{asio::buffer(spans[0].data(), spans[0].size()),
                                                     asio::buffer(spans[1].data(), spans[1].size())};
-  c->socket.async_read_some(buffers, [self = shared_from_this(), c](std::error_code error, std::size_t size) {
+  c->wire.async_read_some(buffers, [self = shared_from_this(), c](std::error_code error, std::size_t size) {
     self->on_read(c, error, size);
   });
 }
 
 CONFMAN_DECL void tcp_dial::on_read(const connection_ptr& c, std::error_code error, std::size_t size) {
   if (!has(c)) return;
+  if (error && !c->wire.writable())
+    return fail(c, {error, "no TLS with " + name(c->address) + ": " + c->wire.explain(error).what});
   if (error)
     return fail(c, {error, "the connection to " + name(c->address) +
                                " ended before it was welcomed: " + error.message()});
@@ -269,6 +276,7 @@ CONFMAN_DECL void tcp_dial::on_welcome(const connection_ptr& c, hello theirs) {
   const cluster_id cluster = plan_.asks ? theirs.cluster : context_->cluster;
   hello_expectation ours{cluster, context_->options.self, plan_.peer, true, where};
   ours.least = context_->least_format;
+  if (failure other = check_certified(c->wire.peer(), theirs, where)) return fail(c, std::move(other));
   if (failure wrong = context_->check(theirs, ours)) return fail(c, std::move(wrong));
   if (theirs.guest && !plan_.guest)
     return fail(

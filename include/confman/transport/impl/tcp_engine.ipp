@@ -28,6 +28,9 @@ CONFMAN_DECL failure tcp_engine::listen() {
     return {errc::bad_option, "tcp_options.max_bulk_bytes is " + std::to_string(options.max_bulk_bytes) +
                                   ": it must be at least " + std::to_string(smallest_bulk_lane) +
                                   ", for one piece of a snapshot"};
+  if (options.max_handshakes == 0 || options.handshakes_per_second == 0)
+    return {errc::bad_option, "tcp_options.max_handshakes and handshakes_per_second must be at least 1"};
+  if (failure wrong = check_own_certificate()) return wrong;
   for (const auto& [peer, text] : options.peers) {
     if (peer == options.self) continue;
     result<host_port> address = parse_address(text);
@@ -36,6 +39,47 @@ CONFMAN_DECL failure tcp_engine::listen() {
     addresses_.emplace(peer, *std::move(address));
   }
   return listener_->listen();
+}
+
+CONFMAN_DECL failure tcp_engine::check_own_certificate() const {
+  const tcp_options& options = context_->options;
+  if (!options.tls) return {};
+  const tls_identity named = options.tls->self();
+  tls_identity wanted;
+  wanted.member = options.self;
+  wanted.cluster = options.cluster_name.empty() ? named.cluster : options.cluster_name;
+  if (named == wanted) return {};
+  return {errc::bad_certificate, "options.tls has the certificate of " + to_string(named) + ", but this is " +
+                                     to_string(wanted) +
+                                     ": give it its own, or correct options.self or options.cluster"};
+}
+
+CONFMAN_DECL void tcp_engine::observe_certificate() {
+  security* const tls = context_->options.tls.get();
+  if (!tls) return;
+  const auto note_expiry = [tls, counters = context_->counters] {
+    const security::expiry_times ends = tls->expiry();
+    counters->certificate_expiry = ends.certificate;
+    counters->authority_expiry = ends.authority;
+  };
+  const auto pass_on = [executor = context_->executor, weak = std::weak_ptr(context_)](const event& news) {
+    asio::post(executor, [weak, news] {
+      if (const auto context = weak.lock())
+        news.code ? context->report({news.code, news.what}) : context->tell(news);
+    });
+  };
+  note_expiry();
+  observing_ = tls->observe([note_expiry, pass_on](const event& news) {
+    note_expiry();
+    pass_on(news);
+  });
+  if (tls->stage() != tls_stage::only)
+    pass_on(
+        {severity::warning,
+         event_kind::security,
+         {},
+         "this member still accepts plain text, in which anybody may speak as a member: go on to the stage "
+         "'only' when all members dial with TLS"});
 }
 
 CONFMAN_DECL void tcp_engine::start(cluster_id cluster, incarnation_id incarnation,
@@ -50,8 +94,9 @@ CONFMAN_DECL void tcp_engine::start(cluster_id cluster, incarnation_id incarnati
     if (const auto self = weak.lock()) self->on_peer(theirs, from, again);
   };
   for (const auto& [peer, addresses] : addresses_) begin_link(peer, addresses);
-  listener_->start([weak](tcp_socket socket) {
-    if (const auto self = weak.lock()) self->on_accepted(std::move(socket));
+  observe_certificate();
+  listener_->start([weak](std::unique_ptr<stream> wire) {
+    if (const auto self = weak.lock()) self->on_accepted(std::move(wire));
   });
 }
 
@@ -64,6 +109,7 @@ CONFMAN_DECL void tcp_engine::begin_link(node_id peer, peer_addresses addresses)
 
 CONFMAN_DECL void tcp_engine::stop() {
   if (std::exchange(stopped_, true)) return;
+  observing_.reset();
   listener_->stop();
   company_timer_.cancel();
   for (const auto& [peer, link] : links_) link->stop();
@@ -135,6 +181,7 @@ CONFMAN_DECL void tcp_engine::remove_peer(node_id peer) {
   if (const auto it = links_.find(peer); it != links_.end()) {
     it->second->stop();
     links_.erase(it);
+    context_->counters->remove_peer(peer);
   }
   close_session(context_->incoming, peer);
   close_session(context_->guests, peer);
@@ -161,10 +208,10 @@ CONFMAN_DECL bool tcp_engine::connected(node_id peer) const noexcept {
   return it != links_.end() && it->second->member();
 }
 
-CONFMAN_DECL void tcp_engine::on_accepted(tcp_socket socket) {
+CONFMAN_DECL void tcp_engine::on_accepted(std::unique_ptr<stream> wire) {
   if (stopped_) return;
   if (!make_room()) return;
-  const auto session = std::make_shared<tcp_session>(context_, std::move(socket));
+  const auto session = std::make_shared<tcp_session>(context_, std::move(wire));
   sessions_.push_back(session);
   session->start();
 }
@@ -177,6 +224,7 @@ CONFMAN_DECL bool tcp_engine::make_room() {
     return !session || session->closed();
   });
   if (sessions_.size() < context_->options.max_incoming) return true;
+  context_->count_refusal(errc::busy);
   context_->report({errc::busy, "closed a connection at once: " + std::to_string(sessions_.size()) +
                                     " are open already; is something other than a member connecting?"});
   for (const auto& weak : sessions_) {

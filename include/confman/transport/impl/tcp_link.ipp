@@ -4,7 +4,6 @@
 #include <array>
 #include <asio/ip/udp.hpp>
 #include <asio/post.hpp>
-#include <asio/write.hpp>
 #include <string>
 #include <utility>
 #include <variant>
@@ -26,6 +25,7 @@ inline constexpr std::chrono::milliseconds watch_pause{50};
 CONFMAN_DECL tcp_link::tcp_link(std::shared_ptr<tcp_context> context, node_id peer, peer_addresses addresses)
     : context_(std::move(context)),
       peer_(peer),
+      figures_(context_->counters->add_peer(peer)),
       addresses_(std::move(addresses)),
       timer_(context_->executor),
       watch_timer_(context_->executor),
@@ -124,7 +124,7 @@ CONFMAN_DECL void tcp_link::heard(const host_port& advertised, const asio::ip::a
 
 CONFMAN_DECL asio::ip::address tcp_link::local_address() const {
   std::error_code ignored;
-  return connection_->socket.local_endpoint(ignored).address();
+  return connection_->wire.socket().local_endpoint(ignored).address();
 }
 
 CONFMAN_DECL std::optional<asio::ip::address> tcp_link::way_out(const asio::ip::tcp::endpoint& here) const {
@@ -192,6 +192,8 @@ CONFMAN_DECL void tcp_link::on_up(const connection_ptr& c) {
   }
   connection_ = c;
   guest_ = c->welcome.guest;
+  ++context_->counters->members;
+  figures_->connected = !guest_;
   answered_ = c->address;
   answered_there_ = c->endpoint;
   last_write_ = c->up_since;
@@ -235,14 +237,14 @@ CONFMAN_DECL void tcp_link::read(const connection_ptr& c) {
   const auto spans = c->reader.prepare();
   const std::array<asio::mutable_buffer, 2> buffers{asio::buffer(spans[0].data(), spans[0].size()),
                                                     asio::buffer(spans[1].data(), spans[1].size())};
-  c->socket.async_read_some(buffers, [self = shared_from_this(), c](std::error_code error, std::size_t size) {
+  c->wire.async_read_some(buffers, [self = shared_from_this(), c](std::error_code error, std::size_t size) {
     self->on_read(c, error, size);
   });
 }
 
 CONFMAN_DECL void tcp_link::on_read(const connection_ptr& c, std::error_code error, std::size_t size) {
   if (c != connection_) return;
-  if (error) return fail({error, "the connection to " + name() + " ended: " + error.message()});
+  if (error) return fail({error, "the connection to " + name() + " ended: " + c->wire.explain(error).what});
   c->reader.commit(size);
   take_frames(c);
   if (c == connection_) read(c);
@@ -279,7 +281,7 @@ CONFMAN_DECL void tcp_link::on_answer(const connection_ptr& c, const frame& f) {
 
 CONFMAN_DECL void tcp_link::write_next() {
   const connection_ptr c = connection_;
-  if (idle()) watch(watch_pause, resent_segments(c->socket));
+  if (idle()) watch(watch_pause, resent_segments(c->wire.socket()));
   last_write_ = std::chrono::steady_clock::now();
   c->in_flight = queue_.take();
   c->writing = true;
@@ -288,40 +290,24 @@ CONFMAN_DECL void tcp_link::write_next() {
     if (batch)
       batch->bytes.for_each_piece(
           {}, [&](std::string_view piece) { c->buffers.emplace_back(piece.data(), piece.size()); });
-  if (queue_.empty()) {
-    const std::error_code error = write_at_once(*c);
+  if (queue_.empty()) {  // mostly the socket takes all at once, and no handler has to run
+    const std::error_code error = c->wire.write_now(c->buffers);
     if (!error) return on_written(c, {});
     // Posted, since callers of flush() don't expect the connection to end within it.
     if (error != asio::error::would_block)
       return asio::post(context_->executor,
                         [self = shared_from_this(), c, error] { self->on_written(c, error); });
   }
-  // The condition is here because Asio's default would cut the write into system calls of 64 KiB.
-  asio::async_write(
-      c->socket, buffer_view(c->buffers.data(), c->buffers.size()),
-      [](std::error_code error, std::size_t) { return error ? std::size_t{0} : std::size_t{1} << 30; },
-      [self = shared_from_this(), c](std::error_code error, std::size_t) { self->on_written(c, error); });
-}
-
-// Mostly the socket takes all at once, and no handler has to run. would_block: the rest is in c.buffers.
-CONFMAN_DECL std::error_code tcp_link::write_at_once(tcp_connection& c) {
-  std::error_code error;
-  if (!c.socket.non_blocking()) c.socket.non_blocking(true, error);
-  if (error) return error;
-  std::size_t written = c.socket.write_some(buffer_view(c.buffers.data(), c.buffers.size()), error);
-  if (error) return error;
-  auto rest = c.buffers.begin();
-  for (; rest != c.buffers.end() && written >= rest->size(); ++rest) written -= rest->size();
-  if (rest == c.buffers.end()) return {};
-  *rest += written;
-  c.buffers.erase(c.buffers.begin(), rest);
-  return asio::error::would_block;
+  c->wire.async_write(c->buffers,
+                      [self = shared_from_this(), c](std::error_code error) { self->on_written(c, error); });
 }
 
 CONFMAN_DECL void tcp_link::on_written(const connection_ptr& c, std::error_code error) {
   if (c != connection_) return;  // drop_connection() has already counted its portion out
-  if (error) return fail({error, "can't send to " + name() + ": " + error.message()});
+  if (error) return fail({error, "can't send to " + name() + ": " + c->wire.explain(error).what});
   c->writing = false;
+  for (const auto& batch : c->in_flight)
+    if (batch) figures_->sent_bytes.fetch_add(batch->bytes.size(), std::memory_order_relaxed);
   queue_.give_back(std::move(c->in_flight));
   flush();
 }
@@ -336,7 +322,7 @@ CONFMAN_DECL void tcp_link::watch(std::chrono::milliseconds since, std::uint32_t
   watch_timer_.expires_after(watch_pause);
   watch_timer_.async_wait([self = shared_from_this(), c = connection_, since, resent](std::error_code error) {
     if (error || c != self->connection_) return;
-    const sign_of_life sign = acknowledged(c->socket, since, resent);
+    const sign_of_life sign = acknowledged(c->wire.socket(), since, resent);
     if (sign == sign_of_life::missing) self->doubt();
     if (sign == sign_of_life::awaited) self->watch(since + watch_pause, resent);
   });
@@ -351,7 +337,11 @@ CONFMAN_DECL void tcp_link::doubt() {
 CONFMAN_DECL void tcp_link::drop_connection() {
   watch_timer_.cancel();
   // The portion in flight stays with the connection until its handler has run.
-  if (const connection_ptr c = std::exchange(connection_, nullptr)) c->close();
+  if (const connection_ptr c = std::exchange(connection_, nullptr)) {
+    c->close();
+    --context_->counters->members;
+    figures_->connected = false;
+  }
   queue_.clear();
 }
 

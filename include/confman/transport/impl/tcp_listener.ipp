@@ -4,12 +4,15 @@
 #include <asio/error.hpp>
 #include <asio/ip/address.hpp>
 #include <asio/ip/v6_only.hpp>
+#include <asio/post.hpp>
 #include <cerrno>
 #include <chrono>
+#include <new>
 #include <optional>
 #include <utility>
 
 #include "confman/transport/detail/name_lookup.hpp"
+#include "confman/transport/detail/quiet_thread.hpp"
 #include "confman/transport/detail/tcp_listener.hpp"
 
 namespace confman::detail {
@@ -26,9 +29,34 @@ CONFMAN_DECL bool tcp_listener::own_name() const {
 }
 
 CONFMAN_DECL failure tcp_listener::listen() {
-  failure error = begin();
+  failure error = entrance_ ? failure() : make_entrance();
+  if (!error) error = begin();
   listening_ = !error;
   return error;
+}
+
+CONFMAN_DECL failure tcp_listener::make_entrance() try {
+  if (!context_->options.tls && !context_->options.on_client) {
+    entrance_ = std::make_shared<tcp_entrance>(context_->executor, context_);
+    return {};
+  }
+  auto loop = std::make_unique<own_loop>();
+  auto entrance = std::make_shared<tcp_entrance>(loop->io.get_executor(), context_);
+  loop->thread = start_quiet_thread([&io = loop->io] {
+    name_this_thread("confman port");
+    while (!io.stopped()) {
+      try {
+        io.run();
+      } catch (const std::bad_alloc&) {  // costs the connection that was at hand
+      }
+    }
+  });
+  loop_ = std::move(loop);
+  entrance_ = std::move(entrance);
+  return {};
+} catch (const std::system_error& error) {
+  return {error.code(), "can't start the thread that accepts connections: " + error.code().message() +
+                            advice(error.code())};
 }
 
 CONFMAN_DECL failure tcp_listener::begin() {
@@ -67,7 +95,7 @@ CONFMAN_DECL failure tcp_listener::open_any(const host_addresses& found) {
 CONFMAN_DECL failure tcp_listener::open_at(const asio::ip::tcp::endpoint& endpoint) {
   const std::string where = "listen address " + endpoint_text(endpoint) + ": ";
   std::error_code error;
-  acceptor place(context_->executor);
+  acceptor place(entrance_->executor());
   place.open(endpoint.protocol(), error);
   if (!error) {
     close_on_exec(place.native_handle());
@@ -82,8 +110,9 @@ CONFMAN_DECL failure tcp_listener::open_at(const asio::ip::tcp::endpoint& endpoi
     const auto bound = place.local_endpoint(error);
     wanted_.port = bound.port();
     if (context_->options.advertise.empty()) context_->advertised = endpoint_text(bound);
-    places_.push_back(std::move(place));
-    if (accepted_) accept(places_.back());
+    places_.push_back(bound);
+    unopened_.push_back(std::move(place));
+    if (started_) open_entrance();
     return {};
   }
   if (error == asio::error::address_in_use)
@@ -100,20 +129,39 @@ CONFMAN_DECL failure tcp_listener::open_at(const asio::ip::tcp::endpoint& endpoi
   return {error, where + error.message() + advice(error)};
 }
 
-CONFMAN_DECL void tcp_listener::start(std::function<void(tcp_socket)> accepted) {
-  accepted_ = std::move(accepted);
-  for (acceptor& place : places_) accept(place);
+CONFMAN_DECL void tcp_listener::start(tcp_entrance::member_handler accepted) {
+  started_ = true;
+  entrance_->hand_members_to(std::move(accepted));
+  if (loop_) expecting_ = asio::prefer(context_->executor, asio::execution::outstanding_work.tracked);
+  open_entrance();
   if (places_.empty()) look_up();
+}
+
+CONFMAN_DECL void tcp_listener::open_entrance() {
+  for (acceptor& place : std::exchange(unopened_, {})) {
+    if (loop_)
+      asio::post(loop_->io,
+                 [to = entrance_, ready = std::move(place)]() mutable { to->accept_at(std::move(ready)); });
+    else
+      entrance_->accept_at(std::move(place));
+  }
 }
 
 CONFMAN_DECL void tcp_listener::stop() {
   stopped_ = true;
   timer_.cancel();
-  std::error_code ignored;
-  for (acceptor& place : places_) {
-    end_for_children(place.native_handle());
-    place.close(ignored);
+  for (acceptor& place : unopened_) end_for_children(place.native_handle());
+  unopened_.clear();
+  if (loop_) {
+    asio::post(loop_->io, [entrance = entrance_] { entrance->stop(); });
+    loop_->work.reset();
+    loop_->thread.join();
+  } else if (entrance_) {
+    entrance_->stop();
   }
+  entrance_.reset();
+  loop_.reset();
+  expecting_.reset();
 }
 
 CONFMAN_DECL void tcp_listener::look_up() {
@@ -141,8 +189,7 @@ CONFMAN_DECL std::optional<asio::ip::address> tcp_listener::only_loopback() cons
   // Who writes localhost, or tells peers another address, wants no port open to other machines: there may be
   // a tunnel before it.
   if (!not_numeric || !own_name() || wanted_.host == "localhost" || places_.size() != 1) return std::nullopt;
-  std::error_code ignored;
-  const asio::ip::address here = places_.front().local_endpoint(ignored).address();
+  const asio::ip::address here = places_.front().address();
   return here.is_loopback() ? std::optional(here) : std::nullopt;
 }
 
@@ -158,34 +205,10 @@ CONFMAN_DECL failure tcp_listener::unreached(const asio::ip::address& local, boo
                 std::to_string(wanted_.port)};
   }
   if (!for_long || places_.empty()) return {};
-  std::error_code ignored;
   return {errc::bad_address, who + " reaches others, but nobody reaches it: it listens at " +
-                                 endpoint_text(places_.front().local_endpoint(ignored)) +
-                                 " and tells the others to come to " + context_->advertised +
+                                 endpoint_text(places_.front()) + " and tells the others to come to " +
+                                 context_->advertised +
                                  ". Is that its address for them, and does a firewall let the port in?"};
-}
-
-CONFMAN_DECL void tcp_listener::accept(acceptor& place) {
-  place.async_accept(context_->executor,
-                     [self = shared_from_this(), &place](std::error_code error, tcp_socket socket) {
-                       self->on_accept(place, error, std::move(socket));
-                     });
-}
-
-CONFMAN_DECL void tcp_listener::on_accept(acceptor& place, std::error_code error, tcp_socket socket) {
-  if (stopped_) return;
-  if (!error) {
-    accepted_(std::move(socket));
-    if (!stopped_) accept(place);
-    return;
-  }
-  context_->report(
-      {error, "can't accept a connection: " + error.message() + advice(error) + ". It tries again"});
-  // Out of descriptors, say: without a pause this would spin.
-  const auto pause = std::make_shared<asio::steady_timer>(context_->executor, std::chrono::milliseconds(100));
-  pause->async_wait([self = shared_from_this(), pause, &place](std::error_code) {
-    if (!self->stopped_) self->accept(place);
-  });
 }
 
 }  // namespace confman::detail

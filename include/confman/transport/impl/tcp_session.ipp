@@ -3,7 +3,6 @@
 #include <array>
 #include <asio/buffer.hpp>
 #include <asio/error.hpp>
-#include <asio/write.hpp>
 #include <iterator>
 #include <utility>
 #include <variant>
@@ -13,33 +12,29 @@
 
 namespace confman::detail {
 
-CONFMAN_DECL tcp_session::tcp_session(std::shared_ptr<tcp_context> context, tcp_socket socket)
+CONFMAN_DECL tcp_session::tcp_session(std::shared_ptr<tcp_context> context, std::unique_ptr<stream> wire)
     : context_(std::move(context)),
-      socket_(std::move(socket)),
+      wire_(std::move(wire)),
       timer_(context_->executor),
-      reader_(max_greeting_bytes, max_greeting_bytes) {
-  std::error_code ignored;
-  from_ = socket_.remote_endpoint(ignored).address();
-  // Where [::] is listened at, IPv4 peers come as ::ffff:10.0.0.1, which nobody else calls them.
-  if (from_.is_v6() && from_.to_v6().is_v4_mapped())
-    from_ = asio::ip::make_address_v4(asio::ip::v4_mapped, from_.to_v6());
-  where_ = from_.to_string();
-}
+      reader_(max_greeting_bytes, max_greeting_bytes),
+      from_(remote_address(wire_->socket())),
+      where_(from_.to_string()) {}
 
 CONFMAN_DECL void tcp_session::start() {
-  tune_socket(socket_, context_->options.dead_peer_timeout);
+  tune_socket(wire_->socket(), context_->options.dead_peer_timeout);
   timer_.expires_after(context_->options.hello_timeout);
   timer_.async_wait([self = shared_from_this()](std::error_code error) {
-    if (!error && !self->admitted_) self->close();
+    if (error || self->admitted_ || self->closed_) return;
+    if (!self->refused_) self->context_->count_refusal(errc::timed_out);
+    self->close();
   });
   read();
 }
 
 CONFMAN_DECL void tcp_session::close() {
   if (std::exchange(closed_, true)) return;
-  std::error_code ignored;
-  end_for_children(socket_.native_handle());
-  socket_.close(ignored);
+  if (admitted_) --context_->counters->members;
+  wire_->close();
   timer_.cancel();
 }
 
@@ -47,13 +42,14 @@ CONFMAN_DECL void tcp_session::read() {
   const auto spans = reader_.prepare();
   const std::array<asio::mutable_buffer, 2> buffers{asio::buffer(spans[0].data(), spans[0].size()),
                                                     asio::buffer(spans[1].data(), spans[1].size())};
-  socket_.async_read_some(buffers, [self = shared_from_this()](std::error_code error, std::size_t size) {
+  wire_->async_read_some(buffers, [self = shared_from_this()](std::error_code error, std::size_t size) {
     self->on_read(error, size);
   });
 }
 
 CONFMAN_DECL void tcp_session::on_read(std::error_code error, std::size_t size) {
   if (closed_) return;
+  if (error && !wire_->writable()) return fail(wire_->explain(error));
   if (error) return close();     // the link to this peer notices and reports; here there is nothing to lose
   if (refused_) return close();  // nothing may follow a refused hello
   reader_.commit(size);
@@ -74,6 +70,7 @@ CONFMAN_DECL void tcp_session::on_hello(const frame& f) {
   if (f.kind != frame_kind::hello) return fail({errc::bad_frame, "the first frame is no hello"});
   result<hello> theirs = decode_hello(f.body);
   if (!theirs) return refuse(theirs.error());
+  if (failure other = check_certified(wire_->peer(), *theirs, where_)) return refuse(other);
   if (asks_for_cluster(*theirs)) return tell_cluster(*theirs);
   hello_expectation ours;
   ours.cluster = context_->cluster;
@@ -126,6 +123,7 @@ CONFMAN_DECL bool tcp_session::room_for_guest() {
 CONFMAN_DECL void tcp_session::admit(hello theirs) {
   peer_ = std::move(theirs);
   admitted_ = true;
+  ++context_->counters->members;
   timer_.cancel();
   const bool again = take_place(guest_ ? context_->guests : context_->incoming);
   if (guest_)
@@ -180,6 +178,7 @@ CONFMAN_DECL void tcp_session::expect_question() {
 
 CONFMAN_DECL void tcp_session::refuse(const failure& why) {
   refused_ = true;
+  context_->count_refusal(why.code);
   append_refusal_frame(why, answer_);
   context_->report({why.code, "refused a connection: " + why.what});
   answer(true);
@@ -190,15 +189,14 @@ CONFMAN_DECL void tcp_session::answer(bool then_close) {
   answering_ = true;
   answer_bytes_ = answer_.str();
   answer_.clear();
-  asio::async_write(socket_, asio::buffer(answer_bytes_),
-                    [self = shared_from_this(), then_close](std::error_code error, std::size_t) {
-                      self->answering_ = false;
-                      if (error) return self->close();
-                      if (!then_close || self->closed_) return;
-                      std::error_code ignored;
-                      self->socket_.shutdown(tcp_socket::shutdown_send,
-                                             ignored);  // hello_timeout ends the rest
-                    });
+  wire_->async_write(
+      asio::buffer(answer_bytes_), [self = shared_from_this(), then_close](std::error_code error) {
+        self->answering_ = false;
+        if (error) return self->close();
+        if (!then_close || self->closed_) return;
+        std::error_code ignored;
+        self->wire_->socket().shutdown(tcp_socket::shutdown_send, ignored);  // hello_timeout ends the rest
+      });
 }
 
 CONFMAN_DECL void tcp_session::send_answer(const message& m) {
@@ -231,6 +229,7 @@ CONFMAN_DECL void tcp_session::on_message_frame(const frame& f) {
 CONFMAN_DECL void tcp_session::fail(const failure& why) {
   const std::string who = admitted_ ? "node " + std::to_string(peer_.from.value()) + " at " + where_
                                     : "a connection from " + where_;
+  if (!admitted_ && !refused_) context_->count_refusal(why.code);
   context_->report({why.code, who + " was closed: " + why.what});
   close();
 }

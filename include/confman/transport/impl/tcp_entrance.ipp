@@ -1,0 +1,281 @@
+#pragma once
+
+#include <sys/resource.h>
+
+#include <algorithm>
+#include <asio/error.hpp>
+#include <asio/post.hpp>
+#include <cstdint>
+#include <utility>
+
+#include "confman/transport/detail/tcp_entrance.hpp"
+#include "confman/wire/archive.hpp"
+
+namespace confman::detail {
+
+inline constexpr std::size_t max_waiting_for_turn = 64;
+// So many connections in plain text cost as much as one handshake.
+inline constexpr int plain_turns_per_handshake = 10;
+
+// Whatever connects must leave the member descriptors for its log.
+inline std::size_t room_for_silent(const tcp_options& options) {
+  std::size_t room = options.on_client ? options.max_silent : options.max_incoming;
+  if (rlimit files{}; ::getrlimit(RLIMIT_NOFILE, &files) == 0)
+    room = static_cast<std::size_t>(std::min<rlim_t>(room, files.rlim_cur / 4));
+  return std::max<std::size_t>(room, 1);
+}
+
+CONFMAN_DECL tcp_entrance::tcp_entrance(asio::any_io_executor executor, std::shared_ptr<tcp_context> context)
+    : executor_(std::move(executor)),
+      context_(std::move(context)),
+      max_silent_(room_for_silent(context_->options)),
+      turn_timer_(executor_),
+      deadline_timer_(executor_),
+      pause_timer_(executor_) {}
+
+CONFMAN_DECL void tcp_entrance::accept_at(asio::ip::tcp::acceptor place) {
+  accept(places_.emplace_back(std::move(place)));
+}
+
+CONFMAN_DECL void tcp_entrance::stop() {
+  stopped_ = true;
+  std::error_code ignored;
+  for (auto& place : places_) {
+    end_for_children(place.native_handle());
+    place.close(ignored);
+  }
+  while (!all_.empty()) drop(arrival_ptr(all_.front()));
+  turn_timer_.cancel();
+  deadline_timer_.cancel();
+  pause_timer_.cancel();
+}
+
+// --- until the first bytes ---
+
+CONFMAN_DECL void tcp_entrance::accept(asio::ip::tcp::acceptor& place) {
+  place.async_accept(executor_,
+                     [self = shared_from_this(), &place](std::error_code error, tcp_socket socket) {
+                       self->on_accept(place, error, std::move(socket));
+                     });
+}
+
+CONFMAN_DECL void tcp_entrance::on_accept(asio::ip::tcp::acceptor& place, std::error_code error,
+                                          tcp_socket socket) {
+  if (stopped_) return;
+  if (!error) {
+    accept(place);
+    return arrive(std::move(socket));
+  }
+  report({error, "can't accept a connection: " + error.message() + advice(error) + ". It tries again"});
+  // Out of descriptors, say: without a pause this would spin. All places share the pause.
+  if (pause_timer_.expiry() <= clock::now()) pause_timer_.expires_after(std::chrono::milliseconds(100));
+  pause_timer_.async_wait([self = shared_from_this(), &place](std::error_code) {
+    if (!self->stopped_) self->accept(place);
+  });
+}
+
+CONFMAN_DECL void tcp_entrance::arrive(tcp_socket socket) {
+  close_on_exec(socket.native_handle());
+  std::error_code error;
+  socket.non_blocking(true, error);
+  if (error) return;
+  const auto a = std::make_shared<arrival>(std::move(socket));
+  a->from = remote_address(a->socket);
+  a->place = all_.insert(all_.end(), a);
+  read_first(a);
+  if (all_.size() - waiting_.size() - shaking_.size() > max_silent_) {
+    const arrival_ptr oldest = *std::ranges::find_if(all_, [this](const arrival_ptr& one) {
+      return std::ranges::count(waiting_, one) + std::ranges::count(shaking_, one) == 0;
+    });
+    crowd_out(oldest, std::to_string(max_silent_) + " are open that haven't said who they are");
+  }
+  watch_deadlines();
+}
+
+CONFMAN_DECL void tcp_entrance::read_first(const arrival_ptr& a) {
+  std::error_code error;
+  while (!error && a->size < a->bytes.size())
+    a->size += a->socket.read_some(asio::buffer(a->bytes) + a->size, error);
+  if (!error) return sort(a);
+  if (error != asio::error::would_block) return drop(a);  // a probe of the port
+  a->socket.async_wait(tcp_socket::wait_read, [self = shared_from_this(), a](std::error_code ended) {
+    if (a->gone) return;
+    if (ended) return self->drop(a);
+    self->read_first(a);
+  });
+}
+
+CONFMAN_DECL void tcp_entrance::sort(const arrival_ptr& a) {
+  const tcp_options& options = context_->options;
+  const bool client = a->first() == client_preamble;
+  std::error_code error;
+  const int descriptor = a->socket.release(error);
+  if (error) return drop(a);
+  if (client && options.on_client) {
+    forget(a);
+    return options.on_client(descriptor);
+  }
+  a->wire = std::make_unique<stream>(executor_);
+  if (a->wire->adopt(descriptor, a->first())) return drop(a);
+  if (client) return refuse(a, {errc::not_allowed, "it is a client, and this member serves none"});
+  if (begins_tls(a->first())) return options.tls ? wait_for_turn(a) : open(a);
+  if (options.tls && options.tls->stage() == tls_stage::only) return open(a);  // which refuses it
+  if (load_integer<std::uint32_t>(a->bytes.data()) <= max_greeting_bytes) return wait_for_turn(a);
+  context_->count_refusal(errc::bad_frame);
+  report({errc::bad_frame, "a connection from " + a->from.to_string() +
+                               " was closed: it began with no hello: is the other side a confman member? "
+                               "check the address and port"});
+  drop(a);
+}
+
+// --- turns ---
+
+CONFMAN_DECL std::map<asio::ip::address, std::size_t> tcp_entrance::crowds(
+    const std::vector<arrival_ptr>& all) {
+  std::map<asio::ip::address, std::size_t> count;
+  for (const arrival_ptr& a : all) ++count[a->from];
+  return count;
+}
+
+// Of the address that has the fewest, the newest: under a flood the older ones have been given up.
+CONFMAN_DECL tcp_entrance::arrival_ptr tcp_entrance::most_modest(const std::vector<arrival_ptr>& among) {
+  auto count = crowds(among);
+  return *std::ranges::min_element(among.rbegin(), among.rend(), {},
+                                   [&](const arrival_ptr& a) { return count[a->from]; });
+}
+
+// Of the address that has the most, the oldest.
+CONFMAN_DECL tcp_entrance::arrival_ptr tcp_entrance::most_pressing(const std::vector<arrival_ptr>& among) {
+  auto count = crowds(among);
+  return *std::ranges::max_element(among, {}, [&](const arrival_ptr& a) { return count[a->from]; });
+}
+
+CONFMAN_DECL void tcp_entrance::wait_for_turn(const arrival_ptr& a) {
+  waiting_.push_back(a);
+  if (waiting_.size() > max_waiting_for_turn)
+    crowd_out(most_pressing(waiting_), "more arrive than members would make");
+  if (!turn_armed_) give_turns();
+}
+
+CONFMAN_DECL void tcp_entrance::give_turns() {
+  const tcp_options& options = context_->options;
+  const clock::duration pause =
+      clock::duration(std::chrono::seconds(1)) / static_cast<std::int64_t>(options.handshakes_per_second);
+  const clock::duration burst = pause * static_cast<std::int64_t>(options.max_handshakes - 1);
+  while (!waiting_.empty()) {
+    const clock::time_point now = clock::now();
+    if (paid_until_ > now + burst) return give_turns_at(paid_until_ - burst);
+    const arrival_ptr next = most_modest(waiting_);
+    const bool tls = begins_tls(next->first());
+    if (tls && shaking_.size() >= options.max_handshakes) {
+      const arrival_ptr slow = most_pressing(shaking_);
+      if (now - slow->since < options.hello_timeout / 4) return give_turns_at(now + pause);
+      crowd_out(slow, std::to_string(shaking_.size()) + " TLS handshakes are under way");
+    }
+    paid_until_ = std::max(paid_until_, now) + (tls ? pause : pause / plain_turns_per_handshake);
+    if (!tls) {
+      hand_over(next);
+      continue;
+    }
+    std::erase(waiting_, next);
+    shaking_.push_back(next);
+    open(next);
+  }
+}
+
+CONFMAN_DECL void tcp_entrance::give_turns_at(clock::time_point then) {
+  turn_armed_ = true;
+  turn_timer_.expires_at(then);
+  turn_timer_.async_wait([self = shared_from_this()](std::error_code) {
+    self->turn_armed_ = false;
+    self->give_turns();
+  });
+}
+
+CONFMAN_DECL void tcp_entrance::open(const arrival_ptr& a) {
+  tune_socket(a->wire->socket(), context_->options.dead_peer_timeout);
+  a->wire->async_accept(context_->options.tls, [self = shared_from_this(), a](const failure& why) {
+    if (a->gone) return;
+    if (!why) return self->hand_over(a);
+    if (why.code.category() != confman_category()) return self->drop(a);  // it has left
+    self->refuse(a, why);
+  });
+}
+
+// --- leaving ---
+
+CONFMAN_DECL void tcp_entrance::hand_over(const arrival_ptr& a) {
+  if (context_->handed_over >= context_->options.max_incoming)
+    return crowd_out(a, "this member hasn't got to those before it");
+  if (a->wire->move_to(context_->executor)) return drop(a);
+  forget(a);
+  ++context_->handed_over;
+  asio::post(context_->executor, [context = context_, to = on_member_, wire = std::move(a->wire)]() mutable {
+    --context->handed_over;
+    to(std::move(wire));
+  });
+}
+
+CONFMAN_DECL void tcp_entrance::refuse(const arrival_ptr& a, const failure& why) {
+  std::erase(shaking_, a);
+  context_->count_refusal(why.code);
+  const failure told(why.code, "node " + std::to_string(context_->options.self.value()) +
+                                   " refused a connection from " + a->from.to_string() + ": " + why.what);
+  report(told);
+  const auto finish = [self = shared_from_this(), a](std::error_code error) {
+    if (a->gone || error) return self->drop(a);
+    a->wire->async_finish([self, a](std::error_code) { self->drop(a); });
+  };
+  if (!a->wire->writable()) return finish({});  // TLS has said why
+  gather_buffer frame;
+  append_refusal_frame(why, frame);
+  a->refusal = frame.str();
+  a->wire->async_write(asio::buffer(a->refusal), finish);
+}
+
+CONFMAN_DECL void tcp_entrance::crowd_out(const arrival_ptr& a, const std::string& because) {
+  context_->count_refusal(errc::busy);
+  report({errc::busy, "closed a connection from " + a->from.to_string() + ": " + because +
+                          "; is something other than a member or a client connecting?"});
+  drop(a);
+}
+
+CONFMAN_DECL void tcp_entrance::forget(const arrival_ptr& a) {
+  a->gone = true;
+  std::erase(waiting_, a);
+  std::erase(shaking_, a);
+  all_.erase(a->place);
+}
+
+CONFMAN_DECL void tcp_entrance::drop(const arrival_ptr& a) {
+  if (a->gone) return;
+  std::error_code ignored;
+  if (a->socket.is_open()) end_for_children(a->socket.native_handle());
+  a->socket.close(ignored);
+  if (a->wire) a->wire->close();
+  forget(a);
+}
+
+CONFMAN_DECL void tcp_entrance::watch_deadlines() {
+  if (all_.empty() || std::exchange(deadline_armed_, true)) return;
+  deadline_timer_.expires_at(all_.front()->since + context_->options.hello_timeout);
+  deadline_timer_.async_wait([self = shared_from_this()](std::error_code) {
+    self->deadline_armed_ = false;
+    const clock::time_point too_old = clock::now() - self->context_->options.hello_timeout;
+    while (!self->all_.empty() && self->all_.front()->since <= too_old) {
+      const arrival_ptr late = self->all_.front();
+      const bool refused = late->wire && (!late->refusal.empty() || !late->wire->writable());
+      if (!refused) self->context_->count_refusal(errc::timed_out);
+      self->drop(late);
+    }
+    self->watch_deadlines();
+  });
+}
+
+CONFMAN_DECL void tcp_entrance::report(failure event) {
+  if (!told_.passes(event.what)) return;
+  asio::post(context_->executor,
+             [context = context_, event = std::move(event)]() mutable { context->report(std::move(event)); });
+}
+
+}  // namespace confman::detail
