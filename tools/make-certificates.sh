@@ -12,9 +12,9 @@
 #
 # Example: make-certificates.sh certs shop 1 2 3 admin/ann reader
 #
-# The authority is ca.crt and ca.key in DIRECTORY, valid for ten years. It is made if it isn't there, and never
-# replaced. Other files are replaced: to renew a certificate, name it again. Each machine needs its own two
-# files and ca.crt. Whoever has ca.key can speak as anybody: keep it off the members. Keys are ECDSA P-256.
+# The authority is ca.crt and ca.key in DIRECTORY, valid for ten years. It is made if it isn't there, and
+# never replaced. Other files are: to renew a certificate, name it again. Each machine needs its own two files
+# and ca.crt. Whoever has ca.key can speak as anybody: keep it off the members. Keys are ECDSA P-256.
 set -euo pipefail
 export LC_ALL=C
 
@@ -80,7 +80,7 @@ if [ ! -e ca.crt ] && [ ! -e ca.key ]; then
   certify ca "confman ${cluster:0:32} authority $(openssl rand -hex 4)" 3650 \
     'basicConstraints=critical,CA:TRUE\nkeyUsage=critical,keyCertSign,cRLSign'
 fi
-[ -r ca.crt ] && [ -r ca.key ] ||
+[[ -r ca.crt && -r ca.key ]] ||
   die "can't read both ca.crt and ca.key in $directory: run this where the authority was made" 1
 
 for who in "${words[@]:2}"; do

@@ -1,0 +1,187 @@
+#include "certificate.hpp"
+
+#include <strings.h>
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <ctime>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+namespace confman::detail::tls {
+namespace {
+
+constexpr std::string_view scheme = "confman://";
+constexpr std::size_t max_part_bytes = 128;
+constexpr const char* wanted_names =
+    "URI:confman://CLUSTER/member/ID or URI:confman://CLUSTER/client/ROLE[/NAME] as its subject alternative "
+    "name";
+
+// A stranger's text, fit for a log line.
+std::string shown(std::string_view text) {
+  std::string clean(text.substr(0, 200));
+  for (char& c : clean)
+    if (c < ' ' || c > '~') c = '?';
+  return clean;
+}
+
+std::optional<std::string> decode_part(std::string_view text) {
+  std::string part;
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    auto byte = static_cast<unsigned char>(text[i]);
+    if (byte == '%') {
+      const char* digits = text.data() + i + 1;
+      if (i + 2 >= text.size() || std::from_chars(digits, digits + 2, byte, 16).ptr != digits + 2)
+        return std::nullopt;
+      i += 2;
+    }
+    if (byte < ' ' || byte == 0x7F) return std::nullopt;
+    part += static_cast<char>(byte);
+  }
+  if (part.empty() || part.size() > max_part_bytes) return std::nullopt;
+  return part;
+}
+
+// `path`: what follows the scheme.
+std::optional<tls_identity> parse_name(std::string_view path) {
+  std::vector<std::string> parts;
+  for (std::size_t begin = 0; begin <= path.size();) {
+    const std::size_t end = std::min(path.find('/', begin), path.size());
+    std::optional<std::string> part = decode_part(path.substr(begin, end - begin));
+    if (!part || parts.size() == 4) return std::nullopt;
+    parts.push_back(*std::move(part));
+    begin = end + 1;
+  }
+  if (parts.size() < 3) return std::nullopt;
+  tls_identity who;
+  who.cluster = parts[0];
+  if (parts[1] == "client") {
+    who.role = parts[2];
+    if (parts.size() == 4) who.name = parts[3];
+    return who;
+  }
+  std::uint64_t id = 0;
+  const char* const last = parts[2].data() + parts[2].size();
+  if (parts[1] != "member" || parts.size() != 3 || std::from_chars(parts[2].data(), last, id).ptr != last ||
+      id == 0)
+    return std::nullopt;
+  who.member = node_id(id);
+  return who;
+}
+
+result<tls_identity> name_in(X509* certificate) {
+  const owned<GENERAL_NAMES> names(
+      static_cast<GENERAL_NAMES*>(X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr)));
+  std::vector<std::string_view> ours;
+  for (int i = 0; i < sk_GENERAL_NAME_num(names.get()); ++i) {
+    const GENERAL_NAME* name = sk_GENERAL_NAME_value(names.get(), i);
+    if (name->type != GEN_URI) continue;
+    const ASN1_STRING* uri = name->d.uniformResourceIdentifier;
+    const std::string_view text(reinterpret_cast<const char*>(ASN1_STRING_get0_data(uri)),
+                                static_cast<std::size_t>(ASN1_STRING_length(uri)));
+    if (text.size() >= scheme.size() && ::strncasecmp(text.data(), scheme.data(), scheme.size()) == 0)
+      ours.push_back(text);
+  }
+  if (ours.empty())
+    return failure(errc::bad_certificate,
+                   std::string("names no member and no client: issue one with ") + wanted_names);
+  if (ours.size() > 1)
+    return failure(errc::bad_certificate, "has several names, " + shown(ours[0]) + " and " + shown(ours[1]) +
+                                              ": issue one for each");
+  if (std::optional<tls_identity> who = parse_name(ours[0].substr(scheme.size()))) return *std::move(who);
+  return failure(errc::bad_certificate, "has the name " + shown(ours[0]) + ": issue one with " +
+                                            wanted_names +
+                                            ", with an id from 1 up and parts of 1 to 128 bytes");
+}
+
+std::int64_t seconds_of(const ASN1_TIME* time) {
+  std::tm parts{};
+  return ASN1_TIME_to_tm(time, &parts) == 1 ? ::timegm(&parts) : 0;
+}
+
+validity validity_of(const X509* certificate) {
+  return {seconds_of(X509_get0_notBefore(certificate)), seconds_of(X509_get0_notAfter(certificate))};
+}
+
+std::string text_of(const X509_NAME* name) {
+  std::array<char, 256> text{};
+  return "'" + shown(X509_NAME_oneline(name, text.data(), text.size()) ? text.data() : "") + "'";
+}
+
+std::string why_not(X509_STORE_CTX* check) {
+  const int error = X509_STORE_CTX_get_error(check);
+  const X509* at = X509_STORE_CTX_get_current_cert(check);
+  if (!at) at = X509_STORE_CTX_get0_cert(check);
+  const std::string which = X509_STORE_CTX_get_error_depth(check) == 0
+                                ? ""
+                                : "is from the authority " + text_of(X509_get_subject_name(at)) + ", which ";
+  switch (error) {
+    case X509_V_ERR_CERT_HAS_EXPIRED:
+      return which + "expired on " + date_text(validity_of(at).until) +
+             ": renew it, or correct this machine's clock";
+    case X509_V_ERR_CERT_NOT_YET_VALID:
+      return which + "is not valid before " + date_text(validity_of(at).from) +
+             ": wait, or correct the clock of this machine or of the one that issued it";
+    case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT:
+    case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
+    case X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
+    case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
+    case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
+    case X509_V_ERR_CERT_SIGNATURE_FAILURE:
+      return "is from the authority " + text_of(X509_get_issuer_name(at)) +
+             ", which is not trusted here: use one from the cluster's authority, or add that one to the file "
+             "of authorities";
+    case X509_V_ERR_INVALID_PURPOSE:
+      return which +
+             "is not meant for this use: a member's needs the extended key usages serverAuth and clientAuth, "
+             "a client's clientAuth";
+    default:
+      return which + "can't be used (" + X509_verify_cert_error_string(error) + "): issue another";
+  }
+}
+
+}  // namespace
+
+result<verified> verify(X509_STORE_CTX* check) {
+  const bool valid = X509_verify_cert(check) == 1;
+  X509* const certificate = X509_STORE_CTX_get0_cert(check);
+  const result<tls_identity> who = name_in(certificate);
+  if (!valid)
+    return failure(errc::bad_certificate, (who ? "for " + to_string(*who) + " " : "") + why_not(check));
+  if (!who) {
+    X509_STORE_CTX_set_error(check, X509_V_ERR_CERT_REJECTED);
+    return who.error();
+  }
+  STACK_OF(X509)* const chain = X509_STORE_CTX_get0_chain(check);
+  verified found{*who, validity_of(certificate), validity_of(sk_X509_value(chain, sk_X509_num(chain) - 1))};
+  for (int i = 1; i < sk_X509_num(chain); ++i)
+    if (const validity one = validity_of(sk_X509_value(chain, i)); one.until < found.authority.until)
+      found.authority = one;
+  return found;
+}
+
+result<verified> verify(SSL_CTX* context, X509* certificate, STACK_OF(X509) * chain,
+                        security::side shown_by) {
+  const auto check = made(X509_STORE_CTX_new());
+  if (X509_STORE_CTX_init(check.get(), SSL_CTX_get_cert_store(context), certificate, chain) != 1 ||
+      X509_STORE_CTX_set_default(check.get(),
+                                 shown_by == security::side::dials ? "ssl_client" : "ssl_server") != 1)
+    throw std::bad_alloc();
+  X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(check.get()),
+                                   SSL_CTX_get_security_level(context));
+  result<verified> found = verify(check.get());
+  ERR_clear_error();
+  return found;
+}
+
+std::string date_text(std::int64_t seconds) {
+  const std::time_t time = seconds;
+  std::tm parts{};
+  std::array<char, 64> text{};
+  if (!::gmtime_r(&time, &parts)) return "an impossible date";
+  return {text.data(), std::strftime(text.data(), text.size(), "%Y-%m-%d %H:%M:%S UTC", &parts)};
+}
+
+}  // namespace confman::detail::tls

@@ -1,0 +1,209 @@
+#include "credentials.hpp"
+
+#include <fcntl.h>
+#include <openssl/pem.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <string_view>
+#include <system_error>
+#include <vector>
+
+#include "channel.hpp"
+
+namespace confman::detail::tls {
+namespace {
+
+constexpr off_t max_file_bytes = 1 << 20;
+
+// One of the three, for messages.
+struct file_name {
+  const char* kind;
+  const std::string& path;
+
+  [[nodiscard]] failure fault(const std::string& what) const {
+    return {errc::bad_certificate, std::string("the ") + kind + " file '" + path + "' " + what};
+  }
+};
+
+failure unreadable(const file_name& file, int error) {
+  return file.fault(
+      "can't be read: " + std::generic_category().message(error) +
+      (error == EACCES ? "; let user " + std::to_string(::geteuid()) + " read it" : "; check the path"));
+}
+
+failure read_open_file(int descriptor, const file_name& file, std::string& text) {
+  struct stat status {};
+  if (::fstat(descriptor, &status) != 0) return unreadable(file, errno);
+  if (!S_ISREG(status.st_mode)) return file.fault("is a directory, a pipe or a device: name a PEM file");
+  if (status.st_size > max_file_bytes) return file.fault("is larger than 1 MiB: name a PEM file");
+  text.resize(static_cast<std::size_t>(status.st_size));
+  std::size_t size = 0;
+  while (size < text.size()) {
+    const ssize_t got = ::read(descriptor, text.data() + size, text.size() - size);
+    if (got == 0) break;
+    if (got < 0 && errno != EINTR) return unreadable(file, errno);
+    if (got > 0) size += static_cast<std::size_t>(got);
+  }
+  text.resize(size);
+  return size == 0 ? file.fault("is empty: copy it again") : failure();
+}
+
+failure read_file(const file_name& file, std::string& text) {
+  const int descriptor = ::open(file.path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);  // a pipe would block
+  if (descriptor < 0) return unreadable(file, errno);
+  failure error = read_open_file(descriptor, file, text);
+  ::close(descriptor);
+  return error;
+}
+
+bool has(std::string_view text, std::string_view part) {
+  return text.find(part) != std::string_view::npos;
+}
+
+// The file has nothing of the kind that is wanted: says what it has. `command`: of openssl, for that kind.
+failure not_found(const file_name& file, std::string_view text, const std::string& command) {
+  if (!has(text, "-----BEGIN") && text[0] == 0x30)  // an ASN.1 sequence
+    return file.fault("is binary, not PEM: convert it with `openssl " + command +
+                      " -inform DER -in FILE -out NEW`, or with `openssl pkcs12 -nodes` if it is a .p12");
+  if (!has(text, "-----BEGIN"))
+    return file.fault("is no PEM file: it has no line that begins with -----BEGIN");
+  if (has(text, "CERTIFICATE REQUEST-----"))
+    return file.fault("holds a request for a certificate: have the authority sign it, and name the result");
+  if (command == "x509" && has(text, "PRIVATE KEY-----"))
+    return file.fault("holds a private key and no certificate: are the paths swapped?");
+  if (command == "pkey" && !has(text, "PRIVATE KEY-----"))
+    return file.fault("holds no private key: are the paths swapped?");
+  return file.fault("is damaged, or holds something else: copy it again, with its line ends");
+}
+
+owned<BIO> reader_of(const std::string& text) {
+  return made(BIO_new_mem_buf(text.data(), static_cast<int>(text.size())));
+}
+
+// Without this OpenSSL would ask at the terminal.
+int no_passphrase(char* /*buffer*/, int /*size*/, int /*writing*/, void* asked) {
+  if (asked) *static_cast<bool*>(asked) = true;
+  return -1;
+}
+
+result<std::vector<owned<X509>>> parse_certificates(const file_name& file, const std::string& text) {
+  const owned<BIO> in = reader_of(text);
+  std::vector<owned<X509>> all;
+  ERR_clear_error();
+  while (owned<X509> next{PEM_read_bio_X509_AUX(in.get(), nullptr, no_passphrase, nullptr)})
+    all.push_back(std::move(next));
+  const bool at_end = ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
+  const std::string reason = take_error();
+  if (!at_end) return file.fault("is damaged or cut short (" + reason + "): copy it again");
+  if (all.empty()) return not_found(file, text, "x509");
+  return {std::move(all)};
+}
+
+result<owned<EVP_PKEY>> parse_key(const file_name& file, const std::string& text) {
+  bool encrypted = false;
+  owned<EVP_PKEY> key(PEM_read_bio_PrivateKey(reader_of(text).get(), nullptr, no_passphrase, &encrypted));
+  ERR_clear_error();
+  if (key) return {std::move(key)};
+  if (!encrypted) return not_found(file, text, "pkey");
+  return file.fault(
+      "is encrypted: write it without a passphrase (`openssl pkey -in FILE -out NEW`), readable by this user "
+      "alone");
+}
+
+owned<SSL_CTX> make_context() {
+  owned<SSL_CTX> context = made(SSL_CTX_new(TLS_method()));
+  SSL_CTX* const c = context.get();
+  // AES-128 is the fastest where processors have instructions for it, and as strong as the keys.
+  if (SSL_CTX_set_min_proto_version(c, TLS1_3_VERSION) != 1 || SSL_CTX_set_max_proto_version(c, 0) != 1 ||
+      SSL_CTX_set_ciphersuites(
+          c, "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256") != 1)
+    throw std::bad_alloc();
+  SSL_CTX_set_security_level(c, std::max(SSL_CTX_get_security_level(c), 2));  // RSA from 2,048 bits, no SHA-1
+  // SSL_VERIFY_PEER alone would let in whoever shows no certificate.
+  SSL_CTX_set_verify(c, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
+  SSL_CTX_set_cert_verify_callback(c, verify_for_channel, nullptr);
+  SSL_CTX_set_max_cert_list(c, 32L << 10);
+  // A resumed session would skip the check of the certificate, which may be trusted no longer.
+  SSL_CTX_set_session_cache_mode(c, SSL_SESS_CACHE_OFF);
+  SSL_CTX_set_num_tickets(c, 0);
+  SSL_CTX_set_mode(c, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
+  // An intermediate authority in the file is trusted as it stands, without its root.
+  X509_STORE_set_flags(SSL_CTX_get_cert_store(c), X509_V_FLAG_PARTIAL_CHAIN);
+  return context;
+}
+
+// A member dials and accepts; a client only dials.
+result<verified> verify_own(SSL_CTX* context) {
+  STACK_OF(X509)* chain = nullptr;
+  SSL_CTX_get0_chain_certs(context, &chain);
+  X509* const own = SSL_CTX_get0_certificate(context);
+  result<verified> found = verify(context, own, chain, security::side::dials);
+  if (found && found->who.member) return verify(context, own, chain, security::side::accepts);
+  return found;
+}
+
+}  // namespace
+
+std::string file_contents::digest() const {
+  std::string all;
+  for (const std::string* text : {&certificate, &key, &authority}) {
+    std::array<unsigned char, EVP_MAX_MD_SIZE> one{};
+    unsigned size = 0;
+    if (EVP_Digest(text->data(), text->size(), one.data(), &size, EVP_sha256(), nullptr) != 1)
+      throw std::bad_alloc();
+    all.append(one.begin(), one.begin() + size);
+  }
+  return all;
+}
+
+result<file_contents> read_files(const tls_options& paths) {
+  file_contents files;
+  if (failure f = read_file({"certificate", paths.certificate}, files.certificate)) return f;
+  if (failure f = read_file({"key", paths.key}, files.key)) return f;
+  if (failure f = read_file({"authority", paths.authority}, files.authority)) return f;
+  return {std::move(files)};
+}
+
+result<std::shared_ptr<const credentials>> make_credentials(const file_contents& files,
+                                                            const tls_options& paths) {
+  const file_name certificate_file{"certificate", paths.certificate}, key_file{"key", paths.key};
+  const auto chain = parse_certificates(certificate_file, files.certificate);
+  if (!chain) return chain.error();
+  const auto key = parse_key(key_file, files.key);
+  if (!key) return key.error();
+  const auto authorities = parse_certificates({"authority", paths.authority}, files.authority);
+  if (!authorities) return authorities.error();
+
+  // The key says which is the own one: people join the files in either order.
+  const auto own = std::ranges::find_if(
+      *chain, [&](const owned<X509>& one) { return X509_check_private_key(one.get(), key->get()) == 1; });
+  ERR_clear_error();
+  if (own == chain->end())
+    return key_file.fault("is not the key of the certificate in '" + paths.certificate +
+                          "': install the two files that were made together");
+
+  owned<SSL_CTX> context = make_context();
+  bool taken = SSL_CTX_use_certificate(context.get(), own->get()) == 1 &&
+               SSL_CTX_use_PrivateKey(context.get(), key->get()) == 1;
+  for (const owned<X509>& one : *chain)
+    taken = taken && (one == *own || SSL_CTX_add1_chain_cert(context.get(), one.get()) == 1);
+  if (!taken)
+    return certificate_file.fault(
+        "can't be used (" + take_error() +
+        "): issue one with an ECDSA key, or RSA of 2,048 bits or more, and SHA-256");
+  for (const owned<X509>& one : *authorities)
+    if (X509_STORE_add_cert(SSL_CTX_get_cert_store(context.get()), one.get()) != 1) throw std::bad_alloc();
+
+  const result<verified> found = verify_own(context.get());
+  if (!found)
+    return failure(errc::bad_certificate, "'" + paths.certificate + "', checked against '" + paths.authority +
+                                              "': the certificate " + found.error().what);
+  return std::make_shared<const credentials>(
+      credentials{std::move(context), *found, files.authority, files.digest()});
+}
+
+}  // namespace confman::detail::tls

@@ -1,0 +1,260 @@
+// The security that load_tls() makes: renews its credentials, and tells of them.
+#include "confman/tls.hpp"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <condition_variable>
+#include <ctime>
+#include <filesystem>
+#include <list>
+#include <mutex>
+#include <optional>
+#include <thread>
+#include <utility>
+
+#include "channel.hpp"
+#include "confman/transport/detail/quiet_thread.hpp"
+#include "credentials.hpp"
+
+namespace confman {
+namespace detail::tls {
+namespace {
+
+// Files that have changed are taken when they are still the same so much later: a certificate and its key are
+// not replaced at one moment, and a file of authorities that is half written may lack one.
+constexpr std::chrono::milliseconds settling_time{1000};
+constexpr std::int64_t seconds_between_warnings = 24 * 3600;
+
+// Subscriptions share this, since they may outlive the security.
+struct observer_list {
+  std::mutex mutex;  // held during calls
+  std::list<std::function<void(const event&)>> all;
+};
+
+// Calls a function, which says when it is to be called again.
+class repeating_thread {
+ public:
+  repeating_thread(std::chrono::milliseconds first, std::function<std::chrono::milliseconds()> work)
+      : work_(std::move(work)), thread_(start_quiet_thread([this, first] { run(first); })) {}
+  ~repeating_thread() {
+    {
+      const std::lock_guard lock(mutex_);
+      ending_ = true;
+    }
+    wake_.notify_one();
+    thread_.join();
+  }
+  // This is a child of the process that has the thread.
+  [[nodiscard]] bool forked() const noexcept { return ::getpid() != process_; }
+
+ private:
+  void run(std::chrono::milliseconds pause) {
+    name_this_thread("confman tls");
+    std::unique_lock lock(mutex_);
+    while (!wake_.wait_for(lock, pause, [this] { return ending_; })) {
+      lock.unlock();
+      try {
+        pause = work_();
+      } catch (const std::bad_alloc&) {  // there is a next time
+      }
+      lock.lock();
+    }
+  }
+
+  const pid_t process_ = ::getpid();
+  std::function<std::chrono::milliseconds()> work_;
+  std::mutex mutex_;
+  std::condition_variable wake_;
+  bool ending_ = false;
+  std::thread thread_;
+};
+
+class file_security final : public security {
+ public:
+  file_security(tls_options options, std::shared_ptr<const credentials> first)
+      : options_(std::move(options)), current_(std::make_shared<current_credentials>(std::move(first))) {}
+  ~file_security() override { leave_parents_thread(); }
+
+  std::unique_ptr<secure_channel> make_channel(side which) override {
+    watch_files();
+    return tls::make_channel(current_, which);
+  }
+
+  [[nodiscard]] tls_identity self() const override { return current_->get()->own.who; }
+  [[nodiscard]] tls_stage stage() const noexcept override { return options_.stage; }
+  [[nodiscard]] expiry_times expiry() const override {
+    const auto now = current_->get();
+    return {now->own.own.until, now->own.authority.until};
+  }
+
+  failure reload() override {
+    const std::lock_guard lock(loading_);
+    complained_of_.clear();
+    failure error = take(read_files(options_));
+    warn_if_due();
+    return error;
+  }
+
+  std::shared_ptr<void> observe(std::function<void(const event&)> observer) override {
+    watch_files();
+    const std::lock_guard loading(loading_);
+    if (const std::optional<event> warning = expiry_warning()) {
+      observer(*warning);
+      note_warning(*warning);
+    }
+    std::unique_lock lock(observers_->mutex);
+    const auto place = observers_->all.insert(observers_->all.end(), std::move(observer));
+    lock.unlock();
+    return {observers_.get(), [list = observers_, place](void*) {
+              const std::lock_guard leaving(list->mutex);
+              list->all.erase(place);
+            }};
+  }
+
+ private:
+  // From the first use on, and not from loading: a server may fork in between.
+  void watch_files() {
+    if (options_.check_interval.count() == 0) return;
+    const std::lock_guard lock(starting_);
+    leave_parents_thread();
+    if (watcher_) return;
+    try {
+      watcher_ = std::make_unique<repeating_thread>(options_.check_interval, [this] { return look(); });
+    } catch (const std::system_error&) {  // no thread to be had now: the next connection tries again
+    }
+  }
+
+  // A child can neither join the thread nor destroy what it waits on.
+  void leave_parents_thread() noexcept {
+    if (watcher_ && watcher_->forked()) (void)watcher_.release();  // NOLINT(bugprone-unused-return-value)
+  }
+
+  std::chrono::milliseconds look() {
+    const std::lock_guard lock(loading_);
+    const result<file_contents> files = read_files(options_);
+    const std::string state = files ? files->digest() : files.error().what;
+    const bool settled = std::exchange(last_seen_, state) == state;
+    if (!settled && state != current_->get()->digest) return std::min(settling_time, options_.check_interval);
+    (void)take(files);  // again and again: a certificate that isn't valid yet will be
+    warn_if_due();
+    return options_.check_interval;
+  }
+
+  failure take(const result<file_contents>& files) {
+    failure error = files ? renew(*files) : files.error();
+    if (std::exchange(complained_of_, error.what) != error.what && error)
+      tell({severity::warning, event_kind::security, error.code,
+            "the certificate and the authorities in use stay, since the files can't be used: " + error.what});
+    return error;
+  }
+
+  failure renew(const file_contents& files) {
+    const auto before = current_->get();
+    if (files.digest() == before->digest) return {};
+    const auto next = make_credentials(files, options_);
+    if (!next) return next.error();
+    const verified& now = (*next)->own;
+    if (now.who.cluster != before->own.who.cluster || now.who.member != before->own.who.member)
+      return {errc::bad_certificate, "'" + options_.certificate + "' is the certificate of " +
+                                         to_string(now.who) + ", but this is " + to_string(before->own.who) +
+                                         ": install its own"};
+    current_->replace(*next);
+    warned_at_ = 0;
+    tell({severity::info,
+          event_kind::security,
+          {},
+          "new connections use what '" + options_.certificate + "' and '" + options_.authority +
+              "' hold now: the certificate is valid until " + date_text(now.own.until)});
+    return {};
+  }
+
+  [[nodiscard]] std::optional<event> expiry_warning() const {
+    const auto in_use = current_->get();
+    const std::int64_t now = std::time(nullptr);
+    const auto soon = [&](const validity& v) {
+      return v.until - now <= std::min<std::int64_t>(options_.warn_before.count(), (v.until - v.from) / 4);
+    };
+    const validity &own = in_use->own.own, &authority = in_use->own.authority;
+    if (!soon(own) && !soon(authority)) return std::nullopt;
+    const bool of_own = soon(own) && own.until <= authority.until;
+    const std::int64_t end = of_own ? own.until : authority.until;
+    const std::string which = of_own ? "the certificate in '" : "the authority of the certificate in '";
+    return event{now < end ? severity::warning : severity::error, event_kind::security, errc::bad_certificate,
+                 which + options_.certificate + (now < end ? "' expires on " : "' expired on ") +
+                     date_text(end) + ", and nobody talks to " + to_string(in_use->own.who) +
+                     " after that: replace the files, which needs no restart"};
+  }
+
+  void warn_if_due() {
+    const std::optional<event> warning = expiry_warning();
+    if (!warning ||
+        (warning->severity == warned_of_ && std::time(nullptr) - warned_at_ < seconds_between_warnings))
+      return;
+    note_warning(*warning);
+    tell(*warning);
+  }
+
+  void note_warning(const event& warning) {
+    warned_at_ = std::time(nullptr);
+    warned_of_ = warning.severity;
+  }
+
+  void tell(const event& news) {
+    const std::lock_guard lock(observers_->mutex);
+    for (const auto& observer : observers_->all) observer(news);
+  }
+
+  const tls_options options_;
+  const std::shared_ptr<current_credentials> current_;
+  const std::shared_ptr<observer_list> observers_ = std::make_shared<observer_list>();
+
+  std::mutex loading_;         // held while files are read; guards the next four
+  std::string last_seen_;      // the files' digest at the last look, or why there was none
+  std::string complained_of_;  // is not said again
+  std::int64_t warned_at_ = 0;
+  severity warned_of_ = severity::info;
+
+  std::mutex starting_;                        // guards the next
+  std::unique_ptr<repeating_thread> watcher_;  // the last, so that it ends first
+};
+
+}  // namespace
+}  // namespace detail::tls
+
+result<std::shared_ptr<security>> load_tls(tls_options options) {
+  for (const auto& [name, path] :
+       {std::pair("certificate", &options.certificate), std::pair("key", &options.key),
+        std::pair("authority", &options.authority)}) {
+    if (path->empty())
+      return failure(errc::bad_option, std::string("TLS needs a certificate, its key and the authority's "
+                                                   "certificate, but no ") +
+                                           name + " file is named");
+    std::error_code stays;
+    if (const auto absolute = std::filesystem::absolute(*path, stays); !stays) *path = absolute.string();
+  }
+  if (options.check_interval.count() < 0 || options.check_interval > std::chrono::hours(24) ||
+      options.warn_before.count() < 0)
+    return failure(errc::bad_option,
+                   "tls_options.check_interval must be from 0 to 24 hours, and warn_before 0 or more");
+  // OpenSSL would free its tables at exit, under the threads of a map that is still there.
+  if (OPENSSL_init_ssl(OPENSSL_INIT_NO_ATEXIT, nullptr) != 1)
+    return failure(errc::bad_option,
+                   "OpenSSL can't start (" + detail::tls::take_error() + "): check its openssl.cnf");
+  const auto files = detail::tls::read_files(options);
+  if (!files) return files.error();
+  const auto first = detail::tls::make_credentials(*files, options);
+  if (!first) return first.error();
+  return std::shared_ptr<security>(std::make_shared<detail::tls::file_security>(std::move(options), *first));
+}
+
+result<tls_stage> parse_tls_stage(std::string_view text) {
+  if (text == "accept") return tls_stage::accept;
+  if (text == "dial") return tls_stage::dial;
+  if (text == "only") return tls_stage::only;
+  return failure(errc::bad_option, "'" + std::string(text) +
+                                       "' is no stage of TLS: write accept, dial or only; a cluster in plain "
+                                       "text takes them in this order");
+}
+
+}  // namespace confman
