@@ -24,6 +24,7 @@
 #include "confman/impl/config_map_parts.hpp"
 #include "confman/live_session.hpp"
 #include "confman/map/map_reader.hpp"
+#include "confman/metrics.hpp"
 #include "confman/options.hpp"
 #include "confman/runtime/any_node.hpp"
 #include "confman/runtime/client_session.hpp"
@@ -129,6 +130,10 @@ class any_config_map : public past_reads<any_config_map>,
 
   // As of the end of the queue's last turn: it may follow the completion of an operation by a moment.
   [[nodiscard]] node_status status() const { return node_->status(); }
+  // What this member has measured, see confman/metrics.hpp; confman/prometheus.hpp makes text of it. A copy
+  // of some kilobytes that never waits for the disk or the network. Also before the start and after the end.
+  // In a child process it has only `id` and `keys`.
+  [[nodiscard]] CONFMAN_DECL confman::metrics metrics() const;
   // Why the map ended or did not start; nothing if all is well.
   [[nodiscard]] failure last_failure() const { return node_->last_failure(); }
 
@@ -532,7 +537,8 @@ class basic_config_map : public any_config_map {
   // no event comes any more. May be called within any callback. Waits for another member to take over where
   // this one leads (some milliseconds, an election timeout at most), for the disk write that is under way,
   // for work on a snapshot to notice (at most a block of it), for replaced states to be freed, and for
-  // on_event if that runs on another thread.
+  // on_event or on_log if that runs on another thread. A map without an executor gives on_log up to a second
+  // for the events that are left.
   ~basic_config_map() = default;
 };
 
@@ -560,5 +566,6 @@ extern template class basic_config_map<tcp_transport, file_storage>;
 #include "confman/impl/config_map_blocking.ipp"
 #include "confman/impl/config_map_clients.ipp"
 #include "confman/impl/config_map_coordination.ipp"
+#include "confman/impl/config_map_metrics.ipp"
 #include "confman/impl/config_map_settings.ipp"
 #endif

@@ -76,7 +76,7 @@ enum class queue_kind : std::uint8_t {
   mailbox,              // requests that the member's thread has not seen yet: options.max_pending_requests
   writes,               // that wait for their outcome: the same
   reads,                // that wait until the state is fresh enough: the same
-  uncommitted_entries,  // of the log: the same
+  uncommitted_entries,  // of a leader's log: the same
   uncommitted_bytes,    // options.max_uncommitted_bytes
   state,                // bytes of the map: options.max_state_bytes
   events,               // that wait for on_event and on_log
@@ -110,17 +110,17 @@ struct peer_metrics {
   // Of this member's connection to it. With a transport of your own: see metrics::counts_connections.
   bool connected = false;
   std::uint64_t sent_bytes = 0;
-  // From a heartbeat or an append to its answer, in the times when this member led. An append's includes the
-  // follower's sync.
+  // From a heartbeat to its answer, in the times when this member led.
   histogram round_trip;
 
   // Only a leader knows the rest; elsewhere it is 0.
   bool healthy = false;  // it answers, and isn't lagging
-  bool lagging = false;  // it has lacked a committed entry for long: an event has said so
+  bool lagging = false;  // from a lag of ten election timeouts until it has caught up
   bool needs_snapshot = false;
   log_index match;                // it has the log up to here
   std::uint64_t lag_entries = 0;  // committed, and not known to be there
-  // Since the oldest of those was committed, or since this member leads if that is shorter. 0 without any.
+  // Since the oldest of those was committed, or since this member leads if that is shorter; 0 without any.
+  // Of a follower that doesn't answer: at least its silence.
   std::chrono::milliseconds lag{0};
   // Since its last message, or since this member leads. An idle follower is asked every 1.5 election
   // timeouts.
@@ -136,8 +136,9 @@ struct refused_connections {
   friend bool operator==(const refused_connections&, const refused_connections&) = default;
 };
 
-// One member's figures, as of the end of its thread's last turn. Counters and histograms begin at 0 when the
-// map is made, and keep their values when it ends. Later versions add fields: use them by name.
+// One member's figures. Fields may be of slightly different moments; a request is counted before its caller
+// hears of it. Counters and histograms begin at 0 when the map is made, and keep their values when it ends.
+// Later versions add fields: use them by name.
 struct metrics {
   // --- the cluster ---
   node_id id;
@@ -155,8 +156,8 @@ struct metrics {
 
   // --- requests that were made on this member ---
   std::array<std::uint64_t, write_outcome_count> writes{};  // by write_outcome; a transaction is one
-  // Of writes that ended as ok or compare_failed, and of linearizable reads that succeeded: from when the
-  // member's thread took them to the end of the turn in which it answered.
+  // Of writes that ended as ok or compare_failed, and of linearizable reads that succeeded: from the call
+  // until the member has the answer, without the way of the handler through your executor.
   histogram write_duration;
   histogram linearizable_read_duration;
   std::array<queue_use, queue_kind_count> queues{};  // by queue_kind
@@ -166,7 +167,7 @@ struct metrics {
   log_index commit_index;
   log_index applied_index;
   histogram disk_sync_duration;  // of writing one batch to the log and syncing it
-  std::uint64_t log_bytes = 0;   // on disk, without room that is only reserved; 0 with a storage of your own
+  std::uint64_t log_bytes = 0;   // without room that is only reserved; 0 of a storage without stored_bytes()
   log_index snapshot_index;      // of the newest snapshot; 0: there is none
   std::uint64_t snapshot_bytes = 0;
   std::chrono::seconds snapshot_time{0};  // since 1970, when it was stored here; 0: none, or not known

@@ -21,7 +21,7 @@ inline constexpr std::string_view prometheus_content_type = "text/plain; version
 // The whole answer to a scrape, whatever the locale. Every series gets `labels`, such as {{"cluster", "eu"}}.
 // Any label can be given: in its name what Prometheus doesn't allow becomes '_'; a name that confman uses
 // itself, that is reserved or that came before gets "exported_" in front; in its value bytes that are no
-// UTF-8 become U+FFFD. Threads: any.
+// UTF-8, and control characters but the line feed, become U+FFFD. Threads: any.
 [[nodiscard]] CONFMAN_DECL std::string to_prometheus(const metrics& m, const metric_labels& labels = {});
 
 // The same before it is text, for a metrics library of your own: see examples/metrics.
@@ -42,3 +42,8 @@ struct metric_family {
 [[nodiscard]] CONFMAN_DECL std::vector<metric_family> metric_families(const metrics& m);
 
 }  // namespace confman
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/impl/prometheus_families.ipp"
+#include "confman/impl/prometheus_text.ipp"
+#endif

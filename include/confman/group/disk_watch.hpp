@@ -34,6 +34,8 @@ class disk_watch {
     pace_ = std::max({latest, pace_ * 7 / 8, slowest_at_first()});
   }
 
+  // For how many ticks the write has been under way; 0: there is none.
+  [[nodiscard]] tick_count waited(tick_count now) const noexcept { return under_way_ ? now - began_ : 0; }
   // How many ticks the write under way may take.
   [[nodiscard]] tick_count allowance() const noexcept {
     if (bytes_ < large) return election_ticks_;

@@ -134,6 +134,10 @@ class group {
   [[nodiscard]] std::size_t waiting_writes() const noexcept { return writes_.waiting(); }
   [[nodiscard]] std::size_t waiting_reads() const noexcept { return reads_.size(); }
   [[nodiscard]] bool write_in_flight() const noexcept { return write_in_flight_; }
+  [[nodiscard]] const disk_watch& disk() const noexcept { return disk_; }
+  [[nodiscard]] const std::optional<snapshot_file>& newest_snapshot() const noexcept {
+    return snapshots_.newest();
+  }
 
  private:
   static constexpr int max_pump_rounds = 16;

@@ -19,6 +19,7 @@ inline std::uint32_t ticks(std::chrono::milliseconds time, std::chrono::millisec
 CONFMAN_DECL node_options translate(const options& o) {
   node_options n;
   n.on_event = o.on_event;  // first: that the options are bad is an event too
+  n.on_log = o.on_log;
   n.invalid = validate(o);
   if (n.invalid) return n;
   n.cluster = {o.cluster, o.members, o.join, false};

@@ -1,4 +1,5 @@
-// The way of all events to on_event, whether the node reports them or settings that follow the map.
+// The way of all events to on_log and on_event, whether the node reports them or settings that follow the
+// map.
 #pragma once
 
 #include <condition_variable>
@@ -9,43 +10,36 @@
 #include <mutex>
 #include <thread>
 #include <utility>
+#include <variant>
 
 #include "confman/error.hpp"
 #include "confman/options.hpp"
+#include "confman/runtime/event_kinds.hpp"
 
 namespace confman::detail {
 
-// Calls on_event on the thread that reports, one event at a time, in their order, without a lock: an event
-// that comes during a call is the next one on that call's thread. Thread safety: any thread, but for guard().
+// Calls on_log and on_event on the thread that reports, one call at a time, in their order, without a lock:
+// an event that comes during a call is the next one on that call's thread. Thread safety: any thread, but for
+// guard().
 class event_gate {
  public:
-  // The options with an on_event that goes through `gate`. Once.
+  // The options with an on_log and an on_event that go through `gate`. Once.
   [[nodiscard]] static options guard(const std::shared_ptr<event_gate>& gate, options o) {
-    if (!o.on_event) return o;
-    gate->on_event_ = std::exchange(o.on_event, [gate](const failure& event) { gate->report(event); });
+    if (o.on_log) gate->on_log_ = std::exchange(o.on_log, [gate](const event& what) { gate->pass(what); });
+    if (o.on_event)
+      gate->on_event_ = std::exchange(o.on_event, [gate](const failure& what) { gate->pass(what); });
     return o;
   }
 
-  // Called where on_event may run. Dropped after close(), and while max_waiting events wait.
-  void report(const failure& event) {
-    std::unique_lock lock(mutex_);
-    if (!on_event_ || closed_ || waiting_.size() >= max_waiting) return;
-    waiting_.push_back(event);
-    if (caller_ != std::thread::id()) return;
-    caller_ = std::this_thread::get_id();
-    while (!waiting_.empty()) {
-      const failure next = std::move(waiting_.front());
-      waiting_.pop_front();
-      lock.unlock();
-      try {
-        on_event_(next);
-      } catch (...) {  // NOLINT(bugprone-empty-catch): an event that couldn't be logged stops nobody
-      }
-      lock.lock();
-    }
-    caller_ = {};
-    returned_.notify_all();
+  // A failure that doesn't come from the node, for both. Called where they may run.
+  void report(const failure& what) {
+    event logged = event_of(event_source::host, what);
+    counts_.count(logged);
+    if (on_log_) pass(std::move(logged));
+    if (on_event_) pass(what);
   }
+  // Of report(); the node counts its own.
+  [[nodiscard]] const event_counts& counts() const noexcept { return counts_; }
 
   // No call begins after this, and none runs on another thread.
   void close() {
@@ -57,13 +51,43 @@ class event_gate {
   }
 
  private:
-  static constexpr std::size_t max_waiting = 1024;
+  static constexpr std::size_t max_waiting = 1024;  // for each of the two functions
+  using call = std::variant<event, failure>;
 
-  std::function<void(const failure&)> on_event_;  // set before the map has any other thread
-  std::mutex mutex_;                              // guards everything below; never held during a call
+  // Dropped after close(), and while max_waiting such calls wait.
+  void pass(call what) {
+    std::unique_lock lock(mutex_);
+    if (closed_ || waiting_for_[what.index()] >= max_waiting) return;
+    waiting_.push_back(std::move(what));
+    ++waiting_for_[waiting_.back().index()];
+    if (caller_ != std::thread::id()) return;
+    caller_ = std::this_thread::get_id();
+    while (!waiting_.empty()) {
+      const call next = std::move(waiting_.front());
+      waiting_.pop_front();
+      --waiting_for_[next.index()];
+      lock.unlock();
+      try {
+        if (const event* const logged = std::get_if<event>(&next))
+          on_log_(*logged);
+        else
+          on_event_(std::get<failure>(next));
+      } catch (...) {  // NOLINT(bugprone-empty-catch): an event that couldn't be logged stops nobody
+      }
+      lock.lock();
+    }
+    caller_ = {};
+    returned_.notify_all();
+  }
+
+  std::function<void(const event&)> on_log_;  // both are set before the map has any other thread
+  std::function<void(const failure&)> on_event_;
+  event_counts counts_;
+  std::mutex mutex_;  // guards everything below; never held during a call
   std::condition_variable returned_;
-  std::deque<failure> waiting_;
-  std::thread::id caller_;  // the thread that is in on_event
+  std::deque<call> waiting_;
+  std::size_t waiting_for_[std::variant_size_v<call>] = {};
+  std::thread::id caller_;  // the thread that is in a call
   bool closed_ = false;
 };
 

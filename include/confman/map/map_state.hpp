@@ -180,6 +180,9 @@ class map_state : public map_reader {
   // it is put; what is erased or replaced isn't counted.
   [[nodiscard]] CONFMAN_DECL static std::size_t growth(const command_view& command) noexcept;
   [[nodiscard]] CONFMAN_DECL memory_figures memory() const noexcept;
+  // Writer: two of those figures, cheap enough for every turn.
+  [[nodiscard]] std::size_t session_count() const noexcept { return sessions_->size(); }
+  [[nodiscard]] std::size_t history_bytes() const noexcept { return history_.bytes(); }
 
  private:
   // The version being built.

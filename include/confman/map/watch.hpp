@@ -86,6 +86,12 @@ class watch_hub {
   [[nodiscard]] CONFMAN_DECL std::uint64_t floor() const;
   // How many watches there are.
   [[nodiscard]] CONFMAN_DECL std::size_t size() const;
+  struct figures {
+    std::size_t watches = 0;
+    std::uint64_t lagged = 0;  // watches that ever ended with watch_lagged
+    std::size_t history_bytes = 0;
+  };
+  [[nodiscard]] CONFMAN_DECL figures measure() const;
 
   // Writer: whether a watch wants to know what puts have replaced. It costs nothing until the first one does.
   [[nodiscard]] bool wants_replaced() const noexcept {
@@ -162,6 +168,7 @@ class watch_hub {
   std::uint64_t floor_ = 0;
   std::deque<detail::kept_change> history_;
   std::size_t history_bytes_ = 0;
+  std::uint64_t lagged_ = 0;
   bool closed_ = false;
   watch_id last_id_;
   std::unordered_map<watch_id, watch_pointer> watches_;

@@ -15,9 +15,11 @@
 #include "confman/error.hpp"
 #include "confman/map/change.hpp"
 #include "confman/map/map_reader.hpp"
+#include "confman/metrics.hpp"
 #include "confman/runtime/mail.hpp"
 #include "confman/runtime/node_status.hpp"
 #include "confman/runtime/operation_numbers.hpp"
+#include "confman/runtime/request_meter.hpp"
 
 namespace confman {
 
@@ -71,6 +73,13 @@ class any_node : public std::enable_shared_from_this<any_node> {
 
   [[nodiscard]] virtual node_status status() const = 0;
   [[nodiscard]] virtual failure last_failure() const = 0;
+  // Without the connections, which the map adds.
+  [[nodiscard]] virtual confman::metrics metrics() const = 0;
+  // To on_log, and into the metrics. Never blocks. The caller sees to it that it doesn't flood the log.
+  virtual void report(event what) = 0;
+  // A write ends before it is sent here.
+  void count_refused_write(std::error_code why) noexcept { requests_.refused_write(why); }
+  [[nodiscard]] detail::request_meter& requests() noexcept { return requests_; }
 
   // Copies the snapshot at `at`, or a newer one, to `path`, then done(result<version>) on the queue, also if
   // the node ends meanwhile. Precondition: called on the queue, by an operation that the group completes.
@@ -95,6 +104,7 @@ class any_node : public std::enable_shared_from_this<any_node> {
   const std::unique_ptr<map_state> machine_;
   operation_numbers numbers_;
   hybrid_clock clock_;
+  detail::request_meter requests_;
 
  private:
   map_reader& map_;  // of that

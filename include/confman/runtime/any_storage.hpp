@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
@@ -30,6 +31,8 @@ class any_storage {
                                                         std::size_t max_bytes) = 0;
   // A storage without this function has nothing to do.
   [[nodiscard]] virtual result<bool> maintain() = 0;
+  // For the metrics; 0 of a storage without this function.
+  [[nodiscard]] virtual std::uint64_t stored_bytes() = 0;
 };
 
 // Each node has its own: these are the functions of the type behind it.
@@ -62,6 +65,12 @@ class storage_behind final : public any_storage<Blocks> {
       return own_->maintain();
     else
       return false;
+  }
+  [[nodiscard]] std::uint64_t stored_bytes() override {
+    if constexpr (requires { std::uint64_t{own_->stored_bytes()}; })
+      return own_->stored_bytes();
+    else
+      return 0;
   }
 
  private:

@@ -48,7 +48,10 @@ struct write_answer {
 class blocking_write final : public blocking_operation<write_operation, write_answer> {
  public:
   blocking_write() : blocking_operation({errc::stopped, {}}, {errc::outcome_unknown, {}}) {}
-  void complete(std::error_code code, const apply_result& outcome) override { finish({code, outcome}); }
+  void complete(std::error_code code, const apply_result& outcome) override {
+    count_write(code);
+    finish({code, outcome});
+  }
 };
 
 struct commit_answer {
@@ -61,6 +64,7 @@ class blocking_commit final : public blocking_operation<write_operation, commit_
  public:
   blocking_commit() : blocking_operation({errc::stopped, {}, {}}, {errc::outcome_unknown, {}, {}}) {}
   void complete(std::error_code code, const apply_result& outcome) override {
+    count_write(code);
     finish({code, outcome, std::move(why)});
   }
 };
@@ -68,7 +72,10 @@ class blocking_commit final : public blocking_operation<write_operation, commit_
 class blocking_read final : public blocking_operation<read_operation, std::error_code> {
  public:
   blocking_read() : blocking_operation(errc::stopped, errc::stopped) {}
-  void complete(std::error_code code) override { finish(code); }
+  void complete(std::error_code code) override {
+    count_read(*this, code);
+    finish(code);
+  }
 };
 
 struct cluster_answer {

@@ -25,6 +25,7 @@ class handler_commit final
   handler_commit(Handler&& handler, const Executor& executor, shared_bytes items)
       : base(std::move(handler), executor), items_(std::move(items)) {}
   void complete(std::error_code code, const apply_result& outcome) override {
+    this->count_write(code);
     commit_result result = explain_commit(items_.view(), code, outcome, std::move(this->why));
     base::bound::post(this->take(), code, std::move(result));
   }
@@ -45,7 +46,7 @@ class initiate_commit : public initiation<Node> {
         with_effects, std::forward<Handler>(handler), commit ? commit->items : shared_bytes());
     if (!commit) {
       operation->why = commit.error().what;
-      return operation->complete(commit.error().code, {});
+      return this->refuse(*operation, commit.error().code);
     }
     if (const std::error_code refused = send_write(this->node_, *operation, std::move(commit->write)))
       operation->complete(refused, {});

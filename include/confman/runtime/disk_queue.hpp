@@ -7,6 +7,7 @@
 #include <atomic>
 #include <chrono>
 #include <condition_variable>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -21,6 +22,7 @@
 #include "confman/error.hpp"
 #include "confman/runtime/caught.hpp"
 #include "confman/runtime/disk_caretaker.hpp"
+#include "confman/runtime/request_meter.hpp"
 #include "confman/storage/file_system.hpp"
 #include "confman/transport/detail/quiet_thread.hpp"
 
@@ -50,6 +52,7 @@ class disk_queue {
         auto result = open_storage();
         if (!result) return result.error();
         storage_ = *std::move(result);
+        note_size();
         take_care();
         return {};
       });
@@ -94,6 +97,12 @@ class disk_queue {
   // none of the latest writes took long.
   [[nodiscard]] bool quick() const noexcept {
     return jobs_.load(std::memory_order_relaxed) == 0 && slow_.load(std::memory_order_relaxed) == 0;
+  }
+
+  // Any thread.
+  void read_into(metrics& m) const noexcept {
+    m.disk_sync_duration = syncs_.read();
+    m.log_bytes = stored_bytes_.load(std::memory_order_relaxed);
   }
 
   // Reads entries from the log on disk; done(entries or failure) runs on `executor`. Dropped after close().
@@ -203,11 +212,19 @@ class disk_queue {
     const auto begin = std::chrono::steady_clock::now();
     failure error = storage_->append(batch);
     if (!error) error = storage_->sync();
-    if (std::chrono::steady_clock::now() - begin > long_wait)
+    const auto took = std::chrono::steady_clock::now() - begin;
+    syncs_.add(took);
+    note_size();
+    if (took > long_wait)
       slow_.store(remembered, std::memory_order_relaxed);
     else if (const int left = slow_.load(std::memory_order_relaxed); left != 0)
       slow_.store(left - 1, std::memory_order_relaxed);
     return error;
+  }
+
+  void note_size() {
+    if constexpr (requires(Storage & s) { std::uint64_t{s.stored_bytes()}; })
+      stored_bytes_.store(storage_->stored_bytes(), std::memory_order_relaxed);
   }
 
   // On the thread that waits for the disk.
@@ -256,6 +273,8 @@ class disk_queue {
   std::mutex using_;  // the storage
   std::atomic<int> jobs_{0};
   std::atomic<int> slow_{0};
+  detail::shared_histogram syncs_;
+  std::atomic<std::uint64_t> stored_bytes_{0};
   std::mutex mutex_;  // close() comes from any thread
   bool closed_ = false;
   std::mutex notice_mutex_;

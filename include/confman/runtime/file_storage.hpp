@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <vector>
@@ -37,6 +38,7 @@ class file_storage {
   [[nodiscard]] CONFMAN_DECL result<std::vector<entry>> read(log_index from, log_index last,
                                                              std::size_t max_bytes);
   [[nodiscard]] CONFMAN_DECL result<bool> maintain();
+  [[nodiscard]] CONFMAN_DECL std::uint64_t stored_bytes() const noexcept;
 
  private:
   std::unique_ptr<log<posix_file_system>> own_;

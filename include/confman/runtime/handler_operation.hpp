@@ -45,6 +45,7 @@ class handler_write final
  public:
   using base::base;
   void complete(std::error_code code, const apply_result& outcome) override {
+    this->count_write(code);
     code_ = code;
     outcome_ = outcome;
     const auto executor = this->executor();  // this may be destroyed before the call below returns
@@ -73,6 +74,7 @@ class handler_read final
   handler_read(Handler&& handler, const Executor& executor, Finish&& finish)
       : base(std::move(handler), executor), finish_(std::move(finish)) {}
   void complete(std::error_code code) override {
+    this->count_read(*this, code);
     Finish finish = std::move(finish_);
     finish(this->take(), code);
   }

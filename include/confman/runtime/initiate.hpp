@@ -89,7 +89,10 @@ class initiation {
   void submit(Operation* operation) const {
     if (const std::error_code refused = node_->send(*operation)) refuse(*operation, refused);
   }
-  static void refuse(write_operation& operation, std::error_code why) { operation.complete(why, {}); }
+  void refuse(write_operation& operation, std::error_code why) const {
+    node_->count_refused_write(why);
+    operation.complete(why, {});
+  }
   static void refuse(read_operation& operation, std::error_code why) { operation.complete(why); }
   static void refuse(cluster_operation& operation, std::error_code why) {
     operation.complete({why, why.message()}, {});
@@ -98,8 +101,8 @@ class initiation {
   std::shared_ptr<Node> node_;
 };
 
-// Hands a write to the queue, in one entry or in pieces. An error: it wasn't taken, and the operation is
-// untouched. `letter`: the same operation.
+// Hands a write to the queue, in one entry or in pieces. An error: it wasn't taken, which is counted, and
+// the operation is untouched. `letter`: the same operation.
 [[nodiscard]] CONFMAN_DECL std::error_code send_write(const std::shared_ptr<any_node>& node,
                                                       write_operation& operation, mail& letter,
                                                       prepared_write&& write);
@@ -119,7 +122,7 @@ class initiate_write : public initiation<Node> {
     using operation_type = handler_write<std::decay_t<Handler>, asio::any_io_executor>;
     auto* operation =
         this->template make<operation_type, cancel_wait>(with_effects, std::forward<Handler>(handler));
-    if (!write) return operation->complete(write.error().code, {});
+    if (!write) return this->refuse(*operation, write.error().code);
     if (const std::error_code refused = send_write(this->node_, *operation, *std::move(write)))
       operation->complete(refused, {});
   }

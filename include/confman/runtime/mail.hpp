@@ -1,11 +1,14 @@
 // What travels through the mailbox to the group's queue.
 #pragma once
 
+#include <chrono>
 #include <cstddef>
+#include <system_error>
 #include <type_traits>
 
 #include "confman/group/member_operations.hpp"
 #include "confman/group/operation.hpp"
+#include "confman/runtime/request_meter.hpp"
 
 namespace confman {
 
@@ -31,8 +34,27 @@ class mail {
   // The node is destroyed, the letter was never opened.
   virtual void discard() noexcept = 0;
 
+  // The sender's thread calls this before the queue gets the letter, and with null if the queue hasn't taken
+  // it: only the queue counts answers.
+  void measure_by(detail::request_meter* meter) noexcept {
+    meter_ = meter;
+    if (meter) sent_at_ = std::chrono::steady_clock::now();
+  }
+
  protected:
   ~mail() = default;
+
+  // A user's operation calls one of these when it is completed, before it tells the user.
+  void count_write(std::error_code code) const noexcept {
+    if (meter_) meter_->answered_write(sent_at_, code);
+  }
+  void count_read(const read_operation& read, std::error_code code) const noexcept {
+    if (meter_ && !code && read.mode == read_mode::read_index) meter_->answered_linearizable_read(sent_at_);
+  }
+
+ private:
+  detail::request_meter* meter_ = nullptr;
+  std::chrono::steady_clock::time_point sent_at_;
 };
 
 // The node, as seen by its mail.

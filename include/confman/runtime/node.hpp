@@ -28,6 +28,7 @@
 #include "confman/runtime/host_post.hpp"
 #include "confman/runtime/latch.hpp"
 #include "confman/runtime/node_mail.hpp"
+#include "confman/runtime/node_monitor.hpp"
 #include "confman/runtime/node_opening.hpp"
 #include "confman/runtime/node_options.hpp"
 #include "confman/runtime/node_reports.hpp"
@@ -59,7 +60,9 @@ class node final : public any_node, private node_storage<node<Transport, Storage
       : any_node(options.history, options.watch),
         host_(std::move(host)),
         options_(std::move(options)),
-        reports_(options_.group.raft.self, host_, options_.on_event),
+        reports_(options_.group.raft.self, host_, options_.on_event, options_.on_log),
+        monitor_(options_.group, options_.tick, options_.mailbox_capacity,
+                 [this](event what) { reports_.log(std::move(what)); }),
         make_transport_(std::move(make_transport)),
         mail_(*this, options_.mailbox_capacity),
         found_(std::move(storage)) {
@@ -113,7 +116,7 @@ class node final : public any_node, private node_storage<node<Transport, Storage
   }
 
   void close() override {
-    reports_.events().silence();
+    reports_.begin_closing(options_.own_callbacks);
     if (state_ == state::idle) {
       map().watches().close();
       ready_.end(errc::stopped);
@@ -126,7 +129,7 @@ class node final : public any_node, private node_storage<node<Transport, Storage
       });
       queue_.join();
     }
-    reports_.events().wait_for_last();
+    reports_.end_closing();
   }
 
   [[nodiscard]] bool closing() const noexcept override { return closing_; }
@@ -165,10 +168,24 @@ class node final : public any_node, private node_storage<node<Transport, Storage
   [[nodiscard]] failure last_failure() const override {
     return forked() ? failure(errc::process_forked) : reports_.last_failure();
   }
+  [[nodiscard]] confman::metrics metrics() const override {
+    if (forked()) return {};
+    confman::metrics m = monitor_.read();
+    requests_.read_into(m);
+    reports_.add_to(m);
+    disk_.read_into(m);
+    m.queues[static_cast<std::size_t>(queue_kind::mailbox)].used =
+        std::min(mail_.size(), options_.mailbox_capacity);
+    return m;
+  }
+  void report(event what) override {
+    if (!forked()) reports_.log(std::move(what));
+  }
 
  private:
   enum class state { idle, opening, running, leaving, stopping, stopped };
   using traits = storage_traits<Storage>;
+  using source = detail::event_source;
   friend disk_part;
   friend node_mail<node>;
   static constexpr bool tidies_up = traits::blocks && requires(Storage & s) { s.maintain(); };
@@ -252,18 +269,21 @@ class node final : public any_node, private node_storage<node<Transport, Storage
       pump();
     };
     handlers.on_batch_end = [this] { pump(); };
-    handlers.on_event = [this](const failure& event) { reports_.event(event); };
+    handlers.on_event = [this](const failure& what) { reports_.failed(source::transport, what); };
+    handlers.on_news = [this](const event& what) { reports_.log(what); };
     handlers.on_unknown_here = [this](node_id peer) { group_->unknown_to(peer); };
     handlers.on_address = [this](node_id peer, const std::string& address) {
       count_time();
       group_->heard_at(peer, address);
       pump();
     };
+    monitor_.set_time(std::chrono::steady_clock::now());
+    monitor_.started(*group_, options_.directory, found_.snapshot_time);
     detail::start(*transport_, g.raft.cluster, g.raft.incarnation, std::move(handlers));
     state_ = state::running;
     clock_.emplace(options_.tick, std::chrono::steady_clock::now());
     disk_.on_notice(queue_.get_executor(), [this](const failure& what, bool ends) {
-      if (!ends) return reports_.event(what);
+      if (!ends) return reports_.failed(source::disk, what);
       group_->storage_failed(what);
       pump();
     });
@@ -277,9 +297,13 @@ class node final : public any_node, private node_storage<node<Transport, Storage
 
   void receive(message&& m) {
     count_time();
-    if (group_->receive(std::move(m)) != errc::two_leaders || group_->now() < next_quarrel_) return;
+    const node_id from = m.from;
+    const bool answers_heartbeat = std::holds_alternative<heartbeat_response>(m.body);
+    const std::error_code refused = group_->receive(std::move(m));
+    if (!refused) return monitor_.received(from, answers_heartbeat);
+    if (refused != errc::two_leaders || group_->now() < next_quarrel_) return;
     next_quarrel_ = group_->now() + 10 * options_.group.raft.election_ticks;  // it comes with each message
-    reports_.event({errc::two_leaders, make_error_code(errc::two_leaders).message()});
+    reports_.failed(source::group, failure(errc::two_leaders));
   }
 
   void pump() {
@@ -290,6 +314,7 @@ class node final : public any_node, private node_storage<node<Transport, Storage
       read->deadline = group_->now() + 2 * options_.group.raft.election_ticks;
       group_->submit(*read);
     }
+    monitor_.look_at_queues(*group_);
     const bool more = let_group_work();
     pumping_ = false;
     flush_if_possible(*transport_);
@@ -341,6 +366,7 @@ class node final : public any_node, private node_storage<node<Transport, Storage
 
   void persisted(write_seq seq, const failure& error) {
     count_time();
+    monitor_.look_at_disk(*group_);
     group_->persisted(seq, error);
     if (state_ == state::stopping) return finish_stop();
     pump();
@@ -352,7 +378,10 @@ class node final : public any_node, private node_storage<node<Transport, Storage
   // of that time for silence after the input.
   void count_time() {
     if (!takes_part() || pumping_) return;
-    const tick_count passed = clock_->passed(std::chrono::steady_clock::now());
+    const auto now = std::chrono::steady_clock::now();
+    monitor_.set_time(now);
+    requests_.begin_turn();
+    const tick_count passed = clock_->passed(now);
     if (passed == 0) return;
     group_->tick(passed);
     tidy_up(passed);
@@ -460,6 +489,7 @@ class node final : public any_node, private node_storage<node<Transport, Storage
     update_status();
     map().watches().close();
     const std::error_code code = last_failure().code;
+    if (!code) monitor_.stopped();
     if (const auto started = std::exchange(started_, nullptr))
       started->complete(code ? code : make_error_code(errc::stopped));
     if (read_operation* finished = std::exchange(run_, nullptr)) finished->complete(code);
@@ -472,7 +502,10 @@ class node final : public any_node, private node_storage<node<Transport, Storage
 
   // --- what the group asks for, but for the disk; and its reports ---
 
-  void send(message&& m) override { mail_.send_to_peer(std::move(m)); }
+  void send(message&& m) override {
+    monitor_.sent(m);
+    mail_.send_to_peer(std::move(m));
+  }
   void require_format(format_number format) override { detail::require_format(*transport_, format); }
   [[nodiscard]] detail::boot_time boot_time() const override { return detail::boot_now(); }
   [[nodiscard]] std::int64_t wall_time() const override {
@@ -483,7 +516,7 @@ class node final : public any_node, private node_storage<node<Transport, Storage
   void on_time(std::chrono::microseconds correction) override { clock().correct(correction); }
   void on_stamp(std::int64_t stamp) override { clock().start_after(hybrid_time(stamp)); }
   void on_refused(node_id by) override { reports_.refused(by, options_.directory); }
-  void on_event(const failure& event) override { reports_.event(event); }
+  void on_event(const failure& what) override { reports_.failed(source::group, what); }
   // The caller of async_snapshot() finds it in the status.
   void on_snapshot(const snapshot_meta&) override { update_status(); }
   void on_contact(node_id peer, const std::string& address) override { add_peer(peer, address); }
@@ -492,13 +525,17 @@ class node final : public any_node, private node_storage<node<Transport, Storage
     for (const node_id id : members.ids())
       if (transport_) detail::bind_peer(*transport_, id, members.find_member(id)->incarnation);
     reports_.members(members);
+    monitor_.members(members);
   }
   void add_peer(node_id peer, const std::string& address) {
     if (peer == options_.group.raft.self || !transport_) return;
-    if (const failure bad = detail::add_peer(*transport_, peer, address)) reports_.event(bad);
+    if (const failure bad = detail::add_peer(*transport_, peer, address))
+      reports_.failed(source::transport, bad);
   }
   void update_status() {
-    if (group_) reports_.show(group_->core(), state_ == state::running);
+    if (!group_) return;
+    monitor_.end_turn(*group_, *machine_, state_ == state::running, *this);
+    reports_.show(group_->core(), state_ == state::running);
   }
 
   // Of snapshots: how long one takes depends on the state and the disk, and the disk's errors end it.
@@ -515,6 +552,7 @@ class node final : public any_node, private node_storage<node<Transport, Storage
   asio::any_io_executor host_;
   node_options options_;
   node_reports reports_;
+  detail::node_monitor monitor_;
   detail::owned_context queue_{"confman queue", {}, 2};  // before what uses its executor
   detail::stand_in turns_{options_.tick};
   transport_factory make_transport_;

@@ -17,15 +17,24 @@
 
 namespace confman {
 
-// Thread safety: send() and send_always() may be called from any thread, the others on the node's queue.
+// Thread safety: send(), send_always() and size() may be called from any thread, the others on the node's
+// queue.
 template <class Node>
 class node_mail final : private mail_receiver {
  public:
   node_mail(Node& node, std::size_t capacity) noexcept : node_(node), letters_(capacity) {}
 
   // errc::busy: the letter was not taken.
-  [[nodiscard]] std::error_code send(mail& letter) { return wake(letters_.push(letter)); }
+  [[nodiscard]] std::error_code send(mail& letter) {
+    letter.measure_by(&node_.requests_);
+    const std::error_code refused = wake(letters_.push(letter));
+    if (!refused) return {};
+    letter.measure_by(nullptr);
+    node_.monitor_.mailbox_was_full();
+    return refused;
+  }
   void send_always(mail& letter) { (void)wake(letters_.push_always(letter)); }
+  [[nodiscard]] std::size_t size() const noexcept { return letters_.size(); }
 
   // Takes the letters and lets the group work on them, unless they should wait for more.
   void drain() {

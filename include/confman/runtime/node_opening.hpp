@@ -1,7 +1,11 @@
 // What a node finds in its data directory when it starts.
 #pragma once
 
+#include <sys/stat.h>
+
 #include <atomic>
+#include <chrono>
+#include <concepts>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -25,8 +29,9 @@ struct node_opening {
 
   const traits how;
   recovered_log log;
-  std::optional<snapshot_file> newest;  // the newest snapshot
-  executed_entries since;               // applied on top of it
+  std::optional<snapshot_file> newest;    // the newest snapshot
+  std::chrono::seconds snapshot_time{0};  // of its file, since 1970; 0: not known
+  executed_entries since;                 // applied on top of it
   std::unique_ptr<worker> snapshots;
 
   // Finds out which cluster this is, then opens the log and builds the state: the newest snapshot and what
@@ -48,6 +53,7 @@ struct node_opening {
     if (*loaded) {
       log.snapshot = (*loaded)->meta;
       newest = (*loaded)->file;
+      snapshot_time = time_of(snapshots->store().newest()->path);
       map.adopt(std::move((*loaded)->map));
     } else if (log.base.index) {
       for (const failure& why : snapshots->store().damaged()) return why;
@@ -61,6 +67,15 @@ struct node_opening {
                      executed.error().what + " (directory '" + options.directory + "')");
     since = *executed;
     return opened;
+  }
+
+ private:
+  // A file system of the user's own has no times.
+  [[nodiscard]] static std::chrono::seconds time_of(const std::string& path) noexcept {
+    struct stat found {};
+    const bool known =
+        std::same_as<typename traits::file_system, posix_file_system> && ::stat(path.c_str(), &found) == 0;
+    return std::chrono::seconds(known ? found.st_mtime : 0);
   }
 };
 

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "confman/error.hpp"
+#include "confman/event.hpp"
 #include "confman/group/group.hpp"
 #include "confman/runtime/cluster_claim.hpp"
 #include "confman/storage/log_options.hpp"
@@ -28,6 +29,7 @@ struct node_options {
   watch_limits watch;
   std::size_t mailbox_capacity = 1 << 16;
   std::function<void(const failure&)> on_event;
+  std::function<void(const event&)> on_log;
   bool own_callbacks = false;  // the host has no executor: its callbacks run on a thread of the map's own
 };
 

@@ -2,13 +2,16 @@
 #pragma once
 
 #include <asio/any_io_executor.hpp>
+#include <chrono>
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <new>
 #include <string>
 #include <utility>
 
 #include "confman/core/raft_core.hpp"
+#include "confman/runtime/event_kinds.hpp"
 #include "confman/runtime/event_line.hpp"
 #include "confman/runtime/node_status.hpp"
 
@@ -17,8 +20,10 @@ namespace confman {
 // Thread safety: all functions may be called from any thread.
 class node_reports {
  public:
-  node_reports(node_id self, asio::any_io_executor host, std::function<void(const failure&)> on_event)
-      : events_(std::make_shared<detail::event_line>(std::move(host), std::move(on_event))) {
+  node_reports(node_id self, asio::any_io_executor host, std::function<void(const failure&)> on_event,
+               std::function<void(const event&)> on_log)
+      : events_(
+            std::make_shared<detail::event_line>(std::move(host), std::move(on_event), std::move(on_log))) {
     status_.id = self;
   }
 
@@ -31,22 +36,32 @@ class node_reports {
     return last_failure_;
   }
 
-  void event(const failure& what) { events_->report(what); }
+  // To on_event and on_log.
+  void failed(detail::event_source source, const failure& what) { events_->report(what, source); }
+  // To on_log alone.
+  void log(event what) noexcept {
+    try {
+      events_->log(std::move(what));
+    } catch (const std::bad_alloc&) {  // NOLINT(bugprone-empty-catch): dropped, as when too many wait
+    }
+  }
+  void add_to(metrics& m) const { events_->add_to(m); }
   // Remembers why the node ends, and reports it as an event.
   void ended(const failure& why) {
     {
       const std::lock_guard lock(mutex_);
       last_failure_ = why;
     }
-    event(why);
+    failed(detail::event_source::end, why);
   }
   // A member refuses this one.
   void refused(node_id by, const std::string& directory) {
-    event({errc::wrong_incarnation, "node " + std::to_string(status().id.value()) + ", directory '" +
-                                        directory + "': node " + std::to_string(by.value()) +
-                                        " refuses it, because this id is bound to another data directory; "
-                                        "bring the original directory back, or remove the member and add "
-                                        "it again, then it joins with this one"});
+    failed(detail::event_source::group,
+           {errc::wrong_incarnation, "node " + std::to_string(status().id.value()) + ", directory '" +
+                                         directory + "': node " + std::to_string(by.value()) +
+                                         " refuses it, because this id is bound to another data directory; "
+                                         "bring the original directory back, or remove the member and add "
+                                         "it again, then it joins with this one"});
   }
   // The options may name members that the cluster doesn't have: somebody began with a shorter list, or
   // removed one. Told once, by a node that knows who the members are. On the queue.
@@ -57,9 +72,10 @@ class node_reports {
       if (!members.contains(id))
         strangers += (strangers.empty() ? "node " : ", node ") + std::to_string(id.value());
     if (strangers.empty()) return;
-    event({errc::not_a_member, "options.members names " + strangers +
-                                   ", which the cluster doesn't count among its members: let it join "
-                                   "(options.join), or take it out of the options"});
+    failed(detail::event_source::host,
+           {errc::not_a_member, "options.members names " + strangers +
+                                    ", which the cluster doesn't count among its members: let it join "
+                                    "(options.join), or take it out of the options"});
   }
   void members(const configuration& members) {
     const std::lock_guard lock(mutex_);
@@ -84,10 +100,22 @@ class node_reports {
     status_.refused_by = taken_in ? node_id{} : core.refused_by();
   }
 
-  [[nodiscard]] detail::event_line& events() noexcept { return *events_; }
+  // The map's destructor calls both. Only a thread of the map's own is sure to run meanwhile: there on_log
+  // gets a moment for the last events, which tell how the member has ended.
+  void begin_closing(bool own_callbacks) noexcept {
+    flushes_ = own_callbacks && events_->logs_elsewhere();
+    if (flushes_) return events_->log_only();
+    events_->silence();
+  }
+  void end_closing() {
+    if (flushes_) events_->flush(std::chrono::seconds(1));
+    events_->silence();
+    events_->wait_for_last();
+  }
 
  private:
   bool compared_ = false;
+  bool flushes_ = false;                              // of the thread that closes
   const std::shared_ptr<detail::event_line> events_;  // shared with the host's executor
   mutable std::mutex mutex_;                          // guards everything below
   node_status status_;

@@ -92,6 +92,7 @@ class update_steps {
   template <class Self>
   void attempt(Self& self) {
     const std::shared_ptr<Node> node = node_.lock();
+    if (refused_ && node) node->count_refused_write(refused_);
     if (refused_ || !node) return self.complete(refused_ ? refused_ : make_error_code(errc::stopped), {});
     if (self.get_cancellation_state().cancelled() != asio::cancellation_type::none)
       return self.complete(asio::error::operation_aborted, {});

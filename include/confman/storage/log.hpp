@@ -171,6 +171,12 @@ class log {
   }  // the oldest entry kept
   [[nodiscard]] log_index last_index() const noexcept { return start_.at.index + hashes_.size(); }
   [[nodiscard]] std::size_t segment_count() const noexcept { return segments_.size(); }
+  // Of the segments, as far as they are used: without the rest of the last one, and without spares.
+  [[nodiscard]] std::uint64_t stored_bytes() const noexcept {
+    std::uint64_t bytes = offset_;
+    for (std::size_t i = 0; i + 1 < segments_.size(); ++i) bytes += segments_[i].capacity;
+    return bytes;
+  }
 
  private:
   using file = typename FileSystem::file;

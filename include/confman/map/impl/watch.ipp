@@ -396,6 +396,11 @@ CONFMAN_DECL std::size_t watch_hub::size() const {
   return watches_.size();
 }
 
+CONFMAN_DECL watch_hub::figures watch_hub::measure() const {
+  const std::lock_guard lock(mutex_);
+  return {watches_.size(), lagged_, history_bytes_};
+}
+
 CONFMAN_DECL void watch_hub::dispatch() {
   std::vector<watch_list> to_notify;
   {
@@ -502,6 +507,7 @@ CONFMAN_DECL void watch_hub::offer(feed& f, const detail::kept_change& c,
   while (!f.positions.empty()) {
     const std::uint64_t position = f.positions.begin()->first;
     if (!detail::is_full(f, position, c, cost)) break;
+    lagged_ += f.positions.begin()->second;
     // All of a revision or nothing.
     std::uint64_t last = f.changes.end();
     while (last > position && f.changes.at(last - 1).revision() == c.revision()) --last;

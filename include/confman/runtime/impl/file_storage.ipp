@@ -47,4 +47,8 @@ CONFMAN_DECL result<bool> file_storage::maintain() {
   return own_->maintain();
 }
 
+CONFMAN_DECL std::uint64_t file_storage::stored_bytes() const noexcept {
+  return own_->stored_bytes();
+}
+
 }  // namespace confman

@@ -10,16 +10,22 @@ namespace confman::detail {
 
 CONFMAN_DECL std::error_code send_write(const std::shared_ptr<any_node>& node, write_operation& operation,
                                         mail& letter, prepared_write&& write) {
+  std::error_code refused;
   if (!write.value.empty()) {
     auto pieces =
         std::make_unique<large_write<any_node>>(node, operation, std::move(write), node->next_upload());
-    const std::error_code refused = node->send(*pieces);
+    letter.measure_by(&node->requests());  // the pieces count as one write, when they complete it
+    refused = node->send(*pieces);
     if (!refused) (void)pieces.release();
-    return refused;
+  } else {
+    operation.command = std::move(write.command);
+    operation.repeatable = write.repeatable;
+    refused = node->send(letter);
   }
-  operation.command = std::move(write.command);
-  operation.repeatable = write.repeatable;
-  return node->send(letter);
+  if (!refused) return {};
+  letter.measure_by(nullptr);
+  node->count_refused_write(refused);
+  return refused;
 }
 
 }  // namespace confman::detail

@@ -1,0 +1,5 @@
+// The compiled bodies of confman/prometheus.hpp.
+#include "confman/prometheus.hpp"
+
+#include "confman/impl/prometheus_families.ipp"
+#include "confman/impl/prometheus_text.ipp"
