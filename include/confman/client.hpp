@@ -79,7 +79,7 @@ class client {
   client& operator=(const client&) = delete;
   // Completes every operation (stopped; outcome_unknown for writes that were sent), ends watches with
   // stopped, releases locks and closes the session; for the last two it waits up to close_timeout. May be
-  // called within any callback, and while other threads are blocked in a call other than update().
+  // called within any callback, and while other threads are blocked in a call.
   CONFMAN_DECL ~client();
 
   [[nodiscard]] executor_type get_executor() const { return executor_; }

@@ -51,7 +51,8 @@ struct client_options {
   std::size_t max_pending_bytes = std::size_t{256} << 20;
   // What the client collects for one list, history, diff, or difference of a watch; then value_too_large.
   std::size_t max_result_bytes = std::size_t{1} << 30;
-  // The cluster forgets the session of a client that was killed after this time. Above request_timeout.
+  // The cluster forgets the session of a client that was killed after this time. A write whose answer is
+  // lost can be sent again for so long.
   std::chrono::milliseconds session_time_to_live{300'000};
 
   // Told when a member fails, and when it serves again. Runs where the client's callbacks run, one call at a

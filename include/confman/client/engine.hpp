@@ -1,0 +1,190 @@
+// What a client does on its own thread: it gives each call to a member, and to the next one if that fails.
+#pragma once
+
+#include <algorithm>
+#include <asio/any_io_executor.hpp>
+#include <asio/steady_timer.hpp>
+#include <atomic>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <list>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "confman/client/call.hpp"
+#include "confman/client/member_link.hpp"
+#include "confman/client/member_roster.hpp"
+#include "confman/client/options.hpp"
+#include "confman/client/plan.hpp"
+#include "confman/config.hpp"
+#include "confman/runtime/owned_context.hpp"
+
+namespace confman::detail {
+
+// Whatever happens only changes the state and asks for a turn(), which looks at all links and calls, and does
+// what is due. Functions of the user's never run on its thread.
+class client_engine final : public client_door,
+                            public member_link::listener,
+                            public std::enable_shared_from_this<client_engine> {
+ public:
+  // `calls`: the context of `host`, if that is the client's own.
+  CONFMAN_DECL client_engine(client_options o, asio::any_io_executor host,
+                             std::shared_ptr<owned_context> calls);
+
+  // --- any thread ---
+  [[nodiscard]] std::uint64_t next_number() noexcept override { return ++last_number_; }
+  CONFMAN_DECL void cancel(std::uint64_t number) noexcept override;
+  // Takes the call, or fails it on this thread: with `wrong` if that is an error.
+  CONFMAN_DECL void submit(std::uint64_t number, call_pointer call, failure wrong = {});
+  // Runs work(call) on the engine's thread, unless the call has ended by then.
+  CONFMAN_DECL void with(std::uint64_t number, std::function<void(client_call&)> work) noexcept;
+  // Runs work() on a thread of its own, for which close() waits. Errors: stopped, no_more_threads().
+  [[nodiscard]] CONFMAN_DECL failure run_aside(std::function<void()> work);
+  // Ends all calls. When it returns the thread has ended, unless it is called there. Once.
+  CONFMAN_DECL void close();
+
+  [[nodiscard]] bool forked() const noexcept { return context_.forked(); }
+  [[nodiscard]] const client_options& options() const noexcept { return options_; }
+  [[nodiscard]] CONFMAN_DECL version seen() const;
+  [[nodiscard]] CONFMAN_DECL failure last_failure() const;
+  // Keeps it for last_failure(), and returns it.
+  CONFMAN_DECL failure noted(failure error);
+
+  // --- for calls, on the engine's thread ---
+  // The call has had its last answer, or wants no further one. Before it tells its user.
+  CONFMAN_DECL void finish(client_call& call);
+  CONFMAN_DECL void fail(client_call& call, const failure& why);
+  // The call begins anew, on whichever member.
+  CONFMAN_DECL void take_back(client_call& call, client_time now);
+  CONFMAN_DECL void saw(version at);
+  // Runs where the client's callbacks run.
+  CONFMAN_DECL void call_host(std::function<void()> work) noexcept;
+
+ private:
+  using link_pointer = std::shared_ptr<member_link>;
+  struct log_gate;
+  struct helper {
+    std::thread thread;
+    std::shared_ptr<std::atomic<bool>> done;
+  };
+  // What one turn has found out so far.
+  struct outlook {
+    client_time now;
+    client_time wake = client_time::max();
+    bool wants_member = false;   // one that has a leader
+    bool hurries = false;        // a call with a deadline waits
+    bool wants_members = false;  // as the cluster has them now
+    bool writes_wait = false;
+    const member_link* full = nullptr;  // later calls must not pass the one that didn't fit
+    std::optional<failure> given_up{};  // of the roster, once it was asked
+
+    void wake_by(client_time when) noexcept { wake = std::min(wake, when); }
+  };
+
+  // --- impl/engine.ipp: life ---
+  [[nodiscard]] CONFMAN_DECL failure start();
+  CONFMAN_DECL void admit(const call_pointer& call);
+  CONFMAN_DECL void ask_for_turn();
+  CONFMAN_DECL void turn();
+  CONFMAN_DECL void recover();
+  CONFMAN_DECL void begin_closing();
+  CONFMAN_DECL void shut_down();
+  CONFMAN_DECL void log(severity how, const failure& what);
+
+  // --- impl/engine_calls.ipp ---
+  CONFMAN_DECL void look_at_sent(client_call& call, outlook& look);
+  CONFMAN_DECL void look_at_waiting(client_call& call, outlook& look);
+  [[nodiscard]] CONFMAN_DECL known_member* any_member(client_call& call, outlook& look);
+  [[nodiscard]] CONFMAN_DECL known_member* named_member(client_call& call, outlook& look);
+  CONFMAN_DECL void send(client_call& call, member_link& link, outlook& look);
+  CONFMAN_DECL void answered(client_call& call, protocol::answer&& answer, client_time now);
+  CONFMAN_DECL void try_again(client_call& call, failure why, client_time now);
+  CONFMAN_DECL void interrupted(client_call& call, const failure& why, client_time now);
+  CONFMAN_DECL void time_is_up(client_call& call);
+  CONFMAN_DECL void withdraw(client_call& call);
+  [[nodiscard]] CONFMAN_DECL bool join_session(client_call& call, client_time now);
+  CONFMAN_DECL void leave_session(client_call& call) noexcept;
+  CONFMAN_DECL void session_opened(protocol::answer&& answer);
+  CONFMAN_DECL void close_session();
+  CONFMAN_DECL std::uint64_t add_own(call_kind kind, protocol::request_body request, which_member target,
+                                     std::function<void(protocol::answer&&)> done);
+
+  // --- impl/engine_links.ipp ---
+  CONFMAN_DECL void on_answer(member_link& from, protocol::answer&& answer) override;
+  CONFMAN_DECL void on_lost(member_link& which, failure why) override;
+  CONFMAN_DECL void dial(known_member& whom, client_time now);
+  CONFMAN_DECL void check_silence(member_link& link, outlook& look);
+  CONFMAN_DECL void keep_up(member_link& link, outlook& look);
+  CONFMAN_DECL void blame(known_member& whom, failure why, client_time now);
+  CONFMAN_DECL void drop(member_link& link);
+  CONFMAN_DECL void learn_anew();
+  [[nodiscard]] CONFMAN_DECL std::vector<call_pointer> calls_at(const member_link& link) const;
+
+  owned_context context_{"confman client"};  // first: all that follows may refer to it
+  const std::shared_ptr<owned_context> calls_context_;
+  const std::shared_ptr<log_gate> log_;
+  const client_options options_;
+  const failure bad_options_;
+  std::atomic<std::uint64_t> last_number_{0};
+
+  mutable std::mutex mutex_;  // guards this group
+  bool started_ = false;
+  bool closed_ = false;  // nothing is posted any more
+  std::size_t pending_ = 0;
+  std::size_t pending_bytes_ = 0;
+  version seen_;
+  failure last_failure_;
+  std::list<helper> helpers_;
+
+  // The thread's.
+  asio::any_io_executor host_;
+  std::string cluster_;
+  member_roster roster_;
+  // These two are made by the thread: the first timer opens descriptors that a fork must not share.
+  std::optional<asio::steady_timer> timer_;
+  std::shared_ptr<name_lookup> names_;
+  std::optional<client_time> timer_due_;
+  std::map<const known_member*, link_pointer> links_;
+  std::map<std::uint64_t, call_pointer> calls_;
+  std::shared_ptr<write_session> session_;
+  std::uint64_t opening_ = 0;   // the call that opens one
+  std::uint64_t learning_ = 0;  // the call that asks for the members
+  client_time learning_began_{};
+  std::size_t dials_ = 0;
+  bool turn_asked_ = false;
+  std::optional<client_time> closes_at_;
+  bool shut_ = false;
+};
+
+// A call with one answer; `done` gets a failure as an answer, too.
+class single_call final : public client_call {
+ public:
+  using done_function = std::function<void(protocol::answer&&)>;
+  single_call(call_kind kind, protocol::request_body body, std::string name, done_function done)
+      : client_call(kind, std::move(body), std::move(name)), done_(std::move(done)) {}
+
+  void take(client_engine& engine, protocol::answer&& answer, client_time) override {
+    engine.finish(*this);
+    done_(std::move(answer));
+  }
+  void fail(client_engine&, failure why) override { done_({.error = std::move(why)}); }
+
+ private:
+  done_function done_;
+};
+
+}  // namespace confman::detail
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/client/impl/engine.ipp"
+#include "confman/client/impl/engine_calls.ipp"
+#include "confman/client/impl/engine_links.ipp"
+#endif

@@ -1,0 +1,105 @@
+// A backup that a client receives: complete, verified and synced under its name, or not there.
+#pragma once
+
+#include <filesystem>
+#include <optional>
+#include <random>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "confman/client/impl/paged_calls.ipp"
+#include "confman/storage/file_system.hpp"
+#include "confman/storage/snapshot_reader.hpp"
+
+namespace confman::detail {
+
+// One thread at a time. The constructor touches the disk, but syncs nothing.
+class backup_file {
+ public:
+  backup_file(std::shared_ptr<client_engine> engine, std::uint64_t number, const std::string& path)
+      : engine_(engine), wrong_(create(path)) {
+    if (!wrong_)
+      pages_.emplace(std::move(engine), number,
+                     single_request{call_kind::snapshot, protocol::backup{}, "backup"}, true);
+  }
+  backup_file(const backup_file&) = delete;
+  backup_file& operator=(const backup_file&) = delete;
+  ~backup_file() { discard(); }
+
+  [[nodiscard]] result<version> receive(const backup_progress& progress) {
+    version at;
+    for (bool last = false; !last && !wrong_;) {
+      const protocol::answer answer = pages_->next();
+      if (answer.error) return discard(), answer.error;
+      const auto& piece = std::get<protocol::backup_piece>(answer.body);
+      at = piece.at;
+      last = answer.last;
+      wrong_ = append(piece, last);
+      if (!wrong_ && progress) progress(size_, piece.total_bytes);
+    }
+    if (!wrong_) wrong_ = publish();
+    if (!wrong_) return at;
+    discard();
+    return engine_->noted({wrong_.code, "the backup was not written: " + wrong_.what});
+  }
+
+ private:
+  [[nodiscard]] failure create(const std::string& path) {
+    if (path.empty() || path.find('\0') != std::string::npos) return {errc::bad_option, "name a file for it"};
+    std::error_code ignored;  // what follows meets the same trouble, and says more
+    const std::filesystem::path whole = std::filesystem::absolute(path, ignored);
+    path_ = whole.empty() ? path : whole.string();
+    directory_ = whole.empty() ? "." : whole.parent_path().string();
+    if (std::filesystem::exists(std::filesystem::symlink_status(path_, ignored)))
+      return {errc::bad_option, path_ + " exists already; name a new file, or remove that one"};
+    const std::string aside = path_ + '.' + std::to_string(std::random_device{}()) + ".new";
+    result<posix_file_system::file> made = disk_.open_file(aside, open_mode::create);
+    if (!made) return made.error();
+    file_ = *std::move(made);
+    left_ = aside;
+    return {};
+  }
+
+  [[nodiscard]] failure append(const protocol::backup_piece& piece, bool last) {
+    if (piece.offset == 0 && std::exchange(size_, 0) != 0)
+      if (failure error = disk_.resize(file_, 0)) return error;
+    const std::uint64_t end = size_ + piece.bytes.size();
+    if (piece.offset != size_ || end > piece.total_bytes || (last && end != piece.total_bytes))
+      return {errc::snapshot_damaged, "the member's pieces don't fit together; take another backup"};
+    const std::string_view bytes = piece.bytes;
+    if (failure error = disk_.write(file_, size_, {&bytes, 1})) return error;
+    size_ = end;
+    return {};
+  }
+
+  [[nodiscard]] failure publish() {
+    if (failure error = disk_.sync(file_)) return error;
+    auto written = snapshot_reader<posix_file_system>::open(disk_, left_);
+    // A build without zstd, or an older one, can't look into it; each frame had its checksum.
+    if (failure error = written ? written->verify() : written.error(); error.code != errc::format_unsupported)
+      if (error) return error;
+    if (failure error = disk_.rename_new(left_, path_)) return error;
+    left_ = path_;
+    if (failure error = disk_.sync_directory(directory_)) return error;
+    left_.clear();
+    return {};
+  }
+
+  void discard() {
+    pages_.reset();
+    if (!left_.empty()) (void)disk_.remove(std::exchange(left_, {}));
+  }
+
+  const std::shared_ptr<client_engine> engine_;
+  posix_file_system disk_;
+  posix_file_system::file file_;
+  std::string path_;
+  std::string directory_;
+  std::string left_;  // what has to be removed after a failure
+  std::uint64_t size_ = 0;
+  failure wrong_;  // after all that create() sets
+  std::optional<page_reader> pages_;
+};
+
+}  // namespace confman::detail

@@ -1,0 +1,167 @@
+// The connections of a client's engine: when it opens them, asks for a sign of life, and closes them.
+#pragma once
+
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <variant>
+
+#include "confman/client/engine.hpp"
+#include "confman/client/impl/engine_calls.ipp"
+
+namespace confman::detail {
+
+inline constexpr std::chrono::seconds unused_link_stays{5};
+inline constexpr std::chrono::seconds members_grow_old{30};
+
+CONFMAN_DECL void client_engine::dial(known_member& whom, client_time now) {
+  if (!names_) names_ = std::make_shared<name_lookup>(context_.get_executor(), options_.look_up);
+  const auto link = std::make_shared<member_link>(context_.get_executor(), shared_from_this(), whom);
+  links_.emplace(&whom, link);
+  roster_.dialing(whom, now);
+  link->used_at = now;
+  link->dial(*names_, options_.tls, cluster_, whom.why ? ++dials_ : 0);
+}
+
+CONFMAN_DECL std::vector<call_pointer> client_engine::calls_at(const member_link& link) const {
+  std::vector<call_pointer> found;
+  for (const auto& [number, call] : calls_)
+    if (call->link == &link) found.push_back(call);
+  return found;
+}
+
+CONFMAN_DECL void client_engine::on_answer(member_link& from, protocol::answer&& answer) {
+  const client_time now = std::chrono::steady_clock::now();
+  known_member& who = from.member;
+  ask_for_turn();
+  if (const auto* const welcome = std::get_if<protocol::welcome>(&answer.body)) {
+    roster_.welcomed(who, welcome->member);
+    roster_.heard(who, welcome->leader && welcome->ready, now);
+    roster_.learn(welcome->members, who, now);
+    if (cluster_.empty() && who.from != known_member::origin::named) cluster_ = welcome->cluster;
+    from.used_at = now;
+    return;
+  }
+  if (const auto* const pong = std::get_if<protocol::pong>(&answer.body))
+    roster_.heard(who, pong->leader && pong->ready, now);
+  if (const auto* const status = std::get_if<protocol::status_answer>(&answer.body);
+      status && !answer.error) {
+    roster_.heard(who, status->node.leader && status->ready, now);
+    roster_.learn(status->node.members, who, now);
+  }
+  const member_link::asked* const note = from.find(answer.id);
+  if (!note) return;
+  const auto found = calls_.find(note->call);
+  const call_pointer call = found == calls_.end() ? nullptr : found->second;
+  const bool is_its_request = call && call->link == &from && call->id == answer.id;
+  if (is_its_request && !answer.error && !fits(call->request, answer))
+    return on_lost(from, {errc::unreachable, "it gave an answer that doesn't fit the request"});
+  const bool keeps_id = std::holds_alternative<protocol::lock_answer>(answer.body) && !answer.error;
+  if (answer.last && !keeps_id) from.forget(answer.id);
+  if (is_its_request)
+    answered(*call, std::move(answer), now);
+  else if (call && call->link == &from)
+    call->take(*this, std::move(answer), now);  // the renewal of a lock
+}
+
+CONFMAN_DECL void client_engine::on_lost(member_link& which, failure why) {
+  const client_time now = std::chrono::steady_clock::now();
+  const link_pointer kept = which.shared_from_this();
+  blame(which.member, std::move(why), now);
+  const failure told = which.member.last_failure();
+  for (const call_pointer& call : calls_at(which))
+    if (calls_.contains(call->number)) interrupted(*call, told, now);
+  drop(which);
+  ask_for_turn();
+}
+
+CONFMAN_DECL void client_engine::blame(known_member& whom, failure why, client_time now) {
+  const bool was_closed = whom.breaker.closed();
+  const bool is_news = whom.breaker.failures() == 0 && !whom.breaker.pauses(now);
+  roster_.failed(whom, std::move(why), now);
+  const failure told = whom.last_failure();
+  if (needs_a_person(told.code)) {
+    if (was_closed) log(severity::error, told);
+  } else if (was_closed && !whom.breaker.closed()) {
+    log(severity::warning, {told.code, told.what + "; it keeps failing, and is tried only now and then"});
+  } else if (is_news) {
+    log(severity::warning, told);
+  }
+}
+
+// Precondition: it has no calls, and the caller keeps it alive.
+CONFMAN_DECL void client_engine::drop(member_link& link) {
+  link.close();
+  roster_.disconnected(link.member);
+  links_.erase(&link.member);
+}
+
+CONFMAN_DECL void client_engine::check_silence(member_link& link, outlook& look) {
+  known_member& who = link.member;
+  const auto for_so_long = [](auto time) {
+    return std::to_string(std::chrono::duration_cast<std::chrono::milliseconds>(time).count()) + " ms";
+  };
+  if (who.state == known_member::link::dialing) {
+    if (look.now - who.dialed_at >= options_.connect_timeout)
+      on_lost(link, {errc::unreachable, "no answer in " + for_so_long(options_.connect_timeout) +
+                                            ": it stands still, or a firewall or name server is in the way"});
+    return;
+  }
+  const std::optional<client_time> since = link.silent_since();
+  if (!since) return;
+  // A member takes its time for a large value, and one that is left too early never gets to answer.
+  const auto limit = options_.silence_timeout * (1 + std::min(who.breaker.failures(), 2u)) +
+                     std::chrono::milliseconds(link.bytes() >> 14);
+  if (who.state != known_member::link::silent && look.now < *since + limit)
+    return look.wake_by(*since + limit);
+  const std::vector<call_pointer> there = calls_at(link);
+  const failure why(errc::unreachable, "it has been silent for " + for_so_long(look.now - *since));
+  if (std::none_of(there.begin(), there.end(), [](const call_pointer& call) { return call->held; }))
+    return on_lost(link, why);
+  // Its locks may outlast the silence.
+  if (who.state == known_member::link::silent) return;
+  blame(who, why, look.now);
+  roster_.fell_silent(who);
+  for (const call_pointer& call : there)
+    if (!call->held && calls_.contains(call->number)) interrupted(*call, who.last_failure(), look.now);
+}
+
+CONFMAN_DECL void client_engine::keep_up(member_link& link, outlook& look) {
+  using std::chrono::milliseconds;
+  const known_member& who = link.member;
+  if (who.state == known_member::link::dialing) return look.wake_by(who.dialed_at + options_.connect_timeout);
+  const bool awaited = look.wants_member && who.leaderless_since;
+  const auto& open = link.unanswered();
+  if (awaited || !open.empty()) link.used_at = look.now;
+  if (!roster_.is_current(who)) {
+    if (look.now >= link.used_at + unused_link_stays) return drop(link);
+    look.wake_by(link.used_at + unused_link_stays);
+  } else if (options_.learn_members && !closes_at_ &&
+             look.now >= std::max(roster_.learned_at(), learning_began_) + members_grow_old) {
+    learn_anew();
+  }
+  if (!link.silent_since()) {
+    // Requests that are answered quickly need no ping, and ten thousand watchers must not keep a member busy.
+    const auto idle_ms = std::clamp<std::uint64_t>(link.welcome().idle_timeout_ms / 3, 10, 30'000);
+    client_time due = link.pinged_at() + milliseconds(static_cast<std::int64_t>(idle_ms));
+    if (!open.empty()) due = std::min(due, link.pinged_at() + options_.silence_timeout);
+    if (!open.empty() && who.leaderless_since)
+      due = std::min(due, link.pinged_at() + options_.silence_timeout / 4);
+    const auto oldest = std::find_if(open.begin(), open.end(), [](const auto& a) { return !a.second.lasts; });
+    if (oldest != open.end())
+      due = std::min(due, std::max(link.pinged_at(), oldest->second.at) + options_.silence_timeout / 8);
+    if (awaited) due = std::min(due, link.pinged_at() + milliseconds(look.hurries ? 50 : 250));
+    if (look.now >= due) link.ping(look.now);
+    look.wake_by(look.now >= due ? look.now + options_.silence_timeout : due);
+  }
+  link.flush();
+}
+
+// The answer teaches the roster, as every status does.
+CONFMAN_DECL void client_engine::learn_anew() {
+  if (calls_.contains(learning_)) return;
+  learning_began_ = std::chrono::steady_clock::now();
+  learning_ = add_own(call_kind::local_read, protocol::status{}, {}, {});
+}
+
+}  // namespace confman::detail

@@ -1,0 +1,68 @@
+#pragma once
+
+#include <algorithm>
+#include <thread>
+#include <utility>
+
+#include "confman/client/feed.hpp"
+#include "confman/client/handles.hpp"
+#include "confman/client/replies.hpp"
+#include "confman/runtime/boot_clock.hpp"
+
+namespace confman {
+
+CONFMAN_DECL void client_watch::cancel() noexcept {
+  if (const std::shared_ptr<detail::client_feed> feed = std::move(feed_)) feed->end();
+}
+
+CONFMAN_DECL result<std::uint64_t> client_watch::wait_until_begun() const {
+  if (!feed_) return failure(errc::stopped, "there is no watch: it was cancelled, or moved");
+  return feed_->wait_until_begun();
+}
+
+CONFMAN_DECL bool client_lock::still_held(std::chrono::nanoseconds margin) const noexcept {
+  return lease_ && !lease_->engine->forked() && lease_->claim.holds(detail::boot_now(), margin);
+}
+
+CONFMAN_DECL std::uint64_t client_lock::fence() const noexcept {
+  return lease_ ? lease_->granted.fence : 0;
+}
+
+CONFMAN_DECL std::string_view client_lock::key() const noexcept {
+  return lease_ ? std::string_view(lease_->granted.place) : std::string_view();
+}
+
+CONFMAN_DECL std::uint64_t client_lock::revision() const noexcept {
+  return lease_ ? lease_->granted.revision : 0;
+}
+
+CONFMAN_DECL void client_lock::release() noexcept {
+  const std::shared_ptr<detail::client_lease> lease = std::move(lease_);
+  if (!lease) return;
+  lease->released = true;
+  lease->claim.give_up();
+  detail::client_engine* const engine = lease->engine.get();
+  engine->with(lease->number, [engine](detail::client_call& call) { engine->finish(call); });
+}
+
+CONFMAN_DECL failure client_lock::release_and_wait() {
+  const std::shared_ptr<detail::client_lease> lease = lease_;
+  if (!lease) return {};
+  release();
+  const std::string name = "release of " + detail::quoted(lease->lock);
+  const auto deadline = std::chrono::steady_clock::now() + lease->engine->options().request_timeout;
+  for (std::chrono::milliseconds pause(1);; pause = std::min(2 * pause, std::chrono::milliseconds(200))) {
+    const auto [error, first] = detail::wait_for(
+        lease->engine,
+        detail::plan_entry({detail::call_kind::read,
+                            protocol::holder{lease->lock, detail::freshness_of(linearizable)}, name}));
+    if (error || !first || first->key() != lease->granted.place) return error;
+    if (std::chrono::steady_clock::now() >= deadline)
+      return {errc::timed_out, name +
+                                   ": the member that holds it hasn't given it up; it goes when its time "
+                                   "to live is over"};
+    std::this_thread::sleep_for(pause);
+  }
+}
+
+}  // namespace confman

@@ -1,0 +1,16 @@
+// The compiled bodies of confman::client.
+#include "confman/client.hpp"
+
+#include "confman/client/impl/backup_file.ipp"
+#include "confman/client/impl/engine.ipp"
+#include "confman/client/impl/engine_calls.ipp"
+#include "confman/client/impl/engine_links.ipp"
+#include "confman/client/impl/feed.ipp"
+#include "confman/client/impl/handles.ipp"
+#include "confman/client/impl/lock_call.ipp"
+#include "confman/client/impl/member_link.ipp"
+#include "confman/client/impl/member_roster.ipp"
+#include "confman/client/impl/options.ipp"
+#include "confman/client/impl/paged_calls.ipp"
+#include "confman/client/impl/plans.ipp"
+#include "confman/impl/client.ipp"
