@@ -18,7 +18,7 @@ function stateOf(id, status, lag) {
   const follower = lag.followers?.[id];
   if (!follower) return {tone: 'unknown', words: 'Lag not known'};
   const behind = `${counted(follower.lag_entries, 'entry', 'entries')} behind`;
-  if (!follower.connected || !(follower.heard_ms < silentMs)) {
+  if (!follower.connected || !(follower.healthy || follower.heard_ms < silentMs)) {
     const since =
       'heard_ms' in follower ? `Silent for ${spanInWords(follower.heard_ms)}` : 'Has never answered';
     return {

@@ -8,7 +8,7 @@ from urllib.parse import quote, urlencode
 
 from selenium.webdriver.common.keys import Keys
 
-from cluster import NODES, equal, require
+from cluster import GUESTS, NODES, equal, require
 
 CASES = []
 DOWN, UP, LEFT, RIGHT = Keys.ARROW_DOWN, Keys.ARROW_UP, Keys.ARROW_LEFT, Keys.ARROW_RIGHT
@@ -308,6 +308,36 @@ def a_large_directory_and_a_flood_stay_bounded(c, b):
     b.sees(OPEN_LEVEL, "later")
     equal(len(b.texts("#changes li")), 100, "rows of changes")
     b.stands_on(names[-2])
+
+
+@case
+def changes_that_a_restart_has_lost_are_a_gap(c, b):
+    here = c.follower()
+    b.open(c.http[here], "#/gap")
+    put(c, "/gap", "seen")
+    b.lists("#value", ["seen"])
+    c.stop(here)
+    c.ask(c.leader(), "PUT", "/v1/kv/gap", b"missed").expect(200)
+    usual, c.http[here] = c.http[here], c.http[GUESTS[0]]  # where the page doesn't find it
+    c.start(here)
+    c.wait_ready(here)
+    c.ask(here, "POST", "/v1/snapshot").expect(200)
+    c.stop(here)
+    c.http[here] = usual
+    c.start(here, "--read-only")
+    b.sees("#changes .gap", "changes may be missing")
+    b.lists("#value", ["missed"])
+    b.sees("#history-note", "history begins at revision")
+    b.sees("#feed-state", "Live")
+    c.ask(c.leader(), "PUT", "/v1/kv/gap", b"live again").expect(200)
+    b.sees("#changes li:first-child", "/gap")
+    b.lists(REMOVED, ["missed"])
+    b.sees("#roll-back[aria-disabled=true]", "Read-only")
+    c.stop(here)
+    c.start(here)
+    c.wait_ready()
+    b.open(c.http[here])
+    return "Failed to load resource"
 
 
 @case
