@@ -58,6 +58,10 @@ struct tcp_options {
   // Where clients are served: connections that haven't sent their first four bytes, and at most a quarter of
   // the descriptors that the process may have. The oldest makes room. Elsewhere max_incoming bounds them.
   std::size_t max_silent = 16384;
+  // After so many connections at once, of any kind, only so many are accepted in a second, and the others
+  // wait in the kernel. Not while a peer isn't connected, since it would wait among them.
+  std::size_t accepts_at_once = 16384;
+  std::size_t accepts_per_second = 2000;
   // TLS handshakes of members that connect here: so many at a time, and so many begin in a second. Members in
   // plain text are let in ten times as fast.
   std::size_t max_handshakes = 32;

@@ -41,6 +41,7 @@ class tcp_context : public std::enable_shared_from_this<tcp_context> {
   const std::shared_ptr<name_lookup> names;
   const std::shared_ptr<connection_counters> counters;  // never null
   std::atomic<std::size_t> handed_over{0};              // connections on their way from the entrance
+  std::atomic<std::size_t> peer_count{0};               // known.size(), for the entrance
   cluster_id cluster;
   incarnation_id incarnation;
   std::string advertised;

@@ -32,7 +32,8 @@ namespace confman::detail {
 //   1. each open connection that is still here is in all_, oldest first, and has hello_timeout from its
 //   arrival.
 //   2. those in waiting_ and shaking_ are in all_, too. The others of all_ are silent or refused.
-// Threads: its own executor, which may be the transport's. Of the context it uses only what never changes.
+// Threads: its own executor, which may be the transport's. Of the context it uses only what is constant or
+// atomic.
 class tcp_entrance : public std::enable_shared_from_this<tcp_entrance> {
  public:
   // Called on the transport's executor, maybe after stop().
@@ -68,6 +69,8 @@ class tcp_entrance : public std::enable_shared_from_this<tcp_entrance> {
 
   void accept(asio::ip::tcp::acceptor& place);
   void on_accept(asio::ip::tcp::acceptor& place, std::error_code error, tcp_socket socket);
+  [[nodiscard]] bool may_go_on_accepting();
+  void accept_after(asio::ip::tcp::acceptor& place, clock::duration pause);
   void arrive(tcp_socket socket);
   void read_first(const arrival_ptr& a);
   void sort(const arrival_ptr& a);
@@ -92,12 +95,13 @@ class tcp_entrance : public std::enable_shared_from_this<tcp_entrance> {
   std::size_t max_silent_;
   std::list<asio::ip::tcp::acceptor> places_;  // whose addresses stay
   std::list<arrival_ptr> all_;
-  std::vector<arrival_ptr> waiting_;  // for their turn, oldest first
-  std::vector<arrival_ptr> shaking_;  // hands, oldest first
-  clock::time_point paid_until_{};    // the turns so far, at their steady rate, would have taken until then
+  std::vector<arrival_ptr> waiting_;    // for their turn, oldest first
+  std::vector<arrival_ptr> shaking_;    // hands, oldest first
+  clock::time_point paid_until_{};      // the turns so far, at their steady rate, would have taken until then
+  clock::time_point accepted_until_{};  // the same of all connections
   asio::steady_timer turn_timer_;
   asio::steady_timer deadline_timer_;
-  asio::steady_timer pause_timer_;  // after accepting has failed
+  asio::steady_timer pause_timer_;  // between two accepts
   bool turn_armed_ = false;
   bool deadline_armed_ = false;
   bool stopped_ = false;

@@ -28,8 +28,12 @@ CONFMAN_DECL failure tcp_engine::listen() {
     return {errc::bad_option, "tcp_options.max_bulk_bytes is " + std::to_string(options.max_bulk_bytes) +
                                   ": it must be at least " + std::to_string(smallest_bulk_lane) +
                                   ", for one piece of a snapshot"};
-  if (options.max_handshakes == 0 || options.handshakes_per_second == 0)
-    return {errc::bad_option, "tcp_options.max_handshakes and handshakes_per_second must be at least 1"};
+  for (const std::size_t bound : {options.max_handshakes, options.handshakes_per_second,
+                                  options.accepts_at_once, options.accepts_per_second})
+    if (bound == 0 || bound > 100'000'000)
+      return {errc::bad_option,
+              "tcp_options.max_handshakes, handshakes_per_second, accepts_at_once and "
+              "accepts_per_second must be from 1 to 100,000,000"};
   if (failure wrong = check_own_certificate()) return wrong;
   for (const auto& [peer, text] : options.peers) {
     if (peer == options.self) continue;
@@ -102,6 +106,7 @@ CONFMAN_DECL void tcp_engine::start(cluster_id cluster, incarnation_id incarnati
 
 CONFMAN_DECL void tcp_engine::begin_link(node_id peer, peer_addresses addresses) {
   context_->known.insert(peer);
+  context_->peer_count = context_->known.size();
   const auto link = links_[peer] = std::make_shared<tcp_link>(context_, peer, std::move(addresses));
   link->start();
   if (!reached_ && !std::exchange(looks_for_company_, true)) look_for_company();
@@ -178,6 +183,7 @@ CONFMAN_DECL void tcp_engine::remove_peer(node_id peer) {
   addresses_.erase(peer);
   context_->bound.erase(peer);
   context_->known.erase(peer);
+  context_->peer_count = context_->known.size();
   if (const auto it = links_.find(peer); it != links_.end()) {
     it->second->stop();
     links_.erase(it);

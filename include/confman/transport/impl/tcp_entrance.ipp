@@ -17,6 +17,10 @@ inline constexpr std::size_t max_waiting_for_turn = 64;
 // So many connections in plain text cost as much as one handshake.
 inline constexpr int plain_turns_per_handshake = 10;
 
+inline std::chrono::steady_clock::duration share_of_second(std::size_t parts) {
+  return std::chrono::steady_clock::duration(std::chrono::seconds(1)) / static_cast<std::int64_t>(parts);
+}
+
 // Whatever connects must leave the member descriptors for its log.
 inline std::size_t room_for_silent(const tcp_options& options) {
   std::size_t room = options.on_client ? options.max_silent : options.max_incoming;
@@ -62,13 +66,31 @@ CONFMAN_DECL void tcp_entrance::accept(asio::ip::tcp::acceptor& place) {
 CONFMAN_DECL void tcp_entrance::on_accept(asio::ip::tcp::acceptor& place, std::error_code error,
                                           tcp_socket socket) {
   if (stopped_) return;
-  if (!error) {
-    accept(place);
-    return arrive(std::move(socket));
+  if (error) {
+    report({error, "can't accept a connection: " + error.message() + advice(error) + ". It tries again"});
+    return accept_after(place, std::chrono::milliseconds(100));  // out of descriptors, say: this would spin
   }
-  report({error, "can't accept a connection: " + error.message() + advice(error) + ". It tries again"});
-  // Out of descriptors, say: without a pause this would spin. All places share the pause.
-  if (pause_timer_.expiry() <= clock::now()) pause_timer_.expires_after(std::chrono::milliseconds(100));
+  if (may_go_on_accepting())
+    accept(place);
+  else
+    accept_after(place, std::chrono::milliseconds(10));
+  arrive(std::move(socket));
+}
+
+// A storm of connections would take a whole core from the member. But whoever waits in the kernel's queue
+// can't be told from it, so nobody waits there while a member is missing.
+CONFMAN_DECL bool tcp_entrance::may_go_on_accepting() {
+  const tcp_options& options = context_->options;
+  const clock::time_point now = clock::now();
+  const clock::duration pause = share_of_second(options.accepts_per_second);
+  const clock::time_point limit = now + pause * static_cast<std::int64_t>(options.accepts_at_once);
+  accepted_until_ = std::min(std::max(accepted_until_, now) + pause, limit);
+  return accepted_until_ < limit || context_->counters->members < 2 * context_->peer_count;
+}
+
+// All places share the pause.
+CONFMAN_DECL void tcp_entrance::accept_after(asio::ip::tcp::acceptor& place, clock::duration pause) {
+  if (pause_timer_.expiry() <= clock::now()) pause_timer_.expires_after(pause);
   pause_timer_.async_wait([self = shared_from_this(), &place](std::error_code) {
     if (!self->stopped_) self->accept(place);
   });
@@ -159,8 +181,7 @@ CONFMAN_DECL void tcp_entrance::wait_for_turn(const arrival_ptr& a) {
 
 CONFMAN_DECL void tcp_entrance::give_turns() {
   const tcp_options& options = context_->options;
-  const clock::duration pause =
-      clock::duration(std::chrono::seconds(1)) / static_cast<std::int64_t>(options.handshakes_per_second);
+  const clock::duration pause = share_of_second(options.handshakes_per_second);
   const clock::duration burst = pause * static_cast<std::int64_t>(options.max_handshakes - 1);
   while (!waiting_.empty()) {
     const clock::time_point now = clock::now();
