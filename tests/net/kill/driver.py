@@ -3,7 +3,7 @@
 acknowledged write was lost, that none of a survivor ends in doubt before its deadline or has two effects, and
 that all members are equal in the end.
 
-  driver.py NODE_PROGRAM [--kills 50] [--seed N] [--writers 6]
+  driver.py NODE_PROGRAM [--kills 50] [--seed N] [--writers 6] [--tls]
 """
 import argparse
 import itertools
@@ -12,6 +12,7 @@ import random
 import shutil
 import signal
 import socket
+import ssl
 import subprocess
 import sys
 import tempfile
@@ -272,6 +273,28 @@ def kill_loop(cluster, ledger, kills, dice):
     return leaders, slowest
 
 
+def make_certificates(directory):
+    """The members that are started from now on speak TLS only."""
+    script = os.path.join(os.path.dirname(__file__), "../../../tools/make-certificates.sh")
+    subprocess.run([script, directory, "kill", *map(str, NODES)], check=True, stdout=subprocess.DEVNULL)
+    os.environ["CONFMAN_KILL_CERTIFICATES"] = directory
+
+
+def check_tls(cluster, directory):
+    """Each member shows its own certificate: the run can't pass in plain text unnoticed."""
+    context = ssl.create_default_context(cafile=os.path.join(directory, "ca.crt"))
+    context.check_hostname = False
+    for identity, address in zip(NODES, cluster.addresses):
+        host, port = address.split(":")
+        try:
+            with context.wrap_socket(socket.create_connection((host, int(port)), 10)) as connection:
+                names = connection.getpeercert()["subjectAltName"]
+        except OSError as error:
+            raise RuntimeError(f"node {identity} speaks no TLS: {error}") from None
+        if names != (("URI", f"confman://kill/member/{identity}"),):
+            raise RuntimeError(f"node {identity} shows the certificate of {names}")
+
+
 def run(arguments, directory):
     dice = random.Random(arguments.seed)
     ledger = Ledger()
@@ -279,9 +302,14 @@ def run(arguments, directory):
     stop = threading.Event()
     begun = time.monotonic()
     writers = []
+    certificates = os.path.join(directory, "certificates")
+    if arguments.tls:
+        make_certificates(certificates)
     try:
         for i in NODES:
             cluster.start(i)
+        if arguments.tls:
+            check_tls(cluster, certificates)
         for n in range(arguments.writers):
             load = (n, cluster, ledger, stop, arguments.seed)
             writers.append(threading.Thread(target=write_load, args=load, daemon=True))
@@ -319,6 +347,7 @@ def main():
     parser.add_argument("program")
     parser.add_argument("--kills", type=int, default=50)
     parser.add_argument("--writers", type=int, default=6)
+    parser.add_argument("--tls", action="store_true", help="the members speak TLS only")
     parser.add_argument("--seed", type=int, default=random.SystemRandom().randrange(1 << 32))
     arguments = parser.parse_args()
     print(f"seed {arguments.seed} (the order of kills; timing is the machine's)", flush=True)

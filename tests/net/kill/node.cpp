@@ -4,6 +4,8 @@
 //   confman_kill SELF DIRECTORY ADDRESS...   addresses of members 1, 2, ...
 //   confman_kill --restore BACKUP NAME SELF DIRECTORY ADDRESS...   of a new cluster with that name
 //
+// With CONFMAN_KILL_CERTIFICATES, a directory of tools/make-certificates.sh, it speaks TLS only.
+//
 // Says "started" or "failed REASON". Then each line in is "ID COMMAND ..." and is answered by "ID ..." lines:
 //   put KEY VALUE    ok TERM INDEX | error NUMBER MESSAGE
 //   fill KEY MIB     ok TERM INDEX | error ...   (puts so many mebibytes)
@@ -15,12 +17,14 @@
 //   those of locks.hpp
 // Ends at the end of its input, whoever ends it.
 #include <cstdio>
+#include <cstdlib>
 #include <iostream>
 #include <mutex>
 #include <sstream>
 #include <string>
 
 #include "confman/confman.hpp"
+#include "confman/tls.hpp"
 #include "locks.hpp"
 
 namespace {
@@ -85,6 +89,18 @@ void execute(confman::config_map& map, lock_commands& locks, std::istringstream 
   }
 }
 
+confman::failure use_certificates([[maybe_unused]] const std::string& directory,
+                                  [[maybe_unused]] confman::options& o) {
+#if defined(CONFMAN_KILL_TLS)
+  const std::string own = directory + "/member-" + std::to_string(o.self);
+  const auto tls = confman::load_tls({own + ".crt", own + ".key", directory + "/ca.crt"});
+  if (tls) o.tls = *tls;
+  return tls.error();
+#else
+  return {confman::errc::bad_option, "this program was built without CONFMAN_TLS"};
+#endif
+}
+
 }  // namespace
 
 int main(int count, char** arguments) {
@@ -104,7 +120,8 @@ int main(int count, char** arguments) {
   o.election_timeout = std::chrono::milliseconds(150);
   o.segment_bytes = 1 << 20;  // small, so that kills also hit the change of segments
   confman::failure f;
-  if (!backup.empty()) f = confman::restore(backup, o);
+  if (const char* directory = std::getenv("CONFMAN_KILL_CERTIFICATES")) f = use_certificates(directory, o);
+  if (!f && !backup.empty()) f = confman::restore(backup, o);
   confman::config_map map(o);
   if (!f) f = map.start();
   if (f) {
