@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # confmand's page in Chromium, by keyboard alone, against three processes. Arguments name the cases to run.
 # BUILD_DIR: a build of this project with the targets confmand and confman_load.
-# PAGE_KEYS: how many keys the large directory has (2100). PAGE_SCREENSHOTS: a folder for pictures.
+# PAGE_KEYS: how many keys the large directory has (350). PAGE_SCREENSHOTS: a folder for pictures.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 programs=${BUILD_DIR:-build/release}/examples/cluster

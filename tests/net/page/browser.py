@@ -45,7 +45,8 @@ class Browser:
                                     {"features": [{"name": "prefers-color-scheme", "value": scheme}]})
 
     def open(self, port, fragment=""):
-        self.driver.get("about:blank")
+        if self.driver.current_url != "about:blank":  # a new fragment alone would load nothing
+            self.driver.get("about:blank")
         self.driver.get(f"http://127.0.0.1:{port}/{fragment}")
         self.sees("#feed-state", "Live")
 

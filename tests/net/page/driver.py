@@ -22,6 +22,7 @@ def run_case(case, cluster, browser):
     try:
         # Chromium logs each request that fails. A case returns a part of the lines that it has caused.
         expected = case(cluster, browser)
+        browser.driver.get("about:blank")
         equal([line for line in browser.console() if not expected or expected not in line], [], "the console")
     except Exception:  # the other cases still tell something
         print(f"FAILED {case.__name__}\n{traceback.format_exc()}console: {browser.console()}", flush=True)
