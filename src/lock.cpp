@@ -3,4 +3,5 @@
 
 #include "confman/impl/lock.ipp"
 #include "confman/impl/lock_announcements.ipp"
+#include "confman/impl/lock_clients.ipp"
 #include "confman/impl/lock_desk.ipp"

@@ -196,7 +196,8 @@ foreach(header IN LISTS confman_public_headers)
   file(CONFIGURE OUTPUT "${source}" CONTENT "#include \"${header}\"\n")
   list(APPEND confman_header_sources "${source}")
   # These have no bodies of their own, and read nearly all of the library's.
-  if(header MATCHES "^confman/sim/")
+  # Those of config_map are its own last lines: the bodies behind them use their templates.
+  if(header MATCHES "^confman/(sim/|impl/config_map_(members|transactions|coordination))")
     set_source_files_properties("${source}" PROPERTIES COMPILE_DEFINITIONS CONFMAN_COMPILED)
   endif()
 endforeach()

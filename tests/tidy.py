@@ -32,8 +32,10 @@ RANKS = {
     'transaction.hpp': 5, 'edit.hpp': 5, 'options.hpp': 7, 'live_session.hpp': 7, 'conformance': 7,
     'settings': 7, 'setting.hpp': 8, 'config_map.hpp': 8, 'restore.hpp': 9, 'scope.hpp': 9, 'lock.hpp': 9,
     'confman.hpp': 10, 'metrics.hpp': 1, 'prometheus.hpp': 2, 'client_access.hpp': 1, 'tls': 4, 'tls.hpp': 5,
-    'client': 7, 'client.hpp': 8, 'service': 8,
+    'client': 7, 'client.hpp': 8, 'service': 7.5,
 }
+# Clients take locks, so in the header-only build every map needs the bodies at the end of lock.hpp.
+UPWARD = {('include/confman/impl/config_map_clients.ipp', 'lock.hpp')}
 EVERYWHERE = {'config.hpp', 'error.hpp', 'event.hpp'}
 SIM_SEES = {'core', 'clock', 'wire', 'storage', 'transport', 'map', 'group', 'runtime', 'options.hpp',
             'settings', 'setting.hpp', 'sim'}
@@ -111,7 +113,7 @@ def may_include(layer, target):
 
 def check_confman_include(report, path, number, layer, target):
     target_layer = layer_of(target)
-    report.check(may_include(layer, target_layer), path, number,
+    report.check(may_include(layer, target_layer) or (path, target) in UPWARD, path, number,
                  f'{layer or "a shared header"} may not include {target}: includes go down the layers only')
 
 

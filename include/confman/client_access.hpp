@@ -34,20 +34,23 @@ struct client_access {
 
   // --- bounds; beyond them a client is told errc::busy, with the option's name ---
 
-  // Fewer if the process may not open so many: a quarter of RLIMIT_NOFILE, at least 128, stays free.
+  // Fewer if the process may not open so many: clients never get the last quarter of RLIMIT_NOFILE.
   std::size_t max_connections = 16'384;
   std::size_t max_handshakes = 64;  // TLS handshakes under way; further connections wait for their turn
   // Requests that wait for the cluster. In all they are never more than a quarter of max_pending_requests.
   std::size_t max_requests_per_connection = 256;
   std::size_t max_requests = 4096;
   // Bytes of requests that are being received or wait for the cluster, and of answers that the client hasn't
-  // taken. A single larger request or answer passes while the bound for all isn't reached.
+  // taken. A single larger request or answer passes while the bound for all isn't reached. Requests are never
+  // more than a quarter of max_uncommitted_bytes.
   std::size_t max_request_bytes_per_connection = std::size_t{4} << 20;
   std::size_t max_request_bytes = std::size_t{64} << 20;
   std::size_t max_answer_bytes_per_connection = std::size_t{1} << 20;
   std::size_t max_answer_bytes = std::size_t{64} << 20;
   std::size_t max_watches_per_connection = 256;  // each key and prefix of a watch counts
   std::size_t max_watches = 32'768;
+  // Different sets of several keys or prefixes that are watched. A change costs the member time for each.
+  std::size_t max_watch_combinations = 1024;
   std::size_t max_locks_per_connection = 64;  // held or waited for
   std::size_t max_locks = 4096;
   // Lists, histories and diffs of several pages: each keeps a state of the map in memory.
@@ -60,8 +63,8 @@ struct client_access {
   // for.
   std::chrono::milliseconds stall_timeout{30'000};
 
-  // The share of one processor's time that serving clients may take, in per cent: while the host's own
-  // threads write to the map, and otherwise. Clients then wait their turn.
+  // The share of one processor's time that serving clients may take, in per cent: while anybody else
+  // writes to the map 50 times a second or more, and otherwise. Clients then wait their turn.
   unsigned busy_time_percent = 4;
   unsigned time_percent = 50;
 };

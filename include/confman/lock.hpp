@@ -28,25 +28,13 @@
 
 #include "confman/config_map.hpp"
 #include "confman/live_session.hpp"
+#include "confman/runtime/lock_options.hpp"
 
 namespace confman {
 
-struct lock_options {
-  // After this time without a word of its holder the cluster gives the lock to the next one; a little later,
-  // in fact, since clocks differ. At least 10 options.election_timeout, at most 10 minutes; 0: 10 s, or that
-  // least if it is longer. With a shorter one the others wait less when a holder dies, and more locks are
-  // lost when a machine stands still.
-  std::chrono::milliseconds time_to_live{};
-  // How long to wait for the lock; nothing: for ever; 0 or less: not at all.
-  std::optional<std::chrono::milliseconds> wait{};
-  // What the others read as holder()->value().
-  std::string who{};
-  // Called when the cluster hasn't confirmed the lock for two thirds of that time, so that it will be lost
-  // soon, or is: to stop what must not go on without it. Where the map's callbacks run; must not throw.
-  std::function<void()> at_risk{};
-};
-
 namespace detail {
+
+class lock_of_client;
 
 // A place in a lock's queue that has come first.
 struct lock_place {
@@ -103,6 +91,7 @@ class held_lock {
 
  private:
   friend class elected;
+  friend class detail::lock_of_client;
   std::shared_ptr<detail::lock_place> place_;
 };
 
@@ -151,6 +140,8 @@ class lock_desk : public part_of_map {
   virtual void ask(std::uint64_t number, std::string key, lock_options how, bool office,
                    lock_answer& answer) = 0;
   virtual void cancel(std::uint64_t number) = 0;
+  // See live_claim::begin_work(); the work ends with the result.
+  [[nodiscard]] virtual std::shared_ptr<void> begin_work(const lock_place& place) const = 0;
   // A place that nobody wants any more.
   virtual void leave(const lock_place& place) = 0;
   virtual void announce(std::string key, std::string value, std::chrono::milliseconds time_to_live) = 0;
@@ -195,8 +186,6 @@ void for_each_place(const map_view& now, std::string_view lock, Visit visit) {
     return true;
   });
 }
-// The first place in a lock's queue.
-[[nodiscard]] CONFMAN_DECL std::optional<map_entry> first_place(const map_view& now, std::string_view lock);
 
 }  // namespace detail
 
@@ -337,4 +326,5 @@ class elected {
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/impl/lock.ipp"
+#include "confman/impl/lock_clients.ipp"
 #endif

@@ -6,7 +6,7 @@
 // with id 0 is the welcome or, with an error, the reason why the member closes the connection.
 //
 // Streams (list, watch, history, diff, backup) have several answers. The member sends the first one, and one
-// further for each `more`; the one with `last` ends the stream.
+// further for each `more`; the one with `last` ends the stream. An error may come unasked.
 #pragma once
 
 #include <cstddef>
@@ -334,6 +334,9 @@ struct request {
 // Each appends one whole frame.
 CONFMAN_DECL void append_request(std::string& out, std::uint64_t id, const request_body& body);
 CONFMAN_DECL void append_answer(std::string& out, const answer& what);
+
+// How many bytes append_answer() appends.
+[[nodiscard]] CONFMAN_DECL std::size_t answer_bytes(const answer& what);
 
 // The first bytes of a request's frame tell its id, its kind and its size: a member can refuse it unread.
 inline constexpr std::size_t request_head_bytes = frame_header_bytes + 8 + 1;

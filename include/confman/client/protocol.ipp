@@ -38,6 +38,11 @@ class writer {
   writer& size(std::size_t value) { return (*this)(std::uint64_t{value}); }
   writer& size(std::optional<std::size_t> value) { return (*this)(std::optional<std::uint64_t>(value)); }
   void require(bool, const char*) noexcept {}
+  // What an erase has replaced is its entry, which isn't sent twice.
+  void replaced(const std::vector<change>& changes, const std::vector<map_entry>& before) {
+    for (std::size_t i = 0; i < changes.size(); ++i)
+      if (changes[i].kind == change_kind::put) put(i < before.size() ? before[i] : map_entry());
+  }
 
  private:
   template <class T>
@@ -108,6 +113,11 @@ class reader {
   }
   void require(bool holds, const char* otherwise) noexcept {
     if (!holds) plain_.fail(otherwise);
+  }
+
+  void replaced(const std::vector<change>& changes, std::vector<map_entry>& before) {
+    for (const change& c : changes)
+      c.kind == change_kind::put ? take(before.emplace_back()) : before.push_back(c.entry);
   }
 
   // Reads a kind, and the alternative that it names.
@@ -187,20 +197,22 @@ class reader {
   bounded_reader plain_;
 };
 
+template <class Sink, class Body, class... Head>
+void describe(Sink& sink, const Body& body, const Head&... head) {
+  writer<Sink> a(sink);
+  a(head..., static_cast<std::uint8_t>(body.index()));
+  std::visit([&a](const auto& one) { a(one); }, body);
+}
+
 // Counts first: a string that grows by doubling would take twice the memory of a large value.
 template <class Body, class... Head>
 void append_frame(std::string& out, const Body& body, const Head&... head) {
-  const auto describe = [&](auto& sink) {
-    writer a(sink);
-    a(head..., static_cast<std::uint8_t>(body.index()));
-    std::visit([&a](const auto& one) { a(one); }, body);
-  };
   byte_counter length;
-  describe(length);
+  describe(length, body, head...);
   const std::size_t start = out.size(), end = start + frame_header_bytes + length.size();
   if (end > out.capacity()) out.reserve(end);
   out.append(frame_header_bytes, '\0');
-  describe(out);
+  describe(out, body, head...);
   char* const header = out.data() + start;
   detail::store_integer(header, static_cast<std::uint32_t>(length.size()));
   header[4] = static_cast<char>(frame_kind::message);
@@ -217,6 +229,12 @@ CONFMAN_DECL void append_request(std::string& out, std::uint64_t id, const reque
 
 CONFMAN_DECL void append_answer(std::string& out, const answer& what) {
   codec::append_frame(out, what.body, what.id, what.last, what.error);
+}
+
+CONFMAN_DECL std::size_t answer_bytes(const answer& what) {
+  byte_counter length;
+  codec::describe(length, what.body, what.id, what.last, what.error);
+  return frame_header_bytes + length.size();
 }
 
 CONFMAN_DECL result<request> decode_request(const frame& from) {

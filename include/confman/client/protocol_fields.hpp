@@ -107,8 +107,8 @@ void fields(auto& a, session_answer& x) {
 }
 void fields(auto& a, watch_answer& x) {
   watch_batch& b = x.batch;
-  a(b.changes, b.before, b.first, b.last, b.through, b.more, b.from_snapshot, b.anew, b.restart_at);
-  a.require(b.before.size() == b.changes.size(), "changes and what they replaced don't match");
+  a(b.changes).replaced(b.changes, b.before);
+  a(b.first, b.last, b.through, b.more, b.from_snapshot, b.anew, b.restart_at);
 }
 void fields(auto& a, history_page& x) {
   a(x.changes, x.oldest_revision, x.at);

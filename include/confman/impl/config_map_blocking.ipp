@@ -42,17 +42,20 @@ CONFMAN_DECL any_config_map::~any_config_map() {
   if (!node_) return;  // the constructor has thrown
   if (node_->forked() || (owned_ && owned_->forked())) {
     settings_->leave_behind();
+    detail::keep_for_ever(std::move(clients_));
     detail::keep_for_ever(std::move(locks_));
     detail::keep_for_ever(std::move(settings_));
     detail::keep_for_ever(std::move(node_));
     detail::keep_for_ever(std::move(owned_));
   } else {
+    if (clients_) clients_->end();  // first: a client may be about to take the first lock
     // A lock() before the map ran has started the desk's thread alone, and that may be in the parent.
     if (locks_ && locks_->forked()) detail::keep_for_ever(std::exchange(locks_, nullptr));
     if (locks_) locks_->end();
     settings_->end();
     node_->close();
     if (locks_) locks_->finish();
+    if (clients_) clients_->finish();
     events_->close();
     if (owned_) owned_->finish();  // a callback that still runs may use the map
   }
@@ -199,8 +202,11 @@ CONFMAN_DECL failure any_config_map::backup(std::string path) {
 
 CONFMAN_DECL write_result any_config_map::run_blocking(result<detail::prepared_write> write,
                                                        std::error_code& error) {
-  if (!write) return error = write.error().code, write_result{};
-  if (!may_block()) return error = errc::would_deadlock, write_result{};
+  if (!write || !may_block()) {
+    error = write ? make_error_code(errc::would_deadlock) : write.error().code;
+    node_->count_refused_write(error);
+    return {};
+  }
   const std::chrono::milliseconds limit = patience(write->value.size() / max_piece_bytes);
   const auto operation = std::make_shared<detail::blocking_write>();
   operation->id = node_->next_operation();
@@ -232,8 +238,11 @@ CONFMAN_DECL commit_result any_config_map::commit(const transaction& t, const on
     return detail::explain_commit({}, code, {}, std::move(why));
   };
   result<detail::prepared_commit> commit = detail::prepare_commit(options_, t, token_of_session);
-  if (!commit) return refuse(commit.error().code, commit.error().what);
-  if (!may_block()) return refuse(errc::would_deadlock);
+  if (!commit || !may_block()) {
+    const failure why = commit ? failure(errc::would_deadlock) : commit.error();
+    node_->count_refused_write(why.code);
+    return refuse(why.code, why.what);
+  }
   const std::chrono::milliseconds limit = patience(commit->write.value.size() / max_piece_bytes);
   const auto operation = std::make_shared<detail::blocking_commit>();
   operation->id = node_->next_operation();

@@ -5,14 +5,21 @@
 
 #include <chrono>
 #include <cstdint>
+#include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
+#include "confman/map/map_view.hpp"
 #include "confman/options.hpp"
 #include "confman/runtime/client_session.hpp"
 #include "confman/runtime/commit.hpp"
 #include "confman/runtime/large_write.hpp"
 #include "confman/transaction.hpp"
+
+namespace confman::service {
+class lock_order;
+}
 
 namespace confman::detail {
 
@@ -55,5 +62,11 @@ class client_service;
 class event_gate;
 class blocking_read;
 struct cluster_answer;
+
+// The first place in a lock's queue.
+[[nodiscard]] CONFMAN_DECL std::optional<map_entry> first_place(const map_view& now, std::string_view lock);
+// Throws std::system_error if there can be no thread for the desk.
+CONFMAN_DECL void lock_for_client(const std::shared_ptr<lock_desk>& desk,
+                                  const std::shared_ptr<service::lock_order>& order);
 
 }  // namespace confman::detail

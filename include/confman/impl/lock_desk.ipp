@@ -121,6 +121,9 @@ class working_desk final : public lock_desk, public std::enable_shared_from_this
         self.give_up(found->second, failure(asio::error::operation_aborted, "the wait was cancelled"));
     });
   }
+  [[nodiscard]] std::shared_ptr<void> begin_work(const lock_place& place) const override {
+    return place.session.begin_work();
+  }
   void leave(const lock_place& place) override {
     run([session = place.session, key = place.key](working_desk& self) { self.leave(session, key, 0); });
   }
@@ -330,7 +333,8 @@ CONFMAN_DECL void working_desk::with_session(milliseconds time_to_live, const st
                          const live_session session = mine.session;
                          const failure why = code ? failure(code, code.message()) : failure();
                          for (const auto& each : std::exchange(mine.waiting, {})) each(why, session);
-                         self.look_within(name.first / 10);
+                         // Soon: clients may ask for many locks, each with a session.
+                         self.look_within(std::min(name.first / 10, long_pause));
                        }));
 }
 

@@ -93,7 +93,39 @@ struct size_limit {
   std::size_t value, least, most;
 };
 
+inline failure validate_role(const std::string& name, const client_role& role) {
+  for (const auto& [field, paths] : {std::pair("read", &role.read), std::pair("write", &role.write)})
+    for (const std::string& path : *paths) {
+      const bool pattern = path.ends_with('*');
+      if (const failure wrong = validate_key(path); wrong || pattern)
+        return bad_option(fmt::format(
+            "options.clients.{}{} has {}: {}; write a path such as /billing, which has all keys below it, or "
+            "/",
+            name, field, detail::quoted(path), pattern && !wrong ? "'*' is no wildcard here" : wrong.what));
+    }
+  return {};
+}
+
+inline failure validate_clients(const client_access& c) {
+  for (const auto& [name, role] : c.roles) {
+    if (name.empty() || name.size() > 128 || name.find('/') != std::string::npos)
+      return bad_option(fmt::format(
+          "options.clients.roles names {}, which no certificate can: a role has 1 to 128 bytes and no '/'; "
+          "clients without a certificate get options.clients.plain",
+          detail::quoted(name)));
+    if (failure error = validate_role("roles[\"" + name + "\"].", role)) return error;
+  }
+  if (failure error = c.plain ? validate_role("plain->", *c.plain) : failure()) return error;
+  for (const auto& [name, time] : {std::pair("hello", c.hello_timeout), std::pair("idle", c.idle_timeout),
+                                   std::pair("stall", c.stall_timeout)})
+    if (time < std::chrono::milliseconds(100) || time > std::chrono::hours(24))
+      return bad_option(fmt::format("options.clients.{}_timeout is {} ms: choose 100 to 86400000 ms (a day)",
+                                    name, time.count()));
+  return {};
+}
+
 inline failure validate_sizes(const options& o) {
+  const client_access& c = o.clients;
   const size_limit limits[] = {
       {"max_value_bytes", o.max_value_bytes, 0, max_large_value_bytes},
       {"max_pending_requests", o.max_pending_requests, 1, 1 << 24},
@@ -111,6 +143,25 @@ inline failure validate_sizes(const options& o) {
       {"watch_buffer_bytes", o.watch_buffer_bytes, 1, std::size_t{1} << 40},
       {"history_bytes", o.history_bytes, 0, std::size_t{1} << 40},
       {"max_state_bytes", o.max_state_bytes, 0, std::size_t{1} << 44},
+      {"clients.max_connections", c.max_connections, 1, 1 << 24},
+      {"clients.max_handshakes", c.max_handshakes, 1, 1 << 24},
+      {"clients.max_requests_per_connection", c.max_requests_per_connection, 1, 1 << 24},
+      {"clients.max_requests", c.max_requests, 1, 1 << 24},
+      {"clients.max_request_bytes_per_connection", c.max_request_bytes_per_connection, 1 << 12,
+       std::size_t{1} << 40},
+      {"clients.max_request_bytes", c.max_request_bytes, 1 << 12, std::size_t{1} << 40},
+      {"clients.max_answer_bytes_per_connection", c.max_answer_bytes_per_connection, 1 << 12,
+       std::size_t{1} << 40},
+      {"clients.max_answer_bytes", c.max_answer_bytes, 1 << 12, std::size_t{1} << 40},
+      {"clients.max_watches_per_connection", c.max_watches_per_connection, 0, 1 << 24},
+      {"clients.max_watches", c.max_watches, 0, 1 << 24},
+      {"clients.max_locks_per_connection", c.max_locks_per_connection, 0, 1 << 15},
+      {"clients.max_locks", c.max_locks, 0, 1 << 15},
+      {"clients.max_listings_per_connection", c.max_listings_per_connection, 1, 1 << 24},
+      {"clients.max_listings", c.max_listings, 1, 1 << 24},
+      {"clients.max_watch_combinations", c.max_watch_combinations, 0, 1 << 24},
+      {"clients.busy_time_percent", c.busy_time_percent, 1, 100},
+      {"clients.time_percent", c.time_percent, 1, 100},
   };
   for (const size_limit& l : limits)
     if (l.value < l.least || l.value > l.most)
@@ -130,6 +181,7 @@ CONFMAN_DECL failure validate(const options& o) {
   if (o.directory.find('\0') != std::string::npos)
     return detail::bad_option("options.directory contains a NUL byte: remove it");
   if (failure error = detail::validate_times(o)) return error;
+  if (failure error = detail::validate_clients(o.clients)) return error;
   return detail::validate_sizes(o);
 }
 

@@ -1,0 +1,69 @@
+// Counts clients in as they are accepted, before the service's thread sees them: that may be resting.
+#pragma once
+
+#include <sys/resource.h>
+
+#include <algorithm>
+#include <atomic>
+#include <cstddef>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "confman/error.hpp"
+#include "confman/transport/connection_counters.hpp"
+
+namespace confman::service {
+
+// Thread safety: enter() from one thread at a time; tickets may go on any thread. Must outlive its tickets.
+class door {
+ public:
+  // A connection counts as long as its ticket lives.
+  struct ticket {
+    std::shared_ptr<void> place;  // null: close it at once
+    failure refusal;              // with a place: it is let in only to be told this
+  };
+
+  door(std::size_t max_connections, std::shared_ptr<connection_counters> counters) noexcept
+      : max_connections_(max_connections), counters_(std::move(counters)) {}
+
+  // A new descriptor is the lowest that was free (open(2)), so it tells that all below it are in use,
+  // whichever part of the process has them.
+  [[nodiscard]] ticket enter(int descriptor) {
+    rlimit files{};
+    if (::getrlimit(RLIMIT_NOFILE, &files) != 0) files.rlim_cur = RLIM_INFINITY;
+    const rlim_t reserve = std::min(std::max<rlim_t>(files.rlim_cur / 4, 128), files.rlim_cur / 2);
+    const rlim_t free = files.rlim_cur - std::min(files.rlim_cur, static_cast<rlim_t>(descriptor));
+    ticket given;
+    if (free <= reserve)
+      given.refusal = {errc::busy, "this member's process may open " + std::to_string(files.rlim_cur) +
+                                       " files, and keeps the last " + std::to_string(reserve) +
+                                       " from clients: try another member, or raise the limit (ulimit -n, "
+                                       "LimitNOFILE)"};
+    else if (counters_->clients >= max_connections_)
+      given.refusal = {errc::busy, "this member has reached options.clients.max_connections (" +
+                                       std::to_string(max_connections_) +
+                                       "): try another member, or raise it"};
+    if (!given.refusal)
+      given.place = count(counters_->clients);
+    else if (turned_away_ < most_turned_away && free > reserve / 2)
+      given.place = count(turned_away_);
+    return given;
+  }
+
+  [[nodiscard]] connection_counters& counters() const noexcept { return *counters_; }
+
+ private:
+  static constexpr std::uint64_t most_turned_away = 32;
+
+  [[nodiscard]] static std::shared_ptr<void> count(std::atomic<std::uint64_t>& number) {
+    ++number;
+    return {&number, [](std::atomic<std::uint64_t>* counted) { --*counted; }};
+  }
+
+  const std::size_t max_connections_;
+  const std::shared_ptr<connection_counters> counters_;
+  std::atomic<std::uint64_t> turned_away_{0};
+};
+
+}  // namespace confman::service

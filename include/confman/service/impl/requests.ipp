@@ -1,0 +1,214 @@
+// Rights, the requests that are answered at once, and those of administrators.
+#pragma once
+
+#include <algorithm>
+#include <string>
+#include <type_traits>
+#include <utility>
+#include <variant>
+
+#include "confman/service/requests.hpp"
+
+namespace confman::service {
+
+template <class Request, std::size_t I = 0>
+[[nodiscard]] constexpr std::size_t kind_of() noexcept {
+  if constexpr (std::is_same_v<Request, std::variant_alternative_t<I, protocol::request_body>>)
+    return I;
+  else
+    return kind_of<Request, I + 1>();
+}
+
+// The incarnations are the keys of sessions' proofs.
+[[nodiscard]] inline node_status status_for(const server& home, const caller& who) {
+  node_status now = home.map.status();
+  configuration& all = now.members;
+  if (!who.rights->administer)
+    for (std::vector<member>* const some : {&all.incoming, &all.outgoing, &all.learners, &all.learners_next})
+      for (member& each : *some) each.incarnation = {};
+  return now;
+}
+
+CONFMAN_DECL result<protocol::welcome> make_welcome(server& home, const caller& who,
+                                                    const protocol::hello& hello) {
+  const options& o = home.settings;
+  if (hello.oldest > protocol::newest_version || hello.newest < protocol::oldest_version)
+    return failure(errc::protocol_mismatch,
+                   "the client speaks versions " + std::to_string(hello.oldest) + " to " +
+                       std::to_string(hello.newest) + " of the clients' protocol, this member (confman " +
+                       CONFMAN_VERSION_STRING ") " + std::to_string(protocol::oldest_version) + " to " +
+                       std::to_string(protocol::newest_version) + ": upgrade the older one");
+  if (!hello.cluster.empty() && hello.cluster != o.cluster)
+    return failure(errc::wrong_cluster,
+                   "the client wants cluster " + detail::quoted(hello.cluster) +
+                       ", but this is a member of " +
+                       (o.cluster.empty() ? "one without a name" : detail::quoted(o.cluster)) +
+                       ": correct the address, or the name");
+  node_status now = status_for(home, who);
+  protocol::welcome w;
+  w.version = std::min(hello.newest, protocol::newest_version);
+  w.member = node_id(o.self);
+  w.leader = now.leader;
+  w.cluster = o.cluster;
+  w.build = CONFMAN_VERSION_STRING;
+  w.role = who.role;
+  w.ready = home.map.ready();
+  w.members = std::move(now.members);
+  w.max_value_bytes = o.max_value_bytes;
+  w.max_requests = o.clients.max_requests_per_connection;
+  w.max_request_bytes = o.clients.max_request_bytes_per_connection;
+  w.election_timeout_ms = static_cast<std::uint64_t>(o.election_timeout.count());
+  w.request_timeout_ms = static_cast<std::uint64_t>(o.request_timeout.count());
+  w.idle_timeout_ms = static_cast<std::uint64_t>(o.clients.idle_timeout.count());
+  return w;
+}
+
+CONFMAN_DECL failure check_size(const options& o, std::size_t kind, std::size_t bytes) {
+  const bool writes = kind == kind_of<protocol::write>(), commits = kind == kind_of<protocol::commit>();
+  const std::size_t payload = writes ? o.max_value_bytes : commits ? max_transaction_bytes : 0;
+  if (bytes <= payload + protocol::request_overhead_bytes) return {};
+  return {errc::value_too_large,
+          "the request has " + std::to_string(bytes) + " bytes, and " +
+              (writes    ? "a value may have " + std::to_string(payload) + " (options.max_value_bytes)"
+               : commits ? "a transaction may have " + std::to_string(payload)
+                         : "one of its kind may have " + std::to_string(protocol::request_overhead_bytes)) +
+              ": nothing was done; make several of it"};
+}
+
+CONFMAN_DECL result<call_pointer> order::begin_call() const {
+  if (client.home.ended()) return failure(errc::stopped);
+  if (failure full = client.lacks(resource::requests)) return full;
+  client.home.share.charge(cost_of_call);
+  return std::make_shared<call>(call{client.shared_from_this(), id, client.take(resource::requests, 1),
+                                     client.take(resource::request_bytes, bytes)});
+}
+
+CONFMAN_DECL void order::when_fresh(const protocol::freshness& fresh,
+                                    std::function<void(const failure&)> then) const {
+  using level = protocol::freshness::level;
+  served_map& map = client.home.map;
+  if (fresh.kind == level::local ||
+      (fresh.kind == level::at_least && map.state().revision() >= fresh.token.index.value()))
+    return then({});
+  const result<call_pointer> waits = begin_call();
+  if (!waits) return then(waits.error());
+  const bool by_majority = fresh.kind == level::linearizable;
+  map.read_barrier(by_majority ? linearizable : at_least(fresh.token), [waiting = *waits, by_majority,
+                                                                        then = std::move(then)](
+                                                                           std::error_code code) {
+    waiting->client->guard([&] {
+      if (code != errc::timed_out) return then(code ? failure(code, code.message()) : failure());
+      then({code, by_majority ? "no majority of the members has confirmed the read in time: do they run, and "
+                                "reach each other? A local read needs none"
+                              : "this member has not reached that revision in time: ask another one"});
+    });
+  });
+}
+
+// --- the connection's own
+
+inline void carry_out(const order& o, protocol::hello&&) {
+  o.client.dismiss({errc::bad_frame, "a second hello on one connection: check which program sends it"});
+}
+
+inline void carry_out(const order& o, protocol::ping&&) {
+  served_map& map = o.client.home.map;
+  o.answer(protocol::pong{map.status().leader, map.state().revision(), map.ready()});
+}
+
+inline void carry_out(const order& o, protocol::more&& r) {
+  if (const std::shared_ptr<task> stream = o.client.find(o.id)) stream->allow(r.answers);
+}
+
+inline void carry_out(const order& o, protocol::cancel&&) {
+  o.client.remove(o.id);
+}
+
+// --- reads of one entry
+
+inline void carry_out(const order& o, protocol::get&& r) {
+  o.when_fresh(r.fresh, [o, key = std::move(r.key), revision = r.revision](const failure& stale) {
+    if (stale) return o.refuse(stale);
+    const map_reader& state = o.client.home.map.state();
+    const result<map_snapshot> then = revision ? state.at(*revision) : state.snapshot();
+    if (!then) return o.refuse(then.error());
+    o.answer(protocol::value_answer{then->get(key).value_or(map_entry()), then->at()});
+  });
+}
+
+inline void carry_out(const order& o, protocol::holder&& r) {
+  o.when_fresh(r.fresh, [o, key = std::move(r.key)](const failure& stale) {
+    if (stale) return o.refuse(stale);
+    served_map& map = o.client.home.map;
+    const map_snapshot now = map.state().snapshot();
+    o.answer(protocol::value_answer{map.holder(now, key).value_or(map_entry()), now.at()});
+  });
+}
+
+inline void carry_out(const order& o, protocol::status&& r) {
+  const server& home = o.client.home;
+  const map_reader& state = home.map.state();
+  const bool sees = sees_everything(o.client.who());
+  const result<map_snapshot> then = r.hash_at && sees ? state.at(*r.hash_at) : state.snapshot();
+  if (!then) return o.refuse(then.error());
+  protocol::status_answer told;
+  told.node = status_for(home, o.client.who());
+  told.cluster = home.settings.cluster;
+  told.build = CONFMAN_VERSION_STRING;
+  told.ready = home.map.ready();
+  told.state_hash = sees ? then->state_hash() : 0;
+  told.hash_revision = then->revision();
+  told.keys = then->size();
+  told.oldest_revision = state.oldest_revision();
+  told.metrics = home.map.measure();
+  o.answer(std::move(told));
+}
+
+// --- the cluster
+
+// Calls begin(done), and tells the log who has asked for it.
+template <class Begin>
+void administer(const order& o, const char* what, Begin begin) {
+  const result<call_pointer> waits = o.begin_call();
+  if (!waits) return o.refuse(waits.error());
+  o.client.home.report(severity::info, event_kind::client, {}, o.client.name() + " asks to " + what);
+  begin([waiting = *waits](const failure& error, version at) {
+    waiting->client->guard([&] {
+      const node_status now = waiting->client->home.map.status();
+      const member* const leader = now.members.find_member(now.leader);
+      waiting->answer(error, protocol::cluster_answer{at, now.leader, leader ? leader->address : ""});
+    });
+  });
+}
+
+inline void carry_out(const order& o, protocol::change_members&& r) {
+  administer(o, "change the members", [&](served_map::cluster_done done) {
+    o.client.home.map.change_members(std::move(r.changes), r.forced, std::move(done));
+  });
+}
+
+inline void carry_out(const order& o, protocol::transfer_leadership&& r) {
+  administer(o, "hand leadership over", [&](served_map::cluster_done done) {
+    o.client.home.map.transfer_leadership(r.to, std::move(done));
+  });
+}
+
+inline void carry_out(const order& o, protocol::take_snapshot&&) {
+  administer(o, "take a snapshot",
+             [&](served_map::cluster_done done) { o.client.home.map.take_snapshot({}, std::move(done)); });
+}
+
+CONFMAN_DECL void serve(connection& client, protocol::request&& asked, std::size_t bytes) {
+  const bool refers =
+      asked.body.index() == kind_of<protocol::more>() || asked.body.index() == kind_of<protocol::cancel>();
+  if (!refers && (asked.id == 0 || client.find(asked.id)))
+    return client.dismiss({errc::bad_frame, "a request has the id " + std::to_string(asked.id) +
+                                                ", which is 0 or in use: check which program sends it"});
+  const bool writes = std::holds_alternative<protocol::write>(asked.body) ||
+                      std::holds_alternative<protocol::commit>(asked.body);
+  const order o{client, asked.id, bytes, writes};
+  if (failure refused = authorize(client.who(), asked.body)) return o.refuse(std::move(refused));
+  std::visit([&o](auto& body) { carry_out(o, std::move(body)); }, asked.body);
+}
+
+}  // namespace confman::service

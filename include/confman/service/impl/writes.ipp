@@ -1,0 +1,244 @@
+// Writes, transactions and sessions of clients, and how they come to bear the client's name.
+#pragma once
+
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "confman/map/watch.hpp"
+#include "confman/service/requests.hpp"
+
+namespace confman::service {
+
+// Without TLS all clients have one role.
+[[nodiscard]] inline failure check_session(connection& client, const protocol::session_name& session) {
+  if (session.id == 0 || !client.home.settings.tls) return {};
+  if (session.id == client.proven.id && session.proof == client.proven.proof) return {};
+  if (!is_proven(client.home.map.status().members, client.who().role, session))
+    return {errc::session_expired,
+            "session " + std::to_string(session.id) +
+                " is another role's, or as old as a member that has left: open a new one"};
+  client.proven = session;
+  return {};
+}
+
+// A write on its way, which the time share has to tell from those of others.
+class client_write {
+ public:
+  [[nodiscard]] static result<std::shared_ptr<client_write>> begin(const order& o,
+                                                                   const protocol::session_name& session) {
+    if (failure foreign = check_session(o.client, session)) return foreign;
+    result<call_pointer> waits = o.begin_call();
+    if (!waits) return waits.error();
+    return std::make_shared<client_write>(*std::move(waits), o.bytes);
+  }
+  client_write(call_pointer waits, std::size_t bytes) noexcept : call_(std::move(waits)) {
+    time_share& share = client().home.share;
+    share.begin_write(bytes > max_piece_bytes ? bytes / max_piece_bytes + 2 : 1);
+    share.charge(cost_of_call + cost_of_bytes(std::min<std::size_t>(bytes, 4096)));  // larger ones have paid
+  }
+  client_write(client_write&&) = delete;
+  ~client_write() { client().home.share.end_write(); }
+
+  [[nodiscard]] connection& client() const noexcept { return *call_->client; }
+  void answer(failure error, protocol::answer_body body) const {
+    call_->answer(std::move(error), std::move(body));
+  }
+  // `subject`: "key '/a'".
+  void answer(std::error_code code, const std::string& subject, const apply_result& done) const {
+    answer(code ? failure(code, subject + ": " + code.message()) : failure(), protocol::write_answer{done});
+  }
+
+ private:
+  call_pointer call_;
+};
+using write_pointer = std::shared_ptr<client_write>;
+
+[[nodiscard]] inline once token_of(const protocol::once_token& token) noexcept {
+  return {token.session.id, token.sequence, token.acknowledged};
+}
+
+inline void write_plainly(const write_pointer& waiting, const protocol::write& r) {
+  waiting->client().home.map.write(r.kind, r.key, r.value, r.expected_revision, token_of(r.once),
+                                   [waiting, key = r.key](std::error_code code, const apply_result& done) {
+                                     waiting->client().guard([&] {
+                                       waiting->answer(code, code ? "key " + detail::quoted(key) : "", done);
+                                     });
+                                   });
+}
+
+// --- writes with a name. Only a transaction can have a note, and its answer lacks the key's former revision.
+
+// A key's modify revision, 0 if it wasn't there, as of some revision of the map.
+struct sighting {
+  std::uint64_t of_map = 0;
+  std::uint64_t of_key = 0;
+  std::uint64_t key_version = 0;
+  std::uint64_t created = 0;
+};
+[[nodiscard]] inline sighting sight(const map_reader& state, std::string_view key) {
+  const read_guard now = state.read();
+  const record* const found = now.find(key);
+  if (found == nullptr) return {now.revision()};
+  return {now.revision(), found->modify_revision(), found->key_version(), found->create_revision()};
+}
+
+// The changes of a key after a revision, as far as the watches' history has them.
+[[nodiscard]] inline std::optional<std::vector<change>> changes_after(map_reader& state, std::string_view key,
+                                                                      std::uint64_t after) {
+  watch_hub& hub = state.watches();
+  const result<watch_id> added = hub.add(key, after, watch_limits(), [] {});
+  if (!added) return std::nullopt;
+  std::vector<change> all = hub.take(*added).changes;
+  hub.remove(*added);
+  std::erase_if(all, [key](const change& c) { return c.key() != key; });
+  return all;
+}
+
+// Fills in what the key was just before the entry done.revision, which this member has applied. `earlier`:
+// how it was when the write began; that is after the entry if a session has repeated its answer.
+inline void find_previous(map_reader& state, std::string_view key, const sighting& earlier,
+                          apply_result& done) {
+  const auto was = [&done](std::uint64_t revision) {
+    done.previous_revision = revision;
+    done.existed = revision != 0;
+  };
+  const sighting now = sight(state, key);
+  const bool before = earlier.of_map < done.revision;
+  done.replayed = !before;
+  if (now.of_key != 0 && now.of_key < done.revision) return was(now.of_key);
+  if (now.created == done.revision) return was(0);
+  if (before && now.of_key == done.revision && now.created == earlier.created &&
+      now.key_version == earlier.key_version + 1)
+    return was(earlier.of_key);
+  was(before ? earlier.of_key : 0);
+  const auto changes = changes_after(state, key, before ? earlier.of_map : state.watches().floor());
+  if (!changes) return;
+  for (const change& c : *changes) {
+    if (c.revision() < done.revision) {
+      was(c.kind == change_kind::put ? c.revision() : 0);
+      continue;
+    }
+    // The first change from then on knows something of the time before it.
+    if (c.kind == change_kind::erase) was(c.entry.modify_revision());
+    if (c.kind == change_kind::put && c.entry.key_version() == 2) was(c.entry.create_revision());
+    if (c.kind == change_kind::put) done.existed = c.entry.key_version() > 1;
+    return;
+  }
+}
+
+inline void write_unnamed(const write_pointer& waiting, const protocol::write& r, errc why,
+                          const char* because) {
+  connection& client = waiting->client();
+  client.home.report(severity::warning, event_kind::security, why,
+                     client.name() + " writes " + detail::quoted(r.key) +
+                         ", and the change can't bear its name: " + because);
+  write_plainly(waiting, r);
+}
+
+inline void write_named(const write_pointer& waiting, const std::shared_ptr<const protocol::write>& r) {
+  const bool puts = r->kind == command_kind::put || r->kind == command_kind::compare_exchange;
+  const bool compares = r->kind == command_kind::compare_exchange || r->kind == command_kind::compare_erase;
+  transaction t;
+  t.note(waiting->client().who().actor, {});
+  if (compares) t.expect(r->key, r->expected_revision);
+  puts ? t.put(r->key, r->value) : t.erase(r->key);
+  if (t.problem())
+    return write_unnamed(waiting, *r, errc::value_too_large, "only values of less than 16 MiB have a note");
+  served_map& map = waiting->client().home.map;
+  const sighting earlier = sight(map.state(), r->key);
+  map.commit(
+      t, token_of(r->once), [waiting, r, earlier, compares](std::error_code code, const commit_result& c) {
+        server& home = waiting->client().home;
+        waiting->client().guard([&] {
+          if (code == errc::format_unsupported && !home.ended())
+            return write_unnamed(waiting, *r, errc::format_unsupported,
+                                 "not all members are known to read transactions; upgrade or start them");
+          apply_result done;
+          done.at = c.at;
+          done.revision = c.revision;
+          if (!code && compares) {
+            done.previous_revision = r->expected_revision;
+            done.existed = r->expected_revision != 0;
+            done.replayed = earlier.of_map >= done.revision;
+          } else if (!code || code == errc::compare_failed) {
+            find_previous(home.map.state(), r->key, earlier, done);
+          }
+          waiting->answer(code, code ? "key " + detail::quoted(r->key) : "", done);
+        });
+      });
+}
+
+CONFMAN_DECL void carry_out(const order& o, protocol::write&& r) {
+  if (r.kind == command_kind::erase || r.kind == command_kind::compare_erase) r.value.clear();
+  if (r.kind == command_kind::put || r.kind == command_kind::erase) r.expected_revision = 0;
+  if (failure wrong = validate_value(r.key, r.value.size(), o.client.home.settings.max_value_bytes))
+    return o.refuse(std::move(wrong));
+  const result<write_pointer> waits = client_write::begin(o, r.once.session);
+  if (!waits) return o.refuse(waits.error());
+  if (o.client.who().actor.empty()) return write_plainly(*waits, r);
+  write_named(*waits, std::make_shared<const protocol::write>(std::move(r)));
+}
+
+CONFMAN_DECL void carry_out(const order& o, protocol::commit&& r) {
+  const result<transaction> t = transaction::decoded(r.items, o.client.who().actor);
+  if (!t) return o.refuse(t.error());
+  const result<write_pointer> waits = client_write::begin(o, r.once.session);
+  if (!waits) return o.refuse(waits.error());
+  // Each change is work for every member, and a directory may have thousands.
+  std::int64_t changes = 0;
+  detail::transaction_item item;
+  for (detail::transaction_reader reader(r.items); reader.next(item);)
+    changes += item.kind == detail::item_kind::erase_below ? 100 : 1;
+  o.client.home.share.charge(std::chrono::microseconds(3) * changes);
+  o.client.home.map.commit(
+      *t, token_of(r.once), [waiting = *waits](std::error_code code, const commit_result& done) {
+        waiting->client().guard([&] {
+          waiting->answer(code ? failure(code, done.what) : failure(), protocol::commit_answer{done});
+        });
+      });
+}
+
+// --- sessions
+
+CONFMAN_DECL void carry_out(const order& o, protocol::open_session&& r) {
+  if (r.time_to_live_ms < 1 || r.time_to_live_ms > max_session_ttl_ms)
+    return o.refuse({errc::bad_option, "a session's time to live is " + std::to_string(r.time_to_live_ms) +
+                                           " ms: choose 1 to " + std::to_string(max_session_ttl_ms) +
+                                           " ms (7 days)"});
+  const result<write_pointer> waits = client_write::begin(o, {});
+  if (!waits) return o.refuse(waits.error());
+  o.client.home.map.session(
+      command_kind::session_open, 0, to_time(r.time_to_live_ms),
+      [waiting = *waits](std::error_code code, const apply_result& done) {
+        connection& client = waiting->client();
+        client.guard([&] {
+          if (code) return waiting->answer({code, "no session was opened: " + code.message()}, {});
+          const std::uint64_t proof =
+              prove_session(client.home.map.status().members, client.who().role, done.revision);
+          waiting->answer({}, protocol::session_answer{{done.revision, proof}, done.at});
+        });
+      });
+}
+
+inline void change_session(const order& o, command_kind kind, const protocol::session_name& session) {
+  const result<write_pointer> waits = client_write::begin(o, session);
+  if (!waits) return o.refuse(waits.error());
+  o.client.home.map.session(
+      kind, session.id, {},
+      [waiting = *waits, id = session.id](std::error_code code, const apply_result& done) {
+        waiting->client().guard([&] { waiting->answer(code, "session " + std::to_string(id), done); });
+      });
+}
+
+CONFMAN_DECL void carry_out(const order& o, protocol::keep_session&& r) {
+  change_session(o, command_kind::session_keep_alive, r.session);
+}
+
+CONFMAN_DECL void carry_out(const order& o, protocol::close_session&& r) {
+  change_session(o, command_kind::session_close, r.session);
+}
+
+}  // namespace confman::service

@@ -1,0 +1,16 @@
+// The clients' service as a whole. Its parts call each other, so their bodies come after all declarations.
+#pragma once
+
+#include "confman/service/connection.hpp"
+#include "confman/service/requests.hpp"
+#include "confman/service/server.hpp"
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/service/impl/connection.ipp"
+#include "confman/service/impl/listings.ipp"
+#include "confman/service/impl/locks.ipp"
+#include "confman/service/impl/requests.ipp"
+#include "confman/service/impl/server.ipp"
+#include "confman/service/impl/watches.ipp"
+#include "confman/service/impl/writes.ipp"
+#endif
