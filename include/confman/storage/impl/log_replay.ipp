@@ -13,9 +13,9 @@ CONFMAN_DECL failure log_replay::damage(const std::string& path, std::uint64_t o
       errc::log_damaged,
       "log damaged: " + path + " at offset " + std::to_string(offset) + ": " + why +
           ". Nothing was changed. Check the disk (dmesg, smartctl); then restore this directory from a copy "
-          "taken "
-          "while the node was stopped and never started since, or remove the directory and let the node join "
-          "again as a new member, to be repaired by its peers"};
+          "taken while the node was stopped and never started since; or remove this member from the cluster "
+          "(confman members remove ID), set its directory aside, and let the node join again as a new "
+          "member, to be repaired by its peers"};
 }
 
 CONFMAN_DECL log_replay::log_replay(const log_format::identity& who, const log_format::segment_header& first)
