@@ -92,7 +92,8 @@ class request_meter {
   using time_point = std::chrono::steady_clock::time_point;
   using clock_function = time_point (*)() noexcept;
 
-  explicit request_meter(clock_function now = &std::chrono::steady_clock::now) noexcept : clock_(now) {}
+  explicit request_meter(clock_function read_clock = &std::chrono::steady_clock::now) noexcept
+      : clock_(read_clock) {}
 
   // A write that never reached the queue.
   void refused_write(std::error_code why) noexcept {
