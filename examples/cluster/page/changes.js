@@ -17,6 +17,7 @@ import {
 const kept = 100,
   drawEveryMs = 200,
   mostPerSecond = 2000;
+const tooFast = 'Changes came too fast: some are left out here.';
 const list = byId('changes');
 
 const newest = []; // oldest first: changes, and {gap: why}
@@ -59,6 +60,15 @@ function makeCurrent(link) {
   for (const other of links()) other.tabIndex = other === link ? 0 : -1;
 }
 
+function stateInWords(inside) {
+  const waiting = unseen ? ` ${counted(unseen, 'change')} since.` : '';
+  if (paused) return `Paused.${waiting}`;
+  if (inside) return `Held while you are in the list.${waiting}`;
+  if (performance.now() < restUntil) return 'Too many to show each.';
+  if (!connected) return 'Not connected. Trying again.';
+  return newest.length ? 'Live, newest first.' : 'Live. Nothing has changed yet.';
+}
+
 function draw() {
   drawing = 0;
   const inside = list.contains(document.activeElement); // rows must not go from under the focus
@@ -67,21 +77,7 @@ function draw() {
     arrange(list, newest.map(change => (change.row ??= rowOf(change))).reverse());
     makeCurrent(links()[0]);
   }
-  const waiting = unseen ? ` ${counted(unseen, 'change')} since.` : '';
-  say(
-    byId('feed-state'),
-    paused
-      ? `Paused.${waiting}`
-      : inside
-        ? `Held while you are in the list.${waiting}`
-        : performance.now() < restUntil
-          ? 'Too many to show each.'
-          : !connected
-            ? 'Not connected. Trying again.'
-            : newest.length
-              ? 'Live, newest first.'
-              : 'Live. Nothing has changed yet.',
-  );
+  say(byId('feed-state'), stateInWords(inside));
 }
 
 function drawSoon() {
@@ -125,13 +121,13 @@ function onEvent(event) {
   if (now - second > 1000) [second, inSecond] = [now, 0];
   if (++inSecond <= mostPerSecond) return;
   restUntil = now + 2000;
-  skip('Changes came too fast: some are left out here.');
+  skip(tooFast);
 }
 
 // The server's last word on a stream has data; the browser's own event for a broken one has none.
 function onError(event) {
   const code = event.data && JSON.parse(event.data).code;
-  if (code === 'watch_lagged') skip('Changes came too fast: some are left out here.');
+  if (code === 'watch_lagged') skip(tooFast);
   else if (code === 'compacted')
     skip("The server's history doesn't reach back to here: changes may be missing.");
   else hangUp();
@@ -154,7 +150,7 @@ export function connect(status) {
   source = api.watch(after);
   source.addEventListener('open', () => {
     connected = true;
-    drawSoon();
+    draw();
   });
   source.addEventListener('put', onEvent);
   source.addEventListener('erase', onEvent);

@@ -55,5 +55,5 @@ repeat(1000, async () => {
   // Without a stream nothing tells of changes.
   if (!changes.isLive()) changed();
 });
-repeat(500, tree.refresh);
-repeat(500, key.refresh);
+repeat(300, tree.refresh);
+repeat(300, key.refresh);

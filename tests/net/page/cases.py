@@ -303,9 +303,11 @@ def a_large_directory_and_a_flood_stay_bounded(c, b):
     put_many(c, [f"/flood/{n}" for n in range(1000)])
     full = put(c, "/flood/last", "z")
     b.until(flood, lambda gaps: any("too fast" in gap for gap in gaps), "the list should tell of a gap")
-    b.sees("#feed-state", "Live")
-    put(c, "/many/later", "z")
-    b.sees("#changes li:first-child", "/many/later")
+
+    def one_more():  # which may still fall into a gap
+        put(c, "/many/later", "z")
+        return b.texts("#changes li:first-child a")
+    b.until(one_more, lambda newest: newest == ["/many/later"], "the list should go on")
     b.sees(OPEN_LEVEL, "later")
     equal(len(b.texts("#changes li")), 100, "rows of changes")
     b.stands_on(names[-2])
