@@ -1,25 +1,48 @@
 # confmand, a host application with an HTTP API, and confman_load, which loads and checks a cluster of them.
 
-include("${PROJECT_SOURCE_DIR}/cmake/confman-httplib.cmake")
-if(NOT TARGET httplib::httplib)
-  message(STATUS "confman: cpp-httplib was not found, so examples/cluster is not built. Install it (Debian: "
-                 "libcpp-httplib-dev and pkg-config).")
+include("${PROJECT_SOURCE_DIR}/cmake/confman-server-libraries.cmake")
+if(NOT TARGET confmand_libraries)
+  list(JOIN CONFMAND_MISSING " " missing)
+  message(STATUS "confman: examples/cluster is not built. Install what it needs (Debian: ${missing}).")
   return()
 endif()
 
-add_executable(confmand
-  confmand.cpp
-  http_admin.cpp
-  http_api.cpp
-  http_kv.cpp
-  http_request.cpp
-  json.cpp
-  percent.cpp
-  problem.cpp
-  settings.cpp
-  watch_stream.cpp)
-target_link_libraries(confmand PRIVATE confman::confman httplib::httplib)
+file(GLOB page CONFIGURE_DEPENDS page/*.html page/*.css page/*.js)
+add_custom_command(OUTPUT page_files.cpp DEPENDS ${page} embed_page.cmake VERBATIM
+  COMMAND "${CMAKE_COMMAND}" "-DFILES=${page}" -DOUTPUT=page_files.cpp
+          -P "${CMAKE_CURRENT_SOURCE_DIR}/embed_page.cmake")
+
+# Most of the time of each of these would go into the headers of Asio and the map: they are compiled together.
+set(handlers http_admin.cpp http_api.cpp http_past.cpp http_read.cpp http_write.cpp repeated_write.cpp)
+set(others ask_leader.cpp confmand.cpp http_server.cpp watch_stream.cpp)
+set(small http_request.cpp json.cpp log.cpp percent.cpp problem.cpp settings.cpp surroundings.cpp)
+add_executable(confmand ${handlers} ${others} ${small} config_file.cpp http_wire.cpp page_files.cpp)
+set_target_properties(confmand PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
+foreach(group handlers others small)
+  set_source_files_properties(${${group}} PROPERTIES UNITY_GROUP ${group})
+endforeach()
+target_include_directories(confmand PRIVATE .)
+target_link_libraries(confmand PRIVATE confman::confman confmand_libraries)
+if(TARGET confman::tls)
+  target_link_libraries(confmand PRIVATE confman::tls)
+  target_compile_definitions(confmand PRIVATE CONFMAND_HAS_TLS)
+endif()
+# toml++ as a library, where there is one, saves compiling it.
+find_package(PkgConfig QUIET)
+if(PKG_CONFIG_FOUND)
+  pkg_check_modules(TOML_LIBRARY QUIET IMPORTED_TARGET tomlplusplus)
+endif()
+if(TARGET PkgConfig::TOML_LIBRARY)
+  target_link_libraries(confmand PRIVATE PkgConfig::TOML_LIBRARY)
+endif()
 confman_own_target(confmand)
+
+include("${PROJECT_SOURCE_DIR}/cmake/confman-httplib.cmake")
+if(NOT TARGET httplib::httplib)
+  message(STATUS "confman: cpp-httplib was not found, so confman_load is not built. Install it (Debian: "
+                 "libcpp-httplib-dev and pkg-config).")
+  return()
+endif()
 
 add_executable(confman_load
   confman_load.cpp
@@ -30,5 +53,5 @@ add_executable(confman_load
   percent.cpp)
 target_compile_features(confman_load PRIVATE cxx_std_20)
 find_package(Threads REQUIRED)
-target_link_libraries(confman_load PRIVATE httplib::httplib Threads::Threads)
+target_link_libraries(confman_load PRIVATE httplib::httplib confmand_libraries Threads::Threads)
 confman_own_target(confman_load)

@@ -1,144 +1,190 @@
-// A small host application with a confman map inside it, answering HTTP.
-#include <pthread.h>
+// An Asio server with a confman map inside it, answering HTTP. One io_context, run by one thread, has the
+// server's connections, its signals and the map's callbacks.
+#include "confman/config_map.hpp"
 
+#include <asio/signal_set.hpp>
+#include <asio/steady_timer.hpp>
 #include <csignal>
-#include <ctime>
 #include <filesystem>
-#include <future>
 #include <iostream>
-#include <mutex>
 #include <string>
 
-#include "confman/confman.hpp"
-#include "confman/restore.hpp"
+#include "confman/tls.hpp"
 #include "http_api.hpp"
+#include "log.hpp"
 #include "settings.hpp"
+#include "surroundings.hpp"
 
 namespace {
 
+using confman::errc;
+using confman::event_kind;
+using confman::failure;
+using confman::severity;
+
 constexpr int exit_stopped_by_itself = 1;
 constexpr int exit_bad_start = 2;
+// At the end: for requests under way while the map still runs, and for their answers after it has ended.
+constexpr std::chrono::milliseconds time_for_requests{1000}, time_for_answers{500};
 
-// One line on stderr, whichever thread says it.
-void log_line(std::uint64_t id, const std::string& text) {
-  static std::mutex mutex;
-  timespec now{};
-  clock_gettime(CLOCK_REALTIME, &now);
-  tm parts{};
-  gmtime_r(&now.tv_sec, &parts);
-  char time[32];
-  std::strftime(time, sizeof(time), "%H:%M:%S", &parts);
-  char line[64];
-  std::snprintf(line, sizeof(line), "%s.%03ld node %llu: ", time, now.tv_nsec / 1'000'000,
-                static_cast<unsigned long long>(id));
-  const std::lock_guard lock(mutex);
-  std::cerr << (line + text + "\n") << std::flush;
-}
-
-sigset_t end_signals() {
-  sigset_t signals;
-  sigemptyset(&signals);
-  sigaddset(&signals, SIGINT);
-  sigaddset(&signals, SIGTERM);
-  return signals;
-}
-
-std::string describe(const confman::node_status& s) {
-  const std::string term = " (term " + std::to_string(s.term.value()) + ")";
-  if (s.role == confman::role::leader) return "leads" + term;
-  if (!s.leader) return "looks for a leader" + term;
-  return "follows node " + std::to_string(s.leader.value()) + term;
-}
-
-// Returns at a signal to end, or when the map has ended by itself; logs who leads in between.
-void supervise(const confman::config_map& map) {
-  const sigset_t signals = end_signals();
-  const timespec interval{1, 0};  // an idle process seldom wakes
-  std::string before;
-  bool was_running = false;
-  for (;;) {
-    const confman::node_status now = map.status();
-    if (!now.running && (was_running || map.last_failure())) return;
-    was_running = now.running;
-    if (std::string state = describe(now); state != before) {
-      log_line(now.id.value(), state);
-      before = std::move(state);
-    }
-    if (sigtimedwait(&signals, nullptr, &interval) > 0) return;
-  }
-}
-
-int fail(const confman::failure& error) {
+int fail(const failure& error) {
   std::cerr << "confmand: " << error.what << "\n";
   return exit_bad_start;
 }
 
-// Makes the data directory from a backup or from what a lost cluster has left, if that is asked for.
-confman::failure make_directory(const demo::settings& settings, const confman::options& options) {
-  if (!settings.restore.empty()) {
-    if (confman::failure error = confman::restore(settings.restore, options)) return error;
-    log_line(options.self, "restored " + options.directory + " from " + settings.restore);
+class service {
+ public:
+  service(const demo::settings& settings, const demo::logger& log)
+      : settings_(settings), log_(log), map_(io_, options()), api_(io_, map_, settings) {}
+
+  // Returns the exit status.
+  int run() {
+    if (const failure error = api_.server().listen(settings_.http_host, settings_.http_port))
+      return fail(error);
+    if (const failure error = make_directory(settings_, log_)) return fail(error);
+    map_.async_run([this](std::error_code) { ended(); });
+    await_signal();
+    run_handlers();
+    const failure why = map_.last_failure();
+    if (!why) return 0;
+    if (!started_) return fail(why);
+    log_(severity::error, event_kind::life, "ended: " + why.what);
+    return exit_stopped_by_itself;
   }
-  if (settings.recover_from.empty()) return {};
-  using confman::lost_writes;
-  const auto report = confman::recover_lost_majority(
-      settings.recover_from, options,
-      settings.may_lose_writes ? lost_writes::i_know_that_acknowledged_writes_may_be_lost
-                               : lost_writes::must_not_happen);
-  if (report) return {};  // what it found was an event
-  if (settings.may_lose_writes) return report.error();
-  return {report.error().code, report.error().what + " (here: the flag --acknowledged-writes-may-be-lost)"};
+
+ private:
+  confman::options options() {
+    confman::options o = settings_.map;
+    o.on_log = [this](const confman::event& e) {
+      log_(e);
+      if (e.kind == event_kind::life && e.severity == severity::info && !std::exchange(started_, true))
+        serve();
+      if (e.kind == event_kind::leader) demo::notify_service_manager("STATUS=" + e.what);
+    };
+    return o;
+  }
+
+  // Until nothing is left to do: then no handler refers to the map or the server any more.
+  void run_handlers() {
+    for (;;) {
+      try {
+        io_.run();
+        return;
+      } catch (const std::exception& e) {
+        log_(severity::error, event_kind::host, std::string("a connection was dropped: ") + e.what());
+      }
+    }
+  }
+
+  // The member takes part. It need not have a leader: /readyz tells that, and members that are started one
+  // after the other would wait for each other.
+  void serve() {
+    if (stopping_) return;
+    api_.server().start();
+    const std::string address = settings_.http_host + ":" + std::to_string(settings_.http_port);
+    log_(severity::info, event_kind::life, "answers HTTP on " + address);
+    if (!api_.server().is_loopback())
+      log_(severity::warning, event_kind::security,
+           "the HTTP port " + address + " has no TLS and no roles: whoever reaches it can read every key" +
+               (settings_.read_only ? "" : ", and change keys and members (see --read-only)") +
+               ". Listen on 127.0.0.1, behind a proxy that checks who asks");
+    demo::notify_service_manager("READY=1");
+  }
+
+  void await_signal() {
+    signals_.async_wait([this](std::error_code cancelled, int signal) {
+      if (cancelled || stopping_) return;
+      if (signal != SIGHUP) return stop();
+      reload();
+      await_signal();
+    });
+  }
+
+  void reload() {
+    if (!settings_.map.tls)
+      return log_(severity::info, event_kind::host, "SIGHUP: there are no certificates to read again");
+    if (const failure error = settings_.map.tls->reload())
+      return log_(severity::warning, event_kind::security,
+                  "SIGHUP: the old certificates stay: " + error.what);
+    log_(severity::info, event_kind::security, "SIGHUP: the certificates were read again");
+  }
+
+  // The port closes first: what was asked may still be answered. What then still waits is failed by the map.
+  void stop() {
+    if (std::exchange(stopping_, true)) return;
+    if (started_) log_(severity::info, event_kind::life, "stops");
+    demo::notify_service_manager("STOPPING=1");
+    signals_.cancel();
+    signals_.remove(SIGINT);  // a second signal ends the process at once
+    signals_.remove(SIGTERM);
+    grace_.expires_after(time_for_requests);
+    grace_.async_wait([this](std::error_code) { map_.stop(); });
+    api_.stop([this] {
+      drained_ = true;
+      grace_.cancel();
+    });
+  }
+
+  // Of the map: after stop(), or by itself.
+  void ended() {
+    stop();
+    if (drained_) return;
+    grace_.expires_after(time_for_answers);
+    grace_.async_wait([this](std::error_code) { api_.server().close_all(); });
+  }
+
+  const demo::settings& settings_;
+  const demo::logger& log_;
+  bool started_ = false, stopping_ = false, drained_ = false;
+  asio::io_context io_;  // before all that use it
+  asio::signal_set signals_{io_, SIGINT, SIGTERM, SIGHUP};
+  asio::steady_timer grace_{io_};
+  confman::config_map map_;
+  demo::http_api api_;
+};
+
+failure load_certificates(demo::settings& s) {
+  if (s.tls_certificate.empty()) return {};
+#if defined(CONFMAND_HAS_TLS)
+  const auto stage = confman::parse_tls_stage(s.tls_stage.empty() ? "only" : s.tls_stage);
+  if (!stage) return {stage.error().code, "--tls-stage: " + stage.error().what};
+  const auto tls = confman::load_tls({s.tls_certificate, s.tls_key, s.tls_authority, *stage});
+  if (!tls) return tls.error();
+  s.map.tls = *tls;
+  return validate(s.map);
+#else
+  return {errc::bad_option,
+          "--tls-certificate: this confmand was built without TLS; build it with -DCONFMAN_TLS=ON"};
+#endif
 }
 
-int run(const demo::settings& settings) {
-  const std::uint64_t id = settings.map.self;
-  confman::options options = settings.map;
-  options.on_event = [id](const confman::failure& event) { log_line(id, event.what); };
-  if (const confman::failure error = make_directory(settings, options)) return fail(error);
+int run(demo::settings settings) {
+  if (const failure error = load_certificates(settings)) return fail(error);
   std::error_code unknown;
   if (!settings.backup_directory.empty() &&
       !std::filesystem::is_directory(settings.backup_directory, unknown))
-    return fail({confman::errc::bad_option,
-                 "--backup-dir " + settings.backup_directory + " is no directory: make it first"});
-
-  confman::config_map map(options);
-  demo::http_api api(map, settings);
-  if (const confman::failure error = api.bind()) return fail(error);
-  if (const confman::failure error = map.start()) return fail(error);
-  log_line(id, "answers HTTP on " + settings.http_host + ":" + std::to_string(settings.http_port));
-
-  std::future<void> served = std::async(std::launch::async, [&] { api.serve(); });
-  supervise(map);
-  log_line(id, "stops");
-  const sigset_t signals = end_signals();
-  pthread_sigmask(SIG_UNBLOCK, &signals, nullptr);  // a second signal ends the process at once
-
-  api.stop();
-  // What was asked may still be answered; what then still waits is failed by the map.
-  if (served.wait_for(std::chrono::seconds(1)) != std::future_status::ready) map.stop();
-  served.get();
-  map.stop();
-  const confman::failure ended = map.wait();
-  if (ended) log_line(id, "ended: " + ended.what);
-  return ended ? exit_stopped_by_itself : 0;
+    return fail(
+        {errc::bad_option, "--backup-dir " + settings.backup_directory + " is no directory: make it first"});
+  if (settings.check) {
+    std::cout << "the settings are good\n";
+    return 0;
+  }
+  const demo::logger log(settings.map.self, settings.log_level);
+  share_out_files(settings, log);
+  return service(settings, log).run();
 }
 
 }  // namespace
 
 int main(int argc, char** argv) {
-  const auto settings = demo::parse_command_line(argc, argv);
-  if (!settings) return fail(settings.error());
-  if (settings->help) {
-    std::cout << demo::usage();
-    return 0;
-  }
-  // Before the first thread starts, so that all inherit it and supervise() gets the signals.
-  const sigset_t signals = end_signals();
-  pthread_sigmask(SIG_BLOCK, &signals, nullptr);
   std::signal(SIGPIPE, SIG_IGN);
   try {
-    return run(*settings);
+    const auto settings = demo::parse_command_line(argc, argv);
+    if (!settings) return fail(settings.error());
+    if (!settings->help && !settings->version) return run(*settings);
+    std::cout << (settings->help ? demo::usage() : "confmand " CONFMAN_VERSION_STRING "\n");
+    return 0;
   } catch (const std::exception& e) {
-    return fail({confman::errc::bad_option, e.what()});
+    return fail({errc::bad_option, e.what()});
   }
 }

@@ -448,6 +448,9 @@ The cluster is left running: nodes ${nodes[*]}, http://$(all_http | sed 's|,|, h
   curl -s "http://$(http 4)/v1/kv?prefix=$tree/&limit=3&keys_only=1"
   curl -N "http://$(http "$other")/v1/watch?prefix=/billing/"
   curl -s http://$(http "$other")/v1/status
+  curl -s http://$(http "$lead")/metrics
+
+  In a browser: http://$(http "$other")/
 
   kill -9 ${pids[$lead]}   # the leader
   kill $(for id in "${nodes[@]}"; do echo -n "${pids[id]} "; done); rm -rf $work   # the end
@@ -456,7 +459,8 @@ END
 
 install_missing g++=g++ cmake=cmake ninja-build=ninja pkg-config=pkg-config curl=curl \
   libasio-dev=asio/version.hpp libfmt-dev=fmt/core.h libcereal-dev=cereal/cereal.hpp \
-  libcpp-httplib-dev=/usr/include/httplib.h,/usr/local/include/httplib.h
+  libboost-dev=boost/beast/version.hpp rapidjson-dev=rapidjson/writer.h liburiparser-dev=uriparser/Uri.h \
+  libtomlplusplus-dev=toml++/toml.h libcpp-httplib-dev=/usr/include/httplib.h,/usr/local/include/httplib.h
 
 say "building"
 build

@@ -1,13 +1,10 @@
-// The cluster itself: status, members, leadership, snapshots, sessions.
-#include <asio/use_future.hpp>
+// The cluster itself: status, metrics, members, leadership, snapshots.
 #include <chrono>
 #include <filesystem>
-#include <future>
 #include <thread>
 
+#include "confman/prometheus.hpp"
 #include "http_api.hpp"
-#include "json.hpp"
-#include "wait_for_write.hpp"
 
 namespace demo {
 
@@ -61,6 +58,31 @@ std::string text_of(const std::vector<confman::member_change>& changes) {
   return text;
 }
 
+std::string followers_json(const confman::metrics& m) {
+  json_writer followers;
+  for (const confman::peer_metrics& peer : m.peers) {
+    json_writer json;
+    json.boolean("connected", peer.connected)
+        .boolean("healthy", peer.healthy)
+        .number("lag_entries", peer.lag_entries)
+        .number("lag_ms", static_cast<std::int64_t>(peer.lag.count()))
+        .number("heard_ms", static_cast<std::int64_t>(peer.silence.count()));
+    followers.raw(std::to_string(peer.id.value()), json.finish());
+  }
+  return followers.finish();
+}
+
+// Metrics of the server itself, beside the map's: a name that ends in _total is a counter.
+void describe_metric(std::string& text, const std::string& name, const char* help) {
+  text += "# HELP " + name + " " + help + "\n# TYPE " + name;
+  text += name.ends_with("_total") ? " counter\n" : " gauge\n";
+}
+
+void add_metric(std::string& text, const std::string& name, const char* help, std::uint64_t value) {
+  describe_metric(text, name, help);
+  text += name + " " + std::to_string(value) + "\n";
+}
+
 }  // namespace
 
 // --- what there is ---
@@ -79,20 +101,27 @@ std::string http_api::members_json(const confman::configuration& c) const {
   return members.finish();
 }
 
-void http_api::members(const request& req, response& res) const {
-  allow_parameters(req, {});
+void http_api::members(const call& c) const {
+  allow_parameters(c->req, {});
   const confman::node_status s = map_.status();
   json_writer json;
   json.number("leader", s.leader.value())
       .boolean("change_under_way", s.change_under_way)
-      .boolean("joint", s.members.joint())
-      .raw("members", members_json(s.members));
-  answer(res, std::move(json));
+      .boolean("joint", s.members.joint());
+  send_json(c, json.raw("members", members_json(s.members)));
 }
 
-void http_api::status(const request& req, response& res) const {
-  allow_parameters(req, {});
+void http_api::leader_in_json(json_writer& json, const confman::node_status& s) const {
+  if (const auto http = settings_.http_peers.find(s.leader.value()); http != settings_.http_peers.end())
+    json.string("leader_http", http->second);
+  if (s.leader != s.id) return;
+  if (const confman::metrics m = map_.metrics(); m.is_leader()) json.raw("followers", followers_json(m));
+}
+
+void http_api::status(const call& c) const {
+  allow_parameters(c->req, {});
   const confman::node_status s = map_.status();
+  const confman::map_snapshot now = map_.snapshot();
   json_writer json;
   json.number("id", s.id.value())
       .string("role", role_name(s.role))
@@ -106,72 +135,119 @@ void http_api::status(const request& req, response& res) const {
       .number("applied", s.applied.value())
       .number("snapshot", s.snapshot.value())
       .boolean("change_under_way", s.change_under_way)
-      .number("refused_by", s.refused_by.value());
-  {
-    const confman::map_snapshot now = map_.snapshot();
-    json.string("version", to_string(now.at()))
-        .number("keys", now.size())
-        .number("bytes", now.approximate_bytes())
-        // As text: a number of 64 bits doesn't survive every JSON reader.
-        .string("state_hash", std::to_string(now.state_hash()));
-    res.set_header(version_header, to_string(now.at()));
-  }
-  {
-    const std::lock_guard lock(watches_mutex_);
-    json.number("watches", static_cast<std::uint64_t>(watches_.size()));
-  }
-  json.raw("members", members_json(s.members));
-  answer(res, std::move(json));
+      .number("refused_by", s.refused_by.value())
+      .string("version", to_string(now.at()))
+      .number("keys", now.size())
+      .number("bytes", now.approximate_bytes())
+      // As text: a number of 64 bits doesn't survive every JSON reader.
+      .string("state_hash", std::to_string(now.state_hash()))
+      .number("watches", static_cast<std::uint64_t>(watches_.size()))
+      .raw("members", members_json(s.members))
+      .string("cluster", settings_.map.cluster)
+      .boolean("read_only", settings_.read_only)
+      .number("oldest_revision", map_.oldest_revision());
+  leader_in_json(json, s);
+  set_version(c->res, now.at());
+  send_json(c, json);
 }
 
-void http_api::healthz(const request& req, response& res) const {
-  allow_parameters(req, {});
-  answer(res, std::move(json_writer().boolean("alive", true)));
+void http_api::lag(const call& c) {
+  allow_parameters(c->req, {"local"});
+  const confman::node_status s = map_.status();
+  const auto answer_here = [this, c, s](std::string_view detail) {
+    json_writer json;
+    leader_in_json(json.number("leader", s.leader.value()), s);
+    if (!detail.empty()) json.string("detail", detail);
+    send_json(c, json);
+  };
+  const auto leader = settings_.http_peers.find(s.leader.value());
+  if (s.leader == s.id) return answer_here("");
+  if (!s.leader) return answer_here("only a leader knows, and this node knows none");
+  if (flag_parameter(c->req, "local")) return answer_here("only the leader knows: ask it");
+  if (leader == settings_.http_peers.end())
+    return answer_here("only the leader knows, and --http-peers doesn't tell its address");
+  using outcome = const confman::result<std::string>&;
+  leader_.ask(leader->second, guarded<outcome>(c, [c, answer_here](outcome json) {
+                if (!json) return answer_here(json.error().what);
+                c->res.set_content(piece_of(*json), "application/json");
+                c->send();
+              }));
 }
 
-void http_api::readyz(const request& req, response& res) {
-  allow_parameters(req, {});
+void http_api::metrics(const call& c) const {
+  allow_parameters(c->req, {});
+  std::string text = confman::to_prometheus(map_.metrics());
+  add_metric(text, "confmand_http_connections", "Open HTTP connections.", server_.connections());
+  add_metric(text, "confmand_http_max_connections", "How many HTTP connections may be open.",
+             settings_.max_connections);
+  add_metric(text, "confmand_http_connections_refused_total", "HTTP connections that were one too many.",
+             server_.refused());
+  add_metric(text, "confmand_http_watches", "Open streams of server-sent events.", watches_.size());
+  add_metric(text, "confmand_http_body_bytes", "Memory for the bodies of requests under way.",
+             server_.body_bytes());
+  add_metric(text, "confmand_http_answer_bytes", "Memory for large answers that clients haven't taken yet.",
+             answers_.used);
+  describe_metric(text, "confmand_http_responses_total", "Answers, by the class of their status.");
+  for (const auto& [digit, count] : server_.answers())
+    text += "confmand_http_responses_total{status=\"" + std::to_string(digit) + "xx\"} " +
+            std::to_string(count) + "\n";
+  c->res.set_content(piece_of(std::move(text)), confman::prometheus_content_type);
+  c->send();
+}
+
+// Caught up means: this node has applied all that the leader had committed when it was asked.
+void http_api::readyz(const call& c) {
+  allow_parameters(c->req, {});
   if (!leader_known()) throw not_ready("no leader is known");
-  // Caught up means: this node has applied all that the leader had committed when it was asked.
-  std::future<void> caught_up = map_.async_read_barrier(confman::linearizable, asio::use_future);
-  if (caught_up.wait_for(std::chrono::seconds(1)) != std::future_status::ready)
+  // The first of the two answers; probes have less patience than --request-timeout-ms.
+  const auto patience = std::make_shared<asio::steady_timer>(io_, std::chrono::seconds(1));
+  patience->async_wait(guarded<std::error_code>(c, [this, patience](std::error_code) {
     throw not_ready(map_.status().refused_by
                         ? "the cluster refuses this data directory, because the id is bound to another"
                         : "this node hasn't caught up with the leader yet");
-  try {
-    caught_up.get();
-  } catch (const std::system_error& e) {
-    throw not_ready(e.code().message());
-  }
-  answer(res, std::move(json_writer().boolean("ready", true).number("leader", map_.status().leader.value())));
+  }));
+  map_.async_read_barrier(
+      confman::linearizable, guarded<std::error_code>(c, [this, c, patience](std::error_code error) {
+        patience->cancel();
+        if (error) throw not_ready(error.message());
+        send_json(c, json_writer().boolean("ready", true).number("leader", map_.status().leader.value()));
+      }));
 }
 
 // --- what the leader does ---
 
-bool http_api::sent_to_leader(const request& req, response& res) const {
+bool http_api::sent_to_leader(const call& c) const {
   const confman::node_status s = map_.status();
-  if (!s.leader) throw problem_of(errc::no_leader);
+  if (redirected(c, s)) return true;
   if (s.leader == s.id) return false;
-  const auto leader = settings_.http_peers.find(s.leader.value());
-  if (leader == settings_.http_peers.end()) {
-    problem p = problem_of_status(421, "only the leader does this, node " + std::to_string(s.leader.value()) +
-                                           ": ask it; --http-peers would tell its address");
-    p.leader = s.leader.value();
-    throw p;
-  }
-  res.status = 307;
-  res.set_header("Location", "http://" + leader->second + req.target);
-  return true;
+  problem p = problem_of_status(421, "only the leader does this, node " + std::to_string(s.leader.value()) +
+                                         ": ask it; --http-peers would tell its address");
+  p.leader = s.leader.value();
+  throw p;
 }
 
-void http_api::change_members(const route& r, const request& req, response& res) {
+void http_api::on_leader(const call& c, std::function<confman::failure()> change,
+                         std::function<void()> done) {
+  if (sent_to_leader(c)) return;
+  administrators_.require_room();
+  const auto error = std::make_shared<confman::failure>();
+  administrators_.run(
+      c, [error, change = std::move(change)] { *error = change(); },
+      [this, c, error, done = std::move(done)] {
+        if (error->code == errc::not_leader && sent_to_leader(c)) return;
+        if (*error) throw problem_with_text(*error);
+        done();
+      });
+}
+
+void http_api::change_members(const route& r, const call& c) {
   using action = confman::member_change::action;
   const confman::configuration now = map_.members();
   std::vector<confman::member_change> changes;
   if (r.what == resource::members) {
-    changes = wanted_changes(req, now);
+    changes = wanted_changes(c->req, now);
   } else {
-    allow_parameters(req, {"force"});
+    allow_parameters(c->req, {"force"});
     const confman::node_id id(r.id);
     if (!now.contains(id)) throw problem_of(errc::not_a_member, "node " + std::to_string(r.id));
     const action what = r.what == resource::member    ? action::remove
@@ -179,112 +255,63 @@ void http_api::change_members(const route& r, const request& req, response& res)
                                                       : action::add_learner;
     changes.push_back({what, {id, {}, {}, 1}});
   }
-  if (sent_to_leader(req, res)) return;
-  const std::string text = text_of(changes);
-  const confman::failure error = flag_parameter(req, "force")
-                                     ? map_.change_members(std::move(changes), confman::forced)
-                                     : map_.change_members(std::move(changes));
-  if (error.code == errc::not_leader && sent_to_leader(req, res)) return;
-  if (error) throw with_text(error);
-  json_writer json;
-  json.string("changed", text).raw("members", members_json(map_.members()));
-  answer(res, std::move(json));
+  const auto change = [this, changes, force = flag_parameter(c->req, "force")] {
+    return force ? map_.change_members(changes, confman::forced) : map_.change_members(changes);
+  };
+  on_leader(c, change, [this, c, text = text_of(changes)] {
+    send_json(c, json_writer().string("changed", text).raw("members", members_json(map_.members())));
+  });
 }
 
-problem http_api::with_text(const confman::failure& error) {
-  problem p = problem_of(error.code);
-  if (!error.what.empty()) p.detail = error.what;
-  return p;
-}
-
-void http_api::transfer(const request& req, response& res) {
-  allow_parameters(req, {"to"});
-  const std::uint64_t to = number_parameter(req, "to").value_or(0);
-  const confman::configuration now = map_.members();
-  if (to != 0 && !now.is_voter(confman::node_id(to)))
+void http_api::transfer(const call& c) {
+  allow_parameters(c->req, {"to"});
+  const std::uint64_t to = number_parameter(c->req, "to").value_or(0);
+  if (to != 0 && !map_.members().is_voter(confman::node_id(to)))
     throw problem_of(errc::not_a_member, "node " + std::to_string(to) + " is no voter");
-  if (sent_to_leader(req, res)) return;
-  const confman::node_status before = map_.status();
-  if (to != before.id.value() || before.leader != before.id) {
-    const confman::failure error = map_.transfer_leadership(to);
-    if (error.code == errc::not_leader && sent_to_leader(req, res)) return;
-    if (error) throw with_text(error);
-  }
-  // This node has stepped down; who leads it hears a moment later.
-  for (int i = 0; i < 100 && !leader_known(); ++i) std::this_thread::sleep_for(std::chrono::milliseconds(5));
-  answer(res, std::move(json_writer().number("leader", map_.status().leader.value())));
+  const auto hand_over = [this, to]() -> confman::failure {
+    if (to == settings_.map.self) return {};
+    if (confman::failure error = map_.transfer_leadership(to)) return error;
+    // This node has stepped down; who leads it hears a moment later.
+    for (int i = 0; i < 100 && !leader_known(); ++i)
+      std::this_thread::sleep_for(std::chrono::milliseconds(5));
+    return {};
+  };
+  on_leader(c, hand_over,
+            [this, c] { send_json(c, json_writer().number("leader", map_.status().leader.value())); });
 }
 
 // --- what each node does for itself ---
 
-void http_api::snapshot(const request& req, response& res) {
-  allow_parameters(req, {});
-  const confman::result<confman::version> at = map_.take_snapshot();
-  if (!at) throw with_text(at.error());
-  answer(res, std::move(json_writer().string("version", to_string(*at))));
+void http_api::snapshot(const call& c) {
+  allow_parameters(c->req, {});
+  administrators_.require_room();
+  const auto take = [this, c] {
+    const confman::result<confman::version> at = map_.take_snapshot();
+    if (!at) throw problem_with_text(at.error());
+    set_json(c->res, json_writer().string("version", to_string(*at)));
+  };
+  administrators_.run(c, take, [c] { c->send(); });
 }
 
-void http_api::backup(const request& req, response& res) {
-  allow_parameters(req, {"name"});
-  if (settings_.backup_directory.empty()) {
-    problem p = problem_of_status(403, "this node takes no backups: start it with --backup-dir");
-    p.code = "backups_disabled";
-    throw p;
-  }
-  const std::string name = file_name_parameter(req, "name");
-  using outcome = std::pair<std::error_code, confman::version>;
-  const auto promise = std::make_shared<std::promise<outcome>>();
-  std::future<outcome> done = promise->get_future();
+void http_api::backup(const call& c) {
+  allow_parameters(c->req, {"name"});
+  if (settings_.backup_directory.empty())
+    throw own_problem(403, "backups_disabled", "This is switched off",
+                      "this node takes no backups: start it with --backup-dir");
+  const std::string name = file_name_parameter(c->req, "name");
   const std::string path = settings_.backup_directory + "/" + name;
-  std::error_code unknown;
-  const bool there = std::filesystem::exists(path, unknown);
-  map_.async_backup(path, [promise](std::error_code e, confman::version at) { promise->set_value({e, at}); });
-  const auto [error, at] = done.get();
-  if (error == errc::bad_option && !there) throw not_ready("this node has nothing to back up yet");
-  if (error == errc::bad_option) {
-    problem p = problem_of_status(409, "there is a file " + name + " already: choose another name");
-    p.code = "backup_exists";
-    p.title = "There is such a backup already";
-    throw p;
-  }
-  if (error) throw problem_of(error);
-  res.status = 201;
-  answer(res, std::move(json_writer().string("name", name).string("version", to_string(at))));
-}
-
-// --- sessions ---
-
-void http_api::open_session(const request& req, response& res) {
-  allow_parameters(req, {"ttl_ms"});
-  const std::uint64_t time_to_live = number_parameter(req, "ttl_ms").value_or(60'000);
-  if (time_to_live == 0 || time_to_live > confman::max_session_ttl_ms)
-    throw bad_request("ttl_ms=" + std::to_string(time_to_live) + " is not from 1 to " +
-                      std::to_string(confman::max_session_ttl_ms));
-  std::error_code error;
-  const confman::write_result opened = wait_for_write(
-      [&](auto done) { map_.async_open_session(std::chrono::milliseconds(time_to_live), std::move(done)); },
-      error);
-  if (error) throw problem_of(error);
-  res.status = 201;
-  res.set_header("Location", "/v1/sessions/" + std::to_string(opened.revision));
-  set_version(res, opened.at);
-  answer(res, std::move(json_writer().number("session", opened.revision).number("ttl_ms", time_to_live)));
-}
-
-void http_api::use_session(const route& r, const request& req, response& res) {
-  allow_parameters(req, {});
-  std::error_code error;
-  const confman::write_result result = wait_for_write(
-      [&](auto done) {
-        if (req.method == "DELETE")
-          map_.async_close_session(r.id, std::move(done));
-        else
-          map_.async_keep_session(r.id, std::move(done));
-      },
-      error);
-  if (error) throw problem_of(error);
-  set_version(res, result.at);
-  answer(res, std::move(json_writer().number("session", r.id).boolean("open", req.method == "POST")));
+  const auto written = [c, name, path](std::error_code error, confman::version at) {
+    std::error_code unknown;
+    if (error == errc::bad_option && !std::filesystem::exists(path, unknown))
+      throw not_ready("this node has nothing to back up yet");
+    if (error == errc::bad_option)
+      throw own_problem(409, "backup_exists", "There is such a backup already",
+                        "there is a file " + name + " already: choose another name");
+    if (error) throw problem_of(error);
+    c->res.status = 201;
+    send_json(c, json_writer().string("name", name).string("version", to_string(at)));
+  };
+  map_.async_backup(path, guarded<std::error_code, confman::version>(c, written));
 }
 
 }  // namespace demo

@@ -1,101 +1,118 @@
 // The HTTP face of a map. README.md beside this file describes it for users.
 #pragma once
 
-#include <httplib.h>
-
-#include <atomic>
+#include <functional>
+#include <map>
 #include <memory>
-#include <mutex>
 #include <string>
-#include <unordered_set>
 
-#include "confman/confman.hpp"
+#include "ask_leader.hpp"
+#include "confman/config_map.hpp"
 #include "http_request.hpp"
+#include "http_server.hpp"
 #include "json.hpp"
-#include "problem.hpp"
+#include "repeated_write.hpp"
 #include "settings.hpp"
 #include "watch_stream.hpp"
+#include "workers.hpp"
 
 namespace demo {
 
-inline constexpr char json_type[] = "application/json";
 inline constexpr char version_header[] = "X-Confman-Version";
+inline constexpr std::size_t page_bytes = 8 << 20;  // a page of a list ends early behind this
 
-void answer(httplib::Response& res, json_writer json);
-[[nodiscard]] std::string etag_of(std::uint64_t revision);
+void set_json(response& res, json_writer& json);
+void set_version(response& res, confman::version at);
+void send_json(const call& c, json_writer& json);
 
-class http_api {
+// Each handler begins an operation of the map and returns; the operation's callback answers. The map's
+// callbacks run on the same io_context as the connections, so they share everything without a lock.
+class http_api final : private http_handler {
  public:
-  // Both must outlive this.
-  http_api(confman::config_map& map, const settings& s);
+  // All three must outlive this, and this the last handler of `io`.
+  http_api(asio::io_context& io, confman::config_map& map, const settings& s);
 
-  // Takes the port, or says why not. From here on connections queue in the kernel.
-  [[nodiscard]] confman::failure bind();
-  // Answers until stop(); then what was asked is still answered.
-  void serve();
-  // Ends the watches, takes no more connections. From any thread, once serve() was called.
-  void stop();
+  [[nodiscard]] http_server& server() noexcept { return server_; }
+  // Ends the watches and takes no more requests. Posts `drained` when those under way are answered.
+  void stop(std::function<void()> drained);
 
  private:
-  using request = httplib::Request;
-  using response = httplib::Response;
+  struct write_job;
+  using job = std::shared_ptr<write_job>;
 
-  class server : public httplib::Server {
-   public:
-    // httplib listens with room for five connections; a burst of clients would wait for a second.
-    bool widen_backlog(int connections);
-  };
-
-  void set_up_server();
-  void dispatch(const request& req, response& res, std::string body);
-  void answer_request(const route& r, const request& req, response& res, const std::string& body);
-  void receive(const request& req, response& res, const httplib::ContentReader& reader);
-  void refuse(const problem& p, const request& req, response& res) const;
-
-  void get_key(const route& r, const request& req, response& res);
-  void list_keys(const request& req, response& res);
-  void watch(const request& req, response& res);
-  void status(const request& req, response& res) const;
-  void members(const request& req, response& res) const;
-  void change_members(const route& r, const request& req, response& res);
-  void transfer(const request& req, response& res);
-  void snapshot(const request& req, response& res);
-  void backup(const request& req, response& res);
-  void open_session(const request& req, response& res);
-  void use_session(const route& r, const request& req, response& res);
-  void healthz(const request& req, response& res) const;
-  void readyz(const request& req, response& res);
-  void write(const route& r, const request& req, response& res, const std::string& body);
-
-  // For what only the leader does: false on the leader, else 307 to it; throws if its address is not known.
-  [[nodiscard]] bool sent_to_leader(const request& req, response& res) const;
-  [[nodiscard]] std::string members_json(const confman::configuration& c) const;
-  [[nodiscard]] static problem with_text(const confman::failure& error);
-  static void set_version(response& res, confman::version at) {
-    res.set_header(version_header, to_string(at));
-  }
-  // 307 to the leader if that was asked for and is possible.
-  [[nodiscard]] bool redirected(const request& req, response& res) const;
-  [[nodiscard]] confman::write_result apply(const route& r, const request& req, const std::string& body,
-                                            std::error_code& error);
-  // Only if the key has that revision, or only if it exists at all.
-  [[nodiscard]] confman::write_result apply_at(const route& r, std::uint64_t revision, const request& req,
-                                               const std::string& body,
-                                               const std::optional<confman::once>& token,
-                                               std::error_code& error);
-  [[nodiscard]] confman::write_result apply_if_exists(const route& r, const request& req,
-                                                      const std::string& body, std::error_code& error);
-  // Waits until this node is as fresh as asked.
-  void wait_for(const freshness& wanted) const;
+  // --- http_api.cpp ---
+  void handle(const call& c) override;
+  [[nodiscard]] bool is_probe(const request& req) const override;
+  void complete(response& res) const override;
+  void dispatch(const route& r, const call& c);
+  // Calls `next` when this node is as fresh as asked.
+  void when_fresh(const call& c, const freshness& wanted, std::function<void()> next);
+  // For JSON that may be large: a worker makes it, and it counts as memory until it is sent.
+  void answer_by_worker(const call& c, std::function<void()> fill);
+  // 307 to the leader. False if this node leads, or doesn't know the leader's HTTP address.
+  [[nodiscard]] bool redirected(const call& c, const confman::node_status& s) const;
   [[nodiscard]] bool leader_known() const { return static_cast<bool>(map_.status().leader); }
+  // Throws on a node that hasn't caught up since it was started.
+  void require_ready() const;
 
+  // --- http_read.cpp ---
+  void get_key(const route& r, const call& c);
+  void send_value(const call& c, const std::string& key, const std::optional<confman::map_entry>& entry);
+  [[nodiscard]] piece lend(const confman::map_entry& entry);
+  void list_keys(const call& c);
+  void list_tree(const call& c);
+  void watch(const call& c);
+  void open_watch(const call& c, const watch_streams::wish& wanted);
+
+  // --- http_write.cpp ---
+  void write(const route& r, const call& c);
+  void write_at_current(const job& w);
+  void attempt(const job& w, std::optional<std::uint64_t> expected);
+  void submit(const job& w, std::optional<std::uint64_t> expected);
+  void submit_noted(const job& w, std::uint64_t expected);
+  void attempted(const job& w, std::error_code error, const confman::write_result& result);
+  void check_repeated(const job& w, std::error_code error, const confman::write_result& result);
+  static void answer_write(const job& w, std::error_code error, const confman::write_result& result);
+  void open_session(const call& c);
+  void use_session(const route& r, const call& c);
+
+  // --- http_past.cpp ---
+  void history(const route& r, const call& c);
+  void diff(const call& c);
+  void rollback(const call& c);
+
+  // --- http_admin.cpp ---
+  void status(const call& c) const;
+  void members(const call& c) const;
+  void lag(const call& c);
+  void metrics(const call& c) const;
+  void readyz(const call& c);
+  void change_members(const route& r, const call& c);
+  void transfer(const call& c);
+  void snapshot(const call& c);
+  void backup(const call& c);
+  // For what only the leader does: false on the leader, else 307 to it; throws if its address is not known.
+  [[nodiscard]] bool sent_to_leader(const call& c) const;
+  // Runs a blocking call of the leader's, and then `done` unless that has failed.
+  void on_leader(const call& c, std::function<confman::failure()> change, std::function<void()> done);
+  [[nodiscard]] std::string members_json(const confman::configuration& c) const;
+  void leader_in_json(json_writer& json, const confman::node_status& s) const;
+
+  asio::io_context& io_;
   confman::config_map& map_;
   const settings& settings_;
-  server server_;
-  std::atomic<std::size_t> body_bytes_ = 0;  // of requests under way
-  mutable std::mutex watches_mutex_;
-  std::unordered_set<std::shared_ptr<watch_stream>> watches_;
-  bool stopping_ = false;  // guarded by watches_mutex_
+  budget answers_;  // JSON that slow clients haven't taken yet
+  std::map<const confman::record*, std::weak_ptr<const confman::map_entry>>
+      lent_;  // values that are being sent
+  repeated_writes repeated_;
+  leader_asker leader_;
+  watch_streams watches_;
+  http_server server_;
+  workers workers_;
+  // Changes of the cluster are rare, and their blocking forms say why they fail, where a callback gets a
+  // code.
+  workers administrators_;
+  bool stopping_ = false;
 };
 
 }  // namespace demo

@@ -1,8 +1,11 @@
 #include "http_request.hpp"
 
+#include <arpa/inet.h>
+
 #include <algorithm>
 #include <charconv>
 
+#include "confman/map/limits.hpp"
 #include "confman/transport/address.hpp"
 #include "percent.hpp"
 #include "problem.hpp"
@@ -33,21 +36,20 @@ std::string_view trimmed(std::string_view text) {
   return text;
 }
 
-}  // namespace
-
-namespace {
-
 struct named_path {
   std::string_view path;
   resource what;
 };
 
 constexpr named_path paths[] = {
-    {"/v1/kv", resource::keys},       {"/v1/watch", resource::watch},
-    {"/v1/status", resource::status}, {"/v1/members", resource::members},
-    {"/v1/leader", resource::leader}, {"/v1/snapshot", resource::snapshot},
-    {"/v1/backup", resource::backup}, {"/v1/sessions", resource::sessions},
-    {"/healthz", resource::healthz},  {"/readyz", resource::readyz},
+    {"/v1/kv", resource::keys},           {"/v1/watch", resource::watch},
+    {"/v1/status", resource::status},     {"/v1/members", resource::members},
+    {"/v1/leader", resource::leader},     {"/v1/snapshot", resource::snapshot},
+    {"/v1/backup", resource::backup},     {"/v1/sessions", resource::sessions},
+    {"/v1/tree", resource::tree},         {"/v1/diff", resource::diff},
+    {"/v1/rollback", resource::rollback}, {"/v1/lag", resource::lag},
+    {"/metrics", resource::metrics},      {"/healthz", resource::healthz},
+    {"/readyz", resource::readyz},
 };
 
 bool take_prefix(std::string_view& path, std::string_view prefix) {
@@ -77,15 +79,18 @@ route find_route(std::string_view target) {
   std::string_view rest = path;
   if (take_prefix(rest, "/v1/members/")) return find_numbered(rest, true);
   if (take_prefix(rest, "/v1/sessions/")) return find_numbered(rest, false);
-  if (!take_prefix(rest, "/v1/kv") || rest.front() != '/') return {};
+  const bool history = take_prefix(rest, "/v1/history");
+  if (!history && !take_prefix(rest, "/v1/kv")) return {};
+  // With the first slash encoded, a browser can name the key "/..", too.
+  if (!rest.starts_with('/') && lower_case(rest.substr(0, 3)) != "%2f") return {};
   auto key = percent_decode(rest);
   if (!key)
     throw bad_request("the path has a '%' without two hexadecimal digits after it: write %25 for a '%'");
-  return {resource::key, std::move(*key)};
+  return {history ? resource::history : resource::key, std::move(*key)};
 }
 
-void allow_parameters(const httplib::Request& request, std::initializer_list<std::string_view> names) {
-  for (const auto& [name, value] : request.params) {
+void allow_parameters(const request& req, std::initializer_list<std::string_view> names) {
+  for (const auto& [name, value] : req.params) {
     if (std::find(names.begin(), names.end(), name) != names.end()) continue;
     std::string known;
     for (const std::string_view n : names) (known += known.empty() ? "" : ", ") += n;
@@ -94,39 +99,97 @@ void allow_parameters(const httplib::Request& request, std::initializer_list<std
   }
 }
 
-std::optional<std::string> parameter(const httplib::Request& request, const char* name) {
-  const auto found = request.params.find(name);
-  if (found == request.params.end()) return std::nullopt;
+std::optional<std::string> parameter(const request& req, const char* name) {
+  const auto [found, end] = req.params.equal_range(name);
+  if (found == end) return std::nullopt;
   return found->second;
 }
 
-std::optional<std::uint64_t> number_parameter(const httplib::Request& request, const char* name) {
-  const auto text = parameter(request, name);
+std::optional<std::uint64_t> number_parameter(const request& req, const char* name) {
+  const auto text = parameter(req, name);
   if (!text) return std::nullopt;
   const auto value = to_number(*text);
   if (!value) throw bad_request(std::string(name) + "='" + *text + "' is not a number");
   return value;
 }
 
-bool flag_parameter(const httplib::Request& request, const char* name) {
-  const auto text = parameter(request, name);
+bool flag_parameter(const request& req, const char* name) {
+  const auto text = parameter(req, name);
   if (!text || *text == "0") return false;
   if (*text == "1") return true;
   throw bad_request(std::string(name) + "='" + *text + "' is neither 0 nor 1");
+}
+
+std::size_t limit_parameter(const request& req, std::size_t usual) {
+  constexpr std::uint64_t largest = 10'000;
+  const std::uint64_t limit = number_parameter(req, "limit").value_or(usual);
+  if (limit == 0 || limit > largest)
+    throw bad_request("limit=" + std::to_string(limit) + " is not from 1 to " + std::to_string(largest));
+  return static_cast<std::size_t>(limit);
+}
+
+void check_key(std::string_view key) {
+  if (const confman::failure bad = confman::validate_key(key)) throw problem_of(bad.code, bad.what);
+}
+
+std::string prefix_parameter(const request& req) {
+  std::string prefix = parameter(req, "prefix").value_or("");
+  if (prefix.empty()) return "/";
+  if (prefix.front() != '/')
+    throw problem_with_text({confman::errc::key_not_a_path,
+                             "prefix='" + prefix +
+                                 "' can match no key, since each begins with a slash: write prefix=/" +
+                                 prefix});
+  check_key(prefix);
+  return prefix;
+}
+
+std::string directory_parameter(const request& req) {
+  std::string prefix = prefix_parameter(req);
+  if (prefix.back() != '/')
+    throw bad_request("prefix='" + prefix + "' is no directory: write prefix=" + prefix + "/");
+  return prefix;
+}
+
+std::optional<note> wanted_note(const request& req) {
+  const auto actor = parameter(req, "actor"), comment = parameter(req, "comment");
+  if (actor) return note{*actor, comment.value_or("")};
+  if (comment) throw bad_request("a comment needs somebody who makes it: add actor=NAME");
+  return std::nullopt;
+}
+
+void check_origin(const request& req, const std::vector<std::string>& names) {
+  const std::string site = req.header("Sec-Fetch-Site"), origin = lower_case(req.header("Origin"));
+  if (site.empty() && origin.empty()) return;  // no browser
+  const auto refusal = [](std::string why) {
+    return own_problem(403, "cross_origin", "A page of another origin may change nothing", std::move(why));
+  };
+  const std::string host = lower_case(req.header("Host"));
+  // Browsers send Sec-Fetch-Site to localhost and over TLS only; it holds behind a proxy that rewrites Host.
+  if (site.empty() ? origin != "http://" + host && origin != "https://" + host : site != "same-origin")
+    throw refusal("the request comes from the page of '" + origin + "': open this server's own page");
+  // Anybody can let a name of theirs point here, and is then of the same origin.
+  std::string name = host.substr(0, host.rfind(':'));
+  if (host.starts_with('[')) return;  // an address of IPv6
+  in_addr numeric{};
+  if (name == "localhost" || ::inet_pton(AF_INET, name.c_str(), &numeric) == 1) return;
+  if (std::find(names.begin(), names.end(), name) == names.end())
+    throw refusal("this server doesn't know itself as '" + name +
+                  "': open the page by its address, or add the name to --http-names");
 }
 
 std::string to_string(confman::version v) {
   return std::to_string(v.term.value()) + ":" + std::to_string(v.index.value());
 }
 
-freshness wanted_freshness(const httplib::Request& request) {
+freshness wanted_freshness(const request& req) {
   freshness wanted;
-  if (const auto text = parameter(request, "consistency")) {
+  if (const auto text = parameter(req, "consistency")) {
     wanted.linearizable = *text == "linearizable";
     if (!wanted.linearizable && *text != "local")
       throw bad_request("consistency='" + *text + "' is neither local nor linearizable");
   }
-  if (const auto text = parameter(request, "at_least")) {
+  if (const auto text = parameter(req, "at_least")) {
     wanted.at_least = to_version(*text);
     if (!wanted.at_least)
       throw bad_request("at_least='" + *text + "' is not TERM:INDEX, as X-Confman-Version gives it");
@@ -134,23 +197,23 @@ freshness wanted_freshness(const httplib::Request& request) {
   return wanted;
 }
 
-condition wanted_condition(const httplib::Request& request) {
-  const bool match = request.has_header("If-Match");
-  const bool none = request.has_header("If-None-Match");
+condition wanted_condition(const request& req) {
+  const bool match = req.has_header("If-Match");
+  const bool none = req.has_header("If-None-Match");
   if (match && none) throw bad_request("If-Match and If-None-Match can't both be asked of one write");
   if (none) {
-    if (trimmed(request.get_header_value("If-None-Match")) != "*")
+    if (trimmed(req.header("If-None-Match")) != "*")
       throw bad_request("a write knows only 'If-None-Match: *', the key must not exist");
     return {0, false};
   }
   if (!match) return {};
-  const std::string header = request.get_header_value("If-Match");
+  const std::string header = req.header("If-Match");
   const std::string_view tag = trimmed(header);
   if (tag == "*") return {std::nullopt, true};
   std::optional<std::uint64_t> revision;
   if (tag.size() > 2 && tag.front() == '"' && tag.back() == '"')
     revision = to_number(tag.substr(1, tag.size() - 2));
-  if (!revision || *revision == 0 || request.get_header_value_count("If-Match") > 1)
+  if (!revision || *revision == 0 || req.count_header("If-Match") > 1)
     throw bad_request(
         "If-Match: " + header +
         " is neither * nor one revision in double quotes, such as If-Match: \"42\" (the ETag of an answer); "
@@ -158,9 +221,9 @@ condition wanted_condition(const httplib::Request& request) {
   return {revision, false};
 }
 
-std::optional<confman::once> wanted_once(const httplib::Request& request) {
-  if (!request.has_header("Idempotency-Key")) return std::nullopt;
-  const std::string header = request.get_header_value("Idempotency-Key");
+std::optional<confman::once> wanted_once(const request& req) {
+  if (!req.has_header("Idempotency-Key")) return std::nullopt;
+  const std::string header = req.header("Idempotency-Key");
   std::vector<std::uint64_t> numbers;
   for (std::string_view rest = trimmed(header); numbers.size() < 4;) {
     const std::size_t dash = rest.find('-');
@@ -192,7 +255,7 @@ std::uint64_t to_id(const std::string& name, std::string_view text) {
   return *id;
 }
 
-// "4,10.0.0.4:7401": httplib takes an '=' in a parameter for the beginning of its value.
+// "4,10.0.0.4:7401"
 std::pair<std::uint64_t, std::string> to_pair(const std::string& name, const std::string& text) {
   const std::size_t comma = text.find(',');
   if (comma == std::string::npos || comma + 1 == text.size())
@@ -230,13 +293,11 @@ void add_change(changes& all, const std::string& name, const std::string& value)
 
 }  // namespace
 
-std::vector<confman::member_change> wanted_changes(const httplib::Request& request,
-                                                   const confman::configuration& now) {
-  allow_parameters(request,
-                   {"add", "learner", "remove", "promote", "demote", "address", "priority", "force"});
+std::vector<confman::member_change> wanted_changes(const request& req, const confman::configuration& now) {
+  allow_parameters(req, {"add", "learner", "remove", "promote", "demote", "address", "priority", "force"});
   changes all;
-  for (const auto& [name, value] : request.params) add_change(all, name, value);
-  for (const auto& [name, value] : request.params) {
+  for (const auto& [name, value] : req.params) add_change(all, name, value);
+  for (const auto& [name, value] : req.params) {
     if (name != "address" && name != "priority") continue;
     auto [id, text] = to_pair(name, value);
     if (name == "address") {
@@ -256,9 +317,9 @@ std::vector<confman::member_change> wanted_changes(const httplib::Request& reque
   return all;
 }
 
-std::string file_name_parameter(const httplib::Request& request, const char* name) {
+std::string file_name_parameter(const request& req, const char* name) {
   constexpr std::size_t longest = 128;
-  const std::string text = parameter(request, name).value_or("");
+  const std::string text = parameter(req, name).value_or("");
   const bool plain = std::all_of(text.begin(), text.end(), [](char c) {
     return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '.' ||
            c == '_' || c == '-';
@@ -270,16 +331,16 @@ std::string file_name_parameter(const httplib::Request& request, const char* nam
   return text;
 }
 
-std::optional<std::uint64_t> last_event_id(const httplib::Request& request) {
-  if (!request.has_header("Last-Event-ID")) return std::nullopt;
-  const std::string header = request.get_header_value("Last-Event-ID");
+std::optional<std::uint64_t> last_event_id(const request& req) {
+  if (!req.has_header("Last-Event-ID")) return std::nullopt;
+  const std::string header = req.header("Last-Event-ID");
   const auto revision = to_number(trimmed(header));
   if (!revision) throw bad_request("Last-Event-ID: " + header + " is not a revision, the id of an event");
   return revision;
 }
 
-bool has_already(const httplib::Request& request, std::string_view etag) {
-  const std::string header = request.get_header_value("If-None-Match");
+bool has_already(const request& req, std::string_view etag) {
+  const std::string header = req.header("If-None-Match");
   std::string_view rest = header;
   while (!rest.empty()) {
     std::string_view tag = rest.substr(0, rest.find(','));

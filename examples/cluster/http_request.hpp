@@ -2,8 +2,6 @@
 // understood.
 #pragma once
 
-#include <httplib.h>
-
 #include <cstdint>
 #include <initializer_list>
 #include <optional>
@@ -16,6 +14,7 @@
 #include "confman/core/ids.hpp"
 #include "confman/core/joint_change.hpp"
 #include "confman/runtime/client_session.hpp"
+#include "http_message.hpp"
 
 namespace demo {
 
@@ -33,6 +32,12 @@ enum class resource {
   backup,
   sessions,
   session,
+  tree,
+  history,
+  diff,
+  rollback,
+  lag,
+  metrics,
   healthz,
   readyz,
   none
@@ -40,20 +45,38 @@ enum class resource {
 
 struct route {
   resource what = resource::none;
-  std::string key;       // resource::key only; "/v1/kv/a/b" names the key "/a/b"
+  std::string key;       // of key and history; "/v1/kv/a/b" names the key "/a/b"
   std::uint64_t id = 0;  // of a member or session: "/v1/members/4", "/v1/sessions/17"
 };
 
 [[nodiscard]] route find_route(std::string_view target);
 
 // Refuses a misspelt parameter instead of ignoring it.
-void allow_parameters(const httplib::Request& request, std::initializer_list<std::string_view> names);
+void allow_parameters(const request& req, std::initializer_list<std::string_view> names);
 
 // An absent parameter gives nothing.
-[[nodiscard]] std::optional<std::string> parameter(const httplib::Request& request, const char* name);
-[[nodiscard]] std::optional<std::uint64_t> number_parameter(const httplib::Request& request,
-                                                            const char* name);
-[[nodiscard]] bool flag_parameter(const httplib::Request& request, const char* name);
+[[nodiscard]] std::optional<std::string> parameter(const request& req, const char* name);
+[[nodiscard]] std::optional<std::uint64_t> number_parameter(const request& req, const char* name);
+[[nodiscard]] bool flag_parameter(const request& req, const char* name);
+
+// Of a page of a list: 1 to 10000.
+[[nodiscard]] std::size_t limit_parameter(const request& req, std::size_t usual);
+// ?prefix=, with which a key can begin; "/" without one.
+[[nodiscard]] std::string prefix_parameter(const request& req);
+// The same where it must name a directory, and so end in '/'.
+[[nodiscard]] std::string directory_parameter(const request& req);
+// Throws if there can be no such key.
+void check_key(std::string_view key);
+
+// Who makes a change, and why: ?actor=&comment=
+struct note {
+  std::string actor, comment;
+};
+[[nodiscard]] std::optional<note> wanted_note(const request& req);
+
+// Throws if a browser sends this for a page that isn't this server's own. `names`: those by which a browser
+// may call this server, in lower case, beside its numeric addresses and localhost.
+void check_origin(const request& req, const std::vector<std::string>& names);
 
 // "12:3456"
 [[nodiscard]] std::string to_string(confman::version v);
@@ -63,7 +86,7 @@ struct freshness {
   std::optional<confman::version> at_least;
 };
 // ?consistency=local|linearizable and ?at_least=TERM:INDEX
-[[nodiscard]] freshness wanted_freshness(const httplib::Request& request);
+[[nodiscard]] freshness wanted_freshness(const request& req);
 
 // What has to hold for a write to be done.
 struct condition {
@@ -71,23 +94,23 @@ struct condition {
   std::optional<std::uint64_t> revision;
   bool exists = false;  // If-Match: *, the key must exist
 };
-[[nodiscard]] condition wanted_condition(const httplib::Request& request);
+[[nodiscard]] condition wanted_condition(const request& req);
 
 // Idempotency-Key: SESSION-SEQUENCE[-ACKNOWLEDGED]; nothing without the header.
-[[nodiscard]] std::optional<confman::once> wanted_once(const httplib::Request& request);
+[[nodiscard]] std::optional<confman::once> wanted_once(const request& req);
 
 // ?add=4,host:port, learner=, remove=4, promote=4, demote=2, address=4,host:port, priority=4,2; each as often
 // as wanted. `now`: what a change of address or priority leaves as it is.
-[[nodiscard]] std::vector<confman::member_change> wanted_changes(const httplib::Request& request,
+[[nodiscard]] std::vector<confman::member_change> wanted_changes(const request& req,
                                                                  const confman::configuration& now);
 
 // The name of a file, and nothing that could lead out of its directory.
-[[nodiscard]] std::string file_name_parameter(const httplib::Request& request, const char* name);
+[[nodiscard]] std::string file_name_parameter(const request& req, const char* name);
 
 // The revision of the last event that a reconnecting client has seen.
-[[nodiscard]] std::optional<std::uint64_t> last_event_id(const httplib::Request& request);
+[[nodiscard]] std::optional<std::uint64_t> last_event_id(const request& req);
 
 // Whether If-None-Match names this entity tag: then a reader has the value already.
-[[nodiscard]] bool has_already(const httplib::Request& request, std::string_view etag);
+[[nodiscard]] bool has_already(const request& req, std::string_view etag);
 
 }  // namespace demo

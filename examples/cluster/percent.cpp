@@ -1,56 +1,50 @@
 #include "percent.hpp"
 
+#include <uriparser/Uri.h>
+
+#include <cctype>
+
 namespace demo {
 
 namespace {
 
-bool is_plain(char c) {
-  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' || c == '.' ||
-         c == '_' || c == '~' || c == '/';
-}
-
-int digit_value(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return -1;
+// A NUL would end the text for uriparser; no URL has one but as %00.
+std::string decoded(std::string_view text, UriBool plus_is_space) {
+  std::string bytes(text);
+  const char* const end = uriUnescapeInPlaceExA(bytes.data(), plus_is_space, URI_BR_DONT_TOUCH);
+  bytes.resize(static_cast<std::size_t>(end - bytes.data()));
+  return bytes;
 }
 
 }  // namespace
 
 std::string percent_encode(std::string_view bytes) {
-  constexpr char digits[] = "0123456789ABCDEF";
+  constexpr std::string_view ends("/\0", 2);  // uriparser would encode the first, and stop at the second
   std::string text;
-  text.reserve(bytes.size());
-  for (const char c : bytes) {
-    if (is_plain(c)) {
-      text += c;
-      continue;
-    }
-    const auto byte = static_cast<unsigned char>(c);
-    text += '%';
-    text += digits[byte >> 4];
-    text += digits[byte & 15];
+  while (!bytes.empty()) {
+    const std::string_view part = bytes.substr(0, bytes.find_first_of(ends));
+    std::string encoded(3 * part.size() + 1, '\0');
+    text.append(encoded.data(),
+                uriEscapeExA(part.data(), part.data() + part.size(), encoded.data(), URI_FALSE, URI_FALSE));
+    bytes.remove_prefix(part.size());
+    if (bytes.empty()) break;
+    text += bytes.front() == '/' ? "/" : "%00";
+    bytes.remove_prefix(1);
   }
   return text;
 }
 
 std::optional<std::string> percent_decode(std::string_view text) {
-  std::string bytes;
-  bytes.reserve(text.size());
-  for (std::size_t i = 0; i < text.size(); ++i) {
-    if (text[i] != '%') {
-      bytes += text[i];
-      continue;
-    }
-    if (text.size() - i < 3) return std::nullopt;
-    const int high = digit_value(text[i + 1]);
-    const int low = digit_value(text[i + 2]);
-    if (high < 0 || low < 0) return std::nullopt;
-    bytes += static_cast<char>(high * 16 + low);
-    i += 2;
-  }
-  return bytes;
+  const auto is_digit = [text](std::size_t at) {
+    return at < text.size() && std::isxdigit(static_cast<unsigned char>(text[at])) != 0;
+  };
+  for (std::size_t i = 0; i < text.size(); ++i)
+    if (text[i] == '\0' || (text[i] == '%' && !(is_digit(i + 1) && is_digit(i + 2)))) return std::nullopt;
+  return decoded(text, URI_FALSE);
+}
+
+std::string query_decode(std::string_view text) {
+  return decoded(text, URI_TRUE);
 }
 
 }  // namespace demo

@@ -1,6 +1,5 @@
 #include "problem.hpp"
 
-#include "confman/error.hpp"
 #include "json.hpp"
 
 namespace demo {
@@ -18,7 +17,7 @@ struct row {
 };
 
 // 503: certainly not done, try again. 504: not known, look before trying again.
-constexpr row table[] = {
+constexpr row rows[] = {
     {errc::not_leader, 503, 1, "not_leader", "This node does not lead"},
     {errc::no_leader, 503, 1, "no_leader", "There is no leader"},
     {errc::busy, 503, 1, "busy", "The node is overloaded"},
@@ -62,7 +61,7 @@ constexpr row table[] = {
 
 const row* find_row(std::error_code error) noexcept {
   if (error.category() != confman::confman_category()) return nullptr;
-  for (const row& r : table)
+  for (const row& r : rows)
     if (static_cast<int>(r.code) == error.value()) return &r;
   return nullptr;
 }
@@ -79,25 +78,14 @@ const char* title_of_status(int status) {
       return "The body is too large";
     case 414:
       return "The URL is too long";
-    case 403:
-      return "This is switched off";
     case 421:
       return "Another node leads";
-    case 416:
-      return "The range is malformed";
-    case 501:
-      return "The method is not implemented";
     default:
       return status < 500 ? "The request was refused" : "The server failed";
   }
 }
 
 }  // namespace
-
-std::string_view code_name(std::error_code error) noexcept {
-  const row* const r = find_row(error);
-  return r ? r->name : "internal";
-}
 
 problem problem_of(std::error_code error, std::string_view detail) {
   problem p;
@@ -115,17 +103,32 @@ problem problem_of(std::error_code error, std::string_view detail) {
   return p;
 }
 
-problem not_ready(std::string detail) {
-  problem p = problem_of(errc::no_leader);
-  p.code = "not_ready";
-  p.title = "The node is not ready";
-  p.detail = std::move(detail);
+problem problem_with_text(const confman::failure& error) {
+  problem p = problem_of(error.code);
+  if (!error.what.empty()) p.detail = error.what;
   return p;
 }
 
-problem bad_request(std::string detail) {
-  problem p = problem_of_status(400, std::move(detail));
+problem own_problem(int status, std::string code, std::string title, std::string detail) {
+  problem p;
+  p.status = status;
+  p.code = std::move(code);
+  p.title = std::move(title);
+  p.detail = std::move(detail);
+  p.retry_after_seconds = status == 503 ? 1 : 0;
   return p;
+}
+
+std::string etag_of(std::uint64_t revision) {
+  return '"' + std::to_string(revision) + '"';
+}
+
+problem not_ready(std::string detail) {
+  return own_problem(503, "not_ready", "The node is not ready", std::move(detail));
+}
+
+problem bad_request(std::string detail) {
+  return problem_of_status(400, std::move(detail));
 }
 
 problem problem_of_status(int status, std::string detail) {

@@ -7,9 +7,11 @@
 #include <string_view>
 #include <system_error>
 
+#include "confman/error.hpp"
+
 namespace demo {
 
-// Thrown by the handlers, written by http_api.
+// Thrown by the handlers, written by their connection.
 struct problem {
   int status = 500;
   std::string code;    // stable, for programs; also the end of the type's URN
@@ -22,16 +24,21 @@ struct problem {
 
 // The library's error as an HTTP answer. `detail` is added to what the code says.
 [[nodiscard]] problem problem_of(std::error_code error, std::string_view detail = {});
+// The same with the library's own sentence, where it has one.
+[[nodiscard]] problem problem_with_text(const confman::failure& error);
 
 // Ones that this program finds itself.
 [[nodiscard]] problem not_ready(std::string detail);
 [[nodiscard]] problem bad_request(std::string detail);
-// What httplib answers on its own account: 400, 413, 414, 416, ...
+// With the code and the title that are usual for this status.
 [[nodiscard]] problem problem_of_status(int status, std::string detail);
 
-[[nodiscard]] std::string to_json(const problem& p, std::string_view instance);
+// With a code of its own. A 503 says to come again in a second.
+[[nodiscard]] problem own_problem(int status, std::string code, std::string title, std::string detail);
 
-// The name of a code of confman::errc, such as "no_leader".
-[[nodiscard]] std::string_view code_name(std::error_code error) noexcept;
+// A revision as the tag of a value.
+[[nodiscard]] std::string etag_of(std::uint64_t revision);
+
+[[nodiscard]] std::string to_json(const problem& p, std::string_view instance);
 
 }  // namespace demo

@@ -2,8 +2,12 @@
 
 #include <algorithm>
 #include <charconv>
+#include <filesystem>
 #include <optional>
 #include <string_view>
+
+#include "config_file.hpp"
+#include "http_message.hpp"
 
 namespace demo {
 
@@ -24,12 +28,23 @@ failure bad(std::string_view flag, std::string_view value, std::string_view want
           std::string(flag) + ": '" + std::string(value) + "' is not " + std::string(wanted)};
 }
 
+// "a,b", or "a, b"
+std::vector<std::string_view> items_of(std::string_view text) {
+  std::vector<std::string_view> items;
+  while (!text.empty()) {
+    std::string_view item = text.substr(0, text.find(','));
+    text.remove_prefix(std::min(text.size(), item.size() + 1));
+    while (item.starts_with(' ')) item.remove_prefix(1);
+    while (item.ends_with(' ')) item.remove_suffix(1);
+    items.push_back(item);
+  }
+  return items;
+}
+
 // "1=127.0.0.1:7401,2=127.0.0.1:7402"
 failure parse_members(std::string_view flag, std::string_view text,
                       std::map<std::uint64_t, std::string>& members) {
-  while (!text.empty()) {
-    const std::string_view item = text.substr(0, text.find(','));
-    text.remove_prefix(std::min(text.size(), item.size() + 1));
+  for (const std::string_view item : items_of(text)) {
     const std::size_t equals = item.find('=');
     const auto id = number(item.substr(0, equals));
     if (equals == std::string_view::npos || !id)
@@ -40,7 +55,7 @@ failure parse_members(std::string_view flag, std::string_view text,
   return {};
 }
 
-failure parse_address(std::string_view flag, std::string_view text, std::string& host, int& port) {
+failure parse_http_address(std::string_view flag, std::string_view text, std::string& host, int& port) {
   const std::size_t colon = text.rfind(':');
   const auto value = colon == std::string_view::npos ? std::nullopt : number(text.substr(colon + 1));
   if (!value || *value == 0 || *value > 65535 || colon == 0)
@@ -61,9 +76,10 @@ failure parse_number(std::string_view flag, std::string_view text, std::uint64_t
   return {};
 }
 
-failure parse_milliseconds(std::string_view flag, std::string_view text, std::chrono::milliseconds& out) {
+failure parse_milliseconds(std::string_view flag, std::string_view text, std::chrono::milliseconds& out,
+                           std::uint32_t most = 600'000) {
   std::uint32_t value = 0;
-  if (failure error = parse_number(flag, text, 1, 600'000, value)) return error;
+  if (failure error = parse_number(flag, text, 1, most, value)) return error;
   out = std::chrono::milliseconds(value);
   return {};
 }
@@ -77,6 +93,47 @@ failure parse_priorities(std::string_view text, std::map<std::uint64_t, std::uin
   return {};
 }
 
+// "read:/billing,write:/billing,administer"
+failure parse_rights(std::string_view flag, std::string_view text, confman::client_role& role) {
+  for (const std::string_view right : items_of(text)) {
+    if (right.starts_with("read:/"))
+      role.read.emplace_back(right.substr(5));
+    else if (right.starts_with("write:/"))
+      role.write.emplace_back(right.substr(6));
+    else if (right == "administer")
+      role.administer = true;
+    else if (right != "none")
+      return bad(flag, right, "read:/PATH, write:/PATH, administer or none");
+  }
+  return {};
+}
+
+failure parse_role(std::string_view text, std::map<std::string, confman::client_role>& roles) {
+  const std::size_t equals = text.find('=');
+  if (equals == 0 || equals == std::string_view::npos)
+    return bad("--role", text, "NAME=RIGHTS, such as billing=read:/billing,write:/billing");
+  return parse_rights("--role", text.substr(equals + 1), roles[std::string(text.substr(0, equals))]);
+}
+
+failure parse_log_level(std::string_view text, confman::severity& least) {
+  using confman::severity;
+  for (const severity level : {severity::info, severity::warning, severity::error})
+    if (lower_case(text) == to_string(level)) return least = level, failure{};
+  return bad("--log-level", text, "info, warning or error");
+}
+
+// A flag whose value is a path; nullptr if this isn't one.
+std::string* find_path(settings& s, std::string_view flag) {
+  if (flag == "--directory") return &s.map.directory;
+  if (flag == "--backup-dir") return &s.backup_directory;
+  if (flag == "--restore") return &s.restore;
+  if (flag == "--recover-from") return &s.recover_from;
+  if (flag == "--tls-certificate") return &s.tls_certificate;
+  if (flag == "--tls-key") return &s.tls_key;
+  if (flag == "--tls-ca") return &s.tls_authority;
+  return nullptr;
+}
+
 // A flag without a value; nullptr if this isn't one.
 bool* find_switch(settings& s, std::string_view flag) {
   if (flag == "--join") return &s.map.join;
@@ -85,6 +142,9 @@ bool* find_switch(settings& s, std::string_view flag) {
   if (flag == "--snapshot-on-stop") return &s.map.snapshot_on_stop;
   if (flag == "--compress-snapshots") return &s.map.compress_snapshots;
   if (flag == "--acknowledged-writes-may-be-lost") return &s.may_lose_writes;
+  if (flag == "--read-only") return &s.read_only;
+  if (flag == "--no-clients") return &s.no_clients;
+  if (flag == "--check") return &s.check;
   return nullptr;
 }
 
@@ -93,24 +153,44 @@ failure set_log(settings& s, std::string_view flag, std::string_view value) {
   if (flag == "--snapshot-entries") return parse_number(flag, value, 1, most, s.map.snapshot_log_entries);
   if (flag == "--snapshot-bytes") return parse_number(flag, value, 1024, most, s.map.snapshot_log_bytes);
   if (flag == "--tail-entries") return parse_number(flag, value, 0, most, s.map.log_tail_entries);
-  if (flag == "--backup-dir") return s.backup_directory = value, failure{};
-  if (flag == "--restore") return s.restore = value, failure{};
-  if (flag == "--recover-from") return s.recover_from = value, failure{};
+  if (flag == "--history-bytes") return parse_number(flag, value, 0, most, s.map.history_bytes);
   if (flag == "--max-state-bytes") return parse_number(flag, value, 0, most, s.map.max_state_bytes);
   return {errc::bad_option, "there is no flag '" + std::string(flag) + "'; --help lists them"};
 }
 
+failure set_ports(settings& s, std::string_view flag, std::string_view value) {
+  constexpr std::uint32_t most = 1'000'000, day = 86'400'000;
+  if (flag == "--http") return parse_http_address(flag, value, s.http_host, s.http_port);
+  if (flag == "--http-peers") return parse_members(flag, value, s.http_peers);
+  if (flag == "--http-names") {
+    for (const std::string_view name : items_of(value))
+      s.http_names.push_back(lower_case(name.substr(0, name.rfind(':'))));
+    return {};
+  }
+  if (flag == "--http-threads") return parse_number(flag, value, 1, 512, s.http_threads);
+  if (flag == "--max-connections") return parse_number(flag, value, 1, most, s.max_connections);
+  if (flag == "--max-watches") return parse_number(flag, value, 0, most, s.max_watches);
+  if (flag == "--idle-timeout-ms") return parse_milliseconds(flag, value, s.idle_timeout, day);
+  if (flag == "--pause-timeout-ms") return parse_milliseconds(flag, value, s.pause_timeout, day);
+  if (flag == "--tls-stage") return s.tls_stage = value, failure{};
+  if (flag == "--role") return parse_role(value, s.map.clients.roles);
+  if (flag == "--plain-clients") return parse_rights(flag, value, s.map.clients.plain.emplace());
+  if (flag == "--max-clients") return parse_number(flag, value, 1, most, s.map.clients.max_connections);
+  return set_log(s, flag, value);
+}
+
 failure set(settings& s, std::string_view flag, std::string_view value) {
+  if (bool* const on = find_switch(s, flag)) {
+    *on = value == "true";
+    return *on || value == "false" ? failure{} : bad(flag, value, "true or false");
+  }
+  if (std::string* const path = find_path(s, flag)) return *path = value, failure{};
+  if (flag == "--log-level") return parse_log_level(value, s.log_level);
   if (flag == "--id") return parse_number(flag, value, 1, ~std::uint64_t{0}, s.map.self);
   if (flag == "--members") return parse_members(flag, value, s.map.members);
-  if (flag == "--directory") return s.map.directory = value, failure{};
   if (flag == "--cluster") return s.map.cluster = value, failure{};
   if (flag == "--listen") return s.map.listen = value, failure{};
   if (flag == "--priority") return parse_priorities(value, s.map.priorities);
-  if (flag == "--http") return parse_address(flag, value, s.http_host, s.http_port);
-  if (flag == "--http-peers") return parse_members(flag, value, s.http_peers);
-  if (flag == "--http-threads") return parse_number(flag, value, 2, 512, s.http_threads);
-  if (flag == "--max-watches") return parse_number(flag, value, 0, 512, s.max_watches);
   if (flag == "--max-value-bytes") return parse_number(flag, value, 1, 128 << 20, s.map.max_value_bytes);
   if (flag == "--request-timeout-ms") return parse_milliseconds(flag, value, s.map.request_timeout);
   if (flag == "--election-ms") {
@@ -119,7 +199,35 @@ failure set(settings& s, std::string_view flag, std::string_view value) {
     s.map.heartbeat_interval = std::max(s.map.election_timeout / 6, std::chrono::milliseconds(1));
     return {};
   }
-  return set_log(s, flag, value);
+  return set_ports(s, flag, value);
+}
+
+// What the command line names is not taken from the file.
+failure set_from_file(settings& s, const std::string& path, const std::vector<given_flag>& command_line) {
+  const auto flags = read_config_file(path);
+  if (!flags) return flags.error();
+  for (given_flag one : *flags) {
+    const auto same = [&](const given_flag& other) { return other.flag == one.flag; };
+    if (std::any_of(command_line.begin(), command_line.end(), same)) continue;
+    if (find_path(s, one.flag) && !one.value.empty())
+      one.value = (std::filesystem::path(path).parent_path() / one.value).string();
+    if (const failure error = set(s, one.flag, one.value)) return {error.code, one.where + error.what};
+  }
+  return {};
+}
+
+// Half of the flags of TLS must not mean plain text.
+failure check_security(const settings& s) {
+  const int files = !s.tls_certificate.empty() + !s.tls_key.empty() + !s.tls_authority.empty();
+  if (files == 3) return {};
+  if (files != 0 || !s.tls_stage.empty())
+    return {errc::bad_option, "TLS needs all of --tls-certificate, --tls-key and --tls-ca"};
+  if (!s.map.clients.roles.empty())
+    return {
+        errc::bad_option,
+        "--role needs TLS, since a client's certificate names its role: give --tls-certificate, --tls-key "
+        "and --tls-ca, or limit clients without a certificate by --plain-clients"};
+  return {};
 }
 
 failure check_start(const settings& s) {
@@ -135,7 +243,7 @@ failure check_start(const settings& s) {
   return {};
 }
 
-failure check(const settings& s) {
+failure check_and_complete(settings& s) {
   if (s.map.self == 0) return {errc::bad_option, "--id is missing: which of the members is this process?"};
   if (s.map.members.empty())
     return {errc::bad_option, "--members is missing: list every member as ID=HOST:PORT"};
@@ -145,49 +253,57 @@ failure check(const settings& s) {
   for (const auto& [id, address] : s.http_peers) {
     std::string host;
     int port = 0;
-    if (failure error = parse_address("--http-peers", address, host, port)) return error;
+    if (failure error = parse_http_address("--http-peers", address, host, port)) return error;
+    s.http_names.push_back(lower_case(host));
   }
-  if (s.max_watches + 1 >= s.http_threads)
-    return {errc::bad_option, "--max-watches is " + std::to_string(s.max_watches) + " of " +
-                                  std::to_string(s.http_threads) +
-                                  " --http-threads: leave at least two for requests, each watch holds one"};
+  s.http_names.push_back(lower_case(s.http_host));
+  s.map.clients.enabled = !s.no_clients;
+  if (failure error = check_security(s)) return error;
   if (failure error = check_start(s)) return error;
-  return validate(s.map);
+  return s.tls_certificate.empty() ? validate(s.map) : failure{};  // else when the certificates are loaded
 }
 
 }  // namespace
 
 confman::result<settings> parse_command_line(int argc, const char* const* argv) {
   settings s;
+  std::vector<given_flag> flags;
   for (int i = 1; i < argc; ++i) {
-    const std::string_view argument = argv[i];
-    if (argument == "--help" || argument == "-h") {
-      s.help = true;
-      return s;
-    }
+    const std::string argument = argv[i];
+    s.help = argument == "--help" || argument == "-h";
+    s.version = argument == "--version";
+    if (s.help || s.version) return s;
     const std::size_t equals = argument.find('=');
-    const std::string_view flag = argument.substr(0, equals);
-    if (bool* const on = find_switch(s, argument)) {
-      *on = true;
-    } else if (equals != std::string_view::npos) {
-      if (failure error = set(s, flag, argument.substr(equals + 1))) return error;
-    } else if (i + 1 < argc) {
-      if (failure error = set(s, flag, argv[++i])) return error;
-    } else {
-      return failure{errc::bad_option, std::string(flag) + " needs a value after it; --help lists the flags"};
-    }
+    if (find_switch(s, argument))
+      flags.push_back({argument, "true", {}});
+    else if (equals != std::string::npos)
+      flags.push_back({argument.substr(0, equals), argument.substr(equals + 1), {}});
+    else if (i + 1 < argc)
+      flags.push_back({argument, argv[++i], {}});
+    else
+      return failure{errc::bad_option, argument + " needs a value after it; --help lists the flags"};
   }
-  if (failure error = check(s)) return error;
+  for (const given_flag& one : flags)
+    if (failure error =
+            one.flag == "--config" ? set_from_file(s, one.value, flags) : set(s, one.flag, one.value))
+      return error;
+  if (failure error = check_and_complete(s)) return error;
   return s;
 }
 
 const char* usage() noexcept {
   return R"(usage: confmand --id N --members 1=HOST:PORT,... --http HOST:PORT --directory PATH [...]
+       confmand --config FILE [...]
+
+  --config FILE            TOML with the names of these flags: see confmand.toml. Flags win
+  --check                  only say whether the settings and certificates are good
+  --version, --help
+  --log-level LEVEL        info, warning or error: the least that is written to stderr (info)
 
   --id N                   which of the members this process is
   --members LIST           every first member and the address it listens on for the others; the same on all.
                            With --join: this node, and members to ask
-  --http HOST:PORT         where to answer HTTP
+  --http HOST:PORT         where to answer HTTP. This port has no TLS and no roles
   --directory PATH         where this node keeps its log; belongs to this node of this cluster for ever
   --cluster NAME           keeps clusters apart
   --listen HOST:PORT       where to accept the other members, if not at the address in --members
@@ -204,7 +320,8 @@ const char* usage() noexcept {
   --snapshot-on-stop       take one before the process ends
   --compress-snapshots     with zstd; all members must have it
   --backup-dir PATH        where POST /v1/backup may write; without it, it is refused
-  --restore FILE           make --directory, which must be new, of a backup; then start
+  --restore FILE           make --directory, which must be new, of a backup; then start. Passed over
+                           at later starts, as is the next
   --recover-from PATH      make --directory, which must be new, of the directory of a member that is left of a
                            cluster which lost its majority; then start. Only together with
   --acknowledged-writes-may-be-lost
@@ -213,8 +330,25 @@ const char* usage() noexcept {
   --request-timeout-ms N   how long a write or a linearizable read may take (5000)
   --max-value-bytes N      the largest value; the same on all (134217728)
   --max-state-bytes N      how much memory the map may take: puts beyond it are refused (0: no bound)
-  --http-threads N         how many connections may be open at once (64)
-  --max-watches N          how many of them may be watches (16)
+  --history-bytes N        memory for replaced values, for history and roll back (16777216; 0: none)
+
+  --read-only              refuse every HTTP request that changes something
+  --http-names LIST        further host names by which a browser may call this server to change something
+  --max-connections N      how many HTTP connections may be open; health and metrics have some more (10000)
+  --max-watches N          how many of them may be watches (5000)
+  --idle-timeout-ms N      how long a connection may be without a request (600000)
+  --pause-timeout-ms N     how long a client may pause in sending a request or in taking an answer (30000)
+  --http-threads N         threads for lists, histories and large values; at most one a core, or two (4)
+
+  --tls-certificate FILE   TLS at the members' port: this member's certificate, ...
+  --tls-key FILE           ... its key, ...
+  --tls-ca FILE            ... and the authorities. SIGHUP reads all three again
+  --tls-stage STAGE        accept, dial, only: the steps from plain text to TLS without a stop (only)
+  --role NAME=RIGHTS       what clients at that port may do whose certificate names this role; once for each
+                           role. RIGHTS is a list of read:/PATH, write:/PATH, administer; or none
+  --plain-clients RIGHTS   what clients without a certificate may do (all, while plain text is accepted)
+  --max-clients N          how many clients may be connected there (16384)
+  --no-clients             that port serves members alone
 )";
 }
 

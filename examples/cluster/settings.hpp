@@ -1,10 +1,12 @@
-// The command line of confmand.
+// The command line of confmand, and its configuration file.
 #pragma once
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <map>
 #include <string>
+#include <vector>
 
 #include "confman/error.hpp"
 #include "confman/options.hpp"
@@ -12,17 +14,33 @@
 namespace demo {
 
 struct settings {
+  settings() { map.history_bytes = 16 << 20; }  // the page shows the history
+
   confman::options map;
+
   std::string http_host;
   int http_port = 0;
   std::map<std::uint64_t, std::string> http_peers;  // where ?redirect=1 sends to
-  std::size_t http_threads = 64;                    // each open connection occupies one
-  std::size_t max_watches = 16;                     // of those; more get 503
-  std::string backup_directory;                     // POST /v1/backup writes here; empty: it is refused
-  std::string restore;                              // before the start: make the directory of this backup
-  std::string recover_from;                         // before the start: make the directory of this one
-  bool may_lose_writes = false;                     // which recover_from needs to be told
+  std::vector<std::string> http_names;              // by which a browser may call this server; in lower case
+  std::size_t http_threads = 4;                     // for answers that take long to make
+  std::size_t max_connections = 10'000;
+  std::size_t max_watches = 5000;  // of those; more get 503
+  std::chrono::milliseconds idle_timeout{600'000};
+  std::chrono::milliseconds pause_timeout{30'000};
+  bool read_only = false;
+
+  std::string tls_certificate, tls_key, tls_authority, tls_stage;
+  bool no_clients = false;
+
+  std::string backup_directory;  // POST /v1/backup writes here; empty: it is refused
+  std::string restore;           // before the start: make the directory of this backup
+  std::string recover_from;      // before the start: make the directory of this one
+  bool may_lose_writes = false;  // which recover_from needs to be told
+
+  confman::severity log_level = confman::severity::info;
+  bool check = false;  // only say whether the settings are good
   bool help = false;
+  bool version = false;
 };
 
 [[nodiscard]] confman::result<settings> parse_command_line(int argc, const char* const* argv);

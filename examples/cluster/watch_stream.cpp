@@ -1,125 +1,226 @@
 #include "watch_stream.hpp"
 
-#include <utility>
+#include <asio/post.hpp>
+#include <asio/steady_timer.hpp>
 
 #include "http_request.hpp"
 #include "json.hpp"
-#include "problem.hpp"
 
 namespace demo {
 
 namespace {
 
-constexpr auto heartbeat = std::chrono::seconds(5);
-// How soon a client that went away is noticed.
-constexpr auto look_again = std::chrono::milliseconds(500);
-constexpr std::size_t text_at_once = 1 << 18;
+using confman::errc;
 
-bool is_large(const confman::change& c) {
-  return c.entry->allocated_bytes() > largest_value_in_json;
-}
+constexpr auto heartbeat_interval = std::chrono::seconds(5);
+constexpr std::size_t text_at_once = 16 << 10;  // all that a stream holds of its own, roughly
+constexpr std::size_t large_value = 4 << 10;
 
-std::string event_of(const confman::change& c) {
+// Without its id.
+std::string event_of(const confman::change& c, bool keys_only) {
   const bool put = c.kind == confman::change_kind::put;
   json_writer data;
   data.bytes("key", c.key()).number("revision", c.revision()).string("version", to_string(c.at));
+  if (put && keys_only) data.number("value_bytes", static_cast<std::uint64_t>(c.entry.value().size()));
+  if (put && !keys_only) value_in_json(data, c.entry.value());
   if (put)
-    value_in_json(data, c.entry.value())
-        .number("key_version", c.entry.key_version())
-        .number("create_revision", c.entry.create_revision());
+    data.number("key_version", c.entry.key_version()).number("create_revision", c.entry.create_revision());
   else
     data.number("previous_revision", c.entry.modify_revision());
-  return "id: " + std::to_string(c.revision()) + "\nevent: " + (put ? "put" : "erase") +
-         "\ndata: " + data.finish() + "\n\n";
+  return std::string("event: ") + (put ? "put" : "erase") + "\ndata: " + origin_in_json(data, c).finish() +
+         "\n\n";
 }
 
 std::string error_event(const confman::failure& why, std::uint64_t through) {
-  const problem p = problem_of(why.code);
+  const problem p = problem_with_text(why);
   json_writer data;
-  data.string("code", p.code)
-      .string("title", p.title)
-      .string("detail", why.what.empty() ? p.detail : why.what);
-  data.number("through", through);
+  data.string("code", p.code).string("title", p.title).string("detail", p.detail).number("through", through);
   return "event: error\ndata: " + data.finish() + "\n\n";
+}
+
+std::string id_line(std::uint64_t revision) {
+  return "id: " + std::to_string(revision) + "\n";
 }
 
 }  // namespace
 
-void watch_stream::begin(confman::config_map& map, std::string prefix, std::uint64_t after) {
-  opening_ = ": changes after revision " + std::to_string(after) + "\n\n";
-  through_ = after;
-  watch_ = map.watch(prefix, after, [weak = weak_from_this()](const confman::change_batch& batch) {
-    if (const auto self = weak.lock()) self->offer(batch);
-  });
+// --- quiet prefixes ---
+
+void quiet_prefixes::add(const std::string& prefix) {
+  if (by_length_.empty()) watch_all(map_.read().revision());
+  ++by_length_[prefix.size()][prefix].streams;
 }
 
-void watch_stream::close() {
-  const std::lock_guard lock(mutex_);
-  end_with({confman::errc::stopped, "this node is shutting down: watch on at another, after the last id"},
-           through_);
+void quiet_prefixes::remove(const std::string& prefix) {
+  auto& same_length = by_length_[prefix.size()];
+  if (--same_length[prefix].streams == 0) same_length.erase(prefix);
+  if (same_length.empty()) by_length_.erase(prefix.size());
+  if (by_length_.empty()) all_.reset();
 }
 
-void watch_stream::offer(const confman::change_batch& batch) {
-  const std::lock_guard lock(mutex_);
-  if (ended_) return;
-  for (const confman::change& c : batch.changes) {
-    // What is large is written out at once, which leaves its value out: the queue must not hold that.
-    waiting w;
-    if (is_large(c))
-      w.text = event_of(c);
-    else
-      w.change = c;
-    w.cost = sizeof(w) + (is_large(c) ? w.text.size() : c.entry->allocated_bytes());
-    if (queue_.size() >= limits_.max_changes || queued_bytes_ + w.cost > limits_.max_bytes)
-      return end_with(
-          {confman::errc::watch_lagged,
-           "the client reads more slowly than changes are made, and what may wait for it is full: watch on "
-           "after the revision `through`"},
-          through_);
-    queued_bytes_ += w.cost;
-    through_ = c.revision();
-    queue_.push_back(std::move(w));
-  }
+std::uint64_t quiet_prefixes::advance(const std::string& prefix, std::uint64_t through) const {
+  const bool has_all = by_length_.at(prefix.size()).at(prefix).changed_at <= through;
+  return has_all ? std::max(through, through_) : through;
+}
+
+void quiet_prefixes::watch_all(std::uint64_t after) {
+  all_.emplace(map_.watch("/", after, [this](const confman::change_batch& batch) { notice(batch); }));
+}
+
+void quiet_prefixes::notice(const confman::change_batch& batch) {
+  for (const confman::change& c : batch.changes)
+    for (auto& [length, prefixes] : by_length_)
+      if (const auto found = prefixes.find(c.key().substr(0, length)); found != prefixes.end())
+        found->second.changed_at = c.revision();
   through_ = std::max(through_, batch.through);
-  if (batch.error) end_with(batch.error, through_);
-  changed_.notify_one();
+  if (batch.error.code == errc::watch_lagged) return watch_all(batch.through);
+  if (batch.error.code != errc::compacted) return;
+  // Changes are missing, and any prefix may have had one.
+  const std::uint64_t now = map_.read().revision();
+  for (auto& [length, prefixes] : by_length_)
+    for (auto& [prefix, state] : prefixes) state.changed_at = now;
+  watch_all(now);
 }
 
-void watch_stream::end_with(confman::failure why, std::uint64_t through) {
-  if (ended_) return;
-  ended_ = std::move(why);
-  through_ = through;
-  changed_.notify_one();
-}
+// --- one stream ---
 
-std::string watch_stream::take_text() {
-  std::string text = std::exchange(opening_, {});
-  while (!queue_.empty() && text.size() < text_at_once) {
-    const waiting& next = queue_.front();
-    text += next.text.empty() ? event_of(next.change) : next.text;
-    queued_bytes_ -= next.cost;
-    queue_.pop_front();
+// Asks the map for the next changes only when the kernel has taken the last. So what a slow client hasn't
+// read waits in the watch's buffer, which is bounded and shared by all watches of that prefix.
+class watch_streams::stream : public std::enable_shared_from_this<stream> {
+ public:
+  stream(watch_streams& all, call c, wish wanted)
+      : all_(all), call_(std::move(c)), wish_(std::move(wanted)), through_(wish_.after), timer_(all.io_) {}
+
+  void begin() {
+    all_.quiet_.add(wish_.prefix);
+    if (const std::uint64_t now = all_.map_.read().revision(); wish_.after > now)
+      return end({errc::revision_in_future, "this member is at revision " + std::to_string(now) +
+                                                ": wait until it has caught up, or ask another"});
+    reader_.emplace(all_.map_.watch(
+        confman::watch_options{.prefixes = {wish_.prefix}, .after = wish_.after, .every_change = true}));
+    ask();
+    // If the map refuses the watch, it has posted that by now: so the status can still be 204.
+    asio::post(all_.io_, [self = shared_from_this()] { self->open(); });
   }
-  return text;
+
+  void end(const confman::failure& why) {
+    if (wish_.reconnects && why.code == errc::compacted && !call_->answered()) {
+      call_->res.status = 204;
+      call_->send();
+    } else {
+      open();
+      call_->end_stream(piece_of(error_event(why, through_)));
+    }
+    forget();
+  }
+
+ private:
+  void open() {
+    if (call_->answered()) return;
+    call_->res.headers["Content-Type"] = "text/event-stream";
+    call_->res.headers["X-Accel-Buffering"] = "no";  // else nginx holds events back
+    call_->open_stream([weak = weak_from_this()] {
+      if (const auto self = weak.lock()) self->forget();
+    });
+    say(": changes after revision " + std::to_string(wish_.after));
+  }
+
+  // A comment, and an id without data: a browser remembers that, and tells the page nothing.
+  void say(const std::string& comment) {
+    call_->write({piece_of(comment + "\n" + id_line(through_) + "\n")});
+    await_heartbeat();
+  }
+
+  void await_heartbeat() {
+    timer_.expires_after(heartbeat_interval);
+    timer_.async_wait([self = shared_from_this()](std::error_code cancelled) {
+      if (cancelled || self->over_) return;
+      if (!self->batch_.changes.empty()) return self->await_heartbeat();  // it is busy with events
+      self->through_ = self->all_.quiet_.advance(self->wish_.prefix, self->through_);
+      self->say(": still here");
+    });
+  }
+
+  void ask() {
+    batch_ = {};
+    next_ = 0;
+    reader_->next([self = shared_from_this()](std::error_code error, confman::watch_batch batch) {
+      if (self->over_) return;
+      if (error == errc::watch_lagged) self->through_ = std::max(self->through_, batch.through);
+      if (error) return self->end({error, batch.error.what});
+      self->open();
+      self->batch_ = std::move(static_cast<confman::change_batch&>(batch));
+      self->write_some();
+    });
+  }
+
+  void write_some() {
+    if (over_) return;
+    std::vector<confman::change>& changes = batch_.changes;
+    if (next_ == changes.size()) {
+      through_ = std::max(through_, batch_.through);
+      return ask();
+    }
+    std::string text;
+    piece large;
+    while (next_ < changes.size() && text.size() < text_at_once && !large.owner) {
+      const confman::change c = std::move(changes[next_++]);
+      // The changes of a transaction share a revision, and come in one batch. A client that is cut off among
+      // them must go on before that revision.
+      const bool ends_revision = next_ == changes.size() || changes[next_].revision() != c.revision();
+      through_ = ends_revision ? c.revision() : c.revision() - 1;
+      text += id_line(through_);
+      if (!wish_.keys_only && c.entry.value().size() > large_value)
+        large = all_.shared_event(c);
+      else
+        text += event_of(c, wish_.keys_only);
+    }
+    call_->write({piece_of(std::move(text)), std::move(large)},
+                 [self = shared_from_this()] { self->write_some(); });
+  }
+
+  void forget() {
+    if (std::exchange(over_, true)) return;
+    reader_.reset();
+    batch_ = {};
+    timer_.cancel();
+    all_.quiet_.remove(wish_.prefix);
+    all_.open_.erase(shared_from_this());
+  }
+
+  watch_streams& all_;
+  const call call_;
+  const wish wish_;
+  std::uint64_t through_;  // the last id: no change up to here is missing in what was sent
+  asio::steady_timer timer_;
+  std::optional<confman::watch_reader> reader_;
+  confman::change_batch batch_;  // that is being sent
+  std::size_t next_ = 0;         // of its changes
+  bool over_ = false;
+};
+
+// --- all streams ---
+
+void watch_streams::open(const call& c, wish wanted) {
+  const auto made = std::make_shared<stream>(*this, c, std::move(wanted));
+  open_.insert(made);
+  made->begin();
 }
 
-bool watch_stream::write_some(httplib::DataSink& sink) {
-  std::string text;
-  bool last = false;
-  {
-    std::unique_lock lock(mutex_);
-    if (opening_.empty()) changed_.wait_for(lock, look_again, [&] { return ended_ || !queue_.empty(); });
-    text = take_text();
-    last = ended_ && queue_.empty();
-    if (last) text += error_event(ended_, through_);
+void watch_streams::close_all() {
+  for (const std::shared_ptr<stream>& s : std::vector(open_.begin(), open_.end()))
+    s->end({errc::stopped, "this node is shutting down: watch on at another, after the last id"});
+}
+
+piece watch_streams::shared_event(const confman::change& c) {
+  const std::pair name(c.revision(), std::string(c.key()));
+  std::shared_ptr<const std::string> text;
+  if (const auto found = large_events_.find(name); found != large_events_.end()) text = found->second.lock();
+  if (!text) {
+    std::erase_if(large_events_, [](const auto& item) { return item.second.expired(); });
+    large_events_[name] = text = std::make_shared<const std::string>(event_of(c, false));
   }
-  const auto now = clock::now();
-  if (text.empty() && now - last_write_ >= heartbeat) text = ": still here\n\n";
-  if (text.empty()) return sink.is_writable();
-  last_write_ = now;
-  if (!sink.write(text.data(), text.size())) return false;
-  if (last) sink.done();
-  return true;
+  return {*text, text};
 }
 
 }  // namespace demo

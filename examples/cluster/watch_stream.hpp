@@ -1,67 +1,74 @@
-// One watch as server-sent events: the map's executor fills it, a worker of the HTTP server writes it out.
+// Watches as server-sent events. README.md says what a client sees.
 #pragma once
 
-#include <httplib.h>
-
-#include <chrono>
-#include <condition_variable>
-#include <cstddef>
 #include <cstdint>
-#include <deque>
+#include <functional>
+#include <map>
 #include <memory>
-#include <mutex>
+#include <optional>
 #include <string>
+#include <unordered_set>
+#include <utility>
 
-#include "confman/confman.hpp"
+#include "confman/config_map.hpp"
+#include "exchange.hpp"
 
 namespace demo {
 
-// Each change is an event: `id` is its revision, `event` put or erase, `data` a JSON object. An `error` event
-// is the last; its data is a problem object and `through`, from where a new watch may go on after reading the
-// prefix. A comment line every few seconds shows that the connection lives.
-//
-// What one client hasn't read yet is bounded: a client that is too slow gets what was kept and then
-// watch_lagged.
-class watch_stream : public std::enable_shared_from_this<watch_stream> {
+// How far a watch has come that had nothing to tell. Its heartbeats say that: the revision of its last event
+// would drop out of the history while other keys are written, and a reconnect would fail for no reason.
+class quiet_prefixes {
  public:
-  struct limits {
-    std::size_t max_changes = 1 << 14;
-    std::size_t max_bytes = 16 << 20;
-  };
+  explicit quiet_prefixes(const confman::config_map& map) : map_(map) {}
 
-  explicit watch_stream(limits l) : limits_(l) {}
-
-  // Changes after the revision `after`.
-  void begin(confman::config_map& map, std::string prefix, std::uint64_t after);
-  // Ends with an error event that says the node is shutting down.
-  void close();
-
-  // Writes what there is, or waits a moment. False: the client is gone or the stream has ended.
-  bool write_some(httplib::DataSink& sink);
+  void add(const std::string& prefix);
+  void remove(const std::string& prefix);
+  // For a watch that was added, and has told all up to `through`: the latest revision of which that is true.
+  [[nodiscard]] std::uint64_t advance(const std::string& prefix, std::uint64_t through) const;
 
  private:
-  using clock = std::chrono::steady_clock;
-
-  struct waiting {
-    confman::change change;
-    std::string text;  // instead, if not empty
-    std::size_t cost = 0;
+  struct watched {
+    std::size_t streams = 0;
+    std::uint64_t changed_at = 0;
   };
 
-  void offer(const confman::change_batch& batch);
-  void end_with(confman::failure why, std::uint64_t through);
-  std::string take_text();
+  void watch_all(std::uint64_t after);
+  void notice(const confman::change_batch& batch);
 
-  const limits limits_;
-  std::string opening_;
-  std::mutex mutex_;
-  std::condition_variable changed_;
-  std::deque<waiting> queue_;
-  std::size_t queued_bytes_ = 0;
-  std::uint64_t through_ = 0;  // nothing is missing up to here in what was queued
-  confman::failure ended_;
-  clock::time_point last_write_ = clock::now();
-  confman::watch_handle watch_;  // last: ends before the rest goes
+  const confman::config_map& map_;
+  std::map<std::size_t, std::map<std::string, watched, std::less<>>> by_length_;
+  std::uint64_t through_ = 0;
+  std::optional<confman::watch_handle> all_;  // while there are prefixes
+};
+
+// All streams of the server. Belongs to the io_context's thread.
+class watch_streams {
+ public:
+  struct wish {
+    std::string prefix;
+    std::uint64_t after = 0;
+    bool keys_only = false;
+    bool reconnects = false;  // the client sent Last-Event-ID: 204 tells it to give up
+  };
+
+  watch_streams(asio::io_context& io, const confman::config_map& map) : io_(io), map_(map), quiet_(map) {}
+
+  void open(const call& c, wish wanted);
+  // Ends each with an error event that says the node is shutting down.
+  void close_all();
+  [[nodiscard]] std::size_t size() const noexcept { return open_.size(); }
+
+ private:
+  class stream;
+
+  // The text of a large change exists once, however many streams wait to send it.
+  [[nodiscard]] piece shared_event(const confman::change& c);
+
+  asio::io_context& io_;
+  const confman::config_map& map_;
+  quiet_prefixes quiet_;
+  std::map<std::pair<std::uint64_t, std::string>, std::weak_ptr<const std::string>> large_events_;
+  std::unordered_set<std::shared_ptr<stream>> open_;
 };
 
 }  // namespace demo

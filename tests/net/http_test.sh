@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Every endpoint and every error of the HTTP face that examples/cluster shows, against three processes.
+# Arguments: the names of cases, if not all are wanted.
 # BUILD_DIR: a build of this project with the targets confmand and confman_load.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -10,4 +11,4 @@ for name in confmand confman_load; do
     exit 2
   fi
 done
-exec timeout --kill-after=5 150 python3 tests/net/http/driver.py "$programs"
+exec timeout --kill-after=5 300 python3 -B tests/net/http/driver.py "$programs" "$@"

@@ -1,11 +1,11 @@
-# The target of what confmand takes apart needs cpp-httplib, as confmand does.
-include("${PROJECT_SOURCE_DIR}/cmake/confman-httplib.cmake")
-if(TARGET httplib::httplib)
+# The target of what confmand takes apart needs the libraries that confmand needs.
+include("${PROJECT_SOURCE_DIR}/cmake/confman-server-libraries.cmake")
+if(TARGET confmand_libraries)
   set(confman_fuzz_http fuzz/http/http.cpp)
-  foreach(name http_request json percent problem)
+  foreach(name http_request http_wire json percent problem)
     list(APPEND confman_fuzz_http "${PROJECT_SOURCE_DIR}/examples/cluster/${name}.cpp")
   endforeach()
   target_sources(confman_fuzz PRIVATE ${confman_fuzz_http})
   target_include_directories(confman_fuzz PRIVATE "${PROJECT_SOURCE_DIR}/examples")
-  target_link_libraries(confman_fuzz PRIVATE httplib::httplib)
+  target_link_libraries(confman_fuzz PRIVATE confmand_libraries)
 endif()

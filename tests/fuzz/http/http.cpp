@@ -1,11 +1,12 @@
-// What confmand takes apart itself: paths, parameters and headers, after cpp-httplib has read the request off
-// the wire. And the JSON that it answers with.
+// What confmand takes apart: the bytes of a connection, then paths, parameters and headers. And the JSON that
+// it answers with.
 #include <array>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "cluster/http_request.hpp"
+#include "cluster/http_wire.hpp"
 #include "cluster/json.hpp"
 #include "cluster/percent.hpp"
 #include "cluster/problem.hpp"
@@ -13,9 +14,11 @@
 
 namespace {
 
-constexpr std::array parameters{"add",      "learner", "remove", "promote",     "demote",   "address",
-                                "priority", "name",    "limit",  "consistency", "at_least", "flag"};
-constexpr std::array headers{"If-Match", "If-None-Match", "Idempotency-Key", "Last-Event-ID"};
+constexpr std::array parameters{"add",      "learner",  "remove", "promote", "demote",
+                                "address",  "priority", "name",   "limit",   "consistency",
+                                "at_least", "flag",     "prefix", "actor",   "comment"};
+constexpr std::array headers{"If-Match", "If-None-Match", "Idempotency-Key", "Last-Event-ID",
+                             "Origin",   "Host",          "Sec-Fetch-Site"};
 // Pieces that good requests are made of.
 constexpr std::array pieces{"4",
                             ",",
@@ -66,12 +69,19 @@ void check_route(const std::string& target) {
   });
 }
 
-void check_request(fuzz::input& in) {
-  httplib::Request request;
+demo::request made_up_request(fuzz::input& in) {
+  demo::request request;
   for (std::size_t n = in.below(5); n > 0; --n)
     request.params.emplace(in.byte() == 255 ? text(in) : parameters[in.below(parameters.size())], text(in));
   for (std::size_t n = in.below(4); n > 0; --n)
-    request.headers.emplace(headers[in.below(headers.size())], text(in));
+    request.headers.emplace(demo::lower_case(headers[in.below(headers.size())]), text(in));
+  return request;
+}
+
+void check_request(const demo::request& request) {
+  either([&] { fuzz::expect(demo::prefix_parameter(request).starts_with('/'), "a prefix has its slash"); });
+  either([&] { (void)demo::wanted_note(request); });
+  either([&] { demo::check_origin(request, {"a"}); });
   either([&] { demo::allow_parameters(request, {"add", "limit"}); });
   either([&] { (void)demo::number_parameter(request, "limit"); });
   either([&] { (void)demo::flag_parameter(request, "flag"); });
@@ -98,6 +108,68 @@ void check_request(fuzz::input& in) {
   });
 }
 
+constexpr std::size_t max_body_bytes = 40;
+
+// Pieces that connections are made of.
+constexpr std::array lines{"GET /v1/kv?prefix=/a+b%2F&limit=%zz&&=& HTTP/1.1\r\n",
+                           "PUT /v1/kv/a HTTP/1.1\r\n",
+                           "POST /v1/members?add=4,[::1]:1 HTTP/1.0\r\n",
+                           "PUT /a HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n",
+                           "Content-Length: 5\r\n",
+                           "Content-Length: 41\r\n",
+                           "Transfer-Encoding: chunked\r\n",
+                           "Transfer-Encoding: gzip\r\n",
+                           "If-Match: \"4\"\r\n",
+                           "Connection: close\r\n",
+                           " folded\r\n",
+                           "\r\n",
+                           "\n",
+                           "hello",
+                           "5\r\nhello\r\n",
+                           "14;a=b\r\n01234567890123456789\r\n",
+                           "0\r\n",
+                           "0\r\n\r\n"};
+
+// The requests before the end of the bytes, or before the first that is refused.
+std::vector<demo::request> read_in_parts(std::string_view wire, std::size_t part_bytes) {
+  using progress = demo::request_reader::progress;
+  std::vector<demo::request> read;
+  demo::request_reader reader(max_body_bytes);
+  either([&] {
+    for (; !wire.empty(); wire.remove_prefix(std::min(wire.size(), part_bytes))) {
+      // A copy, so that the sanitizer sees a read beyond its end.
+      const std::vector<char> copy(wire.begin(), wire.begin() + std::min(wire.size(), part_bytes));
+      std::string_view part(copy.data(), copy.size());
+      for (progress made; (made = reader.feed(part)) != progress::more;) {
+        fuzz::expect(reader.current().body.size() <= max_body_bytes, "a body keeps its limit");
+        if (made == progress::done) read.push_back(reader.take());
+      }
+      fuzz::expect(part.empty(), "a reader that wants more has used all");
+    }
+  });
+  return read;
+}
+
+void check_wire(fuzz::input& in) {
+  std::string wire;
+  for (std::size_t n = in.below(24); n > 0; --n) {
+    if (in.below(8) == 7)
+      wire += in.bytes(40);
+    else
+      wire += lines[in.below(lines.size())];
+  }
+  const std::vector<demo::request> at_once = read_in_parts(wire, wire.size());
+  fuzz::expect(read_in_parts(wire, 1 + in.below(9)) == at_once,
+               "how the network cuts the bytes up changes no request");
+  for (const demo::request& request : at_once) {
+    fuzz::expect(request.target.find_first_of("\r\n ") == std::string::npos,
+                 "a target can stand in a header");
+    check_route(request.target);
+    check_request(request);
+  }
+  (void)demo::body_of_success("HTTP/1.1 200 OK\r\n" + wire);
+}
+
 // A string of JSON holds no control character and no quote that isn't escaped.
 void check_json(std::string_view value) {
   std::string json = demo::json_writer().bytes("n", value).finish();
@@ -121,6 +193,8 @@ FUZZ_TARGET(http) {
   fuzz::input in(bytes);
   const std::string path = "/v1/kv/" + text(in);
   check_route(in.flip() ? path : text(in));
-  check_request(in);
+  check_request(made_up_request(in));
+  fuzz::input again(bytes);
+  check_wire(again);
   check_json(in.rest());
 }

@@ -334,7 +334,7 @@ class Watcher(Client):
                 continue
             if fields.get("event") == "error":
                 return json.loads(fields["data"])["code"] == "compacted"
-            if fields:
+            if "data" in fields:  # the opening and heartbeats have an id alone
                 said = json.loads(fields["data"])
                 events.append([fields["event"], said["key"], said["revision"], said.get("value")])
                 self.newest_event = said["revision"]

@@ -1,4 +1,6 @@
 """Three confmand processes, requests to them, and what must hold for every answer."""
+import concurrent.futures
+import contextlib
 import http.client
 import json
 import os
@@ -41,6 +43,20 @@ def eventually(done, what, seconds=20):
         time.sleep(0.02)
 
 
+def in_parallel(functions):
+    """Calls all at once; raises what one of them raised."""
+    with concurrent.futures.ThreadPoolExecutor(len(functions)) as pool:
+        for done in [pool.submit(f) for f in functions]:
+            done.result()
+
+
+def answer_on(connection, target=None):
+    """The next answer on a socket."""
+    response = http.client.HTTPResponse(connection)
+    response.begin()
+    return Answer(f"a request for {target}", target, response)
+
+
 class Answer:
     def __init__(self, request, target, response):
         self.request, self.target = request, target
@@ -49,6 +65,7 @@ class Answer:
         self.body = response.read()
         self.version = self.headers["X-Confman-Version"] or ""
         require(VERSION.fullmatch(self.version), request, "has X-Confman-Version", repr(self.version))
+        equal(self.headers["X-Content-Type-Options"], "nosniff", f"{request}: X-Content-Type-Options")
 
     def json(self):
         equal(self.headers["Content-Type"], "application/json", f"{self.request}: Content-Type")
@@ -98,10 +115,18 @@ class Events:
         first = self.response.readline().decode()
         require(first.startswith(": changes after revision "), "a watch begins with", repr(first))
         self.after = int(first.split()[-1])
-        equal(self.response.readline(), b"\n", "the line behind the opening comment")
+        self.last_id = None  # as a browser keeps it
+        equal(self.block(), {"id": str(self.after)}, "the opening of a watch")
 
     def next(self):
-        """(id, event, data) of the next event; comments are passed over."""
+        """(id, event, data) of the next event; heartbeats are passed over."""
+        deadline = time.monotonic() + 20
+        while "data" not in (fields := self.block()):
+            require(time.monotonic() < deadline, "a watch has nothing but heartbeats")
+        return fields.get("id"), fields["event"], json.loads(fields["data"])
+
+    def block(self):
+        """The fields up to the next empty line."""
         require(not self.refusal, "the watch was refused:", self.refusal and self.refusal.body)
         fields = {}
         while True:
@@ -114,7 +139,8 @@ class Events:
                 name, _, value = line.partition(": ")
                 fields[name] = value
             elif fields:
-                return fields.get("id"), fields["event"], json.loads(fields["data"])
+                self.last_id = fields.get("id", self.last_id)
+                return fields
 
     def __enter__(self):
         return self
@@ -130,6 +156,7 @@ class Cluster:
         self.peers = dict(zip(NODES + GUESTS, ports[:half]))
         self.http = dict(zip(NODES + GUESTS, ports[half:]))
         self.processes = {}
+        self.lone = 0
 
     @staticmethod
     def addresses(ports):
@@ -138,11 +165,14 @@ class Cluster:
     def command(self, i, *flags, members=NODES, cluster="http-test", directory=None):
         """The command line of node i."""
         peers = {n: self.peers[n] for n in members}
+        times = ("--request-timeout-ms", "1200", "--election-ms", "800")  # calm on busy machines
+        if len(members) == 1:  # it starts sooner, and nobody can depose it
+            times = ("--request-timeout-ms", "20000", "--election-ms", "200")
         return ["setpriv", "--pdeathsig", "KILL", self.confmand, "--id", str(i),
                 "--members", self.addresses(peers), "--http", f"127.0.0.1:{self.http[i]}",
                 "--directory", os.path.join(self.directory, directory or str(i)), "--cluster", cluster,
                 "--max-value-bytes", str(MAX_VALUE_BYTES), "--max-watches", str(MAX_WATCHES),
-                "--request-timeout-ms", "1200", "--election-ms", "800", *flags]  # calm on busy machines
+                *times, *flags]
 
     def start(self, i, *flags, redirects=True, **where):
         command = self.command(i, *flags, **where)
@@ -152,6 +182,41 @@ class Cluster:
             command += ["--backup-dir", self.backups()]
         with open(os.path.join(self.directory, f"node{i}.log"), "ab") as log:
             self.processes[i] = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+
+    @contextlib.contextmanager
+    def alone(self, *flags, i=GUESTS[1]):
+        """A new cluster of node i alone. Gives a function that starts it again."""
+        self.lone += 1
+        where = {"members": (i,), "cluster": "alone", "directory": f"alone-{self.lone}-{i}"}
+
+        def start(*more):
+            self.start(i, *flags, *more, redirects=False, **where)
+            self.wait_ready(i)
+        try:
+            start()
+            yield start
+            equal(self.stop(i), 0, f"the exit status ({self.log_of(i)})")
+        finally:
+            self.kill(i)
+
+    def connect(self, i, sent=b""):
+        connection = socket.create_connection(("127.0.0.1", self.http[i]), timeout=20)
+        connection.sendall(sent)
+        return connection
+
+    def metric(self, i, name):
+        text = self.ask(i, "GET", "/metrics").expect(200).body.decode()
+        found = re.search(f"^{re.escape(name)} (.*)$", text, re.MULTILINE)
+        require(found, "/metrics has no", name)
+        return float(found.group(1))
+
+    def memory(self, i):
+        """Resident bytes; always 0 under a sanitizer, which has a memory of its own."""
+        with open(self.confmand, "rb") as program:
+            if b"__sanitizer_" in program.read():
+                return 0
+        with open(f"/proc/{self.processes[i].pid}/statm", encoding="ascii") as sizes:
+            return int(sizes.read().split()[1]) * os.sysconf("SC_PAGE_SIZE")
 
     def backups(self):
         path = os.path.join(self.directory, "backups")
@@ -172,9 +237,9 @@ class Cluster:
                 return self.ask(i, "GET", "/readyz").status == 200
             eventually(ready, f"node {i} is ready")
 
-    def log_of(self, i):
+    def log_of(self, i, most=1500):
         with open(os.path.join(self.directory, f"node{i}.log"), encoding="utf-8", errors="replace") as log:
-            return log.read()[-1500:]
+            return log.read()[-most:]
 
     def kill(self, i):
         self.processes[i].send_signal(signal.SIGKILL)
@@ -202,11 +267,8 @@ class Cluster:
 
     def send(self, i, request):
         """Bytes as they are; which target they name is not known."""
-        with socket.create_connection(("127.0.0.1", self.http[i]), timeout=20) as s:
-            s.sendall(request)
-            response = http.client.HTTPResponse(s)
-            response.begin()
-            return Answer(f"{request[:60]!r}", None, response)
+        with self.connect(i, request) as connection:
+            return answer_on(connection)
 
     def watch(self, i, target, **headers):
         return Events(self.http[i], target, {n.replace("_", "-"): v for n, v in headers.items()})

@@ -48,6 +48,42 @@ def a_repeated_write_gets_the_first_answer(c):
 
 
 @case
+def an_idempotency_key_that_is_used_for_another_request_is_refused(c):
+    session = open_session(c, 1)
+    key, other = "/v1/kv/reused/a", "/v1/kv/reused/b"
+
+    def refused_everywhere(sequence, *requests):
+        for i in NODES:
+            for method, target, body, headers in requests:
+                answer = c.ask(i, method, target, body, Idempotency_Key=f"{session}-{sequence}", **headers)
+                answer.expect_problem(422, "idempotency_key_reused")
+    others = (("PUT", key, b"two", {}), ("PUT", other, b"one", {}), ("DELETE", key, None, {}),
+              ("DELETE", other, None, {}), ("PUT", key, b"one", {"If_Match": '"1"'}))
+    first = c.ask(1, "PUT", key, b"one", Idempotency_Key=f"{session}-1").expect(201).json()
+    refused_everywhere(1, *others)
+    c.ask(2, "PUT", key, b"two").expect(200)  # now only the history knows the first request
+    refused_everywhere(1, *others)
+    for i in NODES:
+        equal(c.ask(i, "PUT", key, b"one", Idempotency_Key=f"{session}-1").json(), first, "the same request")
+    c.ask(2, "PUT", key, b"x", If_Match='"1"', Idempotency_Key=f"{session}-2").expect(412)
+    refused_everywhere(2, ("PUT", key, b"x", {}), ("PUT", other, b"x", {"If_Match": '"1"'}))
+    c.ask(3, "DELETE", key, Idempotency_Key=f"{session}-3").expect(200)
+    refused_everywhere(3, ("PUT", key, b"two", {}), ("DELETE", other, None, {}))
+    equal(c.ask(1, "GET", "/v1/kv?prefix=/reused/&consistency=linearizable").json()["count"], 0, "keys")
+
+
+@case
+def without_a_history_a_member_remembers_the_requests_that_it_has_seen(c):
+    with c.alone("--history-bytes", "0"):
+        once = {"Idempotency_Key": f"{open_session(c, 5)}-1"}
+        first = c.ask(5, "PUT", "/v1/kv/a", b"one", **once).expect(201).json()
+        c.ask(5, "PUT", "/v1/kv/a", b"two").expect(200)
+        c.ask(5, "PUT", "/v1/kv/a", b"two", **once).expect_problem(422, "idempotency_key_reused")
+        equal(c.ask(5, "PUT", "/v1/kv/a", b"one", **once).json(), first, "the same request")
+        c.ask(5, "GET", "/v1/history/a").expect_problem(410, "compacted")
+
+
+@case
 def a_session_ends(c):
     session = open_session(c, 1)
     equal(c.ask(2, "POST", f"/v1/sessions/{session}").expect(200).json(), {"session": session, "open": True},
@@ -162,6 +198,15 @@ def a_backup_begins_a_new_cluster(c):
     c.ask(5, "PUT", "/v1/kv/backup", b"changed").expect(200)
     equal(c.ask(1, "GET", "/v1/kv/backup?consistency=linearizable").body, b"kept", "in the first cluster")
     equal(c.stop(5), 0, "the exit status")
+    # The flag is left in a unit file, and the backup has gone long since.
+    os.rename(file, file + "-moved")
+    c.start(5, "--restore", file, cluster="other", **new)
+    c.wait_ready(5)
+    equal(c.ask(5, "GET", "/v1/kv/backup").expect(200).body, b"changed", "after a second start")
+    require("--restore is passed over" in c.log_of(5), "a flag is passed over in silence:", c.log_of(5))
+    equal(c.stop(5), 0, "the exit status")
+    for source, cluster in ((file + "-moved", "other"), (file, "yet-another")):
+        require("not empty" in c.refused(5, "--restore", source, cluster=cluster, **new), source, cluster)
 
 
 @case
@@ -172,10 +217,12 @@ def a_lost_majority_is_recovered_only_if_that_is_meant(c):
     said = c.refused(5, "--recover-from", lost, **new)
     require("--acknowledged-writes-may-be-lost" in said, "a refusal that says how:", said)
     require(not os.path.exists(os.path.join(c.directory, "recovered")), "a refusal made the directory")
-    c.start(5, "--recover-from", lost, "--acknowledged-writes-may-be-lost", **new)
-    c.wait_ready(5)
-    equal(c.ask(5, "GET", "/v1/kv/backup").expect(200).body, b"changed", "the last value")
-    equal(c.stop(5), 0, "the exit status")
+    for wanted in (b"changed", b"recovered"):  # the second start has the flags still
+        c.start(5, "--recover-from", lost, "--acknowledged-writes-may-be-lost", **new)
+        c.wait_ready(5)
+        equal(c.ask(5, "GET", "/v1/kv/backup").expect(200).body, wanted, "the last value")
+        c.ask(5, "PUT", "/v1/kv/backup", b"recovered").expect(200)
+        equal(c.stop(5), 0, "the exit status")
 
 
 @case

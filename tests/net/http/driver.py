@@ -2,10 +2,10 @@
 """Asks three confmand processes for everything that examples/cluster/README.md promises, and checks status,
 headers and body of each answer.
 
-  driver.py DIRECTORY_OF_THE_PROGRAMS
+  driver.py DIRECTORY_OF_THE_PROGRAMS [CASE...]
 """
 import base64
-import concurrent.futures
+import http.client
 import os
 import shutil
 import subprocess
@@ -15,7 +15,12 @@ import time
 import traceback
 
 import cluster_cases
-from cluster import MAX_VALUE_BYTES, MAX_WATCHES, NODES, Cluster, Wrong, equal, eventually, require
+import connection_cases
+import page_cases
+import start_cases
+import stream_cases
+from cluster import (MAX_VALUE_BYTES, MAX_WATCHES, NODES, Cluster, Wrong, equal, eventually, in_parallel,
+                     require)
 
 CASES = []
 
@@ -317,7 +322,7 @@ def values_over_the_limit_are_refused(c):
 
 @case
 def unknown_paths_and_methods_are_refused(c):
-    for target in ("/", "/v1", "/v1/kv2", "/v1/kvx/a", "/v2/kv/a", "/healthz/", "/v1/status/x"):
+    for target in ("/page", "/v1", "/v1/kv2", "/v1/kvx/a", "/v2/kv/a", "/healthz/", "/v1/status/x"):
         c.ask(1, "GET", target).expect_problem(404, "not_found")
     for method, target in (("POST", "/v1/kv/a"), ("PATCH", "/v1/kv/a"), ("PUT", "/v1/kv"),
                            ("PUT", "/v1/watch"), ("DELETE", "/v1/status"), ("POST", "/healthz"),
@@ -386,33 +391,27 @@ def without_a_leader(c):
     c.ask(survivor, "PUT", "/v1/kv/alone", b"z").expect(200)
 
 
-def in_parallel(functions):
-    """Calls all at once; raises what one of them raised."""
-    with concurrent.futures.ThreadPoolExecutor(len(functions)) as pool:
-        for done in [pool.submit(f) for f in functions]:
-            done.result()
-
-
 def free_ports(programs):
     ports = subprocess.run([os.path.join(programs, "confman_load"), "ports", "--count", "10"], check=True,
                            capture_output=True, text=True, timeout=20).stdout.split()
     return [int(port) for port in ports]
 
 
-def run(programs, directory):
+def run(programs, directory, cases):
     cluster = Cluster(os.path.join(programs, "confmand"), free_ports(programs), directory)
     passed, failed = 0, []
     try:
         for i in NODES:
             cluster.start(i)
         cluster.wait_ready()
-        for function in CASES + cluster_cases.CASES:
+        for function in cases:
             began = time.monotonic()
             try:
                 function(cluster)
                 passed += 1
                 print(f"ok     {time.monotonic() - began:5.2f} s  {function.__name__}", flush=True)
-            except (Wrong, OSError, KeyError, ValueError, TypeError, IndexError) as error:
+            except (Wrong, OSError, KeyError, ValueError, TypeError, IndexError, http.client.HTTPException,
+                    subprocess.SubprocessError) as error:
                 failed.append(function.__name__)
                 line = traceback.extract_tb(error.__traceback__)
                 at = [f.lineno for f in line if f.name == function.__name__]
@@ -433,14 +432,17 @@ def main():
     if len(sys.argv) < 2:
         print(__doc__, file=sys.stderr)
         return 2
+    cases = (CASES + page_cases.CASES + cluster_cases.CASES + stream_cases.CASES + connection_cases.CASES +
+             start_cases.CASES)
+    cases = [case for case in cases if case.__name__ in sys.argv[2:] or len(sys.argv) == 2]
     directory = tempfile.mkdtemp(prefix="confman-http-")
-    passed, failed = run(sys.argv[1], directory)
+    passed, failed = run(sys.argv[1], directory, cases)
     if failed:
         print(f"logs and data are kept in {directory}")
     else:
         shutil.rmtree(directory)
     print(f"{passed} passed, {len(failed)} failed")
-    return 1 if failed or passed != len(CASES + cluster_cases.CASES) else 0
+    return 1 if failed or not passed or passed != len(cases) else 0
 
 
 if __name__ == "__main__":

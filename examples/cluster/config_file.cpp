@@ -1,0 +1,113 @@
+#include "config_file.hpp"
+
+#include <toml++/toml.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdio>
+#include <memory>
+#include <system_error>
+
+namespace demo {
+
+namespace {
+
+using confman::errc;
+using confman::failure;
+
+constexpr std::size_t max_file_bytes = 1 << 20;
+
+confman::result<std::string> read_file(const std::string& path) {
+  const auto bad = [&](const std::string& why) {
+    return failure(errc::bad_option, "--config " + path + ": " + why);
+  };
+  const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(std::fopen(path.c_str(), "rb"), std::fclose);
+  if (!file) return bad("can't read it: " + std::generic_category().message(errno));
+  std::string text(max_file_bytes + 1, '\0');
+  text.resize(std::fread(text.data(), 1, text.size(), file.get()));
+  if (std::ferror(file.get())) return bad("can't read it: " + std::generic_category().message(errno));
+  if (text.size() > max_file_bytes) return bad("it has more than 1 MiB: is this the right file?");
+  if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff"))
+    return bad("it is UTF-16: save it as UTF-8");
+  return text;
+}
+
+std::string place(const std::string& path, const toml::source_region& source) {
+  return path + ", line " + std::to_string(source.begin.line) + ": ";
+}
+
+class flattener {
+ public:
+  explicit flattener(const std::string& path) : path_(path) {}
+
+  std::vector<given_flag> flags;
+
+  // [tls] ca = ... is --tls-ca, and [role] ops = ... is --role ops=...
+  void add(const toml::table& table, const std::string& before) {
+    for (const auto& [key, node] : table) {
+      std::string name(key.str());
+      const std::string where = place(path_, node.source());
+      if (before == "--role-" || before == "--roles-") {
+        flags.push_back({"--role", name + "=" + text_of(node), where});
+        continue;
+      }
+      std::replace(name.begin(), name.end(), '_', '-');
+      const std::string flag = before + name;
+      const bool by_id = flag == "--members" || flag == "--http-peers" || flag == "--priority";
+      if (node.is_table() && !by_id)
+        add(*node.as_table(), flag + "-");
+      else
+        flags.push_back({flag, text_of(node), where});
+    }
+  }
+
+ private:
+  // Lists and tables become what a flag takes: "a,b" and "1=a,2=b".
+  [[nodiscard]] std::string text_of(const toml::node& node) const {
+    if (const auto* text = node.as_string()) return text->get();
+    if (const auto* number = node.as_integer()) return std::to_string(number->get());
+    if (const auto* truth = node.as_boolean()) return truth->get() ? "true" : "false";
+    std::string list;
+    if (const auto* items = node.as_array()) {
+      for (const toml::node& item : *items) list += "," + text_of(item);
+    } else if (const auto* table = node.as_table()) {
+      for (const auto& [id, item] : *table) {
+        if (!std::all_of(id.str().begin(), id.str().end(), [](char c) { return c >= '0' && c <= '9'; }))
+          refuse(item,
+                 "'" + std::string(id.str()) +
+                     "' is no node id, but belongs to the [table] above it: move it above that heading");
+        list += "," + std::string(id.str()) + "=" + text_of(item);
+      }
+    } else {
+      refuse(node, "write a whole number, true, false, or text in double quotes");
+    }
+    return list.empty() ? list : list.substr(1);
+  }
+
+  [[noreturn]] void refuse(const toml::node& node, const std::string& why) const {
+    throw confman::failure_exception({errc::bad_option, place(path_, node.source()) + why});
+  }
+
+  const std::string& path_;
+};
+
+}  // namespace
+
+confman::result<std::vector<given_flag>> read_config_file(const std::string& path) {
+  const confman::result<std::string> text = read_file(path);
+  if (!text) return text.error();
+  try {
+    flattener all(path);
+    all.add(toml::parse(*text), "--");
+    return all.flags;
+  } catch (const toml::parse_error& e) {
+    return failure(errc::bad_option,
+                   place(path, e.source()) + std::string(e.description()) +
+                       ". The file is TOML: each name once, NAME = VALUE, text and addresses "
+                       "in double quotes (http = \"127.0.0.1:8401\"), comments behind #");
+  } catch (const confman::failure_exception& e) {
+    return failure(e.code(), e.what());
+  }
+}
+
+}  // namespace demo

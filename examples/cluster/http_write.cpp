@@ -1,0 +1,183 @@
+// Writing keys, and the sessions that give a repeated write one effect.
+#include <utility>
+
+#include "http_api.hpp"
+
+namespace demo {
+
+namespace {
+
+using confman::errc;
+using confman::write_result;
+
+// The io_context itself copies or compares a value up to this size, and looks so many revisions back.
+constexpr std::size_t quick_bytes = 256 << 10, quick_revisions = 1000;
+// Others may write the key in between, each time another one: give up some time.
+constexpr int max_attempts = 16;
+
+template <class Step>
+auto after_write(const call& c, Step step) {
+  return guarded<std::error_code, write_result>(c, std::move(step));
+}
+
+}  // namespace
+
+struct http_api::write_job {
+  call c;
+  std::string key;
+  condition wanted;
+  std::optional<confman::once> token;
+  std::optional<note> noted;
+  int attempts = 0;
+
+  [[nodiscard]] bool puts() const { return c->req.method == "PUT"; }
+  // The write expects the key's revision of the moment, and is tried again if that has passed. A transaction
+  // doesn't tell the revision that it replaced, so a write with a note needs that, too.
+  [[nodiscard]] bool follows_key() const { return wanted.exists || (noted && !wanted.revision); }
+};
+
+void http_api::write(const route& r, const call& c) {
+  const request& req = c->req;
+  allow_parameters(req, {"redirect", "actor", "comment"});
+  check_key(r.key);
+  if (flag_parameter(req, "redirect") && redirected(c, map_.status())) return;
+  const job w = std::make_shared<write_job>(
+      write_job{c, r.key, wanted_condition(req), wanted_once(req), wanted_note(req)});
+  if (w->wanted.exists && w->token)
+    throw bad_request(
+        "If-Match: * can't be repeated exactly once, it stands for the revision of the moment: name the "
+        "revision beside an Idempotency-Key");
+  if (w->noted && w->token)
+    throw bad_request("actor= can't be combined with an Idempotency-Key: make it safe to repeat by If-Match");
+  if (!w->puts() && w->wanted.revision == 0u)
+    throw bad_request("DELETE with If-None-Match would only erase what is not there");
+  w->follows_key() ? write_at_current(w) : attempt(w, w->wanted.revision);
+}
+
+// Goes on as if an attempt had failed and told the key's revision.
+void http_api::write_at_current(const job& w) {
+  when_fresh(w->c, {true, std::nullopt}, [this, w] {
+    write_result found;
+    {
+      const confman::read_guard now = map_.read();
+      const confman::record* const entry = now.find(w->key);
+      found.at = now.at();
+      found.previous_revision = entry ? entry->modify_revision() : 0;
+    }
+    attempted(w, errc::compare_failed, found);
+  });
+}
+
+void http_api::attempt(const job& w, std::optional<std::uint64_t> expected) {
+  ++w->attempts;
+  if (w->c->req.body.size() <= quick_bytes) return submit(w, expected);
+  // The map copies the value before the call returns. Its callback comes on the io_context all the same.
+  workers_.run(
+      w->c, [this, w, expected] { submit(w, expected); }, [] {});
+}
+
+void http_api::submit(const job& w, std::optional<std::uint64_t> expected) {
+  if (w->noted) return submit_noted(w, expected.value_or(0));
+  const confman::once token = w->token.value_or(confman::once{});
+  const std::string& value = w->c->req.body;
+  auto done = after_write(
+      w->c, [this, w](std::error_code error, const write_result& result) { attempted(w, error, result); });
+  if (w->puts() && expected)
+    return map_.async_compare_exchange(w->key, *expected, value, token, std::move(done));
+  if (w->puts()) return map_.async_put(w->key, value, token, std::move(done));
+  if (expected) return map_.async_compare_erase(w->key, *expected, token, std::move(done));
+  map_.async_erase(w->key, token, std::move(done));
+}
+
+void http_api::submit_noted(const job& w, std::uint64_t expected) {
+  confman::transaction t;
+  t.note(w->noted->actor, w->noted->comment).expect(w->key, expected);
+  w->puts() ? t.put(w->key, w->c->req.body) : t.erase(w->key);
+  const auto committed = [this, w, expected](std::error_code error, const confman::commit_result& done) {
+    if (error == errc::compare_failed) return write_at_current(w);
+    if (error) throw problem_with_text({error, done.what});
+    answer_write(w, {}, {{}, done.at, done.revision, expected, expected != 0});
+  };
+  map_.async_commit(t, guarded<std::error_code, confman::commit_result>(w->c, committed));
+}
+
+void http_api::attempted(const job& w, std::error_code error, const write_result& result) {
+  const bool differs = error == errc::compare_failed;
+  if (differs && w->follows_key() && !(w->wanted.exists && result.previous_revision == 0)) {
+    if (w->attempts == max_attempts) throw problem_of(errc::busy, "others write this key all the time");
+    return attempt(w, result.previous_revision);
+  }
+  if (!w->token || (error && !differs)) return answer_write(w, error, result);
+  // If the wait fails, the check knows less; the write's outcome is certain anyway.
+  map_.async_read_barrier(confman::at_least(result.at),
+                          guarded<std::error_code>(w->c, [this, w, error, result](std::error_code) {
+                            check_repeated(w, error, result);
+                          }));
+}
+
+void http_api::check_repeated(const job& w, std::error_code error, const write_result& result) {
+  const auto check = [this, w, error, result] {
+    asked_write asked{w->key, std::nullopt, w->wanted.revision};
+    if (w->puts()) asked.value = w->c->req.body;
+    if (repeated_.answers_another(asked, !error, result))
+      throw own_problem(422, "idempotency_key_reused", "The Idempotency-Key belongs to another request",
+                        "Idempotency-Key: " + w->c->req.header("Idempotency-Key") + " was used at revision " +
+                            std::to_string(result.at.index.value()) +
+                            " with another method, key, value or condition. This request was not applied: "
+                            "give it the next sequence");
+  };
+  const auto answer = [w, error, result] { answer_write(w, error, result); };
+  if (w->c->req.body.size() > quick_bytes ||
+      map_.read().revision() > result.at.index.value() + quick_revisions)
+    return workers_.run(w->c, check, answer);
+  check();
+  answer();
+}
+
+void http_api::answer_write(const job& w, std::error_code error, const write_result& result) {
+  response& res = w->c->res;
+  if (result.at.index) set_version(res, result.at);
+  if (error) {
+    problem p = problem_of(error);
+    if (error == errc::compare_failed) p.current_revision = result.previous_revision;
+    throw p;
+  }
+  if (w->puts()) res.headers["ETag"] = etag_of(result.revision);
+  if (w->puts() && !result.existed) res.status = 201;
+  json_writer json;
+  json.bytes("key", w->key).number("revision", result.revision).string("version", to_string(result.at));
+  send_json(w->c,
+            json.number("previous_revision", result.previous_revision).boolean("existed", result.existed));
+}
+
+// --- sessions ---
+
+void http_api::open_session(const call& c) {
+  allow_parameters(c->req, {"ttl_ms"});
+  const std::uint64_t time_to_live = number_parameter(c->req, "ttl_ms").value_or(60'000);
+  if (time_to_live == 0 || time_to_live > confman::max_session_ttl_ms)
+    throw bad_request("ttl_ms=" + std::to_string(time_to_live) + " is not from 1 to " +
+                      std::to_string(confman::max_session_ttl_ms));
+  auto done = after_write(c, [c, time_to_live](std::error_code error, const write_result& opened) {
+    if (error) throw problem_of(error);
+    c->res.status = 201;
+    c->res.headers["Location"] = "/v1/sessions/" + std::to_string(opened.revision);
+    set_version(c->res, opened.at);
+    send_json(c, json_writer().number("session", opened.revision).number("ttl_ms", time_to_live));
+  });
+  map_.async_open_session(std::chrono::milliseconds(time_to_live), std::move(done));
+}
+
+void http_api::use_session(const route& r, const call& c) {
+  allow_parameters(c->req, {});
+  const bool keeps = c->req.method == "POST";
+  auto done = after_write(c, [c, id = r.id, keeps](std::error_code error, const write_result& result) {
+    if (error) throw problem_of(error);
+    set_version(c->res, result.at);
+    send_json(c, json_writer().number("session", id).boolean("open", keeps));
+  });
+  if (keeps) return map_.async_keep_session(r.id, std::move(done));
+  map_.async_close_session(r.id, std::move(done));
+}
+
+}  // namespace demo

@@ -1,0 +1,234 @@
+"""Cases about connections: many, idle, slow, stuck and malformed ones, and the memory that they take."""
+import contextlib
+import resource
+import select
+import time
+
+from cluster import MAX_VALUE_BYTES, answer_on, equal, eventually, in_parallel, require
+
+CASES = []
+
+
+def case(function):
+    CASES.append(function)
+    return function
+
+
+def get(target):
+    return f"GET {target} HTTP/1.1\r\nHost: x\r\n\r\n".encode()
+
+
+def put(target, size, more=""):
+    return f"PUT {target} HTTP/1.1\r\nHost: x\r\nContent-Length: {size}\r\n{more}\r\n".encode()
+
+
+def read_until(connection, wanted):
+    got = b""
+    while wanted not in got:
+        part = connection.recv(65536)
+        require(part, "the connection ended without", wanted, "after", got[-300:])
+        got += part
+    return got
+
+
+def read_all(connection):
+    return b"".join(iter(lambda: connection.recv(65536), b""))
+
+
+@contextlib.contextmanager
+def many(c, count, sent=b""):
+    with contextlib.ExitStack() as stack:
+        yield [stack.enter_context(c.connect(5, sent)) for _ in range(count)]
+
+
+@case
+def ten_thousand_connections_shut_nobody_out(c):
+    """Also: they don't hold up the end."""
+    most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    count = min(10_000, most // 2)
+    if count < 10_000:
+        print(f"only {count} connections: a process may open {most} files here")
+    with c.alone("--max-connections", str(count + 100), "--max-watches", "5000", "--http-threads", "2"):
+        before = c.memory(5)
+        with many(c, count - count // 5, get("/healthz")) as idle, \
+                many(c, count // 5, get("/v1/watch?prefix=/all/")) as streams:
+            for connection in idle:
+                read_until(connection, b'{"alive":true}')
+            for connection in streams:
+                read_until(connection, b"\nid: ")
+            grown = c.memory(5) - before
+            require(grown < count * 8192, grown // count, "bytes for each connection")
+            require(c.metric(5, "confmand_http_connections") > count, "connections were closed")
+            c.ask(5, "GET", "/readyz").expect(200)
+            c.ask(5, "PUT", "/v1/kv/all/a", b"to all").expect(201)
+            for connection in streams:
+                read_until(connection, b'"value":"to all"')
+            for connection in streams[100:]:
+                connection.close()
+            eventually(lambda: c.metric(5, "confmand_http_watches") == 100, "clients that left are noticed")
+            equal(c.stop(5), 0, "the exit status")
+            for connection in streams[:100]:
+                read_until(connection, b'"code":"stopped"')
+
+
+@case
+def one_connection_too_many_is_told_so_and_health_has_its_own(c):
+    with c.alone("--max-connections", "8"):
+        eventually(lambda: c.metric(5, "confmand_http_connections") == 1, "no other connection")
+        with many(c, 8) as held:
+            c.ask(5, "PUT", "/v1/kv/a", b"x" * 100_000).expect_problem(503, "too_many_connections")
+            with many(c, 150) as silent:  # more than there are spare ones
+                for target in ("/healthz", "/readyz", "/metrics"):
+                    c.ask(5, "GET", target).expect(200, Connection="close")
+                answer_on(silent[0]).expect_problem(503, "too_many_connections")
+            require(c.metric(5, "confmand_http_connections_refused_total") > 80, "refusals aren't counted")
+            held[0].sendall(get("/v1/status"))
+            answer_on(held[0]).expect(200)
+        eventually(lambda: c.ask(5, "GET", "/v1/status").status == 200, "there is room again")
+
+
+@case
+def time_is_limited_for_each_pause(c):
+    """All that has to wait, at once. Node 5 has the default limits, node 4 short ones."""
+    def idle_lives_long():
+        with c.connect(5, get("/healthz")) as connection:
+            answer_on(connection).expect(200)
+            time.sleep(5.5)
+            connection.sendall(get("/healthz"))
+            answer_on(connection).expect(200)
+
+    def upload_pauses():
+        with c.connect(5, put("/v1/kv/pause", 2) + b"a") as connection:
+            time.sleep(5.5)
+            connection.sendall(b"b")
+            answer_on(connection).expect(201)
+
+    def upload_takes_longer_than_the_limit():
+        with c.connect(4, put("/v1/kv/trickle", 10)) as connection:
+            for _ in range(10):
+                time.sleep(0.5)
+                connection.sendall(b"x")
+            answer_on(connection).expect(201)
+
+    def stuck(sent, target):
+        with c.connect(4, sent) as connection:
+            answer_on(connection, target).expect_problem(408, "request_timeout")
+
+    def idle_ends():
+        with c.connect(4) as connection:
+            equal(read_all(connection), b"", "what an idle connection gets")
+
+    def heartbeat_has_an_id_that_moves_on():
+        with c.watch(5, "/v1/watch?prefix=/quiet/") as events:
+            revision = c.ask(5, "PUT", "/v1/kv/elsewhere", b"x").json()["revision"]
+            beats = (events.block() for _ in range(3))
+            require(any(list(b) == ["id"] and int(b["id"]) >= revision for b in beats), events.last_id)
+
+    with c.alone(), c.alone("--pause-timeout-ms", "4000", "--idle-timeout-ms", "3000", i=4):
+        in_parallel([idle_lives_long, upload_pauses, upload_takes_longer_than_the_limit, idle_ends,
+                     heartbeat_has_an_id_that_moves_on, lambda: stuck(b"GET /heal", None),
+                     lambda: stuck(put("/v1/kv/stuck", 2) + b"a", "/v1/kv/stuck")])
+        c.ask(4, "GET", "/v1/kv/stuck").expect(404)
+
+
+@case
+def a_body_over_the_limit_is_refused_before_it_is_read(c):
+    for more in ("", "Expect: 100-continue\r\n"):
+        with c.connect(1, put("/v1/kv/huge", 400 << 20, more)) as connection:
+            require(read_all(connection).startswith(b"HTTP/1.1 413 "), "no 413 without the body")
+    for _ in range(5):  # this client sends all before it reads
+        c.ask(1, "PUT", "/v1/kv/huge", b"x" * (8 << 20)).expect_problem(413, "value_too_large")
+
+
+@case
+def bodies_come_as_clients_send_them(c):
+    with c.connect(1, put("/v1/kv/sent/a", 2, "Expect: 100-Continue\r\n")) as connection:
+        equal(read_until(connection, b"\r\n\r\n"), b"HTTP/1.1 100 Continue\r\n\r\n", "before the body")
+        connection.sendall(b"ab")
+        answer_on(connection).expect(201)
+    parts = [bytes([n]) * (MAX_VALUE_BYTES // 7) for n in range(7)]
+    c.ask(1, "PUT", "/v1/kv/sent/b", iter(parts)).expect(201)
+    require(c.ask(2, "GET", "/v1/kv/sent/b?consistency=linearizable").body == b"".join(parts), "chunks")
+    chunked = (b"PUT /v1/kv/sent/c HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n"
+               b'2;x=y\r\ncd\r\n0\r\nIf-Match: "1"\r\n\r\n')
+    last = b"GET /v1/kv/sent/c?consistency=linearizable HTTP/1.0\r\n\r\n"
+    with c.connect(1, put("/v1/kv/sent/a", 1) + b"x\r\n" + chunked + last) as connection:
+        answers = read_all(connection).split(b"HTTP/1.1 ")[1:]
+    equal(([a[:3] for a in answers], answers[-1][-4:]), ([b"200", b"201", b"200"], b"\r\ncd"), "in a row")
+
+
+@case
+def malformed_requests_end_their_connection(c):
+    start = b"PUT /v1/kv/malformed HTTP/1.1\r\n"
+    chunked = start + b"Transfer-Encoding: chunked\r\n\r\n"
+    for sent in (start + b"Transfer-Encoding: gzip\r\n\r\n", start + b"Content-Length: -1\r\n\r\n",
+                 start + b"Content-Length: 1\r\nContent-Length: 2\r\n\r\n",
+                 start + b"Content-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n",
+                 start + b"A: b\r\n" * 101 + b"\r\n", start + b"A: " + b"b" * 40_000, chunked + b"zz\r\n",
+                 chunked + b"1;" + b"a" * 40_000, b"GET / HTTP/1.1\n\n", b"\x16\x03\x01"):
+        with c.connect(1, sent + get("/healthz")) as connection:
+            got = read_all(connection)
+        require(got.startswith(b"HTTP/1.1 400 ") and b"alive" not in got, sent[:80], "got", got[:200])
+    c.send(1, b"GET /" + b"k" * 40_000).expect_problem(414, "url_too_long")
+    c.ask(1, "GET", "/v1/kv/malformed?consistency=linearizable").expect(404)
+
+
+@case
+def the_sum_of_small_bodies_is_bounded(c):
+    with c.alone():
+        with many(c, 80, put("/v1/kv/a", 1 << 20)) as uploads:
+            c.ask(5, "PUT", "/v1/kv/b", b"x" * 100_000).expect(201)  # announcing takes no room
+            for connection in uploads:
+                connection.sendall(b"x" * 1_000_000)
+            refused = eventually(lambda: select.select(uploads, [], [], 0)[0], "an upload is refused")
+            answer_on(refused[0], "/v1/kv/a").expect_problem(503, "busy")
+            require(32 << 20 < c.metric(5, "confmand_http_body_bytes") <= 64 << 20, "bytes of bodies")
+            c.ask(5, "PUT", "/v1/kv/b", b"x").expect(200)
+        eventually(lambda: c.metric(5, "confmand_http_body_bytes") == 0, "the room is given back")
+
+
+@case
+def clients_that_take_nothing_hold_little(c):
+    size = 16 << 20
+    with c.alone("--max-value-bytes", str(size), "--history-bytes", "0"), contextlib.ExitStack() as stack:
+        def stuck(target):
+            connection = stack.enter_context(c.connect(5, get(target)))
+            return read_until(connection, b"\r\n")[9:12]
+        c.ask(5, "PUT", "/v1/kv/large", b"x" * size).expect(201)
+        before = c.memory(5)
+        equal({stuck("/v1/kv/large") for _ in range(30)}, {b"200"}, "readers of one value")
+        require(c.memory(5) - before < 8 * size, "a value is copied for each reader")
+        got = []
+        for _ in range(4):
+            c.ask(5, "PUT", "/v1/kv/large", b"y" * size).expect(200)
+            got.append(stuck("/v1/kv/large"))
+        equal(got, [b"200"] * 3 + [b"503"], "readers of values that are then replaced")
+        for n in range(8):
+            c.ask(5, "PUT", f"/v1/kv/list/{n}", b"x" * 1_000_000).expect(201)
+        equal([stuck("/v1/kv?prefix=/list/") for _ in range(34)], [b"200"] * 33 + [b"503"], "lists of 8 MB")
+        stack.close()
+        eventually(lambda: c.metric(5, "confmand_http_answer_bytes") == 0, "the room is given back")
+        c.ask(5, "GET", "/v1/kv/large").expect(200)
+
+
+@case
+def health_is_answered_while_large_values_come_in(c):
+    size, done, waits = 100 << 20, [], []
+
+    def upload():
+        try:
+            c.ask(5, "PUT", "/v1/kv/large", b"x" * size).expect(201)
+        finally:
+            done.append(True)
+
+    def probe():
+        while not done:
+            began = time.monotonic()
+            c.ask(5, "GET", "/healthz").expect(200)
+            waits.append(time.monotonic() - began)
+            time.sleep(0.002)
+    with c.alone("--max-value-bytes", str(size)):
+        in_parallel([upload, probe])
+    print(f"       the longest of {len(waits)} /healthz beside an upload of 100 MiB: {max(waits):.3f} s")
+    require(len(waits) > 2, "the upload held up the health checks")

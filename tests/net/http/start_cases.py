@@ -1,0 +1,198 @@
+"""Cases about running confmand as a service: its file, its log, systemd, certificates."""
+import contextlib
+import os
+import re
+import shutil
+import signal
+import socket
+import ssl
+import subprocess
+
+from cluster import equal, eventually, require
+
+ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../..")
+CASES = []
+
+
+def case(function):
+    CASES.append(function)
+    return function
+
+
+def run(*command):
+    return subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=60,
+                          check=False)
+
+
+def saved(c, name, text, encoding="utf-8"):
+    path = os.path.join(c.directory, name)
+    with open(path, "wb") as file:
+        file.write(text.encode(encoding))
+    return path
+
+
+def settings(c, name):
+    return (f'id = 5  # this one\nhttp = "127.0.0.1:{c.http[5]}"\ndirectory = "{name}"\ncluster = "{name}"\n'
+            f'members.5 = "127.0.0.1:{c.peers[5]}"\n')
+
+
+@contextlib.contextmanager
+def started(c, *flags, before=(), **environment):
+    """Node 5 with these flags alone, and a new log."""
+    with open(os.path.join(c.directory, "node5.log"), "wb") as log:
+        c.processes[5] = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", *before, c.confmand, *flags],
+                                          stdout=log, stderr=log, env={**os.environ, **environment})
+    try:
+        c.wait_ready(5)
+        yield
+        equal(c.stop(5), 0, "the exit status")
+    finally:
+        c.kill(5)
+
+
+@case
+def the_version_is_told(c):
+    with open(os.path.join(ROOT, "include/confman/config.hpp"), encoding="utf-8") as file:
+        version = re.search(r'CONFMAN_VERSION_STRING "(.*)"', file.read()).group(1)
+    said = run(c.confmand, "--version")
+    equal((said.returncode, said.stdout), (0, f"confmand {version}\n"), "--version")
+
+
+@case
+def a_file_as_windows_saves_it_works_and_flags_win(c):
+    text = "\ufeff# ours\n" + settings(c, "by-file") + "max_value_bytes = 1_000\nread-only = true\n"
+    path = saved(c, "windows.toml", text.replace("\n", "\r\n"))
+    with started(c, "--read-only=false", "--config", path, "--members", f"5=127.0.0.1:{c.peers[4]}"):
+        c.ask(5, "PUT", "/v1/kv/a", b"x" * 1000).expect(201)
+        c.ask(5, "PUT", "/v1/kv/a", b"x" * 1001).expect(413)
+        members = c.ask(5, "GET", "/v1/members").json()["members"]
+        equal(members["5"]["address"], f"127.0.0.1:{c.peers[4]}", "the address of the flag")
+    require(os.path.isdir(os.path.join(c.directory, "by-file")), "a relative path begins beside the file")
+    example = run(c.confmand, "--config", os.path.join(ROOT, "examples/cluster/confmand.toml"), "--check")
+    equal((example.returncode, example.stderr), (0, ""), "the example")
+
+
+@case
+def a_wrong_file_says_where_and_what_to_do(c):
+    for more, *words in (("listen = 0.0.0.0:7401", "line 6", "double quotes"),
+                         ("max-wtches = 1", "line 6", "--max-wtches", "--help"),
+                         ('\nlog-level = "loud"', "line 7", "info, warning or error"),
+                         ("id = 6", "line 6", "each name once"), ('join = "yes"', "true or false"),
+                         ("election-ms = 0.5", "line 6", "whole number"),
+                         ("[priority]\n5 = 1\njoin = true", "line 8", "move it above"),
+                         ('[tls]\nca = "ca.crt"', "--tls-certificate"), ('role.a = "read:/"', "needs TLS"),
+                         ('plain-clients = ["read"]', "line 6", "read:/PATH")):
+        said = run(c.confmand, "--config", saved(c, "wrong.toml", settings(c, "never") + more))
+        require(said.returncode == 2 and all(w in said.stderr for w in words), more, "gives", said.stderr)
+    for path, words in ((saved(c, "wide.toml", "id = 5", "utf-16"), "UTF-8"), (c.directory, "directory"),
+                        (os.path.join(c.directory, "none.toml"), "No such file")):
+        said = run(c.confmand, "--config", path)
+        require(said.returncode == 2 and words in said.stderr, path, "gives", said.stderr)
+    require(not os.path.exists(os.path.join(c.directory, "never")), "a refused start made its directory")
+
+
+@case
+def a_start_that_the_map_refuses_ends_with_2(c):
+    require("in use" in c.refused(1, directory="elsewhere"), "a port that is in use")
+    require("in use" in c.refused(5, members=(5,), directory="1"), "a directory that is in use")
+
+
+@case
+def log_lines_have_time_severity_and_kind(c):
+    path = saved(c, "log.toml", settings(c, "log"))
+    with started(c, "--config", path, "--directory", os.path.join(c.directory, "two\nlines")):
+        c.processes[5].send_signal(signal.SIGHUP)
+        eventually(lambda: "SIGHUP" in c.log_of(5), "SIGHUP is told, and ends nothing")
+    line = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z (info|warning|error) ([a-z]+) node 5: \S.*")
+    lines = [line.fullmatch(text) for text in c.log_of(5, 100_000).splitlines()]
+    require(all(lines), "not every line is an event:", c.log_of(5))
+    require({("info", "life"), ("info", "leader")} <= {found.groups() for found in lines}, c.log_of(5))
+    require("no TLS and no roles" not in c.log_of(5), "a warning for loopback")
+    # With few files it serves fewer connections, and says so.
+    with started(c, "--config", path, "--log-level", "warning", before=("prlimit", "--nofile=512:1024")):
+        equal(c.metric(5, "confmand_http_max_connections"), 576, "connections of 1024 files")
+    require(" warning bound " in c.log_of(5) and " info " not in c.log_of(5), c.log_of(5))
+
+
+@case
+def a_port_beyond_loopback_is_warned_of(c):
+    """In a network of its own, which nobody can reach."""
+    isolated = ["unshare", "--map-root-user", "--net"]
+    if run(*isolated, "true").returncode != 0:
+        return print("no network namespaces here: the warning is not checked")
+    command = [c.confmand, "--config", saved(c, "open.toml", settings(c, "open")), "--log-level", "warning",
+               "--http", "0.0.0.0:8401", "--listen", "0.0.0.0:7401"]
+    with open(os.path.join(c.directory, "node5.log"), "wb") as log:
+        c.processes[5] = subprocess.Popen([*isolated, "setpriv", "--pdeathsig", "KILL", *command], stderr=log)
+    try:
+        return eventually(lambda: "has no TLS and no roles" in c.log_of(5), "the warning")
+    finally:
+        c.kill(5)
+
+
+@case
+def systemd_is_told_and_accepts_the_unit(c):
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
+        manager.bind(os.path.join(c.directory, "notify"))
+        manager.settimeout(20)
+        path = saved(c, "unit.toml", settings(c, "unit"))
+        with started(c, "--config", path, NOTIFY_SOCKET=manager.getsockname()):
+            equal(manager.recv(4096), b"READY=1", "the first word")
+        while (state := manager.recv(4096)) != b"STOPPING=1":
+            require(state.startswith(b"STATUS="), state)
+    if not shutil.which("systemd-analyze"):
+        return print("systemd-analyze is missing: the unit is not checked")
+    with open(os.path.join(ROOT, "examples/cluster/confmand.service"), encoding="utf-8") as file:
+        unit = file.read().replace("/usr/local/bin/confmand", os.path.abspath(c.confmand))
+    said = run("systemd-analyze", "verify", saved(c, "confmand.service", unit))
+    return require(said.returncode == 0 and "confmand" not in said.stderr, said.stderr)
+
+
+def certificate_of_member(c, folder):
+    """The one that node 5 shows to a client at the members' port."""
+    context = ssl.create_default_context(cafile=os.path.join(folder, "ca.crt"))
+    context.check_hostname = False
+    context.load_cert_chain(*(os.path.join(folder, "client-admin." + end) for end in ("crt", "key")))
+    with context.wrap_socket(socket.create_connection(("127.0.0.1", c.peers[5]), timeout=20)) as secure:
+        return secure.getpeercert()["serialNumber"]
+
+
+def check_roles(c, folder):
+    program = os.path.join(os.path.dirname(c.confmand), "../../tools/confman/confman")
+    if not os.path.exists(program):
+        return print("the command line isn't built: roles are not checked")
+
+    def status_of(role, *words):
+        files = [os.path.join(folder, n) for n in (f"client-{role}.crt", f"client-{role}.key", "ca.crt")]
+        return run(program, "--address", f"127.0.0.1:{c.peers[5]}", "--cert", files[0], "--key", files[1],
+                   "--ca", files[2], *words).returncode
+    return equal([status_of("admin", "put", "/b/x", "1"), status_of("reader", "get", "/b/x"),
+                  status_of("reader", "put", "/b/x", "2"), status_of("reader", "get", "/c")], [0, 0, 5, 5],
+                 "what the roles allow")
+
+
+@case
+def certificates_and_roles_come_from_the_file_and_sighup_renews(c):
+    folder = os.path.join(c.directory, "certificates")
+    make = [os.path.join(ROOT, "tools/make-certificates.sh"), folder, "secure", "5"]
+    path = saved(c, "tls.toml", settings(c, "secure") + '[tls]\ncertificate = "certificates/member-5.crt"\n'
+                 'key = "certificates/member-5.key"\nca = "certificates/ca.crt"\n[role]\n'
+                 'admin = ["read:/", "write:/", "administer"]\nreader = "read:/b"\n')
+    said = run(c.confmand, "--config", path, "--check")
+    equal(said.returncode, 2, "the exit status without certificates")
+    if "built without TLS" in said.stderr:
+        return print("confmand is built without TLS: certificates are not checked")
+    equal(run(*make, "admin", "reader").returncode, 0, "making certificates")
+    require("--tls-stage" in run(c.confmand, "--config", path, "--tls-stage", "maybe").stderr, "a bad stage")
+    with started(c, "--config", path):
+        first = certificate_of_member(c, folder)
+        check_roles(c, folder)
+        equal(run(*make).returncode, 0, "renewing")
+        c.processes[5].send_signal(signal.SIGHUP)
+        eventually(lambda: "were read again" in c.log_of(5), "SIGHUP renews")
+        second = certificate_of_member(c, folder)
+        require(second != first, "the old certificate is still shown")
+        saved(c, "certificates/member-5.key", "broken")
+        c.processes[5].send_signal(signal.SIGHUP)
+        eventually(lambda: "the old certificates stay" in c.log_of(5), "a broken key is told")
+        return equal(certificate_of_member(c, folder), second, "the certificate after a failed renewal")

@@ -1,0 +1,81 @@
+"""Cases about server-sent events: what a client loses when it reconnects (nothing), and slow clients."""
+from cluster import equal, eventually, require
+
+CASES = []
+
+
+def case(function):
+    CASES.append(function)
+    return function
+
+
+@case
+def a_change_between_two_connections_is_not_lost(c):
+    """Though the first had no event yet."""
+    with c.watch(1, "/v1/watch?prefix=/between/") as events:
+        last_id = events.last_id
+    put = c.ask(2, "PUT", "/v1/kv/between/a?actor=ann", b"xy").expect(201).json()
+    with c.watch(3, "/v1/watch?prefix=/between/&keys_only=1", Last_Event_ID=last_id) as events:
+        event_id, _, data = events.next()
+    equal((event_id, data["key"], data["actor"], data["value_bytes"], "value" in data),
+          (str(put["revision"]), "/between/a", "ann", 2, False), "the change")
+
+
+@case
+def a_transaction_that_is_cut_off_comes_again(c):
+    good = c.ask(1, "PUT", "/v1/kv/cut", b"x").json()["revision"]
+    keys = [f"/cut/{n}" for n in range(3)]
+    seen = [c.ask(1, "PUT", "/v1/kv" + key, b"x").json()["revision"] for key in keys][-1]
+    done = c.ask(1, "POST", f"/v1/rollback?prefix=/cut/&to={good}&seen={seen}&actor=a").expect(200).json()
+    later = c.ask(1, "PUT", "/v1/kv/cut/later", b"x").json()["revision"]
+    for received in (1, 2, 3):
+        with c.watch(1, "/v1/watch?prefix=/cut/", Last_Event_ID=str(seen)) as events:
+            first = [events.next()[2] for _ in range(received)]
+        equal({data["revision"] for data in first}, {done["revision"]}, "the revision of a transaction")
+        with c.watch(2, "/v1/watch?prefix=/cut/", Last_Event_ID=events.last_id) as events:
+            second = []
+            while (data := events.next()[2])["revision"] != later:
+                second.append(data["key"])
+        equal(sorted(second), [] if received == 3 else keys, f"after {received} of its changes")
+        c.wait_without_watches()
+
+
+@case
+def a_hopeless_reconnect_gets_204(c):
+    with c.alone("--snapshot-on-stop") as start:
+        old, new = [c.ask(5, "PUT", "/v1/kv/a", b"x").json()["revision"] for _ in range(2)]
+        c.stop(5)
+        start()
+        with c.watch(5, f"/v1/watch?after={old}") as events:
+            equal(events.next()[2]["code"], "compacted", "the first request is told why")
+        for last_id in (events.last_id, "999999999"):
+            with c.watch(5, "/v1/watch", Last_Event_ID=last_id) as events:
+                require(events.refusal, "a stream after", last_id)
+                equal(events.refusal.expect(204).body, b"", "the body of 204")
+        c.ask(5, "PUT", "/v1/kv/a", b"y").expect(200)
+        with c.watch(5, "/v1/watch", Last_Event_ID=str(new)) as events:
+            equal(events.next()[2]["value"], "y", "a reconnect that is possible")
+
+
+def flood(c, count):
+    """A million bytes each."""
+    return [c.ask(5, "PUT", "/v1/kv/flood", b"x" * 1_000_000).json()["revision"] for _ in range(count)]
+
+
+@case
+def a_stream_that_reads_nothing_is_cut_off(c):
+    with c.alone("--pause-timeout-ms", "1500"), c.watch(5, "/v1/watch") as events:
+        flood(c, 10)
+        eventually(lambda: c.metric(5, "confmand_http_watches") == 0, "the stream is cut off")
+        require(events.connection.sock, "the client has closed it")
+
+
+@case
+def a_slow_stream_is_told_where_to_go_on(c):
+    with c.alone(), c.watch(5, "/v1/watch") as events:
+        revisions = flood(c, 80)  # more than a watch's buffer takes
+        got = []
+        while (event := events.next())[1] == "put":
+            got.append(event[2]["revision"])
+        equal((event[2]["code"], got), ("watch_lagged", revisions[:len(got)]), "what a slow client gets")
+        equal(event[2]["through"], revisions[len(got)] - 1, "where it goes on")
