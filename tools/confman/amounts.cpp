@@ -1,0 +1,98 @@
+#include "amounts.hpp"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <charconv>
+#include <cmath>
+#include <ctime>
+#include <utility>
+
+namespace confman::cli {
+
+std::string counted(std::uint64_t count, std::string_view one, std::string_view many) {
+  if (count == 1) return fmt::format("1 {}", one);
+  const std::string things = many.empty() ? std::string(one) + 's' : std::string(many);
+  const auto real = static_cast<double>(count);
+  if (count >= 999'950'000) return fmt::format("{:.1f} billion {}", real / 1e9, things);
+  if (count >= 1'000'000) return fmt::format("{:.1f} million {}", real / 1e6, things);
+  if (count >= 1000) return fmt::format("{},{:03} {}", count / 1000, count % 1000, things);
+  return fmt::format("{} {}", count, things);
+}
+
+std::string size_in_words(std::uint64_t bytes) {
+  if (bytes < 1024) return fmt::format("{} B", bytes);
+  double size = static_cast<double>(bytes) / 1024;
+  std::size_t unit = 0;
+  for (; size >= 1023.95 && unit < 3; ++unit) size /= 1024;
+  return fmt::format("{:.1f} {}iB", size, "KMGT"[unit]);
+}
+
+std::string time_in_words(std::chrono::milliseconds time) {
+  const std::int64_t ms = time.count(), s = ms / 1000;
+  if (s == 0) return fmt::format("{} ms", ms);
+  if (s < 10 && ms % 1000 >= 100) return fmt::format("{}.{} s", s, ms % 1000 / 100);
+  if (s < 120) return fmt::format("{} s", s);
+  if (s < 2 * 3600) return fmt::format("{} min", s / 60);
+  if (s < 48 * 3600) return fmt::format("{} h", s / 3600);
+  return fmt::format("{} days", s / 86400);
+}
+
+std::string without_spaces(std::string text) {
+  std::erase(text, ' ');
+  return text;
+}
+
+std::string utc_time(std::int64_t microseconds) {
+  const std::time_t seconds = microseconds / 1'000'000;
+  std::tm parts{};
+  char text[40];
+  if (microseconds == 0 || !::gmtime_r(&seconds, &parts)) return {};
+  return {text, std::strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &parts)};
+}
+
+std::optional<std::uint64_t> parse_number(std::string_view text) {
+  std::uint64_t number = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+  if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
+  return number;
+}
+
+std::optional<std::chrono::milliseconds> parse_time(std::string_view text) {
+  if (text == "0") return std::chrono::milliseconds(0);
+  constexpr std::pair<std::string_view, double> units[] = {
+      {"ms", 1}, {"min", 60e3}, {"s", 1e3}, {"m", 60e3}, {"h", 3600e3}};
+  double total = 0;
+  do {
+    double number = 0;
+    const auto [end, error] =
+        std::from_chars(text.data(), text.data() + text.size(), number, std::chars_format::fixed);
+    if (error != std::errc() || !(number >= 0)) return std::nullopt;
+    text.remove_prefix(static_cast<std::size_t>(end - text.data()));
+    if (text.starts_with(' ')) text.remove_prefix(1);
+    const auto* const unit = std::find_if(std::begin(units), std::end(units),
+                                          [&](const auto& u) { return text.starts_with(u.first); });
+    if (unit == std::end(units)) return std::nullopt;
+    text.remove_prefix(unit->first.size());
+    total += number * unit->second;
+  } while (!text.empty());
+  if (total > 366 * 24 * 3600e3) return std::nullopt;
+  return std::chrono::milliseconds(std::llround(total));
+}
+
+std::string progress_line(std::string_view label, std::uint64_t done, std::uint64_t total, bool bytes,
+                          std::size_t columns) {
+  const auto amount = [bytes](std::uint64_t n) { return bytes ? size_in_words(n) : counted(n, "key"); };
+  std::string line = fmt::format("{}  {}", label, amount(done));
+  if (total != 0) {
+    constexpr std::size_t width = 24;
+    const double share = std::min(1.0, static_cast<double>(done) / static_cast<double>(total));
+    line = fmt::format("{} [{:<{}}] {:3}%  {} of {}", label,
+                       std::string(static_cast<std::size_t>(share * width), '#'), width,
+                       static_cast<int>(share * 100), amount(done), amount(total));
+  }
+  // A line that reaches the last column wraps, and the next one wouldn't replace it.
+  return line.substr(0, std::max<std::size_t>(columns, 2) - 1);
+}
+
+}  // namespace confman::cli

@@ -1,0 +1,131 @@
+// The one file that includes CLI11, which is slow to compile. CLI11 reads the flags. It gets no positional
+// arguments to fill, since it would split a value such as [1,2] and take a value such as "status" for a
+// command.
+#include <fmt/core.h>
+
+#include <CLI/App.hpp>
+#include <CLI/Config.hpp>
+#include <CLI/Formatter.hpp>
+#include <algorithm>
+
+#include "exit_code.hpp"
+#include "invocation.hpp"
+#include "text.hpp"
+
+namespace confman::cli {
+namespace {
+
+// Stands for the program itself, where no command is given.
+constexpr command_usage no_command{"", "", "version", "", "", ""};
+
+std::string see_help(const command_usage& command) {
+  return fmt::format("See `confman {}{}--help`", command.name, command.name.empty() ? "" : " ");
+}
+
+[[noreturn]] void refuse_command(const command_usage& parent, const std::string& typed) {
+  if (typed == "restore")
+    wrong_usage(
+        "a backup is restored where a member starts, by the program that embeds the map: see "
+        "confman::restore(), or --restore of confmand");
+  const std::string_view meant = meant_command(parent.name, typed);
+  const std::string before = parent.name.empty() ? "" : std::string(parent.name) + ' ';
+  wrong_usage(
+      fmt::format("there is no command `{}{}`. {}", before, excerpt(typed),
+                  meant.empty() ? see_help(parent) : fmt::format("Did you mean `{}{}`?", before, meant)));
+}
+
+[[noreturn]] void refuse_flag(const command_usage& command, const std::string& spelled) {
+  const std::string flag = spelled.substr(0, spelled.find('='));
+  std::vector<std::string_view> names;
+  for (const flag_usage* f : command.all_flags()) names.push_back(f->name);
+  const std::string_view bare =
+      std::string_view(flag).substr(std::min(flag.find_first_not_of('-'), flag.size()));
+  std::string_view meant = bare.size() > 1 ? nearest(bare, names) : "";
+  if (bare == "endpoints" || bare == "endpoint" || bare == "host" || bare == "server") meant = "address";
+  std::string advice = see_help(command);
+  if (command.name == "put") advice = "A value that begins with - goes after --. " + advice;
+  if (command.name == "lock") advice = "The command goes after --. " + advice;
+  if (!meant.empty()) advice = fmt::format("Did you mean --{}?", meant);
+  wrong_usage(fmt::format("{} has no flag {}. {}", command.name.empty() ? "confman" : command.name,
+                          excerpt(flag), advice));
+}
+
+// Reads the flags among `words` into `asked`, and leaves the rest as its arguments.
+void read_flags(const command_usage& command, std::vector<std::string> words, invocation& asked) {
+  CLI::App app;
+  app.set_help_flag();
+  app.allow_extras();
+  std::vector<std::pair<const flag_usage*, CLI::Option*>> options;
+  for (const flag_usage* f : command.all_flags()) {
+    const std::string names =
+        fmt::format("--{}", f->name) + (f->letter ? std::string{',', '-', f->letter} : "");
+    // --yes=no must not mean yes.
+    options.emplace_back(f, f->value.empty() ? app.add_flag(names)->disable_flag_override()
+                                             : app.add_option(names)->take_last());
+  }
+  std::reverse(words.begin(), words.end());
+  try {
+    app.parse(words);
+  } catch (const CLI::ParseError& error) {
+    wrong_usage(fmt::format("{}. {}", error.what(), see_help(command)));
+  }
+  for (const auto& [f, option] : options)
+    if (option->count() != 0) asked.flags[std::string(f->name)] = option->results().back();
+  asked.arguments = app.remaining();
+  for (const std::string& w : asked.arguments)
+    if (w.size() > 1 && w[0] == '-' && (w[1] < '0' || w[1] > '9')) refuse_flag(command, w);
+}
+
+void check_count(const command_usage& command, const std::vector<std::string>& arguments) {
+  const std::string usage = fmt::format("Usage: confman {} {}", command.name, command.arguments);
+  if (arguments.size() < command.least_arguments()) {
+    const std::string_view example = split(command.examples, '\n').front();
+    wrong_usage(fmt::format("{} is missing. {}, as in: confman {}", command.argument(arguments.size()), usage,
+                            example));
+  }
+  if (arguments.size() > command.most_arguments())
+    wrong_usage(fmt::format("{} is one argument too many; what has spaces needs quotes. {}",
+                            excerpt(arguments[command.most_arguments()]), usage));
+}
+
+}  // namespace
+
+invocation parse_arguments(const std::vector<std::string>& words, const environment& variable) {
+  if (!words.empty() && (words[0] == "help" || words[0] == "version")) {
+    std::vector<std::string> as_flag(words.begin() + 1, words.end());
+    as_flag.push_back("--" + words[0]);
+    return parse_arguments(as_flag, variable);
+  }
+  command_words found = find_command_words(words);
+  const command_usage& command = found.command ? *found.command : no_command;
+  if (command.name == "members" && !found.arguments.empty() && found.arguments[0] == "list")
+    found.rest.erase(std::find(found.rest.begin(), found.rest.end(), "list"));
+  else if (!found.arguments.empty() && !commands_below(command.name).empty())
+    refuse_command(command, found.arguments[0]);
+  if (found.open_flag)
+    wrong_usage(fmt::format("--{} needs a value: {}", found.open_flag->name, found.open_flag->value));
+
+  const auto dashes = std::find(found.rest.begin(), found.rest.end(), "--");
+  std::vector<std::string> before;
+  for (auto w = found.rest.begin(); w != dashes; ++w) {
+    // After "--comment=" CLI11 would take the next word for the value.
+    const bool empty_value = w->ends_with('=') && find_flag(w->substr(0, w->size() - 1));
+    before.push_back(empty_value ? w->substr(0, w->size() - 1) : *w);
+    if (empty_value) before.emplace_back();
+  }
+  invocation asked;
+  asked.command = found.command;
+  read_flags(command, std::move(before), asked);
+  if (dashes != found.rest.end()) {
+    asked.dashes = asked.arguments.size();
+    asked.arguments.insert(asked.arguments.end(), dashes + 1, found.rest.end());
+  }
+  for (const flag_usage* f : command.all_flags()) {
+    const char* const value = f->variable.empty() ? nullptr : variable(std::string(f->variable).c_str());
+    if (value && *value) asked.flags.emplace(f->name, value);  // doesn't replace a flag that was given
+  }
+  if (found.command && !asked.has("help")) check_count(command, asked.arguments);
+  return asked;
+}
+
+}  // namespace confman::cli

@@ -1,0 +1,25 @@
+// Reads a backup as a restore would, without a cluster.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string>
+
+#include "confman/core/snapshot_meta.hpp"
+#include "confman/error.hpp"
+
+namespace confman::cli {
+
+struct backup_contents {
+  snapshot_meta meta;
+  std::uint64_t bytes = 0;
+  std::uint64_t keys = 0;
+};
+
+// Checks every block and builds the state, which takes as much memory as it does in a member. Calls
+// progress(done, total) in bytes; without that function it reads the file's ends alone, and counts no keys.
+// Errors: snapshot_damaged, format_unsupported; the system's codes.
+[[nodiscard]] result<backup_contents> read_backup(
+    const std::string& path, const std::function<void(std::uint64_t, std::uint64_t)>& progress);
+
+}  // namespace confman::cli

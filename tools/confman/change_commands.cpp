@@ -1,0 +1,153 @@
+// watch, history, diff and rollback.
+#include <fmt/core.h>
+
+#include <future>
+#include <limits>
+
+#include "commands.hpp"
+#include "exit_code.hpp"
+#include "terminal.hpp"
+#include "text.hpp"
+#include "views.hpp"
+#include "writer.hpp"
+
+namespace confman::cli {
+namespace {
+
+using namespace std::chrono_literals;
+
+// Prints on the client's thread, so that a slow reader holds the member's stream back.
+class watch_printer {
+ public:
+  explicit watch_printer(const invocation& asked)
+      : left_(asked.number("count").value_or(std::numeric_limits<std::uint64_t>::max())),
+        values_(!asked.has("keys-only")),
+        json_(asked.has("json")) {
+    if (left_ == 0) wrong_usage("--count must be 1 or more");
+  }
+
+  void on_changes(const std::vector<key_change>& changes, bool some_missing) {
+    try {
+      if (left_ == 0) return;
+      if (some_missing)
+        tell(
+            "confman: the member doesn't know each change of that time any more: what follows is how the "
+            "keys "
+            "are now. Values in between are missing, and erased keys may be");
+      std::string lines;
+      for (auto c = changes.begin(); c != changes.end() && left_ != 0; ++c, --left_) {
+        lines += event_view(*c, values_, json_);
+        last_ = std::max(last_, c->made.revision);
+      }
+      print(lines);
+      if (left_ == 0) ended_.set_value();
+    } catch (const std::exception&) {
+      left_ = 0;
+      ended_.set_exception(std::current_exception());
+    }
+  }
+  void on_end(failure why) {
+    if (std::exchange(left_, 0) == 0) return;
+    if (last_ != 0) why.what += fmt::format(". To go on: --after {}", last_);
+    ended_.set_exception(std::make_exception_ptr(command_error(why)));
+  }
+  [[nodiscard]] std::future<void> end() { return ended_.get_future(); }
+
+ private:
+  std::uint64_t left_;  // 0: it has ended
+  const bool values_, json_;
+  std::uint64_t last_ = 0;
+  std::promise<void> ended_;
+};
+
+// A directory that was typed without its slash would just seem quiet.
+void mention_directory(cluster& in, const std::string& key) {
+  if (!key.ends_with('/') && in.has_keys_below(key + '/'))
+    tell(fmt::format("confman: {} is one key; for the keys below it write {}", word(key), word(key + '/')));
+}
+
+}  // namespace
+
+void run_watch(const invocation& asked) {
+  watch_options what;
+  for (const std::string& name : asked.arguments)
+    (name.ends_with('/') ? what.prefixes : what.keys).push_back(checked_key(name));
+  what.after = asked.number("after");
+  const auto printer = std::make_shared<watch_printer>(asked);
+  std::future<void> ended = printer->end();
+  cluster in(asked);
+  for (const std::string& key : what.keys) mention_directory(in, key);
+  const std::uint64_t after = in.watch(what, {[printer](const auto& changes, bool some_missing) {
+                                                printer->on_changes(changes, some_missing);
+                                              },
+                                              [printer](const failure& why) { printer->on_end(why); }});
+  tell(fmt::format("watching after revision {}", after));
+  while (ended.wait_for(100ms) != std::future_status::ready) end_if_output_is_closed();
+  ended.get();
+}
+
+void run_history(const invocation& asked) {
+  const std::string key = checked_key(asked.arguments[0]);
+  const std::optional<std::uint64_t> limit = asked.number("limit");
+  cluster in(asked);
+  std::vector<key_change> changes;
+  try {
+    changes = in.history(key);
+  } catch (const command_error& error) {
+    if (error.code() != exit_code::no) throw;
+    throw command_error(exit_code::no, fmt::format("{}. `confman get {} --json` shows who wrote last",
+                                                   error.what(), word(key)));
+  }
+  const std::uint64_t oldest = in.oldest_revision();
+  // The key itself remembers its last write, however long ago that was.
+  const std::optional<item> now = changes.empty() ? in.get(key) : std::nullopt;
+  if (now) changes.push_back({key, std::nullopt, now->value, 0, now->written});
+  if (changes.empty()) {
+    const std::string directory = key.ends_with('/') ? key : key + '/';
+    throw command_error(
+        exit_code::no,
+        in.has_keys_below(directory)
+            ? fmt::format("history is of one key; for a directory: `confman diff {}`", word(directory))
+            : fmt::format("there has been no key {} since revision {}", word(key), oldest));
+  }
+  if (limit && *limit < changes.size())
+    changes.erase(changes.begin(), changes.end() - static_cast<std::ptrdiff_t>(*limit));
+  print(history_view(changes, oldest, asked.has("json")));
+  if (oldest > 1 && !asked.has("json"))
+    tell(fmt::format("the member remembers the changes after revision {}", oldest));
+}
+
+void run_diff(const invocation& asked) {
+  const std::string key = checked_key(asked.arguments[0]);
+  const auto given = [&](std::size_t index, std::string_view name) {
+    return index < asked.arguments.size() ? std::optional(checked_number(asked.arguments[index], name))
+                                          : std::nullopt;
+  };
+  const std::optional<std::uint64_t> given_from = given(1, "FROM"), given_to = given(2, "TO");
+  cluster in(asked);
+  const std::uint64_t to = given_to ? *given_to : in.revision(key);
+  const std::uint64_t from = given_from ? *given_from : std::min(in.oldest_revision(), to);
+  const std::vector<key_change> changes = in.diff(key, from, to);
+  print(diff_view(changes, from, to, asked.has("json")));
+  if (changes.empty()) mention_directory(in, key);
+  if (!asked.has("json") && (changes.empty() || !given_from))
+    tell(fmt::format("{} between revisions {} and {}", changes.empty() ? "nothing differs" : "this differs",
+                     from, to));
+}
+
+void run_rollback(const invocation& asked) {
+  const std::string key = checked_key(asked.arguments[0]);
+  const std::uint64_t revision = checked_number(asked.arguments[1], "REVISION");
+  cluster in(asked);
+  invocation explained = asked;
+  explained.flags.emplace("comment", fmt::format("rollback to revision {}", revision));
+  writer out(in, explained);
+  const plan changes = plan_rollback(in.diff(key, revision, in.revision(key)));
+  if (changes.empty() && !key.ends_with('/') && !in.get(key))
+    throw command_error(exit_code::no,
+                        fmt::format("there is no key {}, then or now; a directory is written {}", word(key),
+                                    word(key + '/')));
+  out.propose(changes);
+}
+
+}  // namespace confman::cli

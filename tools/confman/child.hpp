@@ -1,0 +1,33 @@
+// The command that `confman lock` runs.
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace confman::cli {
+
+// Call it before any thread starts: from then on signals wait for the functions below, on this thread.
+void hold_signals();
+// A signal that has come and would have ended this process.
+[[nodiscard]] std::optional<int> take_signal();
+
+enum class permission {
+  granted,
+  ending,  // the command gets SIGTERM
+  gone,    // SIGKILL
+};
+
+struct child_end {
+  int status = 0;  // as a shell has it: 128 and the signal's number, 127 if there is no such program
+  bool ended_by_us = false;
+};
+
+// Runs the command with `variables` ("NAME=value") added to its environment, and passes signals on. Asks
+// may_run() every few milliseconds. What it says then holds for all that the command has started, too.
+[[nodiscard]] child_end run_child(const std::vector<std::string>& command,
+                                  const std::vector<std::string>& variables,
+                                  const std::function<permission()>& may_run);
+
+}  // namespace confman::cli

@@ -1,0 +1,300 @@
+#include "cluster.hpp"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <future>
+#include <set>
+
+#include "confman/client.hpp"
+#include "exit_code.hpp"
+#include "text.hpp"
+#if defined(CONFMAN_CLI_TLS)
+#include "confman/tls.hpp"
+#endif
+
+namespace confman::cli {
+namespace {
+
+using namespace std::chrono_literals;
+
+std::shared_ptr<security> security_of(const invocation& asked) {
+  if (!asked.has("ca") && !asked.has("cert") && !asked.has("key")) return nullptr;
+#if defined(CONFMAN_CLI_TLS)
+  if (!asked.has("ca") || !asked.has("cert"))
+    wrong_usage("TLS needs --ca and --cert, and --key unless the key is in the certificate's file");
+  return value_of(load_tls({.certificate = asked.text("cert"),
+                            .key = asked.text(asked.has("key") ? "key" : "cert"),
+                            .authority = asked.text("ca")}));
+#else
+  wrong_usage(
+      "this confman was built without TLS, so it can't use --ca, --cert and --key or their variables: "
+      "build it with -DCONFMAN_TLS=ON");
+#endif
+}
+
+client_options options_of(const invocation& asked) {
+  client_options o;
+  o.addresses = asked.addresses();
+  o.cluster = asked.text("cluster");
+  o.tls = security_of(asked);
+  o.request_timeout = asked.time("timeout").value_or(o.request_timeout);
+  if (o.request_timeout < 10ms || o.request_timeout > 1h)
+    wrong_usage("--timeout must be between 10ms and 1h");
+  o.connect_timeout = std::min(o.connect_timeout, o.request_timeout);
+  o.session_time_to_live = std::max(o.session_time_to_live, 2 * o.request_timeout);
+  require_success(validate(o));
+  return o;
+}
+
+item item_of(const map_entry& e) {
+  return {std::string(e.key()),
+          std::string(e.value()),
+          e.value().size(),
+          {e.modify_revision(), e.timestamp(), std::string(e.actor()), std::string(e.comment())},
+          e.create_revision(),
+          e.owner() != 0};
+}
+
+std::optional<item> item_of(const std::optional<map_entry>& e) {
+  return e ? std::optional(item_of(*e)) : std::nullopt;
+}
+
+std::vector<key_change> changes_of(const std::vector<change>& changes) {
+  std::vector<key_change> all;
+  for (const change& c : changes) {
+    key_change& one = all.emplace_back(key_change{std::string(c.key())});
+    (c.kind == change_kind::put ? one.after : one.before) = c.entry.value();
+    one.made = {c.revision(), c.timestamp(), std::string(c.actor()), std::string(c.comment())};
+  }
+  return all;
+}
+
+key_change change_of(const difference& d) {
+  key_change one{std::string(d.key())};
+  if (d.before) one.before = d.before.value(), one.before_revision = d.before.modify_revision();
+  if (d.after) one.after = d.after.value();
+  const map_entry& last = d.after ? d.after : d.erasure;
+  one.made = {last ? last.modify_revision() : 0, d.timestamp(), std::string(d.actor()),
+              std::string(d.comment())};
+  one.owned = (d.before && d.before.owner() != 0) || (d.after && d.after.owner() != 0);
+  return one;
+}
+
+std::vector<member_report> ask_each(client& through, const std::set<std::string>& addresses,
+                                    std::optional<std::uint64_t> hash_at = {}) {
+  std::vector<std::future<member_report>> waiting;
+  for (const std::string& address : addresses)
+    waiting.push_back(std::async(std::launch::async, [&through, address, hash_at]() -> member_report {
+      const result<member_status> s = through.status(address, hash_at);
+      if (!s) return {address, s.error()};
+      return {address, {}, s->node, s->cluster, s->build, s->state_hash, s->hash_revision, s->metrics};
+    }));
+  std::vector<member_report> reports;
+  for (auto& one : waiting) reports.push_back(one.get());
+  return reports;
+}
+
+// Hashes that differ say something only if they are of one revision. Members with a history can tell an
+// earlier one; the others may be at the same revision a moment later.
+void align_hashes(client& through, survey& all) {
+  for (int round = 0; round < 4; ++round) {
+    std::set<std::string> addresses;
+    std::set<std::uint64_t> hashes, revisions;
+    for (const node_id id : all.members().ids())
+      if (const member_report* r = all.answer_of(id))
+        addresses.insert(r->address), hashes.insert(r->state_hash), revisions.insert(r->hash_revision);
+    if (hashes.size() <= 1 || revisions.size() == 1) return;
+    const auto hash_at = round == 0 ? std::optional(*revisions.begin()) : std::nullopt;
+    for (const member_report& again : ask_each(through, addresses, hash_at))
+      for (member_report& r : all.reports)
+        if (r.address == again.address && !again.silent)
+          r.state_hash = again.state_hash, r.hash_revision = again.hash_revision;
+  }
+}
+
+}  // namespace
+
+struct cluster::state {
+  explicit state(const invocation& asked)
+      : addresses(asked.addresses()),
+        revision(asked.number("revision")),
+        freshness(asked.has("stale") ? local : linearizable),
+        through(options_of(asked)) {}
+
+  const std::vector<std::string> addresses;
+  const std::optional<std::uint64_t> revision;
+  const consistency freshness;
+  client through;
+  client_watch watch;
+  client_lock lock;
+};
+
+cluster::cluster(const invocation& asked) : state_(std::make_unique<state>(asked)) {}
+cluster::~cluster() = default;
+
+std::optional<item> cluster::get(const std::string& key) {
+  return state_->revision ? get_at(key, *state_->revision)
+                          : item_of(state_->through.get(key, state_->freshness));
+}
+
+std::optional<item> cluster::get_at(const std::string& key, std::uint64_t revision) {
+  return item_of(state_->through.get_at(key, revision));
+}
+
+key_list cluster::list(const list_request& what) {
+  key_list all;
+  const list_options how{.prefix = what.prefix,
+                         .limit = what.limit,
+                         .keys_only = !what.values,
+                         .one_level = what.one_level,
+                         .revision = state_->revision,
+                         .freshness = state_->freshness};
+  state_->through.list_pages(how, [&](const listing& page) {
+    if (what.progress && !all.items.empty()) what.progress(all.items.size());
+    all.revision = page.at.index.value();
+    for (std::size_t i = 0; i < page.entries.size(); ++i) {
+      all.items.push_back(item_of(page.entries[i]));
+      if (i < page.value_bytes.size()) all.items.back().size = page.value_bytes[i];
+    }
+    for (const std::string& name : page.directories) all.items.push_back({.key = name, .directory = true});
+    return true;
+  });
+  if (what.one_level)
+    std::sort(all.items.begin(), all.items.end(), [](const item& a, const item& b) { return a.key < b.key; });
+  return all;
+}
+
+bool cluster::has_keys_below(const std::string& directory) {
+  failure ignored;
+  const list_options first{.prefix = directory, .limit = 1, .keys_only = true, .freshness = local};
+  return !state_->through.list(first, ignored).entries.empty();
+}
+
+std::vector<key_change> cluster::history(const std::string& key) {
+  return changes_of(value_of(state_->through.history(key)));
+}
+
+std::vector<key_change> cluster::diff(const std::string& what, std::uint64_t from, std::uint64_t to) {
+  std::vector<key_change> all;
+  if (what.ends_with('/')) {
+    for (const difference& d : value_of(state_->through.diff(from, to, what))) all.push_back(change_of(d));
+    return all;
+  }
+  // As a prefix the key would name its neighbours, too, which the client's role may not allow.
+  const difference d{state_->through.get_at(what, from).value_or(map_entry()),
+                     state_->through.get_at(what, to).value_or(map_entry())};
+  const auto revision_of = [](const map_entry& e) { return e ? e.modify_revision() : 0; };
+  if (revision_of(d.before) != revision_of(d.after)) all.push_back(change_of(d));
+  return all;
+}
+
+std::uint64_t cluster::oldest_revision() {
+  return value_of(state_->through.oldest_revision());
+}
+
+std::uint64_t cluster::revision(const std::string& key) {
+  (void)state_->through.get(key);
+  return state_->through.seen().index.value();
+}
+
+written cluster::write(const std::string& key, const std::optional<std::string>& value,
+                       std::optional<std::uint64_t> if_revision) {
+  client& c = state_->through;
+  failure error;
+  const write_result done = !if_revision ? (value ? c.put(key, *value, error) : c.erase(key, error))
+                            : value      ? c.compare_exchange(key, *if_revision, *value, error)
+                                         : c.compare_erase(key, *if_revision, error);
+  return {error, done.revision, done.existed};
+}
+
+commit_result cluster::commit(const transaction& t, failure& error) {
+  return state_->through.commit(t, error);
+}
+
+std::uint64_t cluster::watch(watch_options what, watch_listener listener) {
+  state_->watch =
+      state_->through.watch(std::move(what), [listener = std::move(listener)](const watch_batch& batch) {
+        listener.on_changes(changes_of(batch.changes), batch.from_snapshot || batch.anew);
+        if (batch.error) listener.on_end(batch.error);
+      });
+  return value_of(state_->watch.wait_until_begun());
+}
+
+granted_lock cluster::lock(const std::string& key, const std::string& who,
+                           std::optional<std::chrono::milliseconds> wait,
+                           std::chrono::milliseconds time_to_live, const std::function<void()>& go_on) {
+  const auto answer = std::make_shared<std::promise<std::pair<std::error_code, client_lock>>>();
+  auto answered = answer->get_future();
+  state_->through.async_lock(key, lock_options{.time_to_live = time_to_live, .wait = wait, .who = who},
+                             [answer](std::error_code code, client_lock got) {
+                               answer->set_value({code, std::move(got)});
+                             });
+  while (answered.wait_for(20ms) != std::future_status::ready) go_on();
+  auto [code, got] = answered.get();
+  const failure why = state_->through.last_failure();
+  if (code) throw command_error(why.code == code ? why : failure(code, code.message()));
+  state_->lock = std::move(got);
+  return {state_->lock.fence(), std::string(state_->lock.key()), state_->lock.revision()};
+}
+
+bool cluster::lock_is_held(std::chrono::milliseconds margin) const {
+  return state_->lock.still_held(margin);
+}
+
+failure cluster::unlock() {
+  return state_->lock.release_and_wait();
+}
+
+std::optional<item> cluster::holder(const std::string& key) {
+  return item_of(state_->through.holder(key));
+}
+
+node_status cluster::overview() {
+  const node_status any = value_of(state_->through.status()).node;
+  if (!any.leader || any.leader == any.id) return any;
+  const result<member_status> leader = state_->through.status(any.leader);
+  return leader ? leader->node : any;
+}
+
+survey cluster::ask_all() {
+  survey all;
+  std::set<std::string> next(state_->addresses.begin(), state_->addresses.end());
+  // The first answers name the members; theirs may know of newer ones.
+  for (int round = 0; round < 3 && !next.empty(); ++round) {
+    for (member_report& r : ask_each(state_->through, next)) all.reports.push_back(std::move(r));
+    if (all.best().silent) {
+      const auto telling = std::find_if(all.reports.begin(), all.reports.end(), [](const member_report& r) {
+        return exit_code_of(r.silent.code) != exit_code::not_done;
+      });
+      if (telling != all.reports.end()) throw command_error(telling->silent);
+      std::vector<std::string> reasons;
+      for (const member_report& r : all.reports) reasons.push_back(r.silent.what);
+      throw command_error(failure(errc::unreachable, listed(reasons)));
+    }
+    next.clear();
+    for (const node_id id : all.members().ids())
+      if (!all.answer_of(id)) next.insert(all.members().find_member(id)->address);
+    for (const member_report& r : all.reports) next.erase(r.address);
+  }
+  align_hashes(state_->through, all);
+  all.now =
+      std::chrono::duration_cast<std::chrono::seconds>(std::chrono::system_clock::now().time_since_epoch());
+  return all;
+}
+
+void cluster::change_members(const member_change& change, bool force) {
+  require_success(force ? state_->through.change_members({change}, forced)
+                        : state_->through.change_members({change}));
+}
+
+void cluster::transfer_leadership(std::uint64_t to) {
+  require_success(state_->through.transfer_leadership(to));
+}
+
+void cluster::backup(const std::string& path,
+                     const std::function<void(std::uint64_t, std::uint64_t)>& progress) {
+  require_success(state_->through.backup(path, progress));
+}
+
+}  // namespace confman::cli

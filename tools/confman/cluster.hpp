@@ -1,0 +1,97 @@
+// The cluster, as the commands ask it. confman::client and Asio stay in cluster.cpp, which keeps the other
+// files quick to compile. A call that returns no failure throws it, as command_error or failure_exception.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "confman/core/joint_change.hpp"
+#include "confman/map/watch_options.hpp"
+#include "confman/transaction.hpp"
+#include "health.hpp"
+#include "invocation.hpp"
+#include "model.hpp"
+
+namespace confman::cli {
+
+struct list_request {
+  std::string prefix;
+  bool values = false;
+  bool one_level = false;
+  std::uint64_t limit = 0;  // 0: none
+  std::function<void(std::uint64_t keys)> progress{};
+};
+
+// How a write ended.
+struct written {
+  failure error{};
+  std::uint64_t revision = 0;
+  bool existed = true;  // of a plain erase
+};
+
+// Both run on another thread, and must not throw.
+struct watch_listener {
+  std::function<void(const std::vector<key_change>& changes, bool some_missing)> on_changes;
+  std::function<void(const failure&)> on_end;
+};
+
+struct granted_lock {
+  std::uint64_t fence = 0;
+  std::string place;  // the key that stands for it, and its revision
+  std::uint64_t revision = 0;
+};
+
+class cluster {
+ public:
+  // Connects to nothing yet. Reads obey the flags --revision and --stale.
+  explicit cluster(const invocation& asked);
+  ~cluster();
+
+  [[nodiscard]] std::optional<item> get(const std::string& key);
+  [[nodiscard]] std::optional<item> get_at(const std::string& key, std::uint64_t revision);
+  [[nodiscard]] key_list list(const list_request& what);
+  // False also if that can't be found out: it serves hints.
+  [[nodiscard]] bool has_keys_below(const std::string& directory);
+
+  [[nodiscard]] std::vector<key_change> history(const std::string& key);
+  // Of one key, or of the keys below a directory.
+  [[nodiscard]] std::vector<key_change> diff(const std::string& what, std::uint64_t from, std::uint64_t to);
+  [[nodiscard]] std::uint64_t oldest_revision();
+  // The newest; `key` is any that the client may read.
+  [[nodiscard]] std::uint64_t revision(const std::string& key);
+
+  // Without a transaction. No value: erase.
+  [[nodiscard]] written write(const std::string& key, const std::optional<std::string>& value,
+                              std::optional<std::uint64_t> if_revision);
+  [[nodiscard]] commit_result commit(const transaction& t, failure& error);
+
+  // Returns the revision after which the listener is told of changes, until this object is destroyed.
+  std::uint64_t watch(watch_options what, watch_listener listener);
+
+  // Calls go_on() again and again while it waits; what that throws ends the wait. One lock at a time.
+  [[nodiscard]] granted_lock lock(const std::string& key, const std::string& who,
+                                  std::optional<std::chrono::milliseconds> wait,
+                                  std::chrono::milliseconds time_to_live, const std::function<void()>& go_on);
+  [[nodiscard]] bool lock_is_held(std::chrono::milliseconds margin) const;
+  [[nodiscard]] failure unlock();
+  [[nodiscard]] std::optional<item> holder(const std::string& key);
+
+  // What the leader says of itself, or else any member.
+  [[nodiscard]] node_status overview();
+  // Asks all members, side by side.
+  [[nodiscard]] survey ask_all();
+  void change_members(const member_change& change, bool force);
+  void transfer_leadership(std::uint64_t to);
+  void backup(const std::string& path, const std::function<void(std::uint64_t, std::uint64_t)>& progress);
+
+ private:
+  struct state;
+  std::unique_ptr<state> state_;
+};
+
+}  // namespace confman::cli

@@ -1,0 +1,32 @@
+// The commands. Each returns when it is done, and throws command_error or failure_exception otherwise.
+#pragma once
+
+#include "invocation.hpp"
+
+namespace confman::cli {
+
+// key_commands.cpp
+void run_get(const invocation& asked);
+void run_put(const invocation& asked);
+void run_erase(const invocation& asked);
+void run_ls(const invocation& asked);
+void run_tree(const invocation& asked);
+void run_txn(const invocation& asked);
+// change_commands.cpp
+void run_watch(const invocation& asked);
+void run_history(const invocation& asked);
+void run_diff(const invocation& asked);
+void run_rollback(const invocation& asked);
+// file_commands.cpp
+void run_import(const invocation& asked);
+void run_export(const invocation& asked);
+void run_backup(const invocation& asked);
+// lock_command.cpp; returns the exit status of the user's command
+[[nodiscard]] int run_lock(const invocation& asked);
+// member_commands.cpp
+void run_status(const invocation& asked);
+void run_check(const invocation& asked);
+void run_members(const invocation& asked);  // and the commands below it
+void run_leader(const invocation& asked);
+
+}  // namespace confman::cli

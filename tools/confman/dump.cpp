@@ -1,0 +1,109 @@
+#include "dump.hpp"
+
+#include <fmt/core.h>
+#include <rapidjson/document.h>
+#include <rapidjson/error/en.h>
+
+#include <map>
+
+#include "confman/map/limits.hpp"
+#include "exit_code.hpp"
+#include "json.hpp"
+#include "text.hpp"
+
+namespace confman::cli {
+namespace {
+
+std::string bytes_in(const rapidjson::Value& line, const std::string& name) {
+  const auto plain = line.FindMember(name.c_str()), coded = line.FindMember((name + "_base64").c_str());
+  if ((plain == line.MemberEnd()) == (coded == line.MemberEnd()))
+    wrong_usage(fmt::format("the line needs either \"{0}\" or \"{0}_base64\"", name));
+  const rapidjson::Value& value = (plain != line.MemberEnd() ? plain : coded)->value;
+  if (!value.IsString()) wrong_usage(fmt::format("\"{}\" must be a string: put it in double quotes", name));
+  std::string text(value.GetString(), value.GetStringLength());
+  if (plain != line.MemberEnd()) return text;
+  std::optional<std::string> bytes = from_base64(text);
+  if (!bytes) wrong_usage(fmt::format("\"{}_base64\" isn't base64", name));
+  return *std::move(bytes);
+}
+
+class dump_reader {
+ public:
+  void read(std::string_view text) {
+    rapidjson::Document line;
+    line.Parse<rapidjson::kParseIterativeFlag | rapidjson::kParseValidateEncodingFlag>(text.data(),
+                                                                                       text.size());
+    if (line.HasParseError())
+      wrong_usage(fmt::format("not JSON at byte {}: {} A dump has one object on each line",
+                              line.GetErrorOffset() + 1, rapidjson::GetParseError_En(line.GetParseError())));
+    if (!line.IsObject()) wrong_usage("a dump has one JSON object on each line");
+    if (ended_) wrong_usage("there is more after the end of the dump: import one dump at a time");
+    if (directory_.empty()) return read_head(line);
+    ended_ = line.HasMember("end");
+    if (ended_) return;
+    std::string key = bytes_in(line, "key"), value = bytes_in(line, "value");
+    if (line.MemberCount() != 2) wrong_usage("the line has more than one key and one value");
+    require_success(validate_key(key));
+    if (!key.starts_with(directory_))
+      wrong_usage(
+          fmt::format("{} isn't below {}, the directory in the first line", word(key), word(directory_)));
+    if (!entries_.emplace(key, std::move(value)).second)
+      wrong_usage(word(key) + " is there twice: remove one");
+  }
+
+  files::file_tree finish() {
+    if (!ended_)
+      wrong_usage("the dump was cut off: its last line, {\"end\":true}, is missing. Export it again");
+    files::file_tree tree{{}, directory_};
+    for (auto& [key, value] : entries_) tree.entries.push_back({key, std::move(value)});
+    return tree;
+  }
+
+ private:
+  void read_head(const rapidjson::Value& line) {
+    const auto version = line.FindMember("confman_dump");
+    if (version == line.MemberEnd())
+      wrong_usage("this isn't a dump that `confman export` wrote: see --format");
+    if (!version->value.IsInt() || version->value.GetInt() != 1)
+      wrong_usage("a newer confman has written this dump: import it with that version");
+    directory_ = bytes_in(line, "directory");
+    if (!directory_.starts_with('/') || !directory_.ends_with('/'))
+      wrong_usage("the directory must begin and end with a /");
+  }
+
+  std::string directory_;
+  std::map<std::string, std::string> entries_;
+  bool ended_ = false;
+};
+
+}  // namespace
+
+std::string to_dump(const files::file_tree& tree) {
+  std::string all = json_line().number("confman_dump", 1).bytes("directory", tree.prefix).finish();
+  for (const files::file_entry& entry : tree.entries)
+    all += json_line().bytes("key", entry.key).bytes("value", entry.value).finish();
+  return all += json_line().boolean("end", true).finish();
+}
+
+bool is_dump(std::string_view text) {
+  text = without_mark(text);
+  text.remove_prefix(std::min(text.find_first_not_of("{ \t\r\n"), text.size()));
+  return text.starts_with("\"confman_dump\"");
+}
+
+result<files::file_tree> from_dump(std::string_view text, std::string_view name) {
+  dump_reader reader;
+  std::size_t number = 0;
+  try {
+    for (text = without_mark(text); !text.empty();) {
+      ++number;
+      const std::string_view line = take_line(text);
+      if (line.find_first_not_of(" \t") != std::string_view::npos) reader.read(line);
+    }
+    return reader.finish();
+  } catch (const command_error& error) {
+    return failure(errc::bad_option, fmt::format("{}:{}: {}", name, number, error.what()));
+  }
+}
+
+}  // namespace confman::cli

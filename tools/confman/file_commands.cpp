@@ -1,0 +1,148 @@
+// import, export and backup.
+#include <fmt/core.h>
+#include <sys/stat.h>
+
+#include <filesystem>
+
+#include "amounts.hpp"
+#include "backup_file.hpp"
+#include "commands.hpp"
+#include "confman/files/read_file.hpp"
+#include "confman/files/write_file.hpp"
+#include "dump.hpp"
+#include "exit_code.hpp"
+#include "json.hpp"
+#include "terminal.hpp"
+#include "text.hpp"
+#include "writer.hpp"
+
+namespace confman::cli {
+namespace {
+
+using files::file_format;
+
+constexpr std::size_t most_file_bytes = std::size_t{2} << 30;
+constexpr std::size_t most_file_keys = 5'000'000;
+
+// Nothing: --format isn't there, or says dump.
+std::optional<file_format> format_of(const invocation& asked) {
+  constexpr std::pair<std::string_view, file_format> formats[] = {
+      {"json", file_format::json}, {"yaml", file_format::yaml},
+      {"yml", file_format::yaml},  {"toml", file_format::toml},
+      {"env", file_format::env},   {"properties", file_format::properties},
+      {"ini", file_format::ini},   {"directory", file_format::directory}};
+  if (!asked.has("format") || asked.text("format") == "dump") return std::nullopt;
+  for (const auto& [name, format] : formats)
+    if (asked.text("format") == name) return format;
+  wrong_usage(
+      fmt::format("there is no format {}: write one of {}", excerpt(asked.text("format")), format_names));
+}
+
+// The library speaks of its options, and the user has flags.
+[[noreturn]] void refuse_file(failure why) {
+  for (const std::string_view option : {"format", "encoding"}) {
+    const std::string theirs = fmt::format("the option `{}`", option);
+    if (const std::size_t at = why.what.find(theirs); at != std::string::npos)
+      why.what.replace(at, theirs.size(), fmt::format("--{}", option));
+  }
+  if (why.code == std::errc::not_supported)
+    throw command_error(exit_code::no, why.what + ". Nothing was written; --format dump holds everything");
+  throw command_error(why);
+}
+
+files::file_tree read_tree(const invocation& asked) {
+  const std::string& path = asked.arguments[0];
+  const files::read_options how{asked.directory(1), format_of(asked), asked.text("encoding"),
+                                input_name(path),   most_file_bytes,  most_file_keys};
+  std::error_code ignored;
+  const bool folder = path != "-" && std::filesystem::is_directory(path, ignored);
+  const bool stream = path == "-" || !(folder || std::filesystem::is_regular_file(path, ignored));
+  const std::string text = folder ? "" : read_input(path, most_file_bytes);
+  if (is_dump(text) || asked.text("format") == "dump") {
+    files::file_tree tree = value_of(from_dump(text, how.name));
+    return asked.arguments.size() == 2 ? moved_to(std::move(tree), how.prefix) : tree;
+  }
+  if (stream && !how.format)
+    wrong_usage(how.name + (text.empty()
+                                ? " is empty"
+                                : " is no dump, and has no name that tells its format: add --format"));
+  if (asked.has("prune") && asked.arguments.size() == 1)
+    wrong_usage(
+        "--prune erases what the file lacks: name the DIRECTORY that the file stands for, even if it is /");
+  result<files::file_tree> tree =
+      stream ? files::from_text(text, *how.format, how) : files::read_file(path, how);
+  if (!tree) refuse_file(tree.error());
+  return *std::move(tree);
+}
+
+key_list read_keys(cluster& in, const std::string& directory) {
+  progress_bar bar("reading", progress_bar::unit::keys);
+  return in.list(
+      {.prefix = directory, .values = true, .progress = [&](std::uint64_t keys) { bar.show(keys, 0); }});
+}
+
+}  // namespace
+
+void run_import(const invocation& asked) {
+  cluster in(asked);
+  invocation explained = asked;
+  const std::string file = std::filesystem::path(input_name(asked.arguments[0])).filename().string();
+  explained.flags.emplace("comment", file.empty() ? "import" : "import of " + excerpt(file));
+  writer out(in, explained);
+  files::file_tree wanted = read_tree(asked);
+  std::vector<item> current = read_keys(in, wanted.prefix).items;
+  out.propose(plan_import(std::move(current), std::move(wanted), asked.has("prune")));
+}
+
+void run_export(const invocation& asked) {
+  const std::string path = asked.text("output") == "-" ? "" : asked.text("output");
+  const std::optional<file_format> format = format_of(asked);
+  const bool dump =
+      asked.has("format") ? !format : path.empty() || path.ends_with(".dump") || path.ends_with(".jsonl");
+  if (format == file_format::directory && path.empty())
+    wrong_usage("--format directory needs --output FOLDER");
+  files::file_tree tree{{}, asked.directory(0)};
+  cluster in(asked);
+  key_list all = read_keys(in, tree.prefix);
+  for (item& one : all.items)
+    if (!one.owned) tree.entries.push_back({std::move(one.key), std::move(one.value)});
+  if (tree.entries.size() != all.items.size())
+    tell(fmt::format("confman: leaving out {} of locks and announcements, which go with their processes",
+                     counted(all.items.size() - tree.entries.size(), "key")));
+  // A mistyped name must not give a file that erases everything when it is imported with --prune.
+  if (tree.entries.empty() && tree.prefix != "/")
+    throw command_error(exit_code::no, "there are no keys below " + word(tree.prefix));
+  if (path.empty()) {
+    const result<std::string> text = dump ? to_dump(tree) : files::to_text(tree, *format);
+    if (!text) refuse_file(text.error());
+    return print(*text);
+  }
+  if (dump)
+    replace_file(path, to_dump(tree));
+  else if (const failure why = files::write_file(path, tree, {format}))
+    refuse_file(why);
+  print(asked.has("json") ? json_line()
+                                .text("file", path)
+                                .number("keys", tree.entries.size())
+                                .number("revision", all.revision)
+                                .finish()
+                          : fmt::format("{}: {} of revision {}\n", phrase(path),
+                                        counted(tree.entries.size(), "key"), all.revision));
+}
+
+void run_backup(const invocation& asked) {
+  const std::string& path = asked.arguments[0];
+  if (path == "-") wrong_usage("a backup is verified before it gets its name, so it needs a file");
+  ::umask(077);  // it holds every value
+  {
+    progress_bar bar("backup", progress_bar::unit::bytes);
+    cluster(asked).backup(path, [&](std::uint64_t done, std::uint64_t total) { bar.show(done, total); });
+  }
+  const backup_contents made = value_of(read_backup(path, nullptr));
+  const std::uint64_t revision = made.meta.at.index.value();
+  print(asked.has("json")
+            ? json_line().text("file", path).number("bytes", made.bytes).number("revision", revision).finish()
+            : fmt::format("{}: {} of revision {}\n", phrase(path), size_in_words(made.bytes), revision));
+}
+
+}  // namespace confman::cli

@@ -1,0 +1,309 @@
+#include "health.hpp"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <map>
+#include <tuple>
+
+#include "amounts.hpp"
+#include "text.hpp"
+
+namespace confman::cli {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr auto slow_sync = 100ms;
+constexpr std::uint64_t least_slow_syncs = 5;  // a young member's first few say nothing
+constexpr auto long_lag = 5s;
+constexpr auto certificate_notice = 14 * 24h;
+
+std::string node(node_id id) {
+  return fmt::format("node {}", id.value());
+}
+
+// A cluster may be given its name one member after the other.
+bool same_cluster(const member_report& a, const member_report& b) {
+  return a.cluster == b.cluster || a.cluster.empty() || b.cluster.empty();
+}
+
+// "node 1 and node 2 have X; node 3 has Y", of names by what they have.
+std::string groups(const std::map<std::string, std::vector<std::string>>& by_what) {
+  std::string text;
+  for (const auto& [what, who] : by_what)
+    text += fmt::format("{}{} {} {}", text.empty() ? "" : "; ", listed(who), who.size() == 1 ? "has" : "have",
+                        what);
+  return text;
+}
+
+class examination {
+ public:
+  explicit examination(const survey& all) : all_(all), members_(all.members()), leader_(all.leader()) {
+    for (const node_id id : members_.ids())
+      if (const member_report* r = all.answer_of(id)) answered_.push_back(r);
+  }
+
+  std::vector<finding> run() {
+    check("leader", &examination::leader);
+    check("answers", &examination::answers);
+    check("spare", &examination::spare);
+    check("members", &examination::members);
+    check("lag", &examination::lag);
+    check("states", &examination::states);
+    check("disk", &examination::disk);
+    check("bounds", &examination::bounds);
+    check("certificates", &examination::certificates);
+    check("versions", &examination::versions);
+    return std::move(found_);
+  }
+
+ private:
+  // Each check returns what to say if it has found nothing.
+  void check(std::string_view name, std::string (examination::*function)()) {
+    current_ = name;
+    const std::size_t before = found_.size();
+    std::string good = (this->*function)();
+    if (found_.size() == before) found_.push_back({name, finding::result::ok, std::move(good)});
+  }
+  std::string problem(std::string text) {
+    found_.push_back({current_, finding::result::problem, std::move(text)});
+    return {};
+  }
+  std::string skip(std::string why) {
+    found_.push_back({current_, finding::result::skipped, std::move(why)});
+    return {};
+  }
+
+  // The leader's view counts: this machine may be cut off from a member that works.
+  [[nodiscard]] bool works(node_id id) const {
+    const peer_metrics* const seen = all_.seen_by_leader(id);
+    if (!seen) return all_.answer_of(id) != nullptr;
+    return seen->healthy && (seen->connected || all_.answer_of(id));
+  }
+  [[nodiscard]] std::ptrdiff_t working(const std::vector<member>& voters) const {
+    return std::count_if(voters.begin(), voters.end(), [this](const member& m) { return works(m.id); });
+  }
+  [[nodiscard]] std::ptrdiff_t to_spare() const {
+    const auto of = [this](const std::vector<member>& voters) {
+      return working(voters) - (std::ssize(voters) / 2 + 1);
+    };
+    return members_.joint() ? std::min(of(members_.incoming), of(members_.outgoing)) : of(members_.incoming);
+  }
+
+  std::string leader() {
+    if (leader_)
+      return fmt::format("{} leads in term {}", node(leader_->node.id), leader_->node.term.value());
+    const node_status& best = all_.best().node;
+    if (best.leader && !all_.answer_of(best.leader))
+      return problem(
+          fmt::format("{} takes {} for the leader, which does not answer here: either an election is "
+                      "about to begin, or this machine can't reach it",
+                      node(best.id), node(best.leader)));
+    if (!best.last && answered_.size() < members_.ids().size())
+      return problem(
+          "there is no leader yet: the first election of a new cluster needs all members; start them");
+    if (to_spare() < 0)
+      return problem(fmt::format(
+          "there is no leader, so nothing can be written: {} of {} answer, and {} are needed. Start the "
+          "others; if they are lost for good, see \"Majority lost\" in the operations guide",
+          working(members_.incoming), counted(members_.incoming.size(), "voter"),
+          members_.incoming.size() / 2 + 1));
+    return problem(
+        "there is no leader, although enough voters answer: if this lasts, they can't reach each "
+        "other; see their logs");
+  }
+
+  [[nodiscard]] std::string silence_of(const member& m) const {
+    std::string text = fmt::format("{} does not answer at {}", node(m.id), word(m.address));
+    for (const member_report& r : all_.reports) {
+      if (r.address != m.address) continue;
+      if (!r.silent) text += fmt::format(" ({} answers there)", node(r.node.id));
+      const bool just_silent = r.silent.code == errc::unreachable || r.silent.code == errc::timed_out;
+      if (r.silent && !just_silent) text += fmt::format(" ({})", r.silent.what);
+    }
+    if (works(m.id)) return text + ", but the leader hears from it: the fault is between this machine and it";
+    if (!members_.is_voter(m.id)) return text + "; it is a learner, so writes don't need it";
+    return text + (to_spare() == 0 ? "; one more failure stops all writes" : "");
+  }
+
+  std::string answers() {
+    for (const node_id id : members_.ids()) {
+      const member_report* const r = all_.answer_of(id);
+      const peer_metrics* const seen = all_.seen_by_leader(id);
+      if (!r)
+        problem(silence_of(*members_.find_member(id)));
+      else if (r->node.refused_by)
+        problem(
+            fmt::format("{} is refused by {}, because its data directory is not the one that it had: bring "
+                        "that back, or remove the member and let it join again",
+                        node(id), node(r->node.refused_by)));
+      else if (seen && !seen->healthy && (!seen->lagging || !seen->connected))
+        problem(
+            fmt::format("{} runs, but the leader hasn't heard from it for {}: check the network between them",
+                        node(id), time_in_words(seen->silence)));
+    }
+    return answered_.size() == 1 ? "the only member answers"
+                                 : fmt::format("all {} members answer", answered_.size());
+  }
+
+  std::string spare() {
+    const std::ptrdiff_t voters = std::ssize(members_.incoming), good = working(members_.incoming);
+    if (to_spare() > 0) return counted(static_cast<std::uint64_t>(to_spare()), "voter") + " may fail";
+    if (good == voters && voters < 3)
+      return problem(fmt::format("with {} any failure stops all writes: three survive one",
+                                 counted(members_.incoming.size(), "voter")));
+    return problem(fmt::format("{} of {} voters {}: {}", good, voters, good == 1 ? "works" : "work",
+                               to_spare() == 0 ? "none is to spare" : "that is no majority"));
+  }
+
+  std::string members() {
+    if (members_.joint() || all_.best().node.change_under_way)
+      problem("a change of members is under way: if this lasts, a member that it needs doesn't answer");
+    for (const member_report& r : all_.reports) {
+      if (r.silent.code == errc::wrong_cluster || (!r.silent && !same_cluster(r, all_.best())))
+        problem(fmt::format("a member of another cluster answers at {}", word(r.address)));
+      else if (!r.silent && !members_.contains(r.node.id))
+        problem(fmt::format("{} runs at {} and is no member: it was removed, or hasn't joined yet",
+                            node(r.node.id), word(r.address)));
+    }
+    return counted(members_.incoming.size(), "voter") + " and " +
+           counted(members_.learners.size(), "learner");
+  }
+
+  std::string lag() {
+    if (!leader_) return skip("only a leader knows who is behind");
+    for (const peer_metrics& p : leader_->figures.peers) {
+      if (p.lag_entries == 0 || (!p.lagging && p.lag < long_lag)) continue;
+      // A new leader counts the whole log for a follower that hasn't answered it yet.
+      const std::string behind = p.match ? counted(p.lag_entries, "entry", "entries") + " behind" : "behind";
+      problem(fmt::format("{} is {} and has been for {}{}", node(p.id), behind, time_in_words(p.lag),
+                          p.needs_snapshot ? "; it needs a snapshot" : ""));
+    }
+    return "no member is behind";
+  }
+
+  std::string states() {
+    std::map<std::uint64_t, std::map<std::string, std::vector<std::string>>> by_revision;
+    bool same = true;
+    for (const member_report* r : answered_) {
+      by_revision[r->hash_revision][fmt::format("hash {:016x}", r->state_hash)].push_back(node(r->node.id));
+      same = same && r->state_hash == answered_[0]->state_hash;
+    }
+    for (const auto& [revision, by_hash] : by_revision)
+      if (by_hash.size() > 1)
+        return problem(
+            fmt::format("the members hold different keys at revision {}: {}. Take a backup of each, "
+                        "then replace the member that differs",
+                        revision, groups(by_hash)));
+    if (answered_.size() < 2) return skip("there is no second member to compare with");
+    if (!same)
+      return skip("the members were at different revisions each time, and keep no history to compare");
+    if (answered_[0]->state_hash == 0 && answered_[0]->figures.keys != 0)
+      return skip("comparing them needs a role that may read all keys");
+    return fmt::format("{} members hold the same {}", answered_.size(),
+                       counted(answered_[0]->figures.keys, "key"));
+  }
+
+  std::string disk() {
+    for (const member_report* r : answered_) {
+      const histogram& syncs = r->figures.disk_sync_duration;
+      std::uint64_t slow = syncs.count();
+      for (std::size_t i = 0; histogram::bounds[i] <= slow_sync; ++i) slow -= syncs.buckets[i];
+      if (slow >= least_slow_syncs && slow > syncs.count() / 100)
+        problem(
+            fmt::format("the disk of {} is slow: since its start {} of {} took over {}. Once that is mended, "
+                        "a restart of the member clears this",
+                        node(r->node.id), slow, counted(syncs.count(), "sync"), time_in_words(slow_sync)));
+    }
+    return "no disk is slow";
+  }
+
+  std::string bounds() {
+    for (const member_report* r : answered_) {
+      for (std::size_t i = 0; i < queue_kind_count; ++i) {
+        const auto kind = static_cast<queue_kind>(i);
+        const queue_use q = r->figures.queue(kind);
+        if (q.bound == 0 || q.used < q.bound - q.bound / 10) continue;
+        if (kind == queue_kind::state)
+          problem(
+              fmt::format("the map of {} takes {} of {}, and at that bound puts fail: erase keys, or raise "
+                          "max_state_bytes on every member",
+                          node(r->node.id), size_in_words(q.used), size_in_words(q.bound)));
+        else
+          problem(fmt::format("the queue \"{}\" of {} holds {} of {}: more is asked of it than it gets done",
+                              to_string(kind), node(r->node.id), q.used, q.bound));
+      }
+    }
+    return "no queue and no map is near its bound";
+  }
+
+  std::string certificates() {
+    auto first = std::chrono::seconds::max();
+    const auto look = [&](std::chrono::seconds end, const std::string& whose) {
+      if (end == 0s) return;
+      const std::chrono::seconds left = std::clamp(end, 0s, all_.now + 1000 * 365 * 86400s) - all_.now;
+      first = std::min(first, left);
+      if (left <= 0s)
+        problem(
+            fmt::format("{} ended {} ago, and new connections fail: renew it", whose, time_in_words(-left)));
+      else if (left < certificate_notice)
+        problem(fmt::format("{} ends in {}: renew it", whose, time_in_words(left)));
+    };
+    for (const member_report* r : answered_) {
+      look(r->figures.certificate_expiry, "the certificate of " + node(r->node.id));
+      look(r->figures.authority_expiry, fmt::format("an authority that {} trusts", node(r->node.id)));
+    }
+    if (first == std::chrono::seconds::max()) return skip("the members use no TLS");
+    return "the first one ends in " + time_in_words(first);
+  }
+
+  std::string versions() {
+    std::map<std::string, std::vector<std::string>> by_version;
+    for (const member_report* r : answered_) by_version[word(r->version)].push_back(node(r->node.id));
+    if (by_version.size() > 1)
+      return problem("the versions differ: " + groups(by_version) + ". Finish the upgrade");
+    return "all run " + word(all_.best().version);
+  }
+
+  const survey& all_;
+  const configuration& members_;
+  const member_report* const leader_;
+  std::vector<const member_report*> answered_;
+  std::string_view current_;
+  std::vector<finding> found_;
+};
+
+}  // namespace
+
+const member_report* survey::leader() const {
+  const member_report& first = best();
+  return first.node.role == role::leader ? &first : nullptr;
+}
+
+const member_report& survey::best() const {
+  const auto rank = [](const member_report& r) {
+    return std::tuple(!r.silent, r.node.role == role::leader, r.node.term, r.node.last);
+  };
+  return *std::max_element(reports.begin(), reports.end(),
+                           [&](const member_report& a, const member_report& b) { return rank(a) < rank(b); });
+}
+
+const member_report* survey::answer_of(node_id id) const {
+  const member_report& first = best();
+  if (first.node.id == id) return &first;
+  for (const member_report& r : reports)
+    if (!r.silent && r.node.id == id && same_cluster(r, first)) return &r;
+  return nullptr;
+}
+
+const peer_metrics* survey::seen_by_leader(node_id id) const {
+  const member_report* const first = leader();
+  return first ? first->figures.peer(id) : nullptr;
+}
+
+std::vector<finding> examine(const survey& all) {
+  return examination(all).run();
+}
+
+}  // namespace confman::cli

@@ -1,0 +1,54 @@
+// What is wrong with a cluster, in plain words, from what its members say. No I/O.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "confman/error.hpp"
+#include "confman/metrics.hpp"
+#include "confman/runtime/node_status.hpp"
+
+namespace confman::cli {
+
+// What one address has answered.
+struct member_report {
+  std::string address;
+  failure silent{};  // why it didn't; then the rest is empty
+  node_status node{};
+  std::string cluster{};
+  std::string version{};
+  std::uint64_t state_hash = 0;  // 0: the client may not know it, or there are no keys
+  std::uint64_t hash_revision = 0;
+  confman::metrics figures{};
+};
+
+// All that was answered. At least one report isn't silent.
+struct survey {
+  std::vector<member_report> reports;
+  std::chrono::seconds now{};  // since 1970
+
+  // Null unless a member says of itself that it leads, in the highest term that a leader claims.
+  [[nodiscard]] const member_report* leader() const;
+  // The leader's, or else that of the member that is furthest ahead.
+  [[nodiscard]] const member_report& best() const;
+  [[nodiscard]] const configuration& members() const { return best().node.members; }
+  // Null if that member hasn't answered.
+  [[nodiscard]] const member_report* answer_of(node_id id) const;
+  // As the leader sees that member; null without a leader, and for the leader.
+  [[nodiscard]] const peer_metrics* seen_by_leader(node_id id) const;
+};
+
+struct finding {
+  enum class result { ok, skipped, problem };
+  std::string_view check;  // one of check_names
+  result is = result::ok;
+  std::string text;
+};
+
+// At least one finding for each check, in the order of check_names.
+[[nodiscard]] std::vector<finding> examine(const survey& all);
+
+}  // namespace confman::cli

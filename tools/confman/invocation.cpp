@@ -1,0 +1,110 @@
+#include "invocation.hpp"
+
+#include <fmt/core.h>
+
+#include "amounts.hpp"
+#include "confman/map/limits.hpp"
+#include "exit_code.hpp"
+#include "text.hpp"
+
+namespace confman::cli {
+
+std::string invocation::text(std::string_view flag) const {
+  const auto found = flags.find(flag);
+  return found == flags.end() ? std::string() : found->second;
+}
+
+std::optional<std::uint64_t> invocation::number(std::string_view flag) const {
+  if (!has(flag)) return std::nullopt;
+  return checked_number(text(flag), fmt::format("--{}", flag));
+}
+
+std::optional<std::chrono::milliseconds> invocation::time(std::string_view flag) const {
+  if (!has(flag)) return std::nullopt;
+  const auto parsed = parse_time(text(flag));
+  if (!parsed)
+    wrong_usage(fmt::format("--{} needs a time with its unit, such as 500ms, 10s or 2m, not {}", flag,
+                            excerpt(text(flag))));
+  return parsed;
+}
+
+std::vector<std::string> invocation::addresses() const {
+  const std::string given = has("address") ? text("address") : std::string(default_address);
+  std::vector<std::string> all;
+  for (const std::string_view part : split(given, ',')) {
+    for (std::string_view one : split(part, ' ')) {
+      // Servers are often given their members as 1=host:port,2=host:port.
+      if (const std::size_t sign = one.find('='); sign != one.npos && parse_number(one.substr(0, sign)))
+        one.remove_prefix(sign + 1);
+      all.push_back(checked_address(one));
+    }
+  }
+  if (all.empty()) wrong_usage("--address is empty: name a member, such as 10.0.0.1:7401");
+  return all;
+}
+
+std::string invocation::directory(std::size_t index) const {
+  if (index >= arguments.size()) return "/";
+  const std::string name = checked_key(arguments[index]);
+  return name.ends_with('/') ? name : name + '/';
+}
+
+std::string checked_key(std::string_view key) {
+  if (!key.empty() && key[0] != '/')
+    wrong_usage(fmt::format("keys begin with a /: did you mean {}?", excerpt('/' + std::string(key))));
+  require_success(validate_key(key));
+  return std::string(key);
+}
+
+std::string checked_address(std::string_view address) {
+  if (address.find('/') != address.npos)
+    wrong_usage(
+        fmt::format("{} is a URL or a path. confman talks to the port on which the members talk to each "
+                    "other, not to an HTTP port: write HOST:PORT, such as {}",
+                    word(address), default_address));
+  const std::size_t colon = address.rfind(':');
+  const std::string_view host = address.substr(0, colon);
+  const std::uint64_t port = colon == address.npos ? 0 : parse_number(address.substr(colon + 1)).value_or(0);
+  const bool bare_ipv6 = host.find(':') != host.npos && !(host.starts_with('[') && host.ends_with(']'));
+  if (host.empty() || bare_ipv6 || port == 0 || port > 65535)
+    wrong_usage(fmt::format("{} isn't an address: write HOST:PORT, such as {} or [::1]:7401", word(address),
+                            default_address));
+  return std::string(address);
+}
+
+std::uint64_t checked_number(std::string_view text, std::string_view what) {
+  const std::optional<std::uint64_t> number = parse_number(text);
+  if (!number) wrong_usage(fmt::format("{} must be a whole number, not {}", what, excerpt(text)));
+  return *number;
+}
+
+command_words find_command_words(const std::vector<std::string>& words) {
+  command_words found;
+  bool dashes = false;
+  for (const std::string& w : words) {
+    if (std::exchange(found.open_flag, nullptr) || dashes) {
+      found.rest.push_back(w);
+      continue;
+    }
+    dashes = w == "--";
+    if (w.size() > 1 && w[0] == '-' && (w[1] < '0' || w[1] > '9')) {
+      // Of "-ym", the last letter may take a value.
+      const bool letters =
+          w[1] != '-' && find_flag(w.substr(0, 2)) && find_flag(w.substr(0, 2))->value.empty();
+      const flag_usage* const flag = find_flag(letters ? std::string{'-', w.back()} : w);
+      if (flag && !flag->value.empty()) found.open_flag = flag;
+      found.rest.push_back(w);
+      continue;
+    }
+    const std::string name = found.command ? fmt::format("{} {}", found.command->name, w) : w;
+    if (found.arguments.empty() && find_command(name)) {
+      found.command = find_command(name);
+      continue;
+    }
+    found.arguments.push_back(w);
+    found.rest.push_back(w);
+  }
+  return found;
+}
+
+}  // namespace confman::cli

@@ -1,0 +1,157 @@
+// get, put, erase, ls, tree and txn.
+#include <fmt/core.h>
+
+#include "amounts.hpp"
+#include "commands.hpp"
+#include "confman/map/limits.hpp"
+#include "exit_code.hpp"
+#include "json.hpp"
+#include "terminal.hpp"
+#include "text.hpp"
+#include "txn_text.hpp"
+#include "views.hpp"
+#include "writer.hpp"
+
+namespace confman::cli {
+namespace {
+
+// `command`: what to type for the directory of that name, if there is one.
+[[noreturn]] void no_such_key(cluster& in, const std::string& key, std::string_view command) {
+  const std::string directory = key.ends_with('/') ? key : key + '/';
+  std::string text = "there is no key " + word(key);
+  if (in.has_keys_below(directory))
+    text += fmt::format(", but there are keys below it: `confman {} {}`", command, word(directory));
+  throw command_error(exit_code::no, text);
+}
+
+void write_and_print(cluster& to, const invocation& asked, const std::string& key,
+                     const std::optional<std::string>& value) {
+  const std::optional<std::uint64_t> expected = asked.number("if-revision");
+  const written done = writer(to, asked).write(key, value, expected);
+  if (done.error.code == errc::compare_failed) {
+    const std::optional<item> now = to.get(key);
+    throw command_error(
+        exit_code::no,
+        fmt::format("{} {}, so --if-revision {} doesn't hold. Nothing was changed", word(key),
+                    now ? fmt::format("is at revision {}", now->written.revision) : "doesn't exist",
+                    *expected));
+  }
+  if (exit_code_of(done.error.code) == exit_code::unknown)
+    throw command_error(exit_code::unknown, fmt::format("{}. `confman get {} --json` shows who wrote last",
+                                                        done.error.what, word(key)));
+  require_success(done.error);
+  if (!value && !done.existed) no_such_key(to, key, "erase");
+  print(asked.has("json") ? json_line().bytes("key", key).number("revision", done.revision).finish()
+                          : fmt::format("revision {}\n", done.revision));
+}
+
+// The root is there even if it is empty; other directories are only where keys are.
+key_list list_directory(const invocation& asked, bool values, bool one_level) {
+  const std::string directory = asked.directory(0);
+  cluster in(asked);
+  key_list all = in.list({directory, values, one_level});
+  if (!all.items.empty() || directory == "/") return all;
+  const std::string& named = asked.arguments[0];
+  if (std::optional<item> key = named == directory ? std::nullopt : in.get(named)) {
+    if (asked.command->name == "ls") return {all.revision, {*std::move(key)}};
+    throw command_error(exit_code::no,
+                        fmt::format("{0} is a key, not a directory: `confman get {0}`", word(named)));
+  }
+  throw command_error(exit_code::no, "there are no keys below " + word(directory));
+}
+
+}  // namespace
+
+void run_get(const invocation& asked) {
+  const std::string key = checked_key(asked.arguments[0]);
+  cluster in(asked);
+  const std::optional<item> found = in.get(key);
+  if (!found) no_such_key(in, key, "ls");
+  if (asked.has("json")) return print(item_json(*found));
+  print(found->value);
+  if (prints_to_terminal() && !found->value.ends_with('\n')) print("\n");
+}
+
+void run_put(const invocation& asked) {
+  const std::string key = checked_key(asked.arguments[0]);
+  const bool given =
+      asked.arguments.size() == 2 && (asked.arguments[1] != "-" || asked.dashes.value_or(2) < 2);
+  if (asked.arguments.size() == 2 && asked.has("file")) wrong_usage("give a VALUE or --file, not both");
+  if (asked.arguments.size() == 1 && !asked.has("file") && !asked.dashes && key.find('=') != key.npos)
+    wrong_usage(
+        fmt::format("a space parts key and value: `confman put KEY VALUE`. If the key is {0}, write "
+                    "`confman put {0} -` to read its value from standard input",
+                    word(key)));
+  cluster to(asked);
+  write_and_print(to, asked, key,
+                  given ? asked.arguments[1]
+                        : read_input(asked.has("file") ? asked.text("file") : "-", max_large_value_bytes));
+}
+
+void run_erase(const invocation& asked) {
+  const std::string key = checked_key(asked.arguments[0]);
+  const bool directory = key.ends_with('/') && !asked.has("exact");
+  if (directory && asked.has("if-revision")) wrong_usage("--if-revision is for one key, not for a directory");
+  if (asked.number("if-revision") == 0u) wrong_usage("--if-revision 0 says that there is no key to erase");
+  cluster in(asked);
+  if (!directory && !asked.has("dry-run")) return write_and_print(in, asked, key, std::nullopt);
+  std::vector<item> found;
+  if (directory)
+    found = in.list({key}).items;
+  else if (const std::optional<item> one = in.get(key))
+    found = {*one};
+  else
+    no_such_key(in, key, "erase");
+  if (found.empty()) throw command_error(exit_code::no, "there are no keys below " + word(key));
+  if (const auto expected = asked.number("if-revision"); expected && *expected != found[0].written.revision)
+    throw command_error(exit_code::no,
+                        fmt::format("{} is at revision {}", word(key), found[0].written.revision));
+  const plan changes = plan_erase(found);
+  if (changes.size() != found.size())
+    tell(fmt::format("confman: leaving out {} of locks and announcements, which go with their processes",
+                     counted(found.size() - changes.size(), "key")));
+  writer(in, asked).propose(changes);
+}
+
+void run_ls(const invocation& asked) {
+  const key_list all = list_directory(asked, false, !asked.has("recursive"));
+  print(asked.has("json") ? listing_json(all, false) : listing_text(all, asked.has("long")));
+}
+
+void run_tree(const invocation& asked) {
+  const bool values = !asked.has("keys-only");
+  const key_list all = list_directory(asked, values, false);
+  print(asked.has("json") ? listing_json(all, values) : tree_text(all, asked.directory(0), values));
+}
+
+void run_txn(const invocation& asked) {
+  const std::string path = asked.arguments.empty() ? "-" : asked.arguments[0];
+  cluster in(asked);
+  const writer noting(in, asked);
+  // An escaped byte takes four.
+  txn_text parsed = value_of(parse_txn(read_input(path, 4 * max_transaction_bytes), input_name(path)));
+  if (asked.has("dry-run")) {
+    const std::string lines = parsed.all.describe();
+    return print(asked.has("json") ? json_line().text("transaction", lines).finish() : lines);
+  }
+  noting.add_note(parsed.all);
+  failure error;
+  const commit_result done = in.commit(parsed.all, error);
+  const txn_text::line* const failed =
+      done.failed && *done.failed < parsed.expectations.size() ? &parsed.expectations[*done.failed] : nullptr;
+  if (error.code == errc::compare_failed && failed)
+    throw command_error(exit_code::no, fmt::format("{}:{}: `{}` doesn't hold. Nothing was changed",
+                                                   input_name(path), failed->number, failed->text));
+  require_success(error);
+  if (asked.has("json")) {
+    json_line json;
+    json.number("revision", done.revision).number("branch", done.branch);
+    return print(json.number("failed_line", failed ? std::optional(failed->number) : std::nullopt).finish());
+  }
+  if (failed)
+    tell(
+        fmt::format("line {} doesn't hold, so `otherwise` number {} was taken", failed->number, done.branch));
+  print(fmt::format("revision {}\n", done.revision));
+}
+
+}  // namespace confman::cli

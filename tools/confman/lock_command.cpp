@@ -1,0 +1,90 @@
+// lock: runs a command while this process has the lock, or says who has it.
+#include <fmt/core.h>
+#include <unistd.h>
+
+#include "amounts.hpp"
+#include "child.hpp"
+#include "commands.hpp"
+#include "exit_code.hpp"
+#include "json.hpp"
+#include "terminal.hpp"
+#include "text.hpp"
+#include "writer.hpp"
+
+namespace confman::cli {
+namespace {
+
+using namespace std::chrono_literals;
+
+struct interrupted {
+  int signal;
+};
+
+std::string holder_in_words(const item& holder) {
+  return fmt::format("{}, who asked for it at {}",
+                     holder.value.empty() ? "a process without a name" : excerpt(holder.value),
+                     utc_time(holder.written.time));
+}
+
+void show_holder(const invocation& asked, const std::string& key) {
+  const std::optional<item> holder = cluster(asked).holder(key);
+  if (!holder) throw command_error(exit_code::no, "nobody has the lock " + word(key));
+  print(asked.has("json")
+            ? json_line().bytes("holder", holder->value).text("time", utc_time(holder->written.time)).finish()
+            : holder_in_words(*holder) + '\n');
+}
+
+granted_lock acquire(cluster& in, const invocation& asked, const std::string& key) {
+  const std::string who = fmt::format("{} (process {})", actor_of(asked), ::getpid());
+  int turns = 0;
+  const auto go_on = [&] {
+    if (const std::optional<int> signal = take_signal()) throw interrupted{*signal};
+    if (++turns == 50) tell("waiting for the lock " + word(key));
+  };
+  try {
+    return in.lock(key, who, asked.time("wait"), asked.time("ttl").value_or(0ms), go_on);
+  } catch (const command_error& error) {
+    const std::optional<item> holder = error.code() == exit_code::no ? in.holder(key) : std::nullopt;
+    if (!holder) throw;
+    throw command_error(exit_code::no, fmt::format("the lock {} is held by {}. The command was not run",
+                                                   word(key), holder_in_words(*holder)));
+  }
+}
+
+}  // namespace
+
+int run_lock(const invocation& asked) {
+  const std::string key = checked_key(asked.arguments[0]);
+  if (asked.arguments.size() == 1 && !asked.dashes) return show_holder(asked, key), 0;
+  if (asked.dashes != 1u || asked.arguments.size() == 1)
+    wrong_usage(fmt::format("the command follows --, as in: confman lock {} -- ./job --all", word(key)));
+  hold_signals();
+  cluster in(asked);
+  granted_lock lock;
+  try {
+    lock = acquire(in, asked, key);
+  } catch (const interrupted& by) {
+    return 128 + by.signal;  // the client's end gives up the place in the queue
+  }
+  // The command has to be gone before the lock can be: it is asked to end while there is time left.
+  const std::chrono::milliseconds ttl = asked.time("ttl").value_or(0ms) != 0ms ? *asked.time("ttl") : 10s;
+  const child_end end =
+      run_child({asked.arguments.begin() + 1, asked.arguments.end()},
+                {fmt::format("CONFMAN_FENCE={}", lock.fence), "CONFMAN_LOCK_KEY=" + lock.place,
+                 fmt::format("CONFMAN_LOCK_REVISION={}", lock.revision)},
+                [&] {
+                  if (in.lock_is_held(ttl / 5)) return permission::granted;
+                  return in.lock_is_held(ttl / 40) ? permission::ending : permission::gone;
+                });
+  if (end.ended_by_us)
+    throw command_error(
+        exit_code::unknown,
+        fmt::format("the lock {} was lost, because the cluster didn't confirm it in time. The command "
+                    "was ended, with status {}, and may have done a part of its work",
+                    word(key), end.status));
+  if (const failure why = in.unlock())
+    tell("confman: the lock stays until its time to live is over: " + why.what);
+  return end.status;
+}
+
+}  // namespace confman::cli

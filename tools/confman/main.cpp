@@ -1,0 +1,131 @@
+// confman, the command line: docs/guide/command-line.md.
+#include <fmt/core.h>
+#include <sys/time.h>
+#include <unistd.h>
+
+#include <clocale>
+#include <csignal>
+#include <cstdlib>
+
+#include "cluster.hpp"
+#include "commands.hpp"
+#include "completion.hpp"
+#include "exit_code.hpp"
+#include "terminal.hpp"
+#include "text.hpp"
+
+namespace confman::cli {
+namespace {
+
+#if defined(CONFMAN_CLI_TLS)
+constexpr std::string_view tls_support = "with TLS";
+#else
+constexpr std::string_view tls_support = "without TLS";
+#endif
+
+invocation parse(const std::vector<std::string>& words) {
+  return parse_arguments(words, [](const char* name) { return std::getenv(name); });
+}
+
+void run_completion(const invocation& asked) {
+  const std::string_view script = completion_script(asked.arguments[0]);
+  if (script.empty())
+    wrong_usage("there is completion for bash, zsh and fish, not for " + excerpt(asked.arguments[0]));
+  print(script);
+}
+
+// What the shells' scripts call.
+void offer_completions(const std::vector<std::string>& words) {
+  // Whatever hangs, be it a name server, the person at the prompt waits less than a second.
+  std::signal(SIGALRM, [](int) { ::_exit(0); });
+  const itimerval limit{{}, {0, 900'000}};
+  ::setitimer(ITIMER_REAL, &limit, nullptr);
+  const auto asking = [](std::vector<std::string> flags) {
+    flags.insert(flags.end(), {"ls", "--stale"});
+    return parse(flags);
+  };
+  completion_sources sources;
+  sources.keys = [&](const std::vector<std::string>& flags, const std::string& begun) {
+    std::vector<std::string> keys;
+    const list_request level{.prefix = begun, .one_level = true, .limit = 2000};
+    for (item& one : cluster(asking(flags)).list(level).items) keys.push_back(std::move(one.key));
+    return keys;
+  };
+  sources.member_ids = [&](const std::vector<std::string>& flags) {
+    std::vector<std::string> ids;
+    for (const node_id id : cluster(asking(flags)).overview().members.ids())
+      ids.push_back(std::to_string(id.value()));
+    return ids;
+  };
+  const completions all = complete(words, sources);
+  std::string lines = all.files ? "files\n" : "words\n";
+  for (const std::string& w : all.words) lines += w + '\n';
+  print(lines);
+}
+
+int run(const invocation& asked) {
+  constexpr std::pair<std::string_view, void (*)(const invocation&)> commands[] = {
+      {"get", run_get},         {"put", run_put},         {"erase", run_erase},
+      {"ls", run_ls},           {"tree", run_tree},       {"watch", run_watch},
+      {"history", run_history}, {"diff", run_diff},       {"rollback", run_rollback},
+      {"import", run_import},   {"export", run_export},   {"txn", run_txn},
+      {"status", run_status},   {"members", run_members}, {"leader", run_leader},
+      {"backup", run_backup},   {"check", run_check},     {"completion", run_completion}};
+  if (asked.has("version"))
+    return print(fmt::format("confman {}, {}\n", CONFMAN_VERSION_STRING, tls_support)), 0;
+  if (asked.has("help")) return print(help_text(asked.command)), 0;
+  if (!asked.command) return tell(help_text(nullptr)), static_cast<int>(exit_code::usage);
+  if (asked.command->name == "lock") return run_lock(asked);
+  for (const auto& [name, function] : commands)
+    if (name == split(asked.command->name, ' ').front()) function(asked);
+  return 0;
+}
+
+// What a user of the command line can do about an error of the library.
+std::string advice(std::error_code cause, const invocation& asked) {
+  if (cause == errc::unreachable && !asked.has("address"))
+    return fmt::format("{} is only the default: name your members with --address or CONFMAN_ADDRESS",
+                       default_address);
+  if (cause == errc::bad_frame)
+    return "Is that an HTTP port? confman needs the port on which the members talk to each other, such as "
+           "7401";
+  if (cause == errc::tls_mismatch)
+    return asked.has("cert")
+               ? "For a cluster in plain text leave out --ca, --cert and --key, and their variables"
+               : "Give --ca, --cert and --key, or set CONFMAN_CA, CONFMAN_CERT and CONFMAN_KEY";
+  if (cause == errc::no_leader || cause == errc::timed_out) {
+    const bool may_be_stale = asked.command && asked.command->flags.find("stale") != std::string_view::npos;
+    return fmt::format("`confman status` says what is wrong{}",
+                       may_be_stale ? "; --stale reads without a leader" : "");
+  }
+  return {};
+}
+
+int report(const command_error& error, const invocation& asked) {
+  tell(fmt::format("confman: {}", error.what()));
+  if (const std::string more = advice(error.cause(), asked); !more.empty()) tell(more);
+  return static_cast<int>(error.code());
+}
+
+}  // namespace
+}  // namespace confman::cli
+
+int main(int argc, char** argv) {
+  using namespace confman::cli;
+  std::setlocale(LC_CTYPE, "C.UTF-8");  // for the widths of characters
+  std::signal(SIGPIPE, SIG_DFL);        // a closed pipe ends the program quietly, whatever started it
+  const std::vector<std::string> words(argv + std::min(argc, 1), argv + argc);
+  invocation asked;
+  try {
+    if (!words.empty() && words[0] == "__complete")
+      return offer_completions({words.begin() + 1, words.end()}), 0;
+    asked = parse(words);
+    return run(asked);
+  } catch (const command_error& error) {
+    return report(error, asked);
+  } catch (const confman::failure_exception& error) {
+    return report(command_error(confman::failure(error.code(), error.what())), asked);
+  } catch (const std::exception& error) {  // no memory, no thread: at any point of the command
+    return report(command_error(exit_code::unknown, error.what()), asked);
+  }
+}

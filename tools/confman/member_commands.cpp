@@ -1,0 +1,172 @@
+// status, check, members and leader.
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <thread>
+
+#include "amounts.hpp"
+#include "backup_file.hpp"
+#include "cluster.hpp"
+#include "commands.hpp"
+#include "exit_code.hpp"
+#include "json.hpp"
+#include "terminal.hpp"
+#include "text.hpp"
+#include "views.hpp"
+
+namespace confman::cli {
+namespace {
+
+using namespace std::chrono_literals;
+using action = member_change::action;
+
+node_id checked_id(std::string_view text) {
+  const node_id id(parse_number(text).value_or(0));
+  if (!id)
+    wrong_usage(
+        fmt::format("a member's ID is a number from 1 up, not {}: see `confman members`", excerpt(text)));
+  return id;
+}
+
+std::uint8_t checked_priority(std::string_view text) {
+  const std::uint64_t number = checked_number(text, "the priority");
+  if (number > 255) wrong_usage("the priority must be between 0 and 255");
+  return static_cast<std::uint8_t>(number);
+}
+
+const member& member_of(const configuration& members, node_id id) {
+  if (const member* const m = members.find_member(id)) return *m;
+  std::vector<std::string> ids;
+  for (const node_id other : members.ids()) ids.push_back(std::to_string(other.value()));
+  throw command_error(exit_code::no,
+                      fmt::format("node {} is no member: the members are {}", id.value(), listed(ids)));
+}
+
+void check_backup(const invocation& asked) {
+  const std::string& path = asked.arguments[0];
+  progress_bar bar("checking", progress_bar::unit::bytes);
+  const backup_contents found =
+      value_of(read_backup(path, [&](std::uint64_t done, std::uint64_t total) { bar.show(done, total); }));
+  const std::uint64_t revision = found.meta.at.index.value();
+  if (asked.has("json")) {
+    json_line json;
+    json.boolean("healthy", true).text("file", path).number("bytes", found.bytes);
+    return print(json.number("keys", found.keys).number("revision", revision).finish());
+  }
+  print(fmt::format("{}: a sound backup of {}, with {} of revision {}\n", phrase(path),
+                    size_in_words(found.bytes), counted(found.keys, "key"), revision));
+}
+
+// Nothing: the member is as wanted already.
+std::optional<member_change> change_asked_for(cluster& in, const invocation& asked) {
+  const std::string_view verb = split(asked.command->name, ' ').back();
+  member who{checked_id(asked.arguments[0]), {}};
+  if (verb == "add" || verb == "address") who.address = checked_address(asked.arguments[1]);
+  if (verb == "priority") who.priority = checked_priority(asked.arguments[1]);
+  if (asked.has("priority")) who.priority = checked_priority(asked.text("priority"));
+  const configuration members = in.overview().members;
+  if (verb == "add") {
+    // The library would take this for a promotion or demotion, and keep the old address.
+    const member* const there = members.find_member(who.id);
+    if (there && (members.is_voter(who.id) || there->address != who.address || asked.has("learner")))
+      throw command_error(exit_code::no,
+                          fmt::format("{} is a member already; if it has lost its directory, remove it first",
+                                      name_of(*there)));
+    return member_change{asked.has("learner") ? action::add_learner : action::add_voter, who};
+  }
+  const member& now = member_of(members, who.id);
+  if (verb == "remove") {
+    confirm(asked, fmt::format("This will remove {} from the cluster, with its copy of the data. Go on?",
+                               name_of(now)));
+    return member_change{action::remove, who};
+  }
+  if (verb == "promote" || verb == "demote") {
+    if (members.is_voter(who.id) == (verb == "promote")) return std::nullopt;
+    return member_change{verb == "promote" ? action::add_voter : action::add_learner, who};
+  }
+  if (verb == "address") who.priority = now.priority;  // an update sets both
+  if (who.priority == now.priority && (who.address.empty() || who.address == now.address))
+    return std::nullopt;
+  return member_change{action::update, who};
+}
+
+}  // namespace
+
+void run_status(const invocation& asked) {
+  print(status_view(cluster(asked).ask_all(), asked.has("json")));
+}
+
+void run_check(const invocation& asked) {
+  if (!asked.arguments.empty()) return check_backup(asked);
+  const std::string skip = asked.text("skip");
+  const std::vector<std::string_view> skipped = split(skip, ','), known = split(check_names, ' ');
+  for (const std::string_view name : skipped)
+    if (std::find(known.begin(), known.end(), name) == known.end())
+      wrong_usage(fmt::format("there is no check {}: they are {}", excerpt(name), check_names));
+  const auto deadline = std::chrono::steady_clock::now() + asked.time("wait").value_or(0ms);
+  for (;; std::this_thread::sleep_for(250ms)) {
+    const bool last = std::chrono::steady_clock::now() >= deadline;
+    std::vector<finding> findings;
+    try {
+      findings = examine(cluster(asked).ask_all());
+    } catch (const command_error& error) {
+      if (last || error.code() != exit_code::not_done) throw;
+      continue;
+    }
+    std::erase_if(findings,
+                  [&](const finding& f) { return std::count(skipped.begin(), skipped.end(), f.check) != 0; });
+    const auto problems = std::count_if(findings.begin(), findings.end(),
+                                        [](const finding& f) { return f.is == finding::result::problem; });
+    if (problems != 0 && !last) continue;
+    print(findings_view(findings, asked.has("json")));
+    if (problems == 0) return;
+    throw command_error(exit_code::no, counted(static_cast<std::uint64_t>(problems), "problem"));
+  }
+}
+
+void run_members(const invocation& asked) {
+  cluster in(asked);
+  if (asked.command->name != "members") {
+    const std::optional<member_change> change = change_asked_for(in, asked);
+    if (!change) tell("there is nothing to change");
+    try {
+      if (change) in.change_members(*change, asked.has("force"));
+    } catch (const command_error& error) {
+      const bool forceable = error.cause() == errc::majority_at_risk;
+      throw command_error(error.code(), error.what() + std::string(forceable ? " (--force)" : ""));
+    }
+    if (change && change->what == action::remove) tell("it is removed: end its process, if that still runs");
+  }
+  const node_status now = in.overview();
+  print(members_view(now.members, now.leader, asked.has("json")));
+}
+
+void run_leader(const invocation& asked) {
+  const bool hand_over = !asked.arguments.empty();
+  const node_id to = hand_over && asked.arguments[0] != "any" ? checked_id(asked.arguments[0]) : node_id();
+  cluster in(asked);
+  node_status now = in.overview();
+  if (to && !now.members.is_voter(member_of(now.members, to).id))
+    throw command_error(
+        exit_code::no, fmt::format("node {0} is a learner: `confman members promote {0}` first", to.value()));
+  if (hand_over && (!to || to != now.leader)) {
+    const term_t before = now.term;
+    in.transfer_leadership(to.value());
+    // The member that answers here may hear of it a moment later.
+    for (int tries = 0; now = in.overview(), tries < 100 && (!now.leader || now.term == before); ++tries)
+      std::this_thread::sleep_for(20ms);
+  }
+  if (!now.leader) throw command_error(exit_code::no, "there is no leader: `confman status` says why");
+  const member* const leader = now.members.find_member(now.leader);
+  const std::string address = leader ? leader->address : "";
+  if (asked.has("json"))
+    return print(json_line()
+                     .number("id", now.leader.value())
+                     .text("address", address)
+                     .number("term", now.term.value())
+                     .finish());
+  print(aligned({{"ID", "ADDRESS", "TERM"},
+                 {std::to_string(now.leader.value()), word(address), std::to_string(now.term.value())}}));
+}
+
+}  // namespace confman::cli

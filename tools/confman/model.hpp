@@ -1,0 +1,46 @@
+// Keys and their changes, as the commands show and make them.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace confman::cli {
+
+// Who made a change, when and why.
+struct origin {
+  std::uint64_t revision = 0;
+  std::int64_t time = 0;  // microseconds since 1970; 0: not known
+  std::string actor{};
+  std::string comment{};
+};
+
+struct item {
+  std::string key;
+  std::string value{};  // empty in a listing without values
+  std::uint64_t size = 0;
+  origin written{};
+  std::uint64_t created = 0;  // revision
+  bool owned = false;         // a lock or an announcement: it goes with its process
+  bool directory = false;     // stands for the keys below it, in a listing of one level
+};
+
+struct key_list {
+  std::uint64_t revision = 0;
+  std::vector<item> items{};  // in the order of their keys
+};
+
+// A key before and after: a change that was made, or one to make.
+struct key_change {
+  std::string key;
+  std::optional<std::string> before{};  // nothing: there was no such key, or it isn't known
+  std::optional<std::string> after{};   // nothing: erased
+  // What `before` was written in; 0: there was no such key. A change to make happens only if that still
+  // holds.
+  std::uint64_t before_revision = 0;
+  origin made{};
+  bool owned = false;
+};
+
+}  // namespace confman::cli

@@ -1,0 +1,92 @@
+#include "plan.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "confman/map/limits.hpp"
+#include "exit_code.hpp"
+#include "text.hpp"
+
+namespace confman::cli {
+
+plan plan_import(std::vector<item> current, files::file_tree wanted, bool prune) {
+  plan changes;
+  auto now = current.begin();
+  const auto pass_keys_before = [&](const std::string* key) {
+    for (; now != current.end() && (!key || now->key < *key); ++now)
+      if (prune && !now->owned)
+        changes.push_back({now->key, std::move(now->value), std::nullopt, now->written.revision});
+  };
+  for (files::file_entry& entry : wanted.entries) {
+    pass_keys_before(&entry.key);
+    if (now == current.end() || now->key != entry.key) {
+      changes.push_back({entry.key, std::nullopt, std::move(entry.value), 0});
+      continue;
+    }
+    item& there = *now++;
+    if (there.value == entry.value) continue;
+    if (there.owned)
+      throw command_error(exit_code::no,
+                          word(entry.key) +
+                              " is a lock or an announcement of a running process: take it out "
+                              "of the file. Nothing was changed");
+    changes.push_back({entry.key, std::move(there.value), std::move(entry.value), there.written.revision});
+  }
+  pass_keys_before(nullptr);
+  return changes;
+}
+
+plan plan_rollback(std::vector<key_change> since) {
+  plan changes;
+  for (key_change& c : since) {
+    if (c.owned || c.before == c.after) continue;
+    const std::uint64_t revision = c.after ? c.made.revision : 0;
+    changes.push_back({std::move(c.key), std::move(c.after), std::move(c.before), revision});
+  }
+  return changes;
+}
+
+plan plan_erase(const std::vector<item>& current) {
+  plan changes;
+  for (const item& one : current)
+    if (!one.owned) changes.push_back({one.key, std::nullopt, std::nullopt, one.written.revision});
+  return changes;
+}
+
+std::vector<std::span<const key_change>> parts_of(const plan& changes, std::size_t most_bytes) {
+  constexpr std::size_t note_bytes = detail::item_header_bytes + max_actor_bytes + max_comment_bytes;
+  std::vector<std::span<const key_change>> parts;
+  std::size_t bytes = 0;
+  for (const key_change& c : changes) {
+    // An expectation with its revision, and the change.
+    const std::size_t more =
+        2 * (detail::item_header_bytes + c.key.size()) + 8 + (c.after ? c.after->size() : 0);
+    if (parts.empty() || parts.back().size() == max_transaction_items / 2 || bytes + more > most_bytes) {
+      parts.emplace_back(&c, 0);
+      bytes = note_bytes;
+    }
+    parts.back() = {parts.back().data(), parts.back().size() + 1};
+    bytes += more;
+  }
+  return parts;
+}
+
+transaction transaction_of(std::span<const key_change> part) {
+  transaction t;
+  for (const key_change& c : part) {
+    t.expect(c.key, c.before_revision);
+    c.after ? t.put(c.key, *c.after) : t.erase(c.key);
+  }
+  return t;
+}
+
+files::file_tree moved_to(files::file_tree tree, const std::string& directory) {
+  for (files::file_entry& entry : tree.entries) {
+    entry.key.replace(0, tree.prefix.size(), directory);
+    require_success(validate_key(entry.key));
+  }
+  tree.prefix = directory;
+  return tree;
+}
+
+}  // namespace confman::cli

@@ -1,0 +1,33 @@
+// What import, rollback and erase would change, and the transactions that do it. No I/O.
+#pragma once
+
+#include <cstddef>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "confman/files/file_tree.hpp"
+#include "confman/transaction.hpp"
+#include "model.hpp"
+
+namespace confman::cli {
+
+// Sorted by key. All three leave locks and announcements alone: those belong to their processes.
+using plan = std::vector<key_change>;
+
+// `current`: all keys of the tree's directory. Throws command_error if the file names such an owned key.
+[[nodiscard]] plan plan_import(std::vector<item> current, files::file_tree wanted, bool prune);
+// `since`: what differs between the revision to go back to and now.
+[[nodiscard]] plan plan_rollback(std::vector<key_change> since);
+[[nodiscard]] plan plan_erase(const std::vector<item>& current);
+
+// The plan in as few parts as transactions of `most_bytes` allow. A change that is too large for any is a
+// part of its own.
+[[nodiscard]] std::vector<std::span<const key_change>> parts_of(const plan& changes, std::size_t most_bytes);
+// Changes nothing if any of the keys was written since the plan was made.
+[[nodiscard]] transaction transaction_of(std::span<const key_change> part);
+
+// The tree with its keys below another directory. Throws command_error if one becomes too long.
+[[nodiscard]] files::file_tree moved_to(files::file_tree tree, const std::string& directory);
+
+}  // namespace confman::cli

@@ -1,0 +1,52 @@
+// The user's terminal, pipes and files. Data goes to standard output, and all the rest to standard error.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "invocation.hpp"
+
+namespace confman::cli {
+
+// Writes the bytes as they are, but to a terminal without what would act on it. Throws if they can't be
+// written; a closed pipe ends the program by SIGPIPE.
+void print(std::string_view data);
+// A line for the person, on standard error.
+void tell(std::string_view line);
+[[nodiscard]] bool prints_to_terminal();
+// Ends the program as print() would, if nobody reads its output any more.
+void end_if_output_is_closed();
+
+// Returns if --yes was given or the person agrees. Throws otherwise, and if there is no terminal to ask on.
+void confirm(const invocation& asked, const std::string& question);
+
+// All of a file, or of standard input for "-". Throws if it has more than `limit` bytes.
+[[nodiscard]] std::string read_input(const std::string& path, std::size_t limit);
+// What messages call it.
+[[nodiscard]] std::string input_name(const std::string& path);
+
+// The file is replaced as a whole or not at all, and keeps its mode. Throws if that fails.
+void replace_file(const std::string& path, std::string_view bytes);
+
+// A line on standard error that says how far a job is, if that is a terminal and the job takes a while.
+// The destructor removes it.
+class progress_bar {
+ public:
+  enum class unit { keys, bytes };
+  progress_bar(std::string label, unit counts);
+  progress_bar(const progress_bar&) = delete;
+  progress_bar& operator=(const progress_bar&) = delete;
+  ~progress_bar();
+
+  // `total`: 0 if it isn't known.
+  void show(std::uint64_t done, std::uint64_t total);
+
+ private:
+  std::string label_;
+  unit unit_;
+  std::chrono::steady_clock::time_point next_{};
+};
+
+}  // namespace confman::cli

@@ -1,0 +1,199 @@
+#include "text.hpp"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <cwchar>
+#include <numeric>
+
+#include "amounts.hpp"
+
+namespace confman::cli {
+namespace {
+
+constexpr std::size_t excerpt_bytes = 60;
+
+// Calls visit(bytes, harmless) for each character, and for each byte that is part of none.
+template <class Visit>
+void for_each_character(std::string_view text, Visit visit) {
+  while (!text.empty()) {
+    const character c = first_character(text);
+    const std::size_t size = std::max<std::size_t>(c.bytes, 1);
+    visit(text.substr(0, size), c.bytes != 0 && !acts_on_terminals(c.code));
+    text.remove_prefix(size);
+  }
+}
+
+void append_hex(std::string& to, std::string_view bytes) {
+  for (const char byte : bytes) to += fmt::format("\\x{:02x}", static_cast<unsigned char>(byte));
+}
+
+bool is_harmless(std::string_view bytes) {
+  bool all = true;
+  for_each_character(bytes, [&](std::string_view, bool harmless) { all = all && harmless; });
+  return all;
+}
+
+std::string in_quotes(std::string_view bytes) {
+  constexpr std::string_view special = "\n\r\t\"\\", letters = "nrt\"\\";
+  std::string out = "\"";
+  for_each_character(bytes, [&](std::string_view c, bool harmless) {
+    if (const std::size_t at = special.find(c[0]); at != std::string_view::npos)
+      out += {'\\', letters[at]};
+    else if (harmless)
+      out += c;
+    else
+      append_hex(out, c);
+  });
+  return out + '"';
+}
+
+std::size_t columns_of(std::string_view text) {
+  std::size_t columns = 0;
+  for_each_character(text, [&](std::string_view c, bool) {
+    const int width = ::wcwidth(static_cast<wchar_t>(first_character(c).code));
+    columns += width < 0 ? 1 : static_cast<std::size_t>(width);
+  });
+  return columns;
+}
+
+// Insertions, deletions, replacements and swaps of neighbours.
+std::size_t edit_distance(std::string_view a, std::string_view b) {
+  std::vector<std::vector<std::size_t>> d(a.size() + 1, std::vector<std::size_t>(b.size() + 1));
+  std::iota(d[0].begin(), d[0].end(), std::size_t{0});
+  for (std::size_t i = 1; i <= a.size(); ++i) {
+    d[i][0] = i;
+    for (std::size_t j = 1; j <= b.size(); ++j) {
+      d[i][j] = std::min({d[i - 1][j] + 1, d[i][j - 1] + 1, d[i - 1][j - 1] + (a[i - 1] != b[j - 1])});
+      if (i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1])
+        d[i][j] = std::min(d[i][j], d[i - 2][j - 2] + 1);
+    }
+  }
+  return d.back().back();
+}
+
+}  // namespace
+
+character first_character(std::string_view text) noexcept {
+  const auto first = static_cast<unsigned char>(text[0]);
+  if (first < 0x80) return {first, 1};
+  const std::size_t size = first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
+  if (first < 0xc2 || first > 0xf4 || text.size() < size) return {};
+  char32_t code = first & (0x7fu >> size);
+  for (const char byte : text.substr(1, size - 1)) {
+    const auto next = static_cast<unsigned char>(byte);
+    if ((next & 0xc0) != 0x80) return {};
+    code = code << 6 | (next & 0x3fu);
+  }
+  const char32_t least = size == 2 ? 0x80 : size == 3 ? 0x800 : 0x10000;
+  if (code < least || code > 0x10ffff || (code >= 0xd800 && code < 0xe000)) return {};
+  return {code, size};
+}
+
+bool acts_on_terminals(char32_t code) noexcept {
+  return code < 0x20 || (code >= 0x7f && code < 0xa0) || (code >= 0x2028 && code <= 0x202e) ||
+         (code >= 0x2066 && code <= 0x2069);
+}
+
+bool is_utf8(std::string_view text) noexcept {
+  while (!text.empty()) {
+    const std::size_t size = first_character(text).bytes;
+    if (size == 0) return false;
+    text.remove_prefix(size);
+  }
+  return true;
+}
+
+std::string printable(std::string_view text) {
+  std::string out;
+  for_each_character(text, [&](std::string_view c, bool harmless) {
+    if (harmless || c == "\n" || c == "\t")
+      out += c;
+    else
+      append_hex(out, c);
+  });
+  return out;
+}
+
+std::string word(std::string_view bytes) {
+  return bytes.find(' ') == std::string_view::npos ? phrase(bytes) : in_quotes(bytes);
+}
+
+std::string phrase(std::string_view bytes) {
+  // A lone "-" is how tables say "nothing".
+  const bool bare = !bytes.empty() && bytes != "-" && bytes.front() != '"' && bytes.front() != '\'' &&
+                    bytes.front() != ' ' && bytes.back() != ' ' && is_harmless(bytes);
+  return bare ? std::string(bytes) : in_quotes(bytes);
+}
+
+std::string excerpt(std::string_view bytes) {
+  if (bytes.size() <= excerpt_bytes) return phrase(bytes);
+  std::size_t end = 0;
+  while (end < excerpt_bytes - 12) end += std::max<std::size_t>(first_character(bytes.substr(end)).bytes, 1);
+  return fmt::format("{}... ({})", phrase(bytes.substr(0, end)), size_in_words(bytes.size()));
+}
+
+std::string aligned(const table& rows, std::string_view indent) {
+  std::vector<std::size_t> widths;
+  for (const auto& row : rows) {
+    widths.resize(std::max(widths.size(), row.size()), 1);
+    for (std::size_t i = 0; i + 1 < row.size(); ++i) widths[i] = std::max(widths[i], columns_of(row[i]));
+  }
+  std::string out;
+  for (const auto& row : rows) {
+    out += indent;
+    for (std::size_t i = 0; i < row.size(); ++i) {
+      const std::string_view cell = row[i].empty() ? std::string_view("-") : std::string_view(row[i]);
+      out += cell;
+      if (i + 1 < row.size()) out.append(widths[i] - columns_of(cell) + 2, ' ');
+    }
+    out += '\n';
+  }
+  return out;
+}
+
+std::string_view nearest(std::string_view typed, const std::vector<std::string_view>& candidates) {
+  std::string_view best;
+  if (typed.size() > 40) return best;
+  std::size_t least = typed.size() < 5 ? 2 : 3;  // one more than counts as near
+  for (const std::string_view candidate : candidates) {
+    const bool begun = typed.size() >= 3 && candidate.starts_with(typed);
+    const std::size_t distance = begun ? 1 : edit_distance(typed, candidate);
+    if (distance >= least) continue;
+    least = distance;
+    best = candidate;
+  }
+  return best;
+}
+
+std::string_view without_mark(std::string_view text) {
+  return text.starts_with("\xef\xbb\xbf") ? text.substr(3) : text;
+}
+
+std::string_view take_line(std::string_view& rest) {
+  const std::string_view line = rest.substr(0, rest.find_first_of("\r\n"));
+  rest.remove_prefix(line.size());
+  rest.remove_prefix(rest.starts_with("\r\n") ? 2 : rest.empty() ? 0 : 1);
+  return line;
+}
+
+std::vector<std::string_view> split(std::string_view text, char separator) {
+  std::vector<std::string_view> parts;
+  while (!text.empty()) {
+    std::string_view part = text.substr(0, text.find(separator));
+    text.remove_prefix(std::min(part.size() + 1, text.size()));
+    while (part.starts_with(' ')) part.remove_prefix(1);
+    while (part.ends_with(' ')) part.remove_suffix(1);
+    if (!part.empty()) parts.push_back(part);
+  }
+  return parts;
+}
+
+std::string listed(const std::vector<std::string>& items, std::string_view last) {
+  std::string all;
+  for (std::size_t i = 0; i < items.size(); ++i)
+    all += (i == 0 ? "" : i + 1 == items.size() ? fmt::format(" {} ", last) : ", ") + items[i];
+  return all;
+}
+
+}  // namespace confman::cli

@@ -1,0 +1,35 @@
+// What the commands print: a table for people, or with `json` one object. No I/O.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "health.hpp"
+#include "model.hpp"
+
+namespace confman::cli {
+
+[[nodiscard]] std::string item_json(const item& one);
+[[nodiscard]] std::string listing_json(const key_list& all, bool values);
+[[nodiscard]] std::string listing_text(const key_list& all, bool long_form);
+[[nodiscard]] std::string tree_text(const key_list& all, const std::string& directory, bool values);
+
+// One line of `watch`.
+[[nodiscard]] std::string event_view(const key_change& change, bool values, bool json);
+[[nodiscard]] std::string history_view(const std::vector<key_change>& changes, std::uint64_t oldest,
+                                       bool json);
+[[nodiscard]] std::string diff_view(const std::vector<key_change>& changes, std::uint64_t from,
+                                    std::uint64_t to, bool json);
+// Of changes that are still to be made. The text has `most` of them.
+[[nodiscard]] std::string plan_text(const std::vector<key_change>& changes, std::size_t most);
+// `revision`: of the last write; 0: nothing was written.
+[[nodiscard]] std::string plan_json(const std::vector<key_change>& changes, std::uint64_t revision);
+// "add 2 keys and erase 1 key", or in the past tense.
+[[nodiscard]] std::string plan_summary(const std::vector<key_change>& changes, bool past);
+
+[[nodiscard]] std::string members_view(const configuration& members, node_id leader, bool json);
+[[nodiscard]] std::string status_view(const survey& all, bool json);
+[[nodiscard]] std::string findings_view(const std::vector<finding>& findings, bool json);
+
+}  // namespace confman::cli

@@ -1,0 +1,128 @@
+#include "writer.hpp"
+
+#include <fmt/core.h>
+#include <pwd.h>
+#include <unistd.h>
+
+#include <cstdlib>
+
+#include "amounts.hpp"
+#include "exit_code.hpp"
+#include "terminal.hpp"
+#include "text.hpp"
+#include "views.hpp"
+
+namespace confman::cli {
+namespace {
+
+constexpr std::size_t changes_shown = 30;  // before a question
+
+[[noreturn]] void stop_plan(const failure& why, std::size_t done, std::size_t all) {
+  std::string text = why.what;
+  if (why.code == errc::compare_failed) text = "somebody else has written meanwhile: " + text;
+  if (done == 0 && exit_code_of(why.code) != exit_code::unknown)
+    throw command_error(failure(why.code, text + ". Nothing was changed"));
+  throw command_error(exit_code::unknown,
+                      fmt::format("{}. Of {} the first {} were made; the same command makes what is left",
+                                  text, counted(all, "change"), done));
+}
+
+}  // namespace
+
+std::string actor_of(const invocation& asked) {
+  if (asked.has("actor")) return asked.text("actor");
+  const passwd* const user = ::getpwuid(::getuid());
+  // "root" doesn't say who it was.
+  const char* const before_sudo = ::getuid() == 0 ? std::getenv("SUDO_USER") : nullptr;
+  const std::string name = before_sudo ? before_sudo : user ? user->pw_name : std::to_string(::getuid());
+  char host[65] = {};
+  ::gethostname(host, sizeof host - 1);
+  return printable(name + '@' + host);
+}
+
+writer::writer(cluster& to, const invocation& asked)
+    : to_(to),
+      asked_(asked),
+      actor_(actor_of(asked)),
+      comment_(asked.text("comment")),
+      plain_(asked.has("no-note")) {
+  if (plain_ && asked.has("comment")) wrong_usage("--comment needs a note: leave out --no-note");
+  std::erase(comment_, '\r');
+  if (const char* const wrong = detail::wrong_note(actor_, comment_)) wrong_usage(wrong);
+}
+
+void writer::add_note(transaction& t) const {
+  t.note(actor_, comment_);
+}
+
+std::optional<written> writer::try_transaction(transaction t) {
+  if (plain_) return std::nullopt;
+  add_note(t);
+  failure error;
+  const commit_result done = to_.commit(t, error);
+  if (error.code == errc::compare_failed) error.what = word(done.failed_key) + " has changed";
+  if (error.code != errc::format_unsupported) return written{error, done.revision};
+  tell("confman: the cluster takes no transactions yet, so this is written key by key and without a note: " +
+       error.what);
+  plain_ = true;
+  return std::nullopt;
+}
+
+written writer::write(const std::string& key, const std::optional<std::string>& value,
+                      std::optional<std::uint64_t> if_revision) {
+  transaction t;
+  if (if_revision) t.expect(key, *if_revision);
+  if (!if_revision && !value) t.expect_present(key);
+  value ? t.put(key, *value) : t.erase(key);
+  const std::optional<written> noted = try_transaction(std::move(t));
+  if (noted && noted->error.code == errc::compare_failed && !if_revision) return {{}, 0, false};
+  // A value may be larger than any transaction. The library refuses those that are too large for a put, too.
+  const bool too_large =
+      noted && (noted->error.code == errc::value_too_large || noted->error.code == errc::bad_option);
+  if (noted && !too_large) return *noted;
+  const written plain = to_.write(key, value, if_revision);
+  if (too_large && !plain.error)
+    tell(fmt::format("confman: {} is too large for a transaction, and has no note", word(key)));
+  return plain;
+}
+
+std::uint64_t writer::carry_out(const plan& changes) {
+  progress_bar bar("writing", progress_bar::unit::keys);
+  std::size_t done = 0;
+  std::uint64_t revision = 0;
+  const auto count = [&](const written& outcome, std::size_t keys) {
+    if (outcome.error) stop_plan(outcome.error, done, changes.size());
+    revision = outcome.revision;
+    bar.show(done += keys, changes.size());
+  };
+  for (const std::span<const key_change> part : parts_of(changes, max_transaction_bytes)) {
+    if (const auto outcome = part.size() > 1 ? try_transaction(transaction_of(part)) : std::nullopt)
+      count(*outcome, part.size());
+    else
+      for (const key_change& c : part) count(write(c.key, c.after, c.before_revision), 1);
+  }
+  return revision;
+}
+
+void writer::propose(const plan& changes) {
+  const bool json = asked_.has("json");
+  if (changes.empty() || asked_.has("dry-run")) {
+    print(json ? plan_json(changes, 0) : plan_text(changes, changes.size()));
+    return tell(changes.empty() ? "there is nothing to change"
+                                : "this would " + plan_summary(changes, false));
+  }
+  const std::size_t steps = parts_of(changes, max_transaction_bytes).size();
+  const std::string in_steps =
+      steps == 1 ? "" : fmt::format(", in {} steps that readers see one by one", steps);
+  if (!asked_.has("yes")) {
+    std::string shown = plan_text(changes, changes_shown);
+    shown.pop_back();
+    tell(shown);
+  }
+  confirm(asked_, fmt::format("This will {}{}. Go on?", plan_summary(changes, false), in_steps));
+  const std::uint64_t revision = carry_out(changes);
+  print(json ? plan_json(changes, revision)
+             : fmt::format("{}{}: revision {}\n", plan_summary(changes, true), in_steps, revision));
+}
+
+}  // namespace confman::cli
