@@ -1,0 +1,152 @@
+"""Members, their health, backups, failures and TLS."""
+import json
+import os
+import subprocess
+
+from harness import PATIENCE, equal, eventually, free_port, next_line, require
+
+
+def problems(c, check):
+    found = c("check", "--json", "--timeout", "2s", code=None).json()["checks"]
+    return " ".join(f["text"] for f in found if f["check"] == check and f["result"] == "problem")
+
+
+def case_status_and_check(c):
+    c.put("/a", "1")
+    rows = c("status", "-a", c.addresses[c.followers()[0]]).rows()
+    equal(rows[0][:7], ["ID", "ADDRESS", "ROLE", "TERM", "REVISION", "LAG", "KEYS"])
+    equal([row[:2] for row in rows[1:4]], [[str(i), a] for i, a in c.addresses.items()])
+    equal(sorted(row[2] for row in rows[1:4]), ["follower", "follower", "leader"])
+    equal({len(row) for row in rows[:4]}, {len(rows[0])})
+    eventually(lambda: "3 members hold the same 1 key" in c("check", code=None).out, "equal states")
+    c("check", "--skip", "disk").prints("1 voter may fail", "the members use no TLS")
+    c("check", "--skip", "dsk", code=2)
+    c("get", "/a", "--cluster", "other", code=2).says("cluster")
+
+
+def case_leader(c):
+    to = c.followers()[0]
+    equal(c("leader", to).rows()[1][:2], [str(to), c.addresses[to]])
+    require(c("leader", "any", "--json").json()["id"] != to)
+    equal(c("leader", "--json").json()["id"], c.leader())
+    c("leader", 9, code=1).says("the members are 1, 2 and 3")
+
+
+def case_members(c):
+    def change(*words):
+        """A new leader takes no change at first."""
+        ended = eventually(lambda: (o := c("members", *words, "--json", code=None)).code != 3 and o, words)
+        require(ended.code == 0, ended.err)
+        return next((m for m in ended.json()["members"] if m["id"] == 4), None)
+    c.addresses[4], moved = f"127.0.0.1:{free_port()}", f"127.0.0.1:{free_port()}"
+    equal(change("add", 4, moved, "--learner", "--priority", 0),
+          {"id": 4, "address": moved, "voter": False, "priority": 0})
+    require("it is a learner" in problems(c, "answers"))
+    c("leader", 4, code=1).says("learner")
+    equal(change("address", 4, c.addresses[4]),
+          {"id": 4, "address": c.addresses[4], "voter": False, "priority": 0})
+    c.start(4, join="learner").wait_healthy()
+    equal(change("promote", 4)["voter"], True)
+    c("members", "add", 4, c.addresses[4], code=1).says("member already")
+    equal(change("demote", 4)["voter"], False)
+    equal(change("priority", 4, 7)["priority"], 7)
+    equal(c("members").rows()[4], ["4", c.addresses[4], "learner", "7"])
+    c("members", "remove", 4, code=2).says("--yes")
+    equal(change("remove", 4, "--yes"), None)
+    c("members", "remove", 4, "--yes", code=1)
+    c.kill(4)
+    del c.addresses[4]
+
+
+def case_backup(c):
+    c.put("/blob", os.urandom(3 << 20))
+    c.terminal("backup", "shop.backup").expect("backup [").expect("shop.backup: 3.0 MiB").end()
+    equal(os.stat(c.path("shop.backup")).st_mode & 0o077, 0)
+    c("backup", "shop.backup", code=2)
+    equal(c("check", "shop.backup", "--json").json()["keys"], len(c("ls", "-r").rows()))
+    damaged = bytearray(c.read("shop.backup"))
+    damaged[len(damaged) // 2] ^= 1
+    c("check", c.file("damaged", bytes(damaged)), code=1).says("checksum")
+    c("check", "missing", code=2)
+    with c.another("restored", [1], cluster="shop2", restore=c.path("shop.backup")).start() as restored:
+        restored.wait_healthy("disk,spare")
+        require(restored("export").data == c("export").data)
+        restored("history", "/blob", code=1).says("history_bytes")
+    c("erase", "/blob")
+
+
+def case_members_fail(c):
+    c.wait_healthy()
+    first = c.leader()
+    watch = c.spawn("watch", "/f/", "--json", "--count", 2, "-a", c.addresses[first])
+    next_line(watch.stderr)
+    c.put("/f/before", "1")
+    c.kill(first)
+    c.put("/f/after", "2")
+    equal([json.loads(line)["value"] for line in watch.communicate(timeout=PATIENCE)[0].splitlines()],
+          ["1", "2"])
+    sentence = f"node {first} does not answer at {c.addresses[first]}; one more failure stops all writes"
+    eventually(lambda: sentence in c("status").out, sentence)
+    c("check", code=1).prints("none is to spare")
+    eventually(lambda: f"node {first} is " in problems(c, "lag"), "the lag")
+    leader = c.leader()
+    other = next(i for i in c.addresses if i not in (first, leader))
+    c("members", "remove", other, "--yes", code=1).says("--force")
+    asking = c.terminal("erase", "/f/", "--timeout", "3s", "-a", c.addresses[leader]).expect("[y/N]")
+    c.kill(other)
+    eventually(lambda: "1 of 3 voters answer, and 2 are needed" in problems(c, "leader"), "no leader")
+    asking.type("y\n").expect("Nothing was changed").end(3)
+    c("put", "/f/never", "1", "--timeout", "1s", code=3)
+    c("get", "/f/after", "--timeout", "1s", code=3).says("--stale")
+    equal(c("get", "/f/after", "--stale").out, "2")
+    c("leader", code=1)
+    c.kill(leader)
+    c("status", code=3).says(c.addresses[1])
+    c.start().wait_healthy()
+    equal(c.value("/f/never"), None)
+
+
+def case_without_transactions(c):
+    """The third member has never been there, so that nobody knows what it reads."""
+    with c.another("young", [1, 2, 3], majority=1, max_state=20000).start(1, 2) as young:
+        eventually(lambda: young("leader", code=None).code == 0, "a leader")
+        young("put", "/a", "1", "-m", "lost").says("without a note")
+        equal(young("get", "/a", "--json").json()["actor"], "")
+        young("import", "-", "--format", "env", "--yes", stdin="a=2\nb=3\n").says("key by key")
+        equal((young.value("/a"), young.value("/b")), ("2", "3"))
+        young("txn", stdin="put /a 4", code=3).says("member 3")
+        full = "".join(f"k{i:02}={'v' * 1000}\n" for i in range(30))
+        young("import", "-", "--format", "env", "--yes", stdin=full, code=4).says("Of 30 changes the first")
+        require("max_state_bytes" in problems(young, "bounds"))
+
+
+def case_tls(c):
+    if "without TLS" in c("--version").out:
+        c("status", "--ca", "a", "--cert", "b", code=2).says("built without TLS")
+        return
+    for days, folder, who in ((5, "certs", ["1", "2", "3"]),
+                              (90, "certs", ["admin/ann", "billing", "reader"]),
+                              (90, "foreign", ["admin"])):
+        subprocess.run(["tools/make-certificates.sh", "--days", str(days), c.path(folder), "shop", *who],
+                       check=True, capture_output=True, timeout=PATIENCE)
+
+    def flags(name, folder="certs"):
+        own = c.path(f"{folder}/client-{name}")
+        return "--ca", c.path(f"{folder}/ca.crt"), "--cert", own + ".crt", "--key", own + ".key"
+    c("status", *flags("admin-ann"), code=5).says("plain text")
+    with c.another("secure", [1, 2, 3], certificates=c.path("certs"), history=1 << 20).start() as s:
+        eventually(lambda: s("status", code=None).code == 5, "the members refuse plain text")
+        s("get", "/a", code=5).says("--cert")
+        s.environment.update(zip(("CONFMAN_CA", "CONFMAN_CERT", "CONFMAN_KEY"), flags("admin-ann")[1::2]))
+        s.wait_healthy("disk,certificates")
+        require("the certificate of node 2 ends in 4 days" in problems(s, "certificates"))
+        good = s.put("/billing/rate", "1", "--actor", "somebody else")
+        require("ann" in s("get", "/billing/rate", "--json", *flags("reader")).json()["actor"])
+        s("put", "/billing/rate", "2", *flags("billing"))
+        s("rollback", "/billing/", good, "--yes", *flags("billing"))
+        s("check", "--skip", "disk,certificates", *flags("billing")).prints("needs a role")
+        for words in (("put", "/billing2", "x", *flags("billing")), ("ls", "/", *flags("billing")),
+                      ("put", "/billing/rate", "3", *flags("reader")), ("leader", "any", *flags("reader")),
+                      ("backup", "b", *flags("reader")), ("status", *flags("admin", "foreign"))):
+            s(*words, code=5)
+        equal(s.value("/billing/rate"), "1")

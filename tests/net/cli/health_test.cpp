@@ -1,0 +1,162 @@
+// What status and check say of a cluster, from made-up answers.
+#include <doctest/doctest.h>
+
+#include <string>
+
+#include "health.hpp"
+#include "text.hpp"
+#include "usage.hpp"
+#include "views.hpp"
+
+namespace confman::cli {
+namespace {
+
+using namespace std::chrono_literals;
+
+// Voters that are well; node 1 leads.
+struct made_up : survey {
+  explicit made_up(std::uint64_t voters = 3) {
+    now = 1'000'000'000s;
+    configuration all;
+    for (std::uint64_t i = 1; i <= voters; ++i)
+      all.incoming.push_back({node_id(i), {}, "h:" + std::to_string(i)});
+    for (const member& m : all.incoming) {
+      member_report& r = reports.emplace_back(member_report{m.address, {}, {}, "shop", "0.2.0", 77, 10});
+      r.node.id = m.id;
+      r.node.leader = node_id(1);
+      r.node.term = term_t(4);
+      r.node.last = r.node.applied = log_index(10);
+      r.node.members = all;
+      r.figures.keys = 2;
+      if (m.id == node_id(1)) continue;
+      peer_metrics& seen = reports[0].figures.peers.emplace_back();
+      seen.id = m.id;
+      seen.match = log_index(10);
+      seen.connected = seen.healthy = true;
+    }
+    reports[0].node.role = role::leader;
+  }
+
+  member_report& of(std::size_t id) { return reports[id - 1]; }
+  peer_metrics& seen(std::size_t id) { return reports[0].figures.peers[id - 2]; }
+  void silence(std::size_t id) { of(id) = {of(id).address, failure(errc::unreachable)}; }
+
+  // A line for each.
+  [[nodiscard]] std::string said(finding::result which = finding::result::problem) const {
+    std::string lines;
+    for (const finding& f : examine(*this))
+      if (f.is == which) lines += f.text + '\n';
+    return lines;
+  }
+};
+
+TEST_CASE("cli: a cluster that is well has no problem, and each check says so") {
+  const made_up c;
+  CHECK(c.said().empty());
+  std::vector<std::string_view> checks;
+  for (const finding& f : examine(c)) checks.push_back(f.check);
+  CHECK(checks == split(check_names, ' '));
+  CHECK(status_view(c, false) ==
+        "ID  ADDRESS  ROLE      TERM  REVISION  LAG  KEYS  MAP  LOG  SNAPSHOT  VERSION\n"
+        "1   h:1      leader    4     10        -    2     0B   0B   0B        0.2.0\n"
+        "2   h:2      follower  4     10        0    2     0B   0B   0B        0.2.0\n"
+        "3   h:3      follower  4     10        0    2     0B   0B   0B        0.2.0\n");
+}
+
+TEST_CASE("cli: members that are silent or behind") {
+  made_up c;
+  SUBCASE("one is gone, before the leader has given up on it") {
+    c.silence(3);
+    c.seen(3).connected = false;
+    CHECK(c.said() ==
+          "node 3 does not answer at h:3; one more failure stops all writes\n2 of 3 voters work: none is to "
+          "spare\n");
+  }
+  SUBCASE("of five") {
+    c = made_up(5);
+    c.silence(3);
+    c.seen(3).healthy = false;
+    CHECK(c.said() == "node 3 does not answer at h:3\n");
+  }
+  SUBCASE("only this machine can't reach it") {
+    c.silence(3);
+    CHECK(c.said() ==
+          "node 3 does not answer at h:3, but the leader hears from it: the fault is between this machine "
+          "and it\n");
+  }
+  SUBCASE("only the leader can't") {
+    c.seen(2).healthy = false;
+    c.seen(2).silence = 12s;
+    CHECK(c.said().starts_with("node 2 runs, but the leader hasn't heard from it for 12 s"));
+  }
+  SUBCASE("lag") {
+    c.seen(2).lag_entries = 1'200'000;
+    c.seen(2).lag = 40ms;
+    CHECK(c.said().empty());
+    c.seen(2).lag = 190s;
+    CHECK(c.said() == "node 2 is 1.2 million entries behind and has been for 3 min\n");
+    c.seen(2).match = {};
+    CHECK(c.said() == "node 2 is behind and has been for 3 min\n");
+  }
+  SUBCASE("no majority") {
+    c.silence(1);
+    c.silence(2);
+    c.of(3).node.leader = {};
+    CHECK(c.said().starts_with(
+        "there is no leader, so nothing can be written: 1 of 3 voters answer, and 2 are needed. Start"));
+  }
+  SUBCASE("a majority, but no leader") {
+    c.of(1).node.role = role::candidate;
+    CHECK(c.said().starts_with("there is no leader, although enough voters answer"));
+  }
+  SUBCASE("two voters") {
+    CHECK(made_up(2).said() == "with 2 voters any failure stops all writes: three survive one\n");
+  }
+  SUBCASE("a removed member still runs") {
+    for (member_report& r : c.reports) r.node.members.incoming.pop_back();
+    CHECK(c.said().find("node 3 runs at h:3 and is no member") != std::string::npos);
+  }
+}
+
+TEST_CASE("cli: states, disks, bounds, certificates and versions") {
+  made_up c;
+  SUBCASE("hashes count only at one revision") {
+    c.of(2).state_hash = 78;
+    CHECK(
+        c.said().starts_with("the members hold different keys at revision 10: node 1 and node 3 have hash"));
+    c.of(2).hash_revision = 9;
+    CHECK(c.said().empty());
+    CHECK(c.said(finding::result::skipped).find("different revisions") != std::string::npos);
+  }
+  SUBCASE("disk") {
+    c.of(2).figures.disk_sync_duration.add(100ms, 495);
+    c.of(2).figures.disk_sync_duration.add(101ms, 5);
+    CHECK(c.said().empty());
+    c.of(2).figures.disk_sync_duration.add(20s);
+    CHECK(
+        c.said().starts_with("the disk of node 2 is slow: since its start 6 of 501 syncs took over 100 ms"));
+  }
+  SUBCASE("bounds") {
+    queue_use& writes = c.of(3).figures.queues[static_cast<std::size_t>(queue_kind::writes)];
+    writes = {89, 100};
+    CHECK(c.said().empty());
+    writes = {90, 100};
+    CHECK(c.said().starts_with("the queue \"writes\" of node 3 holds 90 of 100"));
+  }
+  SUBCASE("certificates") {
+    c.of(1).figures.certificate_expiry = c.now + 15 * 24h;
+    c.of(2).figures.certificate_expiry = c.now + 13 * 24h;
+    c.of(3).figures.authority_expiry = c.now - 3h;
+    CHECK(c.said() ==
+          "the certificate of node 2 ends in 13 days: renew it\n"
+          "an authority that node 3 trusts ended 3 h ago, and new connections fail: renew it\n");
+  }
+  SUBCASE("versions") {
+    c.of(3).version = "0.3.0";
+    CHECK(c.said() ==
+          "the versions differ: node 1 and node 2 have 0.2.0; node 3 has 0.3.0. Finish the upgrade\n");
+  }
+}
+
+}  // namespace
+}  // namespace confman::cli

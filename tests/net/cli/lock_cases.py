@@ -1,0 +1,86 @@
+"""confman lock, and what else waits for a time to run out."""
+import os
+import signal
+
+from harness import PATIENCE, equal, eventually, next_line, require
+
+
+def hold(c, key, script, *flags):
+    """The process, and the words of the first line that its command prints."""
+    process = c.spawn("lock", key, *flags, "--", "sh", "-c", script)
+    return process, next_line(process.stdout).split()
+
+
+def runs(process_id):
+    try:
+        with open(f"/proc/{process_id}/stat", encoding="utf-8") as stat:
+            return stat.read().split()[2] != "Z"
+    except OSError:
+        return False
+
+
+def case_lock_runs_the_command(c):
+    fences = [int(c("lock", "/l", "--", "sh", "-c", "echo $CONFMAN_FENCE; exit 7", code=7).out) for _ in "12"]
+    require(0 < fences[0] < fences[1], fences)
+    equal(c("lock", "/l", "--", "cat", stdin="passed on").out, "passed on")
+    c("lock", "/l", "--", "sh", "-c", "kill -USR1 $$", code=128 + signal.SIGUSR1)
+    c("lock", "/l", "--", "./missing", code=127).says("can't run ./missing")
+    c("lock", "/l", "ls", code=2).says("--")
+    c("lock", "/l", code=1).says("nobody")
+    guarded = "echo expect $CONFMAN_LOCK_KEY revision $CONFMAN_LOCK_REVISION >guard; confman txn guard"
+    c("lock", "/l", "--", "sh", "-c", guarded)
+    c("txn", "guard", code=1)
+
+
+def case_lock_has_one_holder(c):
+    first, _ = hold(c, "/one/l", "trap 'exit 9' TERM; echo held; while :; do sleep 0.1; done", "--actor",
+                    "ann")
+    c("lock", "/one/l").prints("ann")
+    c("lock", "/one/l", "--wait", "0", "--", "touch", "ran", code=1).says("held by ann")
+    c("erase", "/one/", "--yes").says("locks", "nothing to change")
+    impatient, second = (c.spawn("lock", "/one/l", "--", "touch", name) for name in ("ran", "second"))
+    for waiting in impatient, second:
+        require("waiting for the lock" in next_line(waiting.stderr))
+    impatient.terminate()
+    equal(impatient.wait(PATIENCE), 128 + signal.SIGTERM)
+    require(not os.path.exists(c.path("second")))
+    first.terminate()
+    equal((first.wait(PATIENCE), second.wait(PATIENCE)), (9, 0))
+    require(os.path.exists(c.path("second")) and not os.path.exists(c.path("ran")))
+
+
+def case_lock_leaves_the_terminal_to_the_command(c):
+    shown = c.terminal("lock", "/t", "--", "sh", "-c", "echo ready; read x; echo got $x; exec sleep 60")
+    shown.expect("ready").type("this\n").expect("got this").type("\x03").end(128 + signal.SIGINT)
+    c("lock", "/t", code=1)
+
+
+def case_the_command_ends_with_confman(c):
+    process, (command,) = hold(c, "/k", "echo $$; exec sleep 60")
+    process.kill()
+    eventually(lambda: not runs(command), "the command's end")
+
+
+def case_a_lost_lock_ends_the_command(c):
+    polite, _ = hold(c, "/lost1", "trap 'echo told; exit 0' TERM; echo held; sleep 60 & wait", "--ttl", "5s")
+    stubborn, ids = hold(c, "/lost2",
+                         "trap '' TERM; orphan=$(sleep 60 >&2 & echo $!); echo $$ $orphan; sleep 60",
+                         "--ttl", "5s")
+    c.kill(1, 2, 3)
+    equal(next_line(polite.stdout), "told\n")
+    for process in polite, stubborn:
+        require(b"was lost" in process.communicate(timeout=PATIENCE)[1])
+        equal(process.returncode, 4)
+    equal([i for i in ids if runs(i)], [])
+    c.start().wait_healthy()
+
+
+def case_the_member_stands_still_during_an_import(c):
+    with c.another("alone", [1]).start().wait_healthy("disk,spare") as alone:
+        alone.file("many.env", "".join(f"k{i}=1\n" for i in range(20000)))
+        importing = alone.terminal("import", "many.env", "--yes", "--timeout", "4s").expect("writing [")
+        alone.members[1].send_signal(signal.SIGSTOP)
+        importing.expect("the same command makes what is left").end(4)
+        alone.members[1].send_signal(signal.SIGCONT)
+        alone.wait_healthy("disk,spare")("import", "many.env", "--yes")
+        alone("import", "many.env").says("nothing to change")

@@ -1,0 +1,239 @@
+// What the command line reads and writes, without I/O.
+#include <doctest/doctest.h>
+
+#include <string>
+#include <vector>
+
+#include "amounts.hpp"
+#include "completion.hpp"
+#include "dump.hpp"
+#include "exit_code.hpp"
+#include "json.hpp"
+#include "plan.hpp"
+#include "text.hpp"
+#include "txn_text.hpp"
+#include "views.hpp"
+
+namespace confman::cli {
+namespace {
+
+using namespace std::chrono_literals;
+using words = std::vector<std::string>;
+
+invocation parsed(const words& line, const char* address = nullptr) {
+  return parse_arguments(line, [&](const char* name) {
+    return name == std::string_view("CONFMAN_ADDRESS") ? address : nullptr;
+  });
+}
+
+std::string refusal_of(const words& line) {
+  try {
+    (void)parsed(line).addresses();
+  } catch (const command_error& error) {
+    return error.code() == exit_code::usage ? error.what() : "another exit code";
+  }
+  return "accepted";
+}
+
+void check_has(const std::string& text, const std::string& part) {
+  CHECK_MESSAGE(text.find(part) != std::string::npos, text, " lacks ", part);
+}
+
+std::string all_bytes() {
+  std::string all;
+  for (int byte = 0; byte < 256; ++byte) all += static_cast<char>(byte);
+  return all;
+}
+
+TEST_CASE("cli: nothing that acts on a terminal is printed") {
+  CHECK(printable("a\x1b[2J\r\x7f\n\té") == "a\\x1b[2J\\x0d\\x7f\n\té");
+  CHECK(printable("\xc2\x9b|\x9b|\xc0\x9b|\xed\xa0\x80|\xe2\x82") ==
+        "\\xc2\\x9b|\\x9b|\\xc0\\x9b|\\xed\\xa0\\x80|\\xe2\\x82");
+  CHECK(word("/a/b") == "/a/b");
+  CHECK(word("a b") == "\"a b\"");
+  CHECK(phrase("a b") == "a b");
+  CHECK(phrase("a\n\"\\") == R"("a\n\"\\")");
+  CHECK(phrase("") == "\"\"");
+  CHECK(excerpt(std::string(47, 'a') + "é" + std::string(2000, 'b')) ==
+        std::string(47, 'a') + "é... (2.0 KiB)");
+  CHECK(json_line().bytes("a", "\x7f\xc2\x9b\"é").bytes("b", "\xff").finish() ==
+        "{\"a\":\"\\u007f\\u009b\\\"é\",\"b_base64\":\"/w==\"}\n");
+}
+
+TEST_CASE("cli: columns are aligned by characters, and no cell is empty") {
+  CHECK(aligned({{"KEY", "SIZE", "BY"}, {"/größe", "", "ann"}}) == "KEY     SIZE  BY\n/größe  -     ann\n");
+}
+
+TEST_CASE("cli: amounts in words") {
+  CHECK(counted(1, "entry", "entries") == "1 entry");
+  CHECK(counted(12'045, "key") == "12,045 keys");
+  CHECK(counted(1'234'567, "key") == "1.2 million keys");
+  CHECK(size_in_words(1023) == "1023 B");
+  CHECK(size_in_words((1 << 20) - 1) == "1.0 MiB");
+  CHECK(time_in_words(1500ms) == "1.5 s");
+  CHECK(time_in_words(200s) == "3 min");
+  CHECK(utc_time(1'000'000'000'000'000) == "2001-09-09T01:46:40Z");
+  CHECK(parse_time("1m30s").value().count() == 90'000);
+  CHECK(parse_time("0.5 s").value().count() == 500);
+  CHECK(parse_time("2min").value().count() == 120'000);
+  for (const char* wrong : {"", "5", "-1s", "s", "nans", "infs", "1e3s", "1sx", "99999h"})
+    CHECK(!parse_time(wrong));
+  for (const char* wrong : {"", "-1", "1.0", "1 ", "18446744073709551616"}) CHECK(!parse_number(wrong));
+  CHECK(progress_line("backup", 1024, 2048, true, 80) ==
+        "backup [############            ]  50%  1.0 KiB of 2.0 KiB");
+  CHECK(progress_line("backup", 1, 2, true, 20).size() == 19);
+}
+
+TEST_CASE("cli: exit codes tell what a script may do next") {
+  const auto code = [](errc e) { return static_cast<int>(exit_code_of(e)); };
+  CHECK(exit_code_of({}) == exit_code::done);
+  for (const errc e : {errc::compare_failed, errc::lock_taken, errc::compacted}) CHECK(code(e) == 1);
+  for (const errc e : {errc::key_too_long, errc::bad_frame, errc::wrong_cluster}) CHECK(code(e) == 2);
+  for (const errc e : {errc::no_leader, errc::unreachable, errc::busy, errc::timed_out}) CHECK(code(e) == 3);
+  CHECK(code(errc::outcome_unknown) == 4);
+  for (const errc e : {errc::not_allowed, errc::bad_certificate, errc::tls_mismatch}) CHECK(code(e) == 5);
+  CHECK(exit_code_of(std::make_error_code(std::errc::no_space_on_device)) == exit_code::not_done);
+}
+
+TEST_CASE("cli: flags stand anywhere, and win over variables") {
+  CHECK(parsed({"ls"}).addresses() == words{"127.0.0.1:7401"});
+  CHECK(parsed({"ls"}, "1=a:1, 2=[::1]:2").addresses() == words{"a:1", "[::1]:2"});
+  CHECK(parsed({"-a", "b:2", "ls"}, "a:1").addresses() == words{"b:2"});
+  CHECK(parsed({"--cluster", "get", "ls"}).command->name == "ls");
+  CHECK(parsed({"put", "--comment=", "/a", "[1,2]"}).arguments == words{"/a", "[1,2]"});
+  CHECK(parsed({"erase", "-ym", "ls", "/a/"}).text("comment") == "ls");
+  CHECK(parsed({"lock", "/l", "--", "ls", "--json", "--"}).arguments == words{"/l", "ls", "--json", "--"});
+  CHECK(parsed({"members", "--json", "add", "4", "a:1"}).command->name == "members add");
+  CHECK(parsed({"members", "list"}).command->name == "members");
+  CHECK(parsed({"help", "put"}).has("help"));
+}
+
+TEST_CASE("cli: a mistake gets a sentence that says what to type") {
+  check_has(refusal_of({"delete", "/a"}), "Did you mean `erase`?");
+  check_has(refusal_of({"GET", "/a"}), "Did you mean `get`?");
+  check_has(refusal_of({"members", "promte", "4"}), "Did you mean `members promote`?");
+  check_has(refusal_of({"frobnicate"}), "confman --help");
+  check_has(refusal_of({"ls", "--endpoints=a:1"}), "Did you mean --address?");
+  check_has(refusal_of({"ls", "-json"}), "Did you mean --json?");
+  check_has(refusal_of({"put", "/a", "-x"}), "goes after --");
+  check_has(refusal_of({"put", "/a", "two", "words"}), "quotes");
+  check_has(refusal_of({"rollback", "/a"}), "REVISION is missing");
+  check_has(refusal_of({"get", "/a", "--revision"}), "--revision needs a value");
+  check_has(refusal_of({"erase", "/a/", "--yes=no"}), "yes");
+  for (const char* address : {"host", "host:", ":1", "host:70000", "::1:7401"})
+    check_has(refusal_of({"ls", "-a", address}), "HOST:PORT");
+}
+
+TEST_CASE("cli: every command has help, and its examples are accepted") {
+  for (const command_usage& command : all_commands()) {
+    check_has(help_text(&command), "Examples:\n  confman ");
+    for (const std::string_view example : split(command.examples, '\n')) {
+      words line;
+      for (const std::string_view w : split(example.substr(0, example.find_first_of("|<>$")), ' '))
+        if (!w.ends_with('\'') && (line.empty() || line.back()[0] != '\'' || w[0] == '-'))
+          line.emplace_back(w);
+      CHECK_MESSAGE(refusal_of(line) == "accepted", example);
+    }
+  }
+}
+
+TEST_CASE("cli: completion") {
+  words flags;
+  const completion_sources sources{
+      [&](const words& given, const std::string&) {
+        flags = given;
+        return words{"/a", "/b/", "/c\x1b", "/d\n"};
+      },
+      [](const words&) -> words { throw command_error(exit_code::not_done, "nobody"); }};
+  CHECK(complete({"l"}, sources).words == words{"ls", "lock", "leader"});
+  CHECK(complete({"ls", "--l"}, sources).words == words{"--long"});
+  CHECK(complete({"-a", "h:1", "put", "-m", "why", "--ca=x", ""}, sources).words == words{"/a", "/b/"});
+  CHECK(flags == words{"-a", "h:1", "--ca=x"});
+  CHECK(complete({"import", "f", ""}, sources).words == words{"/b/"});
+  CHECK(complete({"put", "/a", ""}, sources).words.empty());
+  CHECK(complete({"put", "--file", ""}, sources).files);
+  CHECK(complete({"members", "remove", ""}, sources).words.empty());
+}
+
+TEST_CASE("cli: the text of a transaction") {
+  const auto text = parse_txn(
+      "\xef\xbb\xbf# why\r\nexpect /a revision 7 # seen\r\n\texpect /b absent\n\n"
+      "put /a #fff\nput '/b c' C:\\temp\nerase-below /d/\n"
+      "otherwise\nexpect /a value \"\"\nexpect /b present\nerase /a",
+      "f");
+  REQUIRE_MESSAGE(text, text.error().what);
+  transaction first, second;
+  second.expect_value("/a", "").expect_present("/b").erase("/a");
+  first.expect("/a", 7)
+      .expect("/b", 0)
+      .put("/a", "#fff")
+      .put("/b c", "C:\\temp")
+      .erase_below("/d/")
+      .otherwise(second);
+  CHECK(text->all.encoded() == first.encoded());
+  REQUIRE(text->expectations.size() == 2);
+  CHECK(text->expectations[1].number == 3);
+
+  transaction odd;
+  odd.put("/a \xff", all_bytes());
+  CHECK(parse_txn("put " + word("/a \xff") + ' ' + word(all_bytes()), "f")->all.encoded() == odd.encoded());
+
+  for (const char* wrong :
+       {"put /a", "put /a b c", "put a 1", "put /a \"b", "put /a \"b\"c", "put /a \"\\q\"", "put /a \"\\x4\"",
+        "put /a \"\\", "putt /a 1", "erase /a/", "erase-below /a", "expect /a", "expect /a revision x",
+        "otherwise", "put /a \xe9", "put /a \u201cb\u201d", "put \"/\\x00\" 1"})
+    CHECK_MESSAGE(parse_txn("\nput /ok 1\n" + std::string(wrong), "f").error().what.starts_with("f:3: "),
+                  wrong);
+  check_has(parse_txn("# nothing\n", "f").error().what, "empty");
+}
+
+TEST_CASE("cli: a dump holds everything, and what is wrong with one has its line") {
+  const files::file_tree tree{{{"/p/", ""}, {"/p/a", all_bytes()}, {"/p/\xff", std::string("\0\n", 2)}},
+                              "/p/"};
+  const std::string dump = to_dump(tree), head = dump.substr(0, dump.find('\n') + 1);
+  CHECK(is_dump("\xef\xbb\xbf" + dump));
+  CHECK(!is_dump("{\"a\":1}"));
+  CHECK(*from_dump(dump, "f") == tree);
+  for (std::size_t size = 0; size + 1 < dump.size(); ++size) CHECK(!from_dump(dump.substr(0, size), "f"));
+  for (const char* wrong :
+       {"[]", "{", R"({"key":"/p/b"})", R"({"key":"/p/b","value":1})", R"({"key":"/q","value":""})",
+        R"({"key":"/p/b","value_base64":"a*"})", R"({"key":"/p/b","value":"","value":"x"})"})
+    CHECK_MESSAGE(from_dump(head + wrong + "\n{\"end\":true}", "f").error().what.starts_with("f:2: "), wrong);
+  CHECK(!from_dump(dump + dump, "f"));
+}
+
+TEST_CASE("cli: plans expect what they have seen, and leave locks alone") {
+  const std::vector<item> now{
+      {"/a", "1", 1, {5}}, {"/b", "2", 1, {6}}, {"/c", "3", 1, {7}}, {"/lock", "", 0, {8}, 8, true}};
+  const files::file_tree file{{{"/0", "new"}, {"/a", "1"}, {"/b", "x"}}, "/"};
+  transaction wanted;
+  wanted.expect("/0", 0).put("/0", "new").expect("/b", 6).put("/b", "x");
+  CHECK(transaction_of(plan_import(now, file, false)).encoded() == wanted.encoded());
+  wanted.expect("/c", 7).erase("/c");
+  const plan pruned = plan_import(now, file, true);
+  CHECK(transaction_of(pruned).encoded() == wanted.encoded());
+  CHECK(plan_text(pruned, 2) == "add     /0  new\nchange  /b  2 -> x\nand 1 more: --dry-run shows all\n");
+  CHECK(plan_erase(now).size() == 3);
+  CHECK_THROWS_AS((void)plan_import(now, {{{"/lock", "mine"}}, "/"}, false), command_error);
+  CHECK(plan_rollback({{"/same", "1", "1"}, {"/lock", {}, "x", 0, {}, true}}).empty());
+  const std::string start(100, 'a');
+  check_has(plan_text({{"/long", start + "old", start + "new"}}, 1), "aold -> aaaaaaaaaaaaaaaanew");
+}
+
+TEST_CASE("cli: each part of a plan fits into a transaction with the longest note") {
+  plan changes(2049, {"/key", {}, "v"});
+  CHECK(parts_of(changes, max_transaction_bytes).size() == 2);
+  changes.assign(50, {"/key", {}, std::string(100, 'v')});
+  for (std::size_t most = 1000; most < 1300; ++most) {
+    std::size_t all = 0;
+    for (const auto part : parts_of(changes, most)) {
+      transaction t = transaction_of(part);
+      CHECK(t.note(std::string(max_actor_bytes, 'a'), std::string(max_comment_bytes, 'c')).bytes() <= most);
+      all += part.size();
+    }
+    CHECK(all == changes.size());
+  }
+}
+
+}  // namespace
+}  // namespace confman::cli
