@@ -1,7 +1,7 @@
 # The examples. They link the compiled library, as most hosts do.
 
 set(quickstarts quickstart_blocking transactions live_settings scope history clocks lock elected services
-                barrier counter rate_limit)
+                barrier counter rate_limit client)
 
 # clang 14 has no coroutines that libstdc++ 12 and Asio accept.
 include(CheckCXXSourceCompiles)
@@ -37,6 +37,10 @@ function(run_example name output)  # then arguments
                        FIXTURES_REQUIRED new_directories PASS_REGULAR_EXPRESSION "${output}")
 endfunction()
 if(CONFMAN_BUILD_TESTS)
+  # It needs a cluster, which that suite has.
+  add_dependencies(confman_client_tests client)
+  target_compile_definitions(confman_client_tests PRIVATE CLIENT_EXAMPLE="$<TARGET_FILE:client>")
+
   add_test(NAME examples_begin_anew COMMAND "${CMAKE_COMMAND}" -E rm -rf data/transactions data/scope
                                             data/history data/import_file data/lock data/counter data/elected
                                             data/services data/barrier data/rate_limit settings jobs

@@ -79,7 +79,9 @@ class member_link : public std::enable_shared_from_this<member_link> {
   [[nodiscard]] const protocol::welcome& welcome() const noexcept { return welcome_; }
 
   known_member& member;
-  client_time used_at{};  // the owner's
+  // The owner's.
+  client_time used_at{};
+  bool had_locks = false;
 
  private:
   static constexpr std::size_t chunk_bytes = std::size_t{256} << 10;

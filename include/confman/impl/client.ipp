@@ -1,5 +1,7 @@
 #pragma once
 
+#include <asio/io_context.hpp>
+#include <asio/post.hpp>
 #include <memory>
 #include <utility>
 
@@ -30,6 +32,17 @@ template <class Result>
   return std::move(outcome.second);
 }
 
+inline void drain_and_stop(asio::io_context& context) {
+  for (;;) {
+    try {
+      context.poll();
+      return context.stop();
+    } catch (...) {
+      continue;  // one callback's exception must not cost the others their calls
+    }
+  }
+}
+
 }  // namespace detail
 
 // --- life
@@ -57,7 +70,11 @@ CONFMAN_DECL client::~client() {
     return;
   }
   engine_->close();
-  if (owned_) owned_->finish();
+  if (!owned_) return;
+  // Not until it has no work: an operation whose handler runs elsewhere, perhaps on this very thread, counts
+  // as that.
+  asio::post(owned_->get_executor(), [&context = *owned_->keep_alive()] { detail::drain_and_stop(context); });
+  owned_->finish();
 }
 
 CONFMAN_DECL detail::initiate_call client::calling() const {

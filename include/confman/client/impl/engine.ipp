@@ -267,16 +267,15 @@ CONFMAN_DECL void client_engine::recover() {
 
 CONFMAN_DECL void client_engine::begin_closing() {
   closes_at_ = std::chrono::steady_clock::now() + options_.close_timeout;
-  std::vector<std::string> with_locks;
   for (const auto& [number, call] : std::map(calls_)) {
     // A session that is being opened has to be closed, too.
     if ((number == opening_ && call->link) || std::holds_alternative<protocol::close_session>(call->request))
       continue;
-    if (call->record.kind == call_kind::lock && call->link) with_locks.push_back(call->link->member.address);
     if (calls_.contains(number)) fail(*call, client_has_ended());
   }
-  // Its answer shows that the member has read what releases them.
-  for (const std::string& address : with_locks) add_own(call_kind::local_read, protocol::ping{}, address, {});
+  // Its answer shows that the member has read what releases the locks.
+  for (const auto& [whom, link] : links_)
+    if (link->had_locks) add_own(call_kind::local_read, protocol::ping{}, whom->address, {});
   if (session_) close_session();
   ask_for_turn();
 }

@@ -161,6 +161,7 @@ CONFMAN_DECL void client_engine::send(client_call& call, member_link& link, outl
   call.id = link.ask(call.request, {call.number, call.bytes, look.now, lasts(call), call.paged});
   call.link = &link;
   link.used_at = look.now;
+  link.had_locks = link.had_locks || call.record.kind == call_kind::lock;
   if (call.record.kind == call_kind::snapshot)
     call.time_left = std::exchange(call.deadline, look.now + longest_snapshot) - look.now;
 }
@@ -177,6 +178,8 @@ CONFMAN_DECL void client_engine::answered(client_call& call, protocol::answer&& 
   if (why.code == errc::session_expired && session_ && call.session == session_) session_.reset();
   next_step step = call.record.answered(why.code, static_cast<bool>(at.index));
   if (step == next_step::elsewhere && call.paged && why.code == errc::busy) step = next_step::again;
+  // The client's writes wait for this watch, and must not wait until a member has room for it.
+  if (call.holds_writes && why.code == errc::busy && call.tries >= 2) step = next_step::deliver;
   if (step != next_step::deliver) call.link->forget(call.id);
   switch (step) {
     case next_step::deliver:

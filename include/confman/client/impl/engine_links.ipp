@@ -145,12 +145,12 @@ CONFMAN_DECL void client_engine::keep_up(member_link& link, outlook& look) {
     const auto idle_ms = std::clamp<std::uint64_t>(link.welcome().idle_timeout_ms / 3, 10, 30'000);
     client_time due = link.pinged_at() + milliseconds(static_cast<std::int64_t>(idle_ms));
     if (!open.empty()) due = std::min(due, link.pinged_at() + options_.silence_timeout);
-    if (!open.empty() && who.leaderless_since)
-      due = std::min(due, link.pinged_at() + options_.silence_timeout / 4);
+    if (who.leaderless_since && (awaited || !open.empty()))
+      due = std::min(due, link.pinged_at() + options_.silence_timeout / 2);
     const auto oldest = std::find_if(open.begin(), open.end(), [](const auto& a) { return !a.second.lasts; });
     if (oldest != open.end())
       due = std::min(due, std::max(link.pinged_at(), oldest->second.at) + options_.silence_timeout / 8);
-    if (awaited) due = std::min(due, link.pinged_at() + milliseconds(look.hurries ? 50 : 250));
+    if (awaited && look.hurries) due = std::min(due, link.pinged_at() + milliseconds(50));
     if (look.now >= due) link.ping(look.now);
     look.wake_by(look.now >= due ? look.now + options_.silence_timeout : due);
   }

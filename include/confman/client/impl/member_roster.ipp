@@ -68,6 +68,7 @@ CONFMAN_DECL void member_roster::heard(known_member& m, bool fit, client_time no
 CONFMAN_DECL bool member_roster::served(known_member& m) {
   const bool had_failed = m.breaker.failures() != 0;
   m.breaker.succeeded();
+  m.why = {};
   return had_failed;
 }
 
@@ -197,7 +198,7 @@ CONFMAN_DECL failure member_roster::explain() const {
     else if (connected && !m.why)
       what = "it has not got to this call";
     leaderless = leaderless || (connected && (m.leaderless_since || (m.why && m.why.code != errc::busy)));
-    slow = slow || m.why.code == errc::busy || (connected && !m.leaderless_since && !m.why);
+    slow = slow || (!m.leaderless_since && (m.why.code == errc::busy || (connected && !m.why)));
     if (!refuses || m.why.code != refuses->why.code) each += "; " + m.name() + ": " + what;
   }
   if (refuses) return {refuses->why.code, refuses->last_failure().what + each};
