@@ -65,7 +65,7 @@ struct tcp_options {
   // TLS handshakes of members that connect here: so many at a time, and so many begin in a second. Members in
   // plain text are let in ten times as fast.
   std::size_t max_handshakes = 32;
-  std::size_t handshakes_per_second = 50;
+  std::size_t handshakes_per_second = 25;
 
   std::shared_ptr<security> tls;                  // null: plain text
   std::shared_ptr<connection_counters> counters;  // may be null
