@@ -10,15 +10,6 @@ namespace demo {
 
 namespace {
 
-// An output stream of RapidJSON.
-struct text_stream {
-  using Ch = char;
-  void Put(char c) { text += c; }
-  void Flush() {}
-
-  std::string text;
-};
-
 // How many bytes at the front are UTF-8.
 std::size_t utf8_length(std::string_view bytes) {
   rapidjson::MemoryStream in(bytes.data(), bytes.size());
@@ -50,6 +41,15 @@ std::string base64(std::string_view bytes) {
 }
 
 struct json_writer::state {
+  // An output stream of RapidJSON.
+  struct text_stream {
+    using Ch = char;
+    void Put(char c) { text += c; }
+    void Flush() {}
+
+    std::string text;
+  };
+
   text_stream out;
   rapidjson::Writer<text_stream> writer{out};
   bool is_object = true;

@@ -97,7 +97,7 @@ def the_tree_has_one_level_in_pages(c):
 def the_past_of_a_key_is_told(c):
     one = put(c, "/past/a", b"1")
     two = put(c, "/past/a", b"2", "?actor=ann&comment=one+more")
-    put(c, "/past/ab", b"\xff")
+    other = put(c, "/past/ab", b"\xff")
     gone = c.ask(1, "DELETE", "/v1/kv/past/a?actor=bob").expect(200).json()
     equal((gone["existed"], gone["previous_revision"]), (True, two), "an erase with a note")
     values(c, "/past/")
@@ -121,7 +121,7 @@ def the_past_of_a_key_is_told(c):
     rest = c.ask(1, "GET", f"/v1/diff?from={one}&prefix=/past/&start_after=/past/a").json()
     equal(rest["differences"], found[1:], "the next page")
     stale = c.ask(1, "PUT", "/v1/kv/past/ab?actor=ann", b"x", If_Match=f'"{one}"')
-    equal(stale.expect_problem(412, "compare_failed")["current_revision"], two + 1, "with a note")
+    equal(stale.expect_problem(412, "compare_failed")["current_revision"], other, "with a note")
     for query in ("comment=x", "actor=", "actor=a%0Ab"):
         c.ask(1, "PUT", "/v1/kv/past/a?" + query, b"x").expect_problem(400, "bad_request")
 
