@@ -94,6 +94,7 @@ class handler_cluster final : public handler_operation<handler_cluster<Handler, 
       : base(std::move(handler), executor), finish_(std::move(finish)) {}
   void complete(const failure& error, version at) override {
     Finish finish = std::move(finish_);
+    // NOLINTNEXTLINE(performance-unnecessary-copy-initialization): take() may destroy what `error` is in
     const failure copy = error;
     finish(this->take(), copy, at);
   }
