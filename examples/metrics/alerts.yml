@@ -1,0 +1,56 @@
+# Alerts for a cluster of confman: name this file in Prometheus's rule_files. One job is one cluster.
+# docs/guide/monitoring.md says what they mean; `promtool test rules alerts_test.yml` tests them.
+groups:
+  - name: confman
+    rules:
+      # A map can end while its host goes on answering scrapes.
+      - alert: ConfmanUnavailable
+        expr: confman_running == 0 or confman_has_leader == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has ended or knows no leader: its log says why"
+
+      - alert: ConfmanWritesFail
+        expr: |
+          sum by (job) (rate(confman_writes_total{outcome=~"busy|no_leader|unknown"}[5m]))
+            / sum by (job) (rate(confman_writes_total[5m])) > 0.01
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the writes to {{ $labels.job }} fail"
+
+      # Clusters of one or two voters never have a spare one.
+      - alert: ConfmanNoSpareMember
+        expr: max by (job) (confman_failure_tolerance) < 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} stops if one more voter fails"
+
+      - alert: ConfmanMemberLags
+        expr: max by (job, peer) (confman_peer_lag_seconds) > 10
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "node {{ $labels.peer }} of {{ $labels.job }} is {{ $value | humanizeDuration }} behind"
+
+      - alert: ConfmanSlowDisk
+        expr: histogram_quantile(0.99, rate(confman_disk_sync_duration_seconds_bucket[5m])) > 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "more than 1% of the syncs of {{ $labels.instance }} take over 0.1 s"
+
+      - alert: ConfmanMapNearlyFull
+        expr: max by (job) (confman_queue_used_ratio{queue="state"}) > 0.9
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} will refuse puts soon: erase keys, or raise max_state_bytes"
+
+      - alert: ConfmanCertificateEnds
+        expr: confman_certificate_expiry_timestamp_seconds - time() < 14 * 24 * 3600
+        labels: {severity: warning}
+        annotations:
+          summary: "the {{ $labels.use }} certificate of {{ $labels.instance }} ends within 14 days"

@@ -1,0 +1,101 @@
+# promtool test rules alerts_test.yml
+# In each test the job `bad` must fire, though not too early, and the job `good` must not.
+rule_files: [alerts.yml]
+evaluation_interval: 1m
+tests:
+  - interval: 1m
+    input_series:
+      - {series: 'confman_running{job="bad",instance="ended"}', values: 1 0x5}
+      - {series: 'confman_has_leader{job="bad",instance="ended"}', values: 1 0x5}
+      - {series: 'confman_running{job="bad",instance="alone"}', values: 1x6}
+      - {series: 'confman_has_leader{job="bad",instance="alone"}', values: 1 0x5}
+      - {series: 'confman_running{job="good",instance="a"}', values: 1x6}
+      - {series: 'confman_has_leader{job="good",instance="a"}', values: 1 1 0 1x3}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: ConfmanUnavailable}
+      - eval_time: 2m
+        alertname: ConfmanUnavailable
+        exp_alerts:
+          - exp_labels: {severity: critical, job: bad, instance: ended}
+            exp_annotations: {summary: "ended has ended or knows no leader: its log says why"}
+          - exp_labels: {severity: critical, job: bad, instance: alone}
+            exp_annotations: {summary: "alone has ended or knows no leader: its log says why"}
+
+  - interval: 1m
+    input_series:
+      - {series: 'confman_writes_total{job="bad",outcome="ok"}', values: 0+95x20}
+      - {series: 'confman_writes_total{job="bad",outcome="busy"}', values: 0+2x20}
+      - {series: 'confman_writes_total{job="bad",outcome="no_leader"}', values: 0+2x20}
+      - {series: 'confman_writes_total{job="bad",outcome="unknown"}', values: 0+1x20}
+      - {series: 'confman_writes_total{job="good",outcome="compare_failed"}', values: 0+500x20}
+      - {series: 'confman_writes_total{job="good",outcome="busy"}', values: 0+1x20}
+      - {series: 'confman_writes_total{job="idle",outcome="busy"}', values: 0x20}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: ConfmanWritesFail}
+      - eval_time: 10m
+        alertname: ConfmanWritesFail
+        exp_alerts:
+          - exp_labels: {severity: critical, job: bad}
+            exp_annotations: {summary: 5% of the writes to bad fail}
+
+  # The leader changes in the middle: the wait doesn't begin anew.
+  - interval: 1m
+    input_series:
+      - {series: 'confman_failure_tolerance{job="bad",instance="a"}', values: 0x5 stale}
+      - {series: 'confman_failure_tolerance{job="bad",instance="b"}', values: _x6 0x10}
+      - {series: 'confman_failure_tolerance{job="good",instance="a"}', values: 0x3 1x15}
+      - {series: 'confman_peer_lag_seconds{job="bad",instance="a",peer="3"}', values: 0+60x15}
+      - {series: 'confman_peer_lag_seconds{job="good",instance="a",peer="2"}', values: 0 60 120 0x15}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: ConfmanNoSpareMember}
+      - eval_time: 10m
+        alertname: ConfmanNoSpareMember
+        exp_alerts:
+          - exp_labels: {severity: warning, job: bad}
+            exp_annotations: {summary: bad stops if one more voter fails}
+      - {eval_time: 5m, alertname: ConfmanMemberLags}
+      - eval_time: 6m
+        alertname: ConfmanMemberLags
+        exp_alerts:
+          - exp_labels: {severity: warning, job: bad, peer: "3"}
+            exp_annotations: {summary: node 3 of bad is 6m 0s behind}
+
+  - interval: 1m
+    input_series:
+      - {series: 'confman_disk_sync_duration_seconds_bucket{instance="bad",le="0.1"}', values: 0+950x20}
+      - {series: 'confman_disk_sync_duration_seconds_bucket{instance="bad",le="0.25"}', values: 0+1000x20}
+      - {series: 'confman_disk_sync_duration_seconds_bucket{instance="bad",le="+Inf"}', values: 0+1000x20}
+      - {series: 'confman_disk_sync_duration_seconds_bucket{instance="good",le="0.1"}', values: 0+995x20}
+      - {series: 'confman_disk_sync_duration_seconds_bucket{instance="good",le="0.25"}', values: 0+1000x20}
+      - {series: 'confman_disk_sync_duration_seconds_bucket{instance="good",le="+Inf"}', values: 0+1000x20}
+      - {series: 'confman_queue_used_ratio{job="bad",queue="state"}', values: 0.95x20}
+      - {series: 'confman_queue_used_ratio{job="good",queue="state"}', values: 0.5x20}
+      - {series: 'confman_queue_used_ratio{job="good",queue="writes"}', values: 1x20}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: ConfmanSlowDisk}
+      - eval_time: 12m
+        alertname: ConfmanSlowDisk
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad}
+            exp_annotations: {summary: more than 1% of the syncs of bad take over 0.1 s}
+      - {eval_time: 9m, alertname: ConfmanMapNearlyFull}
+      - eval_time: 10m
+        alertname: ConfmanMapNearlyFull
+        exp_alerts:
+          - exp_labels: {severity: warning, job: bad}
+            exp_annotations: {summary: "bad will refuse puts soon: erase keys, or raise max_state_bytes"}
+
+  # The test's time begins at 0: the first one ends after 14 days and 5 minutes.
+  - interval: 1m
+    input_series:
+      - series: 'confman_certificate_expiry_timestamp_seconds{instance="bad",use="member"}'
+        values: 1209900x10
+      - series: 'confman_certificate_expiry_timestamp_seconds{instance="good",use="member"}'
+        values: 9000000x10
+    alert_rule_test:
+      - {eval_time: 4m, alertname: ConfmanCertificateEnds}
+      - eval_time: 6m
+        alertname: ConfmanCertificateEnds
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad, use: member}
+            exp_annotations: {summary: the member certificate of bad ends within 14 days}

@@ -1,0 +1,35 @@
+#!/usr/bin/env bash
+# Prometheus's own tool judges the text of real members and the alerts that are shipped. Alerts and guide must
+# name the metrics that there are.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+# shellcheck source=tests/lib/packages.sh
+source tests/lib/packages.sh
+install_missing prometheus=promtool
+
+directory=$(mktemp -d)
+trap 'rm -rf "$directory"' EXIT
+CONFMAN_METRICS_TEXTS=$directory "${BUILD_DIR:-build/release}/tests/confman_metrics_tests" \
+  --test-case='the texts of a leader*' --minimal
+for text in leader follower; do
+  grep -q '^confman_running.* 1$' "$directory/$text.txt"
+  promtool check metrics <"$directory/$text.txt"
+done
+
+promtool check rules examples/metrics/alerts.yml
+promtool test rules examples/metrics/alerts_test.yml
+
+awk '$2 == "TYPE" { print $3 }' "$directory/leader.txt" | sort >"$directory/names"
+unknown=$(grep -o 'confman_[a-z_]*' examples/metrics/alerts.yml | sed 's/_bucket$//' | sort -u |
+  comm -23 - "$directory/names")
+if [ -n "$unknown" ]; then
+  echo "error: alerts.yml uses metrics that no member has: $unknown" >&2
+  exit 1
+fi
+# shellcheck disable=SC2016  # the backquotes are Markdown's
+sed -n 's/^| `\(confman_[a-z_]*\)` .*/\1/p' docs/guide/monitoring.md | sort >"$directory/listed"
+if ! diff "$directory/listed" "$directory/names"; then
+  echo "error: the table of docs/guide/monitoring.md (<) differs from a member's metrics (>)" >&2
+  exit 1
+fi
+echo "metrics: $(wc -l <"$directory/names") families pass promtool, and the guide lists them all"
