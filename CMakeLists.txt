@@ -76,7 +76,7 @@ if(CONFMAN_FILES)
 endif()
 
 if(CONFMAN_TLS)
-  include(cmake/confman-tls.cmake OPTIONAL)
+  include(cmake/confman-tls.cmake)
 endif()
 
 # A simulation with sanitizers takes minutes without any optimisation; the tests themselves do without.
@@ -113,7 +113,7 @@ if(CONFMAN_INSTALL)
   endif()
 endif()
 
-if(CONFMAN_CLI AND EXISTS "${PROJECT_SOURCE_DIR}/tools/confman/CMakeLists.txt")
+if(CONFMAN_CLI)
   add_subdirectory(tools/confman)
 endif()
 if(CONFMAN_BUILD_TESTS)

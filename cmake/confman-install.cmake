@@ -15,7 +15,7 @@ install(DIRECTORY include/confman DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}"
 install(CODE "set(directory \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/${confman_package_dir}\")")
 install(CODE [[
   file(GLOB old "${directory}/confman-sim*.cmake" "${directory}/confman-check*.cmake"
-                "${directory}/confman-files*.cmake")
+                "${directory}/confman-files*.cmake" "${directory}/confman-tls*.cmake")
   if(old)
     file(REMOVE ${old})
   endif()

@@ -35,7 +35,8 @@ clang_compiler() {
 
 # Those that take longest come first.
 suites="confman_sim confman_net:4 confman_unit confman_storage confman_paper confman_check_tests confman_fuzz
-  confman_files_tests confman_formats"
+  confman_files_tests confman_formats confman_client_tests confman_service_tests confman_tls_tests
+  confman_metrics_tests confman_cli_tests"
 
 # Tests of example programs, which are no suites: those with the label `program`.
 run_programs() {  # preset
@@ -87,14 +88,14 @@ stage_headers() {
 # The libraries as a user meets them: installed, as a subdirectory, as headers alone, through pkg-config.
 install_release() {
   configure release
-  build_targets release confman confman_simulator confman_checker confman_files
+  build_targets release confman confman_simulator confman_checker confman_files confman_tls confman_cli
   rm -rf "$prefix"
   cmake --install "$build/release" --prefix "$prefix" >/dev/null
 }
 
 configure_consumer() {  # folder [cmake options]
   cmake -S "tests/consumer/$1" -B "$build/consumer/$1" -G Ninja -DCMAKE_BUILD_TYPE=Debug \
-    -DCMAKE_PREFIX_PATH="$prefix" -DCMAKE_CXX_COMPILER_LAUNCHER="$(command -v ccache || true)" "${@:2}"
+    -DCMAKE_PREFIX_PATH="$prefix" "${@:2}"
 }
 
 build_consumer() {  # folder
@@ -175,9 +176,10 @@ stage_asan() {
 # order: the sanitizer ends a child that starts threads if the parent had some, such as Asio's own.
 stage_tsan() {
   configure tsan -DCMAKE_CXX_COMPILER="$(clang_compiler)"
-  build_targets tsan confman_threads confman_net
+  build_targets tsan confman_threads confman_net confman_{client,service,tls,metrics}_tests
   TSAN_OPTIONS="second_deadlock_stack=1 suppressions=$PWD/tests/lib/tsan.supp" \
-    run_suites tsan "confman_net confman_threads"
+    run_suites tsan "confman_net confman_threads confman_client_tests confman_service_tests confman_tls_tests
+      confman_metrics_tests"
 }
 
 stage_sim() {
@@ -188,7 +190,7 @@ stage_sim() {
 
 # That the targets build with libFuzzer and run; the suite confman_fuzz replays the corpora of all.
 stage_fuzz() {
-  ./tests/fuzz.sh --smoke --target message --target frames
+  ./tests/fuzz.sh --smoke --target message --target frames --target clients
 }
 
 stage_exhaustive() {
@@ -306,10 +308,14 @@ else
   install_build_packages python3=python3 pkg-config=pkg-config curl=curl shellcheck=shellcheck \
     clang=clang++-14,clang++ libclang-rt-14-dev=/usr/lib/llvm-14/lib/clang/14.0.6/lib/linux,/usr/lib/clang \
     clang-format=clang-format-14,clang-format clang-tidy=clang-tidy-14,clang-tidy \
-    libc++-14-dev=/usr/lib/llvm-14/include/c++/v1/version xz-utils=xz
+    libc++-14-dev=/usr/lib/llvm-14/include/c++/v1/version xz-utils=xz \
+    libspdlog-dev=spdlog/spdlog.h prometheus-cpp-dev=prometheus/exposer.h
   install_missing libzstd-dev=/usr/include/zstd.h,/usr/local/include/zstd.h ||
     echo "going on without zstd: compressed snapshots are not tested"
 fi
+
+# For the projects that the stages make, too; the paths are relative, so that all checkouts share the cache.
+export CMAKE_CXX_COMPILER_LAUNCHER=ccache CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1
 
 # Stages that run beside another one, in this order, if both are chosen: what mostly waits leaves processors
 # to what computes. No two that run at once build in the same directory.

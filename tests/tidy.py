@@ -55,7 +55,8 @@ syncstream system_error thread tuple type_traits typeindex typeinfo unordered_ma
 valarray variant vector version
 '''.split())
 
-TEXT = ('.hpp', '.ipp', '.cpp', '.h', '.cmake', '.txt', '.sh', '.py', '.json', '.md', '.yml', '.in')
+TEXT = ('.hpp', '.ipp', '.cpp', '.h', '.cmake', '.txt', '.sh', '.py', '.json', '.md', '.yml', '.in',
+        '.js', '.css', '.html')
 CPP = ('.hpp', '.ipp', '.cpp')
 SKIPPED_DIRECTORIES = {'.git', 'build', '.cache', '__pycache__', 'third_party'}
 

@@ -56,5 +56,7 @@ install_build_packages() {
     nlohmann-json3-dev=nlohmann/json.hpp \
     libtomlplusplus-dev=toml++/toml.h libyaml-dev=/usr/include/yaml.h,/usr/local/include/yaml.h \
     doctest-dev=doctest/doctest.h libsqlite3-dev=/usr/include/sqlite3.h,/usr/local/include/sqlite3.h \
+    libssl-dev=openssl/ssl.h openssl=openssl libcli11-dev=CLI/App.hpp \
+    libboost-dev=boost/beast/version.hpp liburiparser-dev=uriparser/Uri.h \
     libcpp-httplib-dev=/usr/include/httplib.h,/usr/local/include/httplib.h "$@"
 }
