@@ -1,0 +1,217 @@
+"""The machines of the guide, as folders and loopback addresses of this one.
+
+A machine's /etc, /var and /usr/local lie in its folder, and 10.0.0.N is 127.x.y.N. Commands and files are
+translated on their way in, and what programs say on its way out. systemctl, journalctl, scp and chown have
+stand-ins, so neither the unit file nor the rights of its user are tested here.
+"""
+import http.client
+import json
+import os
+import re
+import shlex
+import shutil
+import signal
+import subprocess
+import tomllib
+
+import guide
+from cluster import equal, eventually, require
+from network import Loopback
+
+ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "../../.."))
+CONFIG, HOME, PROGRAM = "/etc/confmand/confmand.toml", "/var/lib/confmand", "/usr/local/bin/confmand"
+PEER_PORT, HTTP_PORT = 7401, 8401
+PATIENCE = 60  # seconds, for whatever must happen
+CALM = ["--election-ms", "1000", "--request-timeout-ms", "2000"]  # on a busy machine, too
+STAND_INS = 'scp() { cp "$@"; }; chown() { test -e "$2"; }; set -o pipefail\n'
+
+
+class Machine:
+    def __init__(self, site, name):
+        self.site, self.name = site, name
+        self.folder = os.path.join(site.directory, name)
+        os.makedirs(self.path("/usr/local/bin"))
+        self.environment = {k: v for k, v in os.environ.items()
+                            if not re.match(r"CONFMAN_|NOTIFY_SOCKET|JOURNAL_STREAM|(?i:.*_proxy)", k)}
+        self.environment["PATH"] = self.path("/usr/local/bin") + ":" + os.environ["PATH"]
+
+    def path(self, absolute):
+        return self.folder + absolute
+
+    def translate(self, text):
+        def moved(found):
+            return os.path.join(self.site.directory, found[1] or self.name) + found[2]
+        text = re.sub(r"(?<![\w/.])(?:(node\d):)?(/(?:etc|var|usr/local)/)", moved, text)
+        return text.replace("10.0.0.", self.site.network.base + ".")
+
+    def run(self, line):
+        """(exit status, all that it printed)"""
+        if line.startswith("export "):
+            self.environment.update(word.split("=", 1) for word in shlex.split(self.translate(line))[1:])
+            return 0, ""
+        # Root may run this: a new line of the guide must not reach beyond the machine's folder.
+        for path in re.findall(r"(?:^|[\s:=])(/\S*)", re.sub(r"'[^']*'", "", line)):
+            require(re.match(r"/(etc|var|usr/local|billing)/", path), "the test has no place for", path)
+        done = subprocess.run(["bash", "-c", STAND_INS + self.translate(line)], cwd=self.folder,
+                              env=self.environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                              stderr=subprocess.STDOUT, text=True, timeout=PATIENCE, check=False)
+        return done.returncode, self.site.as_in_guide(done.stdout)
+
+
+class Node(Machine):
+    def __init__(self, site, number, id_in_file):
+        super().__init__(site, f"node{number}")
+        self.number, self.host = number, site.network.address(number)
+        self.process, self.began = None, 0
+        self.flags, self.preload = list(CALM), {}
+        self.reads_file = True  # false: its unit has the file's settings as flags, as 0.1.0 needs them
+        os.makedirs(self.path("/etc/confmand"))
+        os.makedirs(self.path(HOME))
+        os.symlink(site.confmand, self.path(PROGRAM))
+        with open(os.path.join(ROOT, "examples/cluster/confmand.toml"), encoding="utf-8") as example:
+            self.write_config(self.translate(re.sub(r"(?m)^id = 1\b", f"id = {id_in_file}", example.read())))
+
+    def translate(self, text):
+        return re.sub(r"(localhost|127\.0\.0\.1):", self.host + ":", super().translate(text))
+
+    def config(self):
+        with open(self.path(CONFIG), encoding="utf-8") as file:
+            return file.read()
+
+    def write_config(self, text):
+        with open(self.path(CONFIG), "w", encoding="utf-8") as file:
+            file.write(text)
+
+    def edit(self, diff):
+        self.write_config(guide.edited(self.config(), [self.translate(line) for line in diff]))
+
+    def run(self, line):
+        if line.startswith("journalctl -u confmand"):
+            return 0, self.log()
+        if not line.startswith("systemctl "):
+            return super().run(line)
+        verbs = {"start": [self.start], "enable --now": [self.start], "restart": [self.stop, self.start],
+                 "stop": [self.stop], "disable --now": [self.stop], "reload": [self.reload]}
+        for action in verbs[line.removeprefix("systemctl ").removesuffix(" confmand")]:
+            action()
+        return 0, ""
+
+    def settings(self):
+        if self.reads_file:
+            return ["--config", self.path(CONFIG)]
+        file = tomllib.loads(self.config())
+        file["members"] = ",".join(f"{i}={address}" for i, address in file["members"].items())
+        return [f"{word}" for name in ("id", "cluster", "directory", "http", "members")
+                for word in ("--" + name, file[name])]
+
+    def launch(self):
+        with open(self.path("/journal"), "ab") as journal:
+            self.began = journal.tell()
+            self.process = subprocess.Popen(
+                ["setpriv", "--pdeathsig", "KILL", self.path(PROGRAM), *self.settings(), *self.flags],
+                env=self.environment | self.preload, stdin=subprocess.DEVNULL, stdout=journal, stderr=journal)
+
+    def start(self):
+        """Returns when it answers HTTP, as systemctl does with the unit."""
+        def answers():
+            require(self.runs(), self.name, "did not start:", self.log(self.began))
+            return self.ask("GET", "/healthz")[0] == 200
+        if not self.runs():
+            self.launch()
+        eventually(answers, f"{self.name} answers", PATIENCE)
+
+    def stop(self):
+        if self.runs():
+            self.process.terminate()
+            equal(self.process.wait(PATIENCE), 0, f"the exit status of {self.name}")
+
+    def reload(self):
+        require(self.runs(), self.name, "doesn't run")
+        self.process.send_signal(signal.SIGHUP)
+
+    def kill(self):
+        if self.process:
+            self.process.kill()
+            self.process.wait()
+
+    def wipe(self):
+        self.kill()
+        shutil.rmtree(self.path(HOME + "/data"))
+
+    def runs(self):
+        return self.process is not None and self.process.poll() is None
+
+    def log(self, offset=0):
+        if not self.process:
+            return ""
+        with open(self.path("/journal"), "rb") as journal:
+            journal.seek(offset)
+            return self.site.as_in_guide(journal.read().decode(errors="replace"))
+
+    def ask(self, method, target, body=None):
+        """(status, text); raises OSError."""
+        connection = http.client.HTTPConnection(self.host, HTTP_PORT, timeout=20)
+        try:
+            connection.request(method, target, body)
+            response = connection.getresponse()
+            return response.status, response.read().decode()
+        except http.client.HTTPException as error:
+            raise OSError(str(error)) from error
+        finally:
+            connection.close()
+
+    def get(self, target):
+        status, text = self.ask("GET", target)
+        if status != 200:
+            raise OSError(f"{target} of {self.name}: {status} {text}")
+        return text
+
+    def status(self):
+        return json.loads(self.get("/v1/status"))
+
+    def metrics(self):
+        """{series: value}"""
+        rows = (line.rpartition(" ") for line in self.get("/metrics").splitlines() if line[:1] != "#")
+        return {series: float(value) for series, _, value in rows}
+
+
+class Site:
+    """node1 to node3, a spare node4 with the file of node2, and the desk."""
+
+    def __init__(self, build, directory):
+        self.directory, self.network = directory, Loopback(4, None)
+        self.confmand = os.path.join(build, "examples/cluster/confmand")
+        self.nodes = {n: Node(self, n, 2 if n == 4 else n) for n in (1, 2, 3, 4)}
+        self.desk = Machine(self, "desk")
+        self.desk.environment["CONFMAN_ADDRESS"] = f"{self.network.address(1)}:{PEER_PORT}"
+        os.symlink(os.path.join(build, "tools/confman/confman"), self.desk.path("/usr/local/bin/confman"))
+        os.symlink(os.path.join(ROOT, "tools/make-certificates.sh"),
+                   self.desk.path("/usr/local/bin/confman-make-certificates"))
+
+    def machine(self, name):
+        return self.desk if name == "desk" else self.nodes[int(name.removeprefix("node"))]
+
+    def as_in_guide(self, text):
+        text = re.sub(re.escape(self.directory) + r"/(node\d|desk)", "", text)
+        return text.replace(self.network.base + ".", "10.0.0.")
+
+    def running(self):
+        return [node for node in self.nodes.values() if node.runs()]
+
+    def leader(self):
+        def leading():
+            seen = [(s["term"], s["id"]) for s in map(Node.status, self.running()) if s["role"] == "leader"]
+            return seen and self.nodes[max(seen)[1]]
+        return eventually(leading, "a member leads", PATIENCE)
+
+    def let_lead(self, number):
+        def leads():
+            leader = self.leader()
+            if leader.number != number:
+                leader.ask("POST", f"/v1/leader?to={number}")
+            return all(node.status()["leader"] == number for node in self.running())
+        eventually(leads, f"node {number} leads", PATIENCE)
+
+    def close(self):
+        for node in self.nodes.values():
+            node.kill()

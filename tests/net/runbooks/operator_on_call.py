@@ -1,0 +1,118 @@
+"""Follows the guide: looks for its signs, types its commands, and edits its files."""
+import json
+import os
+import shutil
+import subprocess
+import time
+
+import guide
+from cluster import Wrong, require
+from machines import CONFIG, PATIENCE, ROOT
+
+
+def insist(look, what, seconds=PATIENCE):
+    """Calls look(), which gives (good, what it saw), until it is good."""
+    deadline = time.monotonic() + seconds
+    while True:
+        try:
+            good, seen = look()
+        except OSError as error:
+            good, seen = False, error
+        if good:
+            return seen
+        if time.monotonic() >= deadline:
+            raise Wrong(f"{what}\ninstead:\n{str(seen)[-2500:]}")
+        time.sleep(0.4)
+
+
+class Operator:
+    def __init__(self, site, verbose):
+        self.site, self.verbose = site, verbose
+        self.remarks = set()  # what the result has to say beside "passed"
+        self.logs_before, self.metrics_before = {}, {}
+
+    def say(self, text):
+        if self.verbose and text:
+            print(text.rstrip("\n"), flush=True)
+
+    def follow(self, *steps, node=None, away=None):
+        """`node`: in the place of the guide's node2. `away`: a machine on which nobody can type."""
+        for step in steps:
+            text = step.for_node(node)
+            if step.kind == "signs":
+                for sign in guide.signs(text):
+                    self.see(*sign)
+            elif step.kind == "diff":
+                first, *changes = text.splitlines()
+                name, _, path = first.removeprefix("--- ").partition(":")
+                require(path == CONFIG, "the test can't edit", path)
+                self.site.machine(name).edit(changes)
+            else:
+                require(step.kind == "console", "the test can't follow a block of", step.kind)
+                for command in guide.commands(text):
+                    if command.machine != away:
+                        self.type(command)
+
+    def type(self, command):
+        def attempt():
+            status, output = self.site.machine(command.machine).run(command.line)
+            good = status == command.status and all(guide.shows(output, line) for line in command.prints)
+            return good, output + (f"(exit code {status})" if status else "")
+        self.say(f"{command.machine}$ {command.line}")
+        wanted = f"`{command.line}` should end with {command.status} and print {command.prints or 'anything'}"
+        self.say(insist(attempt, wanted, PATIENCE if command.repeats else 0))
+
+    def all_is_well(self, with_metrics):
+        """Only later lines of the logs, and later rises of counters, are signs."""
+        self.logs_before = {node: len(node.log()) for node in self.site.nodes.values()}
+        self.metrics_before = {node: node.metrics() for node in self.site.running() if with_metrics}
+
+    def see(self, where, sign, remark):
+        def look():
+            if where == "confman status":
+                seen = self.site.desk.run(where)[1]
+                return guide.shows(seen, sign), seen
+            if where == "alert":
+                return self.alert_fires(sign)
+            source, _, whose = where.partition(" of ")
+            node = self.site.leader() if whose == "the leader" else self.site.machine(whose)
+            if source == "log":
+                seen = node.log()[self.logs_before[node]:]
+                return guide.shows(seen, sign), seen
+            require(source == "metrics", "the test can't look at", where)
+            series, _, value = sign.partition(" ")
+            now, before = node.metrics()[series], self.metrics_before[node].get(series)
+            return now > before if remark == "rises" else now == float(value), f"{before}, then {now}"
+        self.say(f"-- {where}: {sign} {remark}")
+        self.say(insist(look, f"{where} should show: {sign} {remark}"))
+
+    def alert_fires(self, name):
+        """By Prometheus's own evaluation of the rules, if the members stayed as they are for 20 minutes:
+        gauges keep their values, and counters rise each minute as they have since all was well."""
+        if not shutil.which("promtool"):
+            self.remarks.add("alerts skipped: promtool is missing (Debian: prometheus)")
+            return True, ""
+        with open(os.path.join(ROOT, "examples/metrics/alerts.yml"), encoding="utf-8") as file:
+            rules = file.read()
+        series = []
+        for node in self.site.running():
+            for key, value in node.metrics().items():
+                metric, _, labels = key.rstrip("}").partition("{")
+                if metric not in rules:
+                    continue
+                counts = metric.endswith(("_total", "_bucket"))
+                rise = value - self.metrics_before[node].get(key, 0) if counts else 0
+                if metric.endswith("_timestamp_seconds"):
+                    value -= time.time()  # promtool's clock begins at 0
+                series.append({"series": f'{metric}{{job="billing",instance="{node.name}",{labels}}}',
+                               "values": f"{value:f}+{rise:f}x20"})
+        firing = {"expr": f'group(ALERTS{{alertname="{name}",alertstate="firing"}})', "eval_time": "20m",
+                  "exp_samples": [{"labels": "{}", "value": 1}]}
+        path = os.path.join(self.site.directory, "alert.yml")
+        with open(path, "w", encoding="utf-8") as file:
+            json.dump({"rule_files": [os.path.join(ROOT, "examples/metrics/alerts.yml")],
+                       "tests": [{"interval": "1m", "input_series": series, "promql_expr_test": [firing]}]},
+                      file)
+        done = subprocess.run(["promtool", "test", "rules", path], capture_output=True, text=True,
+                              timeout=PATIENCE, check=False)
+        return done.returncode == 0, (done.stdout + done.stderr if done.returncode else "fires")

@@ -1,0 +1,218 @@
+"""A function for each section of the guide: it brings the failure about, and says when which of the section's
+steps is due. It gets a Drill, and those steps as arguments. Afterwards main.py looks for lost writes."""
+import glob
+import os
+import shutil
+
+from cluster import equal, eventually, require
+from disks import Tmpfs, fill
+from machines import HOME, PATIENCE, PROGRAM
+from troubles import Relays, SlowDisk, age_certificate
+from writer import keys_of
+
+FIRST = (1, 2, 3)
+
+
+def member_lost(drill, signs, start):
+    drill.begin(leader=1)
+    drill.nodes[3].kill()
+    drill.writer.goes_on()
+    drill.follow(signs, start)
+
+
+def leader_lost(drill, signs, start):
+    drill.begin(leader=1)
+    drill.nodes[1].kill()
+    drill.writer.goes_on()
+    drill.follow(signs, start)
+
+
+def majority_lost(drill, signs, start_one, look, alone, recover, joins, start, check):
+    nodes, writer = drill.nodes, drill.writer
+    drill.begin(leader=2)
+    nodes[2].kill()
+    nodes[3].kill()
+    drill.follow(signs, start_one)
+    writer.goes_on()
+    require(set(writer.acknowledged) <= keys_of(nodes[1]), "writes were lost although node 2 came back")
+
+    # Now for good, and the survivor has missed the last writes.
+    nodes[3].start()
+    had = set(writer.acknowledged)
+    require(had <= keys_of(nodes[1]), "node 1 lacks writes")
+    nodes[1].kill()
+    writer.goes_on(12)
+    missed = writer.acknowledged[-1]
+    nodes[2].wipe()
+    nodes[3].wipe()
+    nodes[1].start()
+    writer.may_lose_all_but(had, len(writer.acknowledged))
+    drill.follow(look, alone, recover)
+    writer.goes_on()
+    require(missed not in keys_of(nodes[1]), "the survivor was meant to have missed", missed)
+    for n in (2, 3):
+        drill.follow(joins, start, node=n)
+    drill.follow(check)
+    drill.restart(1)  # with the file as the guide has left it
+
+
+def partition(drill, signs, which_way, check):
+    relays = drill.keep(Relays([drill.nodes[n] for n in FIRST]))
+    drill.begin(leader=3)
+    alone = relays.cut_off = drill.nodes[3]
+    drill.follow(signs, which_way)
+    drill.writer.goes_on()
+    require(alone.ask("PUT", "/v1/kv/alone", "x")[0] in (503, 504), "the minority took a write")
+    equal(alone.ask("GET", "/v1/kv/billing/rate"), (200, "5"), "a local read of the minority")
+    equal(alone.ask("GET", "/readyz")[0], 503, "/readyz of the minority")
+    relays.cut_off = None
+    drill.follow(check)
+
+
+def slow_member(drill, slow, step_back, behind, mended):
+    if not shutil.which("g++"):
+        drill.skip("g++ is missing, which builds the slow disk")
+    disk = SlowDisk(drill.nodes[3])
+    drill.begin(leader=3)
+    disk.takes(450)  # over a third of the election timeout
+    drill.follow(slow, step_back)
+    eventually(lambda: drill.site.leader().number != 3, "another member leads", PATIENCE)
+    disk.takes(1_000_000)
+    drill.writer.goes_on()
+    drill.follow(behind)
+    disk.takes(0)
+    drill.follow(mended)
+
+
+def full_disk(drill, signs, make_room):
+    if drill.cannot_mount:
+        drill.skip(drill.cannot_mount)
+    node = drill.nodes[3]
+    os.rmdir(node.path(HOME))
+    drill.keep(Tmpfs(node.path(HOME), 400))
+    os.mkdir(node.path(HOME + "/data.old"))
+    with open(node.path(HOME + "/data.old/most"), "wb") as file:
+        os.posix_fallocate(file.fileno(), 0, 320 << 20)  # leaves room for one file of the log
+    drill.begin(leader=1)
+    fill(node.path(HOME + "/data.old"))
+
+    def ended():
+        drill.nodes[1].ask("PUT", "/v1/kv/large", b"x" * 900_000)
+        return not node.runs()
+    eventually(ended, "node 3 ends", 2 * PATIENCE)
+    equal(node.process.returncode, 1, "the exit status of node 3")
+    drill.writer.goes_on()
+    drill.follow(signs, make_room)
+
+
+def damaged_log(drill, signs, remove, joins, start):
+    node = drill.nodes[3]
+    drill.begin(leader=1)
+    early = drill.writer.acknowledged[0].encode()
+    drill.writer.goes_on()
+    require(early.decode() in keys_of(node), "node 3 lacks", early)
+    node.stop()
+    with open(min(glob.glob(node.path(HOME + "/data/log-*"))), "r+b") as segment:
+        segment.seek(segment.read(1 << 20).index(early))
+        segment.write(b"?")
+    node.launch()
+    equal(node.process.wait(PATIENCE), 2, "the exit status of a start with a damaged log")
+    drill.follow(signs, remove, joins, start)
+    drill.writer.goes_on()
+
+    # "The same mends a directory that is gone": the member has come back with an empty one, and is refused.
+    node.wipe()
+    shutil.rmtree(node.path(HOME + "/data.old"))
+    node.start()
+    drill.follow(remove, start)
+
+
+def restore(drill, back_up, stop, certificates, new_name, start, check):
+    writer = drill.writer
+    drill.begin(tls=True)
+    before = set(writer.acknowledged)
+    for n in FIRST:  # any of them may make the backup
+        require(before <= keys_of(drill.nodes[n]), "node", n, "lacks writes")
+    drill.follow(back_up)
+    writer.goes_on(12)
+    later = writer.acknowledged[-1]
+    drill.nodes[1].wipe()
+    drill.nodes[2].wipe()
+    for n in FIRST:
+        drill.follow(stop, certificates, node=n)
+    writer.may_lose_all_but(before, len(writer.acknowledged))
+    for n in FIRST:
+        drill.follow(new_name, start, node=n)
+    drill.follow(check)
+    require(later not in keys_of(drill.nodes[1]), "the backup was meant to lack", later)
+    drill.restart(2)  # with the file as the guide has left it
+
+
+def replace_a_machine(drill, joins, replace):
+    drill.begin(leader=2)
+    drill.follow(joins, replace)
+    drill.voters = (1, 3, 4)
+
+
+def replace_a_machine__that_is_dead(drill, joins, replace):
+    drill.begin(leader=1)
+    drill.nodes[2].wipe()
+    drill.follow(joins, replace, away="node2")
+    drill.voters = (1, 3, 4)
+
+
+def upgrade(drill, ready, back_up, install, go_back, check):
+    site = drill.site
+    old = drill.old if os.path.exists(drill.old) else site.confmand
+    drill.remarks.add("from today's confmand, since no release is built (tests/run.sh --only rolling)"
+                      if old == site.confmand else f"from {old}")
+    for n in FIRST:
+        node = drill.nodes[n]
+        os.remove(node.path(PROGRAM))
+        os.symlink(old, node.path(PROGRAM))
+        os.symlink(site.confmand, node.path("/confmand"))
+        node.reads_file = False
+        node.flags += ["--backup-dir", node.path(HOME)]
+    drill.begin(leader=2, speaks_to_clients=False)
+    for n in FIRST:
+        drill.follow(ready, node=n)
+    drill.follow(back_up)
+    require(os.path.getsize(drill.nodes[1].path(HOME + "/before-upgrade")), "the backup is empty")
+    for n, step, program in ((2, install, site.confmand), (2, go_back, old),
+                             *((n, install, site.confmand) for n in FIRST)):
+        drill.follow(step, node=n)
+        equal(os.path.getsize(f"/proc/{drill.nodes[n].process.pid}/exe"), os.path.getsize(program),
+              f"the size of the program that node {n} runs")
+        drill.writer.goes_on()
+    drill.follow(check)
+
+
+def plain_text_to_tls(drill, make, copy, accept, restart, clients, dial, only, refused):
+    def round_of(*steps):
+        for n in FIRST:
+            drill.follow(*steps, restart, node=n)
+            drill.writer.goes_on()
+    drill.begin()
+    drill.follow(make)
+    round_of(copy, accept)
+    drill.follow(clients)
+    round_of(dial)
+    round_of(only)
+    for n in FIRST:
+        drill.follow(refused, node=n)
+
+
+def renew_certificates(drill, ends_soon, expired, renew):
+    drill.begin(tls=True)
+    processes = [node.process for node in drill.site.running()]
+    age_certificate(drill.site, drill.nodes[2], 5 * 86400)
+    drill.follow(ends_soon, renew)
+    drill.writer.goes_on()
+    age_certificate(drill.site, drill.nodes[2], 10)
+    drill.follow(expired, renew)
+    equal([node.process for node in drill.site.running()], processes, "the processes")
+
+
+# The longest first. "__" begins the name of a variant.
+ALL = [slow_member, majority_lost, plain_text_to_tls, renew_certificates, member_lost, partition, full_disk,
+       upgrade, restore, damaged_log, leader_lost, replace_a_machine, replace_a_machine__that_is_dead]

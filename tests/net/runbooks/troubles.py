@@ -1,0 +1,84 @@
+"""What brings failures about, beside a signal: a cut network, a slow disk, an old certificate."""
+import contextlib
+import os
+import select
+import socket
+import subprocess
+import threading
+import time
+
+from machines import PEER_PORT
+from network import run
+
+BEHIND_RELAY = 7402
+
+
+class Relays:
+    """In front of each member's port. On loopback all connections come from one address, so a relay tells a
+    member by the address in its hello, and the desk by the lack of one."""
+
+    def __init__(self, nodes):
+        self.nodes, self.cut_off, self.listeners = nodes, None, []
+        for node in nodes:
+            node.flags += ["--listen", f"{node.host}:{BEHIND_RELAY}"]
+            self.listeners.append(socket.create_server((node.host, PEER_PORT)))
+            threading.Thread(target=self.accept, args=(self.listeners[-1], node), daemon=True).start()
+
+    def accept(self, listener, node):
+        with contextlib.suppress(OSError):
+            while True:
+                threading.Thread(target=self.relay, args=(listener.accept()[0], node), daemon=True).start()
+
+    def relay(self, caller, callee):
+        with contextlib.suppress(OSError), caller, \
+                socket.create_connection((callee.host, BEHIND_RELAY)) as called:
+            hello = caller.recv(4096, socket.MSG_PEEK)
+            callers = [node for node in self.nodes if f"{node.host}:{PEER_PORT}".encode() in hello]
+            other = {caller: called, called: caller}
+            for end in other:
+                end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            while True:
+                for end in select.select(list(other), [], [])[0]:
+                    data = end.recv(65536)
+                    if not data or (callers and self.cut_off in (callee, *callers)):
+                        return
+                    other[end].sendall(data)
+
+    def close(self):
+        for listener in self.listeners:
+            listener.shutdown(socket.SHUT_RDWR)
+            listener.close()
+
+
+class SlowDisk:
+    def __init__(self, node):
+        library, self.path = node.path("/slow_sync.so"), node.path("/slow_sync")
+        source = os.path.join(os.path.dirname(__file__), "slow_sync.cpp")
+        run("g++", "-shared", "-fPIC", "-o", library, source)
+        node.preload = {"LD_PRELOAD": library, "SLOW_SYNC": self.path}
+
+    def takes(self, milliseconds):
+        with open(self.path, "ab") as file:
+            file.truncate(milliseconds)
+
+
+def age_certificate(site, node, seconds_left):
+    """The member's certificate becomes one that was made a year ago. Only `openssl ca` can set both dates."""
+    def date(from_now):
+        return time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() + from_now))
+
+    def openssl(*arguments):
+        subprocess.run(["openssl", *arguments], cwd=certs, capture_output=True, check=True)
+
+    certs, stem = site.desk.path("/certs"), f"member-{node.number}"
+    files = {"index": "", "ca.cnf": "[ca]\ndefault_ca=old\n[old]\ndatabase=index\nnew_certs_dir=.\n"
+             "rand_serial=yes\ndefault_md=sha256\ncopy_extensions=copy\npolicy=any\n[any]\nCN=supplied\n"}
+    for name, text in files.items():
+        with open(os.path.join(certs, name), "w", encoding="ascii") as file:
+            file.write(text)
+    openssl("x509", "-x509toreq", "-in", stem + ".crt", "-key", stem + ".key", "-copy_extensions", "copy",
+            "-ext", "subjectAltName,keyUsage,extendedKeyUsage", "-out", "old.csr")
+    openssl("ca", "-batch", "-notext", "-config", "ca.cnf", "-cert", "ca.crt", "-keyfile", "ca.key",
+            "-in", "old.csr", "-startdate", date(-365 * 86400), "-enddate", date(seconds_left),
+            "-out", node.path(f"/etc/confmand/{stem}.crt"))
+    node.reload()

@@ -1,0 +1,19 @@
+#!/usr/bin/env bash
+# Runs the runbooks of docs/guide/operations.md on real processes: brings each failure about, looks for what
+# the guide says is seen, and types the guide's commands.
+#
+#   runbooks_test.sh [--verbose] [RUNBOOK...]     such as full_disk; --verbose shows commands and answers
+#
+# BUILD_DIR: a build of this project with TLS, and the targets confmand and confman_cli.
+# OLD_CONFMAND: the release to upgrade from; by default the one that `tests/run.sh --only rolling` has built.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+build=${BUILD_DIR:-build/release}
+for program in examples/cluster/confmand tools/confman/confman; do
+  if [ ! -x "$build/$program" ]; then
+    echo "error: $build/$program is missing; build the targets confmand and confman_cli, or set BUILD_DIR" >&2
+    exit 2
+  fi
+done
+exec timeout --kill-after=5 600 python3 -B tests/net/runbooks/main.py --build "$build" \
+  --old "${OLD_CONFMAND:-$build/../rolling/work/old/confmand}" "$@"
