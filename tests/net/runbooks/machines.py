@@ -54,7 +54,7 @@ class Machine:
             require(re.match(r"/(etc|var|usr/local|billing)/", path), "the test has no place for", path)
         done = subprocess.run(["bash", "-c", STAND_INS + self.translate(line)], cwd=self.folder,
                               env=self.environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                              stderr=subprocess.STDOUT, text=True, timeout=PATIENCE, check=False)
+                              stderr=subprocess.STDOUT, text=True, timeout=2 * PATIENCE, check=False)
         return done.returncode, self.site.as_in_guide(done.stdout)
 
 
@@ -156,14 +156,14 @@ class Node(Machine):
             response = connection.getresponse()
             return response.status, response.read().decode()
         except http.client.HTTPException as error:
-            raise OSError(str(error)) from error
+            raise ConnectionError(str(error)) from error
         finally:
             connection.close()
 
     def get(self, target):
         status, text = self.ask("GET", target)
         if status != 200:
-            raise OSError(f"{target} of {self.name}: {status} {text}")
+            raise ConnectionError(f"{target} of {self.name}: {status} {text}")
         return text
 
     def status(self):

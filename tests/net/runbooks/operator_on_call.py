@@ -16,7 +16,7 @@ def insist(look, what, seconds=PATIENCE):
     while True:
         try:
             good, seen = look()
-        except OSError as error:
+        except (ConnectionError, TimeoutError) as error:
             good, seen = False, error
         if good:
             return seen
@@ -58,7 +58,7 @@ class Operator:
             status, output = self.site.machine(command.machine).run(command.line)
             good = status == command.status and all(guide.shows(output, line) for line in command.prints)
             return good, output + (f"(exit code {status})" if status else "")
-        self.say(f"{command.machine}$ {command.line}")
+        self.say(f"{time.strftime('%T')} {command.machine}$ {command.line}")
         wanted = f"`{command.line}` should end with {command.status} and print {command.prints or 'anything'}"
         self.say(insist(attempt, wanted, PATIENCE if command.repeats else 0))
 

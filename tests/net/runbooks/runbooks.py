@@ -169,20 +169,22 @@ def upgrade(drill, ready, back_up, install, go_back, check):
     for n in FIRST:
         node = drill.nodes[n]
         os.remove(node.path(PROGRAM))
-        os.symlink(old, node.path(PROGRAM))
+        shutil.copy(old, node.path(PROGRAM))
+        with open(node.path(PROGRAM), "ab") as program:
+            program.write(b"old")  # its size tells it from the new one, also if both are today's
         os.symlink(site.confmand, node.path("/confmand"))
         node.reads_file = False
         node.flags += ["--backup-dir", node.path(HOME)]
+    new_size, old_size = os.path.getsize(site.confmand), os.path.getsize(drill.nodes[1].path(PROGRAM))
     drill.begin(leader=2, speaks_to_clients=False)
     for n in FIRST:
         drill.follow(ready, node=n)
     drill.follow(back_up)
     require(os.path.getsize(drill.nodes[1].path(HOME + "/before-upgrade")), "the backup is empty")
-    for n, step, program in ((2, install, site.confmand), (2, go_back, old),
-                             *((n, install, site.confmand) for n in FIRST)):
+    there_and_back = [(2, install, new_size), (2, go_back, old_size)]
+    for n, step, size in there_and_back + [(n, install, new_size) for n in FIRST]:
         drill.follow(step, node=n)
-        equal(os.path.getsize(f"/proc/{drill.nodes[n].process.pid}/exe"), os.path.getsize(program),
-              f"the size of the program that node {n} runs")
+        equal(os.path.getsize(f"/proc/{drill.nodes[n].process.pid}/exe"), size, f"the program of node {n}")
         drill.writer.goes_on()
     drill.follow(check)
 
