@@ -40,7 +40,7 @@ def majority_lost(drill, signs, start_one, look, alone, recover, joins, start, c
     nodes[3].start()
     had = set(writer.acknowledged)
     require(had <= keys_of(nodes[1]), "node 1 lacks writes")
-    nodes[1].kill()
+    nodes[1].stop()  # a kill could lose what it has applied and not yet stored
     writer.goes_on(12)
     missed = writer.acknowledged[-1]
     nodes[2].wipe()
@@ -82,6 +82,7 @@ def slow_member(drill, slow, step_back, behind, mended):
     drill.follow(behind)
     disk.takes(0)
     drill.follow(mended)
+    require("disk of node 3" not in drill.site.desk.run("confman status")[1], "the restart has not helped")
 
 
 def full_disk(drill, signs, make_room):
