@@ -25,7 +25,7 @@ quietly() {
 
 copy_checkout "$checkout" "$work/src"
 prefix=$work/prefix
-library() (cd "$work/src" && cmake --preset library -DCONFMAN_FILES=ON && cmake --build --preset library && rm -rf "$prefix" &&
+library() (cd "$work/src" && cmake --preset library -DCONFMAN_FILES=ON -DCONFMAN_TLS=ON && cmake --build --preset library && rm -rf "$prefix" &&
   cmake --install build/library --prefix "$prefix")
 if [ -n "${PROMISES_PREFIX:-}" ]; then
   prefix=$PROMISES_PREFIX  # it is built and installed already
