@@ -8,7 +8,7 @@ checkout=$(cd "$1" && pwd)
 # libzstd-dev for compressed snapshots, rapidjson-dev for histories in files and, with the two behind it, for confman::files,
 # nlohmann-json3-dev for settings of its types, the others for this script.
 need_packages "$checkout" g++ cmake ninja-build libasio-dev libfmt-dev libcereal-dev libzstd-dev rapidjson-dev \
-  libtomlplusplus-dev libyaml-dev nlohmann-json3-dev pkg-config xz-utils
+  libtomlplusplus-dev libyaml-dev nlohmann-json3-dev pkg-config xz-utils libssl-dev openssl
 make_work
 launcher=$(command -v ccache) || launcher=
 
