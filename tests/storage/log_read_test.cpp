@@ -136,6 +136,22 @@ TEST_CASE("a read ends at its limit of bytes but gives at least one entry") {
   CHECK(beyond->empty());
 }
 
+TEST_CASE("entries that share the reader's window outlive later reads and the log, also across its end") {
+  crash_file_system fs;
+  log_model model;
+  std::vector<entry> kept;
+  {
+    test_log log = open_log(fs);
+    // The largest that shares a window of 64 KiB, the smallest that doesn't, and enough to cross its end.
+    std::vector<std::string> payloads{std::string(16384, 'a'), std::string(16385, 'b'), ""};
+    for (char c = 'c'; c < 'l'; ++c) payloads.emplace_back(10000, c);
+    write(log, model.batch(payloads));
+    kept = *log.read(log_index(1), log_index(12), no_limit);
+    CHECK(*log.read(log_index(7), log_index(12), no_limit) == range(model.now(), 7, 12));
+  }
+  CHECK(kept == range(model.now(), 1, 12));
+}
+
 TEST_CASE("what was appended and not synced yet is read back as well") {
   crash_file_system fs;
   log_model model;
