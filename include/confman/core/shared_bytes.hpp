@@ -1,5 +1,4 @@
-// Immutable bytes with shared ownership: one allocation carries a payload from the socket through the log to
-// the map.
+// Immutable bytes with shared ownership: the log, its messages and its writes share one copy of a payload.
 #pragma once
 
 #include <atomic>

@@ -89,7 +89,8 @@ class log {
 
   // The entries from `from` to `last` (or to the end of the log, if that is before), read from the disk and
   // verified; at least one if there is any, and no more than `max_bytes` of cost() otherwise. Small payloads
-  // share blocks of 64 KiB. What was appended need not be synced. The log goes on after an error.
+  // share blocks of 64 KiB, so that all take up to about twice `max_bytes`, and one block. What was appended
+  // need not be synced. The log goes on after an error.
   // Errors: compacted (`from` was released), log_damaged (with file and offset), storage_failed.
   [[nodiscard]] result<std::vector<entry>> read(log_index from, log_index last, std::size_t max_bytes) {
     if (failed_) return stopped();
