@@ -14,11 +14,11 @@
 namespace confman::detail {
 
 // Roughly what an entry takes in a client's memory.
-[[nodiscard]] inline std::size_t bytes_of(const map_entry& entry) noexcept {
+[[nodiscard]] inline std::size_t client_bytes(const map_entry& entry) noexcept {
   return sizeof entry + (entry ? entry->heap_bytes() : 0);
 }
-[[nodiscard]] inline std::size_t bytes_of(const change& c) noexcept {
-  return sizeof c + bytes_of(c.entry) + bytes_of(c.erasure);
+[[nodiscard]] inline std::size_t client_bytes(const change& c) noexcept {
+  return sizeof c + client_bytes(c.entry) + client_bytes(c.erasure);
 }
 
 template <class T>
@@ -78,8 +78,8 @@ class watch_position {
  private:
   void keep(watch_batch&& part) {
     if (part.anew) bytes_ = 0;
-    for (const change& c : part.changes) bytes_ += bytes_of(c);
-    for (const map_entry& before : part.before) bytes_ += bytes_of(before);
+    for (const change& c : part.changes) bytes_ += client_bytes(c);
+    for (const map_entry& before : part.before) bytes_ += client_bytes(before);
     if (!parts_ || part.anew) {
       parts_ = std::move(part);
       return;

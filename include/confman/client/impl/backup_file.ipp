@@ -1,6 +1,9 @@
 // A backup that a client receives: complete, verified and synced under its name, or not there.
 #pragma once
 
+#include <unistd.h>
+
+#include <cerrno>
 #include <filesystem>
 #include <optional>
 #include <random>
@@ -53,6 +56,12 @@ class backup_file {
     directory_ = whole.empty() ? "." : whole.parent_path().string();
     if (std::filesystem::exists(std::filesystem::symlink_status(path_, ignored)))
       return {errc::bad_option, path_ + " exists already; name a new file, or remove that one"};
+    // The file system's own sentences are about a member's data directory.
+    if (::access(directory_.c_str(), W_OK) != 0) {
+      const std::string why = std::generic_category().message(errno);
+      return {errc::storage_failed,
+              directory_ + ": " + why + "; name a file in a folder that you can write to"};
+    }
     const std::string aside = path_ + '.' + std::to_string(std::random_device{}()) + ".new";
     result<posix_file_system::file> made = disk_.open_file(aside, open_mode::create);
     if (!made) return made.error();

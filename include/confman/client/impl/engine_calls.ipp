@@ -185,8 +185,10 @@ CONFMAN_DECL void client_engine::answered(client_call& call, protocol::answer&& 
     case next_step::deliver:
       if (roster_.served(from)) log(severity::info, {std::error_code(), from.name() + " serves again"});
       saw(at);
-      if (answer.error && call.counted)
-        answer.error = noted({why.code, call.what + ": " + answer.error.what});
+      if (answer.error && call.counted) {
+        const bool names_it = call.record.kind == call_kind::change || answer.error.what.starts_with("key ");
+        answer.error = noted({why.code, (names_it ? "" : call.what + ": ") + answer.error.what});
+      }
       return call.take(*this, std::move(answer), now);
     case next_step::unknown:
       return fail(call, why);

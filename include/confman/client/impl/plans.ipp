@@ -68,7 +68,7 @@ CONFMAN_DECL entry_plan plan_get(std::string_view key, consistency freshness,
 
 inline std::size_t add_entries(client_engine&, std::vector<map_entry>& all, protocol::list_page& page) {
   std::size_t bytes = 0;
-  for (const map_entry& entry : page.entries) bytes += bytes_of(entry);
+  for (const map_entry& entry : page.entries) bytes += client_bytes(entry);
   append_all(all, std::move(page.entries));
   return bytes;
 }
@@ -94,7 +94,7 @@ CONFMAN_DECL client_plan<std::vector<map_entry>> plan_entries(std::string_view p
 inline std::size_t add_changes(client_engine& engine, std::vector<change>& all,
                                protocol::history_page& page) {
   std::size_t bytes = 0;
-  for (const change& c : page.changes) bytes += bytes_of(c);
+  for (const change& c : page.changes) bytes += client_bytes(c);
   if (!page.changes.empty()) engine.saw(page.changes.back().at);
   append_all(all, std::move(page.changes));
   return bytes;
@@ -110,7 +110,7 @@ inline std::size_t add_differences(client_engine& engine, std::vector<difference
                                    protocol::diff_page& page) {
   std::size_t bytes = 0;
   for (const difference& d : page.differences)
-    bytes += bytes_of(d.before) + bytes_of(d.after) + bytes_of(d.erasure);
+    bytes += client_bytes(d.before) + client_bytes(d.after) + client_bytes(d.erasure);
   engine.saw({term_t(), log_index(page.to)});
   append_all(all, std::move(page.differences));
   return bytes;
