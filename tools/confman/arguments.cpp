@@ -59,9 +59,7 @@ void read_flags(const command_usage& command, std::vector<std::string> words, in
   for (const flag_usage* f : command.all_flags()) {
     const std::string names =
         fmt::format("--{}", f->name) + (f->letter ? std::string{',', '-', f->letter} : "");
-    // --yes=no must not mean yes.
-    options.emplace_back(f, f->value.empty() ? app.add_flag(names)->disable_flag_override()
-                                             : app.add_option(names)->take_last());
+    options.emplace_back(f, f->value.empty() ? app.add_flag(names) : app.add_option(names)->take_last());
   }
   std::reverse(words.begin(), words.end());
   try {
@@ -108,8 +106,12 @@ invocation parse_arguments(const std::vector<std::string>& words, const environm
   const auto dashes = std::find(found.rest.begin(), found.rest.end(), "--");
   std::vector<std::string> before;
   for (auto w = found.rest.begin(); w != dashes; ++w) {
+    // To CLI11 --yes=no is a --yes that was given.
+    const flag_usage* const flag = find_flag(w->substr(0, w->find('=')));
+    if (flag && flag->value.empty() && w->find('=') != w->npos)
+      wrong_usage(fmt::format("--{} takes no value: give it alone, or leave it out", flag->name));
     // After "--comment=" CLI11 would take the next word for the value.
-    const bool empty_value = w->ends_with('=') && find_flag(w->substr(0, w->size() - 1));
+    const bool empty_value = flag && w->find('=') == w->size() - 1;
     before.push_back(empty_value ? w->substr(0, w->size() - 1) : *w);
     if (empty_value) before.emplace_back();
   }

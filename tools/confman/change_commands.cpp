@@ -3,6 +3,7 @@
 
 #include <future>
 #include <limits>
+#include <mutex>
 
 #include "commands.hpp"
 #include "exit_code.hpp"
@@ -26,14 +27,10 @@ class watch_printer {
     if (left_ == 0) wrong_usage("--count must be 1 or more");
   }
 
-  void on_changes(const std::vector<key_change>& changes, bool some_missing) {
+  void on_changes(const std::vector<key_change>& changes) {
+    const std::lock_guard wait(opening);
     try {
       if (left_ == 0) return;
-      if (some_missing)
-        tell(
-            "confman: the member doesn't know each change of that time any more: what follows is how the "
-            "keys "
-            "are now. Values in between are missing, and erased keys may be");
       std::string lines;
       for (auto c = changes.begin(); c != changes.end() && left_ != 0; ++c, --left_) {
         lines += event_view(*c, values_, json_);
@@ -48,10 +45,12 @@ class watch_printer {
   }
   void on_end(failure why) {
     if (std::exchange(left_, 0) == 0) return;
-    if (last_ != 0) why.what += fmt::format(". To go on: --after {}", last_);
+    if (last_ != 0 && why.code != errc::compacted) why.what += fmt::format(". To go on: --after {}", last_);
     ended_.set_exception(std::make_exception_ptr(command_error(why)));
   }
   [[nodiscard]] std::future<void> end() { return ended_.get_future(); }
+
+  std::mutex opening;  // held until the line that says where the watch begins is written
 
  private:
   std::uint64_t left_;  // 0: it has ended
@@ -77,11 +76,12 @@ void run_watch(const invocation& asked) {
   std::future<void> ended = printer->end();
   cluster in(asked);
   for (const std::string& key : what.keys) mention_directory(in, key);
-  const std::uint64_t after = in.watch(what, {[printer](const auto& changes, bool some_missing) {
-                                                printer->on_changes(changes, some_missing);
-                                              },
-                                              [printer](const failure& why) { printer->on_end(why); }});
+  std::unique_lock opening(printer->opening);
+  const std::uint64_t after =
+      in.watch(what, {[printer](const auto& changes) { printer->on_changes(changes); },
+                      [printer](const failure& why) { printer->on_end(why); }});
   tell(fmt::format("watching after revision {}", after));
+  opening.unlock();
   while (ended.wait_for(100ms) != std::future_status::ready) end_if_output_is_closed();
   ended.get();
 }

@@ -115,9 +115,9 @@ void hold_signals() {
   ::pthread_sigmask(SIG_BLOCK, &held, &held_before);
 }
 
-std::optional<int> take_signal() {
+void throw_if_interrupted() {
   const int signal = next_signal(0ms).si_signo;
-  return signal == 0 || signal == SIGCHLD ? std::nullopt : std::optional(signal);
+  if (signal != 0 && signal != SIGCHLD) throw interrupted{signal};
 }
 
 child_end run_child(const std::vector<std::string>& command, const std::vector<std::string>& variables,

@@ -1,8 +1,7 @@
-// The command that `confman lock` runs.
+// Signals, and the command that `confman lock` runs.
 #pragma once
 
 #include <functional>
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -10,8 +9,11 @@ namespace confman::cli {
 
 // Call it before any thread starts: from then on signals wait for the functions below, on this thread.
 void hold_signals();
-// A signal that has come and would have ended this process.
-[[nodiscard]] std::optional<int> take_signal();
+struct interrupted {
+  int signal;
+};
+// Throws `interrupted` if a signal has come that would have ended this process: destructors tidy up first.
+void throw_if_interrupted();
 
 enum class permission {
   granted,

@@ -95,6 +95,16 @@ std::vector<member_report> ask_each(client& through, const std::set<std::string>
   return reports;
 }
 
+// While a member that hangs was waited for, the others may have noticed it, or have elected another leader.
+void refresh(client& through, survey& all) {
+  std::set<std::string> addresses;
+  for (const member_report& r : all.reports)
+    if (!r.silent) addresses.insert(r.address);
+  for (const member_report& again : ask_each(through, addresses))
+    for (member_report& r : all.reports)
+      if (r.address == again.address && !again.silent) r = again;
+}
+
 // Hashes that differ say something only if they are of one revision. Members with a history can tell an
 // earlier one; the others may be at the same revision a moment later.
 void align_hashes(client& through, survey& all) {
@@ -213,9 +223,10 @@ commit_result cluster::commit(const transaction& t, failure& error) {
 }
 
 std::uint64_t cluster::watch(watch_options what, watch_listener listener) {
+  what.every_change = true;  // a script could not tell a difference from the changes themselves
   state_->watch =
       state_->through.watch(std::move(what), [listener = std::move(listener)](const watch_batch& batch) {
-        listener.on_changes(changes_of(batch.changes), batch.from_snapshot || batch.anew);
+        listener.on_changes(changes_of(batch.changes));
         if (batch.error) listener.on_end(batch.error);
       });
   return value_of(state_->watch.wait_until_begun());
@@ -258,6 +269,7 @@ node_status cluster::overview() {
 }
 
 survey cluster::ask_all() {
+  const auto began = std::chrono::steady_clock::now();
   survey all;
   std::set<std::string> next(state_->addresses.begin(), state_->addresses.end());
   // The first answers name the members; theirs may know of newer ones.
@@ -268,15 +280,16 @@ survey cluster::ask_all() {
         return exit_code_of(r.silent.code) != exit_code::not_done;
       });
       if (telling != all.reports.end()) throw command_error(telling->silent);
-      std::vector<std::string> reasons;
-      for (const member_report& r : all.reports) reasons.push_back(r.silent.what);
-      throw command_error(failure(errc::unreachable, listed(reasons)));
+      std::string text = "no member answers";
+      for (const member_report& r : all.reports) text += "\n  " + r.silent.what;
+      throw command_error(failure(errc::unreachable, text));
     }
     next.clear();
     for (const node_id id : all.members().ids())
       if (!all.answer_of(id)) next.insert(all.members().find_member(id)->address);
     for (const member_report& r : all.reports) next.erase(r.address);
   }
+  if (std::chrono::steady_clock::now() - began > 500ms) refresh(state_->through, all);
   align_hashes(state_->through, all);
   all.now =
       std::chrono::duration_cast<std::chrono::seconds>(std::chrono::system_clock::now().time_since_epoch());
@@ -293,8 +306,22 @@ void cluster::transfer_leadership(std::uint64_t to) {
 }
 
 void cluster::backup(const std::string& path,
-                     const std::function<void(std::uint64_t, std::uint64_t)>& progress) {
-  require_success(state_->through.backup(path, progress));
+                     const std::function<void(std::uint64_t, std::uint64_t)>& progress,
+                     const std::function<void()>& go_on) {
+  std::promise<void> begun;
+  const std::future<void> has_begun = begun.get_future();
+  std::future<failure> done = std::async(std::launch::async, [&, &through = state_->through] {
+    begun.set_value();
+    return through.backup(path, progress);
+  });
+  has_begun.wait();
+  try {
+    while (done.wait_for(100ms) != std::future_status::ready) go_on();
+  } catch (...) {
+    state_.reset();  // the client's end ends the call, which removes its unfinished file
+    throw;
+  }
+  require_success(done.get());
 }
 
 }  // namespace confman::cli

@@ -36,7 +36,7 @@ struct written {
 
 // Both run on another thread, and must not throw.
 struct watch_listener {
-  std::function<void(const std::vector<key_change>& changes, bool some_missing)> on_changes;
+  std::function<void(const std::vector<key_change>& changes)> on_changes;
   std::function<void(const failure&)> on_end;
 };
 
@@ -70,7 +70,7 @@ class cluster {
                               std::optional<std::uint64_t> if_revision);
   [[nodiscard]] commit_result commit(const transaction& t, failure& error);
 
-  // Returns the revision after which the listener is told of changes, until this object is destroyed.
+  // Returns the revision after which the listener is told of each change, until this object is destroyed.
   std::uint64_t watch(watch_options what, watch_listener listener);
 
   // Calls go_on() again and again while it waits; what that throws ends the wait. One lock at a time.
@@ -87,7 +87,9 @@ class cluster {
   [[nodiscard]] survey ask_all();
   void change_members(const member_change& change, bool force);
   void transfer_leadership(std::uint64_t to);
-  void backup(const std::string& path, const std::function<void(std::uint64_t, std::uint64_t)>& progress);
+  // `progress` runs on another thread. After go_on() has thrown, this object can only be destroyed.
+  void backup(const std::string& path, const std::function<void(std::uint64_t, std::uint64_t)>& progress,
+              const std::function<void()>& go_on);
 
  private:
   struct state;

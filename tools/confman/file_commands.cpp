@@ -1,11 +1,15 @@
 // import, export and backup.
 #include <fmt/core.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
+#include <cerrno>
+#include <cstring>
 #include <filesystem>
 
 #include "amounts.hpp"
 #include "backup_file.hpp"
+#include "child.hpp"
 #include "commands.hpp"
 #include "confman/files/read_file.hpp"
 #include "confman/files/write_file.hpp"
@@ -133,10 +137,15 @@ void run_export(const invocation& asked) {
 void run_backup(const invocation& asked) {
   const std::string& path = asked.arguments[0];
   if (path == "-") wrong_usage("a backup is verified before it gets its name, so it needs a file");
+  const std::string folder = (std::filesystem::path(path).parent_path() / ".").string();
+  if (::access(folder.c_str(), W_OK) != 0)
+    wrong_usage(fmt::format("can't write {}: {}", path, std::strerror(errno)));
+  hold_signals();
   ::umask(077);  // it holds every value
   {
     progress_bar bar("backup", progress_bar::unit::bytes);
-    cluster(asked).backup(path, [&](std::uint64_t done, std::uint64_t total) { bar.show(done, total); });
+    cluster(asked).backup(
+        path, [&](std::uint64_t done, std::uint64_t total) { bar.show(done, total); }, throw_if_interrupted);
   }
   const backup_contents made = value_of(read_backup(path, nullptr));
   const std::uint64_t revision = made.meta.at.index.value();

@@ -16,10 +16,6 @@ namespace {
 
 using namespace std::chrono_literals;
 
-struct interrupted {
-  int signal;
-};
-
 std::string holder_in_words(const item& holder) {
   return fmt::format("{}, who asked for it at {}",
                      holder.value.empty() ? "a process without a name" : excerpt(holder.value),
@@ -38,7 +34,7 @@ granted_lock acquire(cluster& in, const invocation& asked, const std::string& ke
   const std::string who = fmt::format("{} (process {})", actor_of(asked), ::getpid());
   int turns = 0;
   const auto go_on = [&] {
-    if (const std::optional<int> signal = take_signal()) throw interrupted{*signal};
+    throw_if_interrupted();  // the client's end gives up the place in the queue
     if (++turns == 50) tell("waiting for the lock " + word(key));
   };
   try {
@@ -60,12 +56,7 @@ int run_lock(const invocation& asked) {
     wrong_usage(fmt::format("the command follows --, as in: confman lock {} -- ./job --all", word(key)));
   hold_signals();
   cluster in(asked);
-  granted_lock lock;
-  try {
-    lock = acquire(in, asked, key);
-  } catch (const interrupted& by) {
-    return 128 + by.signal;  // the client's end gives up the place in the queue
-  }
+  const granted_lock lock = acquire(in, asked, key);
   // The command has to be gone before the lock can be: it is asked to end while there is time left.
   const std::chrono::milliseconds ttl = asked.time("ttl").value_or(0ms) != 0ms ? *asked.time("ttl") : 10s;
   const child_end end =

@@ -7,6 +7,7 @@
 #include <csignal>
 #include <cstdlib>
 
+#include "child.hpp"
 #include "cluster.hpp"
 #include "commands.hpp"
 #include "completion.hpp"
@@ -121,6 +122,8 @@ int main(int argc, char** argv) {
       return offer_completions({words.begin() + 1, words.end()}), 0;
     asked = parse(words);
     return run(asked);
+  } catch (const interrupted& by) {
+    return 128 + by.signal;
   } catch (const command_error& error) {
     return report(error, asked);
   } catch (const confman::failure_exception& error) {

@@ -45,8 +45,12 @@ const member& member_of(const configuration& members, node_id id) {
 void check_backup(const invocation& asked) {
   const std::string& path = asked.arguments[0];
   progress_bar bar("checking", progress_bar::unit::bytes);
-  const backup_contents found =
-      value_of(read_backup(path, [&](std::uint64_t done, std::uint64_t total) { bar.show(done, total); }));
+  const auto read =
+      read_backup(path, [&](std::uint64_t done, std::uint64_t total) { bar.show(done, total); });
+  if (const failure& why = read.error(); why.code == errc::snapshot_damaged)  // its advice is for members
+    throw command_error(exit_code::no, why.what.substr(0, why.what.find(". Check the disk")) +
+                                           ". No cluster can be restored from this file: use another copy");
+  const backup_contents found = value_of(read);
   const std::uint64_t revision = found.meta.at.index.value();
   if (asked.has("json")) {
     json_line json;

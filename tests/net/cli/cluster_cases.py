@@ -1,6 +1,9 @@
 """Members, their health, backups, failures and TLS."""
+import glob
 import json
 import os
+import signal
+import socket
 import subprocess
 
 from harness import PATIENCE, equal, eventually, free_port, next_line, require
@@ -63,6 +66,7 @@ def case_backup(c):
     c.terminal("backup", "shop.backup").expect("backup [").expect("shop.backup: 3.0 MiB").end()
     equal(os.stat(c.path("shop.backup")).st_mode & 0o077, 0)
     c("backup", "shop.backup", code=2)
+    c("backup", "missing/shop.backup", code=2)
     equal(c("check", "shop.backup", "--json").json()["keys"], len(c("ls", "-r").rows()))
     damaged = bytearray(c.read("shop.backup"))
     damaged[len(damaged) // 2] ^= 1
@@ -72,7 +76,21 @@ def case_backup(c):
         restored.wait_healthy("disk,spare")
         require(restored("export").data == c("export").data)
         restored("history", "/blob", code=1).says("history_bytes")
+    with socket.create_server(("127.0.0.1", 0)) as mute:
+        waiting = c.spawn("backup", "cut", "-a", f"127.0.0.1:{mute.getsockname()[1]}")
+        eventually(lambda: glob.glob(c.path("cut*")), "the backup begins")
+        waiting.terminate()
+        equal((waiting.wait(PATIENCE), glob.glob(c.path("cut*"))), (128 + signal.SIGTERM, []))
     c("erase", "/blob")
+
+
+def case_a_member_hangs(c):
+    hangs = c.wait_healthy().followers()[0]
+    c.members[hangs].send_signal(signal.SIGSTOP)
+    try:
+        c("status").prints(f"node {hangs} does not answer at {c.addresses[hangs]}; one more failure")
+    finally:
+        c.members[hangs].send_signal(signal.SIGCONT)
 
 
 def case_members_fail(c):
@@ -115,8 +133,8 @@ def case_without_transactions(c):
         young("import", "-", "--format", "env", "--yes", stdin="a=2\nb=3\n").says("key by key")
         equal((young.value("/a"), young.value("/b")), ("2", "3"))
         young("txn", stdin="put /a 4", code=3).says("member 3")
-        full = "".join(f"k{i:02}={'v' * 1000}\n" for i in range(30))
-        young("import", "-", "--format", "env", "--yes", stdin=full, code=4).says("Of 30 changes the first")
+        young.put("/large", "v" * 15000)
+        require(any(young("put", f"/k{i}", "v" * 1000, code=None).code == 3 for i in range(6)), "never full")
         require("max_state_bytes" in problems(young, "bounds"))
 
 

@@ -116,6 +116,7 @@ def case_watch(c):
           ["/other", "/w/a"])
     equal(watch.returncode, 0)
     equal(c("watch", "/w/", "--after", first, "--count", 1).rows()[0][3:], ["erase", "/w/a"])
+    c("watch", "/w/", "--after", first + 1000, code=1).says(str(first + 1000))
     for words in (("watch", "/w/"), ("ls",)):
         reader, writer = os.pipe()
         os.close(reader)

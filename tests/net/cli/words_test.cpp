@@ -119,7 +119,7 @@ TEST_CASE("cli: a mistake gets a sentence that says what to type") {
   check_has(refusal_of({"put", "/a", "two", "words"}), "quotes");
   check_has(refusal_of({"rollback", "/a"}), "REVISION is missing");
   check_has(refusal_of({"get", "/a", "--revision"}), "--revision needs a value");
-  check_has(refusal_of({"erase", "/a/", "--yes=no"}), "yes");
+  check_has(refusal_of({"erase", "/a/", "--yes=no"}), "--yes takes no value");
   for (const char* address : {"host", "host:", ":1", "host:70000", "::1:7401"})
     check_has(refusal_of({"ls", "-a", address}), "HOST:PORT");
 }
