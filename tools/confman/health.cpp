@@ -120,7 +120,11 @@ class examination {
       if (r.address != m.address) continue;
       if (!r.silent) text += fmt::format(" ({} answers there)", node(r.node.id));
       const bool just_silent = r.silent.code == errc::unreachable || r.silent.code == errc::timed_out;
-      if (r.silent && !just_silent) text += fmt::format(" ({})", r.silent.what);
+      // The client's sentence begins with the call and the address.
+      const std::size_t named = r.silent.what.find(r.address + ": ");
+      if (r.silent && !just_silent)
+        text += fmt::format(
+            " ({})", r.silent.what.substr(named == std::string::npos ? 0 : named + r.address.size() + 2));
     }
     if (works(m.id)) return text + ", but the leader hears from it: the fault is between this machine and it";
     if (!members_.is_voter(m.id)) return text + "; it is a learner, so writes don't need it";

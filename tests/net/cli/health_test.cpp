@@ -77,6 +77,8 @@ TEST_CASE("cli: members that are silent or behind") {
     c.silence(3);
     c.seen(3).healthy = false;
     CHECK(c.said() == "node 3 does not answer at h:3\n");
+    c.of(3).silent = {errc::bad_certificate, "status: h:3: its certificate has expired"};
+    CHECK(c.said() == "node 3 does not answer at h:3 (its certificate has expired)\n");
   }
   SUBCASE("only this machine can't reach it") {
     c.silence(3);
