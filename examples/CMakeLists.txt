@@ -75,9 +75,7 @@ endif()
 
 add_subdirectory(cluster)
 add_subdirectory(own_transport)
-if(EXISTS "${CMAKE_CURRENT_SOURCE_DIR}/metrics/CMakeLists.txt")
-  add_subdirectory(metrics)
-endif()
+add_subdirectory(metrics)
 
 find_package(SQLite3 QUIET)
 if(SQLite3_FOUND)

@@ -158,11 +158,11 @@ auto live_settings<Map>::begin_write(detail::setting_write<Change> write, Comple
   options limits;
   limits.self = map.options_.self;
   limits.max_value_bytes = map.options_.max_value_bytes;
-  struct refusal {
+  struct early_refusal {
     failure why;
     bool is_certain;  // or it may be about what was replaced long ago, elsewhere: see edit::keep()
   };
-  const auto refused = std::make_shared<refusal>(refusal{{}, static_cast<bool>(write.refused)});
+  const auto refused = std::make_shared<early_refusal>(early_refusal{{}, static_cast<bool>(write.refused)});
   const std::string key = std::move(write.key);
   auto change = [refused, own = std::move(write)](std::optional<std::string_view> now) mutable {
     result<edit> next = own.refused ? result<edit>(own.refused) : own.change(now);
