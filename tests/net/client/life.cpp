@@ -109,6 +109,20 @@ TEST_CASE("client: cancellation ends a wait, and the number of calls that wait h
   CHECK(cancel(0, asio::cancellation_type::terminal));
 }
 
+TEST_CASE("client: a watch that its owner ends is not told of that") {
+  std::atomic<int> told{0};
+  {
+    client c(patient({"127.0.0.1:" + std::to_string(free_ports(1)[0])}));
+    for (int i = 0; i < 500; ++i) {
+      const client_watch watch = c.watch("/", [&](const change_batch& batch) {
+        if (batch.error.code == asio::error::operation_aborted) ++told;
+      });
+      std::this_thread::sleep_for(100us);  // a thread that has slept is the first to run when it is woken
+    }
+  }
+  CHECK(told == 0);
+}
+
 TEST_CASE("client: its end completes every operation") {
   served_cluster cluster(1);
   faulty_relay relay(cluster.address(1));

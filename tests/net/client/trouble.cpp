@@ -300,6 +300,27 @@ TEST_CASE("client: a name server that hangs holds up no other address") {
   answers.set_value();
 }
 
+TEST_CASE("client: it keeps to the cluster that answers first, though another was dialed before") {
+  served_cluster one(1), two(1, [](options&o) { o.cluster = "another"; });
+  std::promise<void> answers;
+  const auto named = [](const char* host, const std::string& address) {
+    return host + address.substr(address.find(':'));
+  };
+  client_options o = patient({named("one.test", one.address(1)), named("two.test", two.address(1))});
+  o.look_up = [until = answers.get_future().share(),
+               asked = std::make_shared<std::atomic<int>>(0)](const std::string&) -> result<host_addresses> {
+    if (++*asked == 1) until.wait();
+    return host_addresses{asio::ip::address_v4::loopback()};
+  };
+  collected<event> events;
+  o.on_log = [&](const event& e) { events.add(e); };
+  client c(o);
+  CHECK(!c.status().error());
+  answers.set_value();
+  REQUIRE(events.reaches(1));
+  CHECK(events.all()[0].code == errc::wrong_cluster);
+}
+
 TEST_CASE("client: a lock is at risk without its member, and lost before anybody else has it") {
   served_cluster cluster(1);
   faulty_relay relay(cluster.address(1));

@@ -172,9 +172,11 @@ CONFMAN_DECL void client_engine::answered(client_call& call, protocol::answer&& 
   known_member& from = call.link->member;
   const version at = place_of(answer);
   const failure why(answer.error.code, answer.error ? from.name() + ": " + answer.error.what : std::string());
-  // The member may have sent it twice itself, with the end of the session in between.
-  if (why.code == errc::session_expired && now - call.began > options_.session_time_to_live / 2)
-    (void)call.record.lost();
+  // The member may have sent it twice itself, with the end of the session in between. A clock that jumps
+  // forward ends a session up to 10 s early.
+  const std::chrono::milliseconds lives = options_.session_time_to_live;
+  const auto surely = std::min<std::chrono::milliseconds>(lives / 2, lives - std::chrono::seconds(10));
+  if (why.code == errc::session_expired && now - call.began > surely) (void)call.record.lost();
   if (why.code == errc::session_expired && session_ && call.session == session_) session_.reset();
   next_step step = call.record.answered(why.code, static_cast<bool>(at.index));
   if (step == next_step::elsewhere && call.paged && why.code == errc::busy) step = next_step::again;

@@ -35,6 +35,11 @@ CONFMAN_DECL void client_engine::on_answer(member_link& from, protocol::answer&&
   known_member& who = from.member;
   ask_for_turn();
   if (const auto* const welcome = std::get_if<protocol::welcome>(&answer.body)) {
+    // A member that was dialed before the first one had told the name was asked for any cluster.
+    if (!cluster_.empty() && welcome->cluster != cluster_)
+      return on_lost(from, {errc::wrong_cluster, "it is no member of cluster " + detail::quoted(cluster_) +
+                                                     ", which answered first: correct the address, and set "
+                                                     "client_options.cluster"});
     roster_.welcomed(who, welcome->member);
     roster_.heard(who, welcome->leader && welcome->ready, now);
     roster_.learn(welcome->members, who, now);

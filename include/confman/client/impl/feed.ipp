@@ -83,9 +83,9 @@ CONFMAN_DECL void client_feed::begin(watch_options what) {
 }
 
 CONFMAN_DECL void client_feed::end() noexcept {
-  engine_->cancel(number_);
   guard held = hold();
-  ended_ = true;
+  ended_ = true;  // first, or the function could be told operation_aborted while its owner is in here
+  engine_->cancel(number_);
   notified(held);
 }
 
