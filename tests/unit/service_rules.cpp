@@ -1,0 +1,253 @@
+// The clients' protocol, their rights, and the service's share of time: all without I/O.
+#include <doctest/doctest.h>
+
+#include <string>
+#include <vector>
+
+#include "confman/options.hpp"
+#include "confman/service/access.hpp"
+#include "confman/service/request_reader.hpp"
+#include "confman/service/time_share.hpp"
+
+using namespace confman;
+using namespace std::chrono_literals;
+namespace p = confman::protocol;
+
+namespace {
+
+std::string bytes_of(const p::request_body& body, std::uint64_t id = 7) {
+  std::string bytes;
+  p::append_request(bytes, id, body);
+  return bytes;
+}
+frame frame_of(std::string_view bytes) {
+  return {frame_kind::message, bytes.substr(frame_header_bytes), {}};
+}
+p::answer there_and_back(const p::answer& sent) {
+  std::string bytes;
+  p::append_answer(bytes, sent);
+  CHECK(bytes.size() == p::answer_bytes(sent));
+  for (std::size_t size = frame_header_bytes; size < bytes.size(); ++size)
+    REQUIRE_FALSE(p::decode_answer(frame_of(bytes.substr(0, size))));
+  result<p::answer> got = p::decode_answer(frame_of(bytes + "of a later version"));
+  REQUIRE(got);
+  return *std::move(got);
+}
+
+std::error_code judged(const client_role& role, const p::request_body& asked) {
+  return service::authorize({"role", "role", &role}, asked).code;
+}
+
+// The share of ten seconds that a service takes which always has work.
+double share_taken(std::uint64_t others_per_second, std::uint64_t own_per_turn) {
+  service::time_share share(50, 4, 0);
+  std::chrono::nanoseconds now{}, used{}, rest{};
+  for (std::uint64_t own = 0; now < 11s;) {
+    now += rest + 1ms;
+    if (now > 1s) used += 1ms;
+    share.begin_write(own_per_turn);
+    own += own_per_turn;
+    rest =
+        share.settle(rest + 1ms, 1ms, own + others_per_second * static_cast<std::uint64_t>(now / 1ms) / 1000);
+    share.end_write();
+  }
+  return std::chrono::duration<double>(used) / 10s;
+}
+
+}  // namespace
+
+TEST_CASE("clients' protocol: a request has the bytes that the format's page shows") {
+  const std::string get = bytes_of(p::get{"/a", {p::freshness::level::linearizable, {}}, 5});
+  CHECK(get.substr(0, 5) == std::string("\x29\0\0\0\x04", 5));
+  CHECK(get.substr(9) == std::string("\x07\0\0\0\0\0\0\0\x04\x02\0\0\0/a\x01", 16) + std::string(16, '\0') +
+                             std::string("\x01\x05\0\0\0\0\0\0\0", 9));
+  CHECK(p::request_body(p::backup{}).index() == 22);
+  CHECK(p::answer_body(p::backup_piece{}).index() == 16);
+}
+
+TEST_CASE("clients' protocol: requests come back as they went, and not when they are cut or go on") {
+  const p::request_body all[] = {
+      p::more{3},
+      p::list{"/a/", {p::freshness::level::at_least, {term_t(1), log_index(2)}}, 3, "/a/b", 4, true, true},
+      p::write{command_kind::compare_exchange, "/a", "value", 9, {{1, 2}, 3, 4}},
+      p::watch{{{"/a"}, {"/b/", "/c/"}, 5, true}},
+      p::diff{1, 2, "/a"},
+      p::lock{"/a", 1000, 0, "ann"},
+      p::change_members{{{member_change::action::update, {node_id(4), incarnation_id(5), "a:1", 2}}}, true},
+      p::backup{}};
+  for (const p::request_body& body : all) {
+    const std::string bytes = bytes_of(body);
+    const result<p::request> back = p::decode_request(frame_of(bytes));
+    REQUIRE(back);
+    CHECK(bytes_of(back->body, back->id) == bytes);
+    CHECK(p::decode_request(frame_of(bytes + "x")).error().code == errc::bad_frame);
+    for (std::size_t size = frame_header_bytes; size < bytes.size(); ++size)
+      CHECK_FALSE(p::decode_request(frame_of(bytes.substr(0, size))));
+  }
+  CHECK_FALSE(p::decode_request(frame_of(bytes_of(p::write{command_kind::live_end, "/a"}))));
+  CHECK(p::decode_request(frame_of(bytes_of(p::hello{}) + "of a later version")));
+}
+
+TEST_CASE("clients' protocol: answers keep entries, metrics and errors") {
+  const map_entry note = map_entry::adopt(record::create("ann", "why", {}, 1));
+  const version at{term_t(2), log_index(9)};
+  const map_entry entry =
+      map_entry::adopt(record::create("/a", "1", {3, at, 4, 5, node_id(6), &*note, 7}, 1));
+  p::watch_answer watched;
+  watched.batch.changes = {{change_kind::put, at, entry}, {change_kind::erase, at, entry}};
+  watched.batch.before = {{}, entry};
+  const p::answer got = there_and_back({1, false, {errc::compacted, "bell\a"}, watched});
+  const watch_batch& batch = std::get<p::watch_answer>(got.body).batch;
+  CHECK(batch.changes.at(0).entry->content_hash() == entry->content_hash());
+  CHECK_FALSE(batch.before.at(0));
+  CHECK(batch.before.at(1).comment() == "why");
+  CHECK(batch.error.code == errc::compacted);
+  CHECK(got.error.what == "bell?");
+
+  p::status_answer status;
+  status.metrics.peers.emplace_back().lag = 3min;
+  status.metrics.write_duration.add(1ms);
+  status.metrics.events.back().back() = 5;
+  status.metrics.failure_tolerance = -1;
+  CHECK((std::get<p::status_answer>(there_and_back({1, true, {}, status}).body).metrics == status.metrics));
+  const failure full(std::error_code(ENOSPC, std::system_category()), "full");
+  CHECK(there_and_back({1, true, full, {}}).error.code == std::errc::no_space_on_device);
+}
+
+TEST_CASE("clients' protocol: the reader keeps nothing of a request that is skipped") {
+  const std::string stream = bytes_of(p::commit{std::string(100'000, 'x')}, 1) + bytes_of(p::ping{}, 2);
+  service::request_reader reader;
+  std::vector<std::uint64_t> taken;
+  for (std::size_t at = 0; at < stream.size(); at += 7) {
+    reader.feed(std::string_view(stream).substr(at, 7));
+    REQUIRE(reader.buffered() < 32);
+    if (const auto head = reader.head(); head && head->bytes > 1000)
+      reader.skip();
+    else if (head && reader.complete())
+      taken.push_back(reader.take().value().id);
+  }
+  CHECK(taken == std::vector<std::uint64_t>{2});
+  CHECK_FALSE(reader.in_request());
+}
+
+TEST_CASE("a transaction comes back from its bytes, and with an actor no branch has another") {
+  transaction t, second, third;
+  second.note("bob", "why").erase_below("/b/");
+  t.expect("/a", 1).put("/a", "1").otherwise(second).otherwise(third.erase("/c"));
+  CHECK(transaction::decoded(t.encoded())->encoded() == t.encoded());
+  CHECK(transaction::decoded(t.encoded())->size() == t.size());
+  const std::string named = transaction::decoded(t.encoded(), "ann")->describe();
+  CHECK(named.starts_with("note of ann: \n"));
+  CHECK(named.find("note of ann: why") != std::string::npos);
+  CHECK(named.find("bob") == std::string::npos);
+  CHECK(transaction::decoded(t.encoded() + "x").error().code == errc::bad_command);
+  CHECK(transaction::decoded("")->size() == 0);
+}
+
+TEST_CASE("roles: a path grants its key and what is below it, and nothing beside it") {
+  const client_role role{{"/billing", "/shared/"}, {"/billing/own"}};
+  for (const char* const key : {"/billing", "/billing/", "/billing/a/b", "/shared/a"})
+    CHECK_FALSE(judged(role, p::get{key}));
+  for (const char* const key : {"/", "/billin", "/billing2", "/billing2/a", "/shared", "/x/billing/a"}) {
+    CHECK(judged(role, p::get{key}) == errc::not_allowed);
+    CHECK(judged(role, p::history{key}) == errc::not_allowed);
+    CHECK(judged(role, p::watch{{{"/billing/a", key}}}) == errc::not_allowed);
+  }
+  for (const char* const prefix : {"/billing/", "/billing/a", "/shared/"})
+    CHECK_FALSE(judged(role, p::list{prefix}));
+  for (const char* const prefix : {"", "/", "/billing", "/shared"}) {
+    CHECK(judged(role, p::list{prefix}) == errc::not_allowed);
+    CHECK(judged(role, p::diff{1, 2, prefix}) == errc::not_allowed);
+    CHECK(judged(role, p::watch{{{}, {"/billing/", prefix}}}));
+  }
+  CHECK(judged(role, p::revert{"/"}) == errc::not_allowed);
+  CHECK_FALSE(judged(role, p::lock{"/billing/own"}));
+  CHECK(judged(role, p::lock{"/billing/other"}) == errc::not_allowed);
+  CHECK(judged(role, p::holder{"/other"}) == errc::not_allowed);
+  const std::string said =
+      service::authorize({"ops", "ops", &role}, p::write{command_kind::erase, "/b"}).what;
+  for (const char* const part : {"role 'ops'", "write", "/b", "/billing/own"})
+    CHECK(said.find(part) != std::string::npos);
+}
+
+TEST_CASE("roles: every item of a transaction counts, in every branch") {
+  const client_role role{{"/r"}, {"/w"}};
+  const auto in_a_branch = [&](const transaction& branch) {
+    transaction t;
+    return judged(role,
+                  p::commit{t.note("a", "b").expect("/r", 1).put("/w", "").otherwise(branch).encoded()});
+  };
+  transaction good, expects, compares, puts, erases, clears, owns;
+  CHECK_FALSE(in_a_branch(good.expect_value("/r/a", "1").erase_below("/w/")));
+  CHECK(in_a_branch(expects.expect_present("/w")) == errc::not_allowed);
+  CHECK(in_a_branch(compares.expect_value("/secret", "guess")) == errc::not_allowed);
+  CHECK(in_a_branch(puts.put("/r", "")) == errc::not_allowed);
+  CHECK(in_a_branch(erases.erase("/w2")) == errc::not_allowed);
+  CHECK(in_a_branch(clears.erase_below("/")) == errc::not_allowed);
+  CHECK(in_a_branch(owns.owned_by(5).erase("/w")) == errc::not_allowed);
+  CHECK_FALSE(judged(role, p::write{command_kind::put, "/w"}));
+  CHECK(judged(role, p::write{command_kind::compare_exchange, "/w"}) == errc::not_allowed);
+}
+
+TEST_CASE("roles: nothing is allowed by default, and reading and writing everything is not administering") {
+  const p::request_body administering[] = {p::backup{}, p::take_snapshot{}, p::change_members{},
+                                           p::transfer_leadership{}};
+  for (const p::request_body& asked : administering) {
+    CHECK(judged({{"/"}, {"/"}}, asked) == errc::not_allowed);
+    CHECK_FALSE(judged({{}, {}, true}, asked));
+  }
+  CHECK(judged({{}, {}, true}, p::get{"/a"}) == errc::not_allowed);
+  CHECK(judged({{"/"}}, p::open_session{}) == errc::not_allowed);
+  CHECK_FALSE(judged({}, p::status{}));
+
+  client_access access;
+  const tls_identity ann{"shop", {}, "ops", "ann"};
+  CHECK(service::identify(access, nullptr)->rights->administer);
+  CHECK(service::identify(access, &ann).error().code == errc::not_allowed);
+  access.roles["ops"] = {};
+  CHECK(service::identify(access, &ann)->actor == "ops/ann");
+}
+
+TEST_CASE("roles: a session's proof needs the role, the id and a member's secret") {
+  // The example of the paper that defines SipHash.
+  CHECK(service::sip_hash(0x0706050403020100, 0x0f0e0d0c0b0a0908,
+                          std::string_view("\0\1\2\3\4\5\6\7\10\11\12\13\14\15\16", 15)) ==
+        0xa129ca6149be45e5);
+  configuration members;
+  members.incoming = {{node_id(2), incarnation_id(77)}, {node_id(3), incarnation_id(88)}};
+  const std::uint64_t proof = service::prove_session(members, "ops", 5);
+  members.incoming.insert(members.incoming.begin(), {node_id(1), incarnation_id(66)});
+  CHECK(service::is_proven(members, "ops", {5, proof}));
+  CHECK_FALSE(service::is_proven(members, "other", {5, proof}));
+  CHECK_FALSE(service::is_proven(members, "ops", {6, proof}));
+  CHECK_FALSE(service::is_proven(members, "ops", {5, service::prove_session({}, "ops", 5)}));
+}
+
+TEST_CASE("options.clients that can't be meant are refused by name") {
+  const auto refusal = [](auto change) {
+    options o;
+    o.self = 1;
+    o.members = {{1, "127.0.0.1:1"}};
+    o.directory = "data";
+    change(o.clients);
+    return validate(o).what;
+  };
+  const auto has = [](const std::string& text, const char* part) {
+    return text.find(part) != std::string::npos;
+  };
+  CHECK(refusal([](client_access& c) { c.roles["a"] = client_role::everything(); }).empty());
+  CHECK(has(refusal([](client_access& c) { c.roles["a"].read = {"billing"}; }), "roles[\"a\"].read"));
+  CHECK(has(refusal([](client_access& c) { c.roles["a"].write = {"/billing/*"}; }), "wildcard"));
+  CHECK(has(refusal([](client_access& c) { c.plain = client_role{{""}}; }), "plain"));
+  CHECK(has(refusal([](client_access& c) { c.roles[""] = {}; }), "options.clients.plain"));
+  CHECK(has(refusal([](client_access& c) { c.time_percent = 0; }), "time_percent"));
+  CHECK(has(refusal([](client_access& c) { c.idle_timeout = {}; }), "idle_timeout"));
+}
+
+TEST_CASE("the clients' service takes its share of time, and the small one only while others write") {
+  CHECK(share_taken(0, 0) == doctest::Approx(0.5).epsilon(0.005));
+  CHECK(share_taken(10, 0) == doctest::Approx(0.5).epsilon(0.005));
+  CHECK(share_taken(0, 50) == doctest::Approx(0.5).epsilon(0.005));
+  CHECK(share_taken(200, 0) == doctest::Approx(0.04).epsilon(0.005));
+  CHECK(share_taken(5000, 50) == doctest::Approx(0.04).epsilon(0.005));
+}
