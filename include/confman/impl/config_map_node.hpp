@@ -48,6 +48,18 @@ template <class Transport, class Storage>
   }
 }
 
+// Takes the place of a transport that would ignore options.tls, and speak plain text by accident.
+struct transport_without_tls {
+  [[nodiscard]] static failure listen() {
+    return {errc::bad_option,
+            "options.tls is set, but this map has a transport of your own, which doesn't get it: secure that "
+            "transport itself and leave options.tls empty, or use config_map"};
+  }
+  void start(cluster_id, incarnation_id, const transport_handlers&) {}
+  void stop() {}
+  void send(message&&) {}
+};
+
 [[nodiscard]] CONFMAN_DECL tcp_options translate_tcp(const options& o);
 
 template <class Transport>
@@ -75,6 +87,12 @@ template <class First, class... Others>
 basic_config_map<Transport, Storage>::basic_config_map(executor_type executor, options o,
                                                        First& transport_argument, Others&... others)
     : any_config_map(std::move(o), false) {
+  if (given_options().tls) {
+    live_in(detail::make_node_of<detail::transport_without_tls, Storage>(
+        std::move(executor), given_options(), false,
+        [](const executor_type&) { return std::make_unique<detail::transport_without_tls>(); }));
+    return;
+  }
   live_in(detail::make_node_of<Transport, Storage>(
       std::move(executor), given_options(), false,
       [self = node_id(given_options().self), &transport_argument, &others...](executor_type queue) {

@@ -149,4 +149,15 @@ TEST_CASE("handshakes take turns, and a slow one gives way") {
   CHECK(c.logs(event_kind::client, "max_handshakes"));
 }
 
+TEST_CASE("a map whose transport would ignore options.tls doesn't start") {
+  asio::io_context io;
+  loopback_network network;
+  options o = memory_options();
+  with_roles(o);
+  memory_map map(io.get_executor(), o, network);
+  const failure refused = map.start();
+  CHECK(refused.code == errc::bad_option);
+  CHECK(refused.what.find("options.tls") != std::string::npos);
+}
+
 #endif
