@@ -36,7 +36,7 @@ struct client_access {
 
   // Fewer if the process may not open so many: clients never get the last quarter of RLIMIT_NOFILE.
   std::size_t max_connections = 16'384;
-  std::size_t max_handshakes = 64;  // TLS handshakes under way; further connections wait for their turn
+  std::size_t max_handshakes = 16;  // TLS handshakes under way; further connections wait for their turn
   // Requests that wait for the cluster. In all they are never more than a quarter of max_pending_requests.
   std::size_t max_requests_per_connection = 256;
   std::size_t max_requests = 4096;

@@ -152,7 +152,7 @@ class connection : public std::enable_shared_from_this<connection> {
   clock::time_point since_ = clock::now();  // in this state; the states before `open` count as one
   clock::time_point heard_at_ = since_;     // a whole request, or a good part of one
   clock::time_point wrote_at_ = since_;     // or had nothing to write
-  clock::time_point handshake_at_;
+  clock::time_point handshake_at_;          // by server::waking_time()
   state state_ = state::silent;
   bool awake_ = false;     // a turn is posted, or running
   bool readable_ = false;  // perhaps

@@ -63,6 +63,8 @@ class server {
   time_share share;
   std::weak_ptr<void> backup;  // there is one at a time
 
+  // A clock that stands still while the thread rests: that time is no client's fault.
+  [[nodiscard]] clock::time_point waking_time() const noexcept { return clock::now() - rested_; }
   [[nodiscard]] bool ended() const noexcept { return ended_; }
   [[nodiscard]] bool full(resource what) const noexcept {
     return used[what] >= bound_of(settings, what).in_all;
@@ -104,6 +106,7 @@ class server {
   asio::steady_timer timer_;
   clock::time_point settled_at_;
   std::chrono::nanoseconds settled_use_;
+  std::chrono::nanoseconds rested_{};
   bool round_planned_ = false;
   bool ended_ = false;
   bool finished_ = false;

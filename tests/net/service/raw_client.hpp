@@ -172,7 +172,8 @@ struct greeted_client : raw_client {
 class served_cluster {
  public:
   explicit served_cluster(const std::function<void(options&)>& change = {}, std::uint64_t count = 1)
-      : members(count, [this, change](options& o) {
+      : members(count, [this, change, count](options& o) {
+          if (count == 1) o.election_timeout = std::min(o.election_timeout, 300ms);  // it has no rival
           o.history_bytes = 16 << 20;
           o.clients.time_percent = o.clients.busy_time_percent = 100;
           o.on_log = [this](const event& e) {

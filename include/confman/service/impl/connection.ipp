@@ -61,7 +61,7 @@ CONFMAN_DECL void connection::begin(int descriptor) {
 
 CONFMAN_DECL void connection::shake_hands() {
   state_ = state::shaking_hands;
-  handshake_at_ = clock::now();
+  handshake_at_ = home.waking_time();
   guard([this] {
     stream_.async_accept(home.settings.tls, [self = shared_from_this()](const failure& error) {
       self->guard([&] { self->opened(error); });
@@ -315,7 +315,7 @@ CONFMAN_DECL failure connection::overdue(clock::time_point now) const {
       return {errc::timed_out,
               "it has not said who it is in " + in_words("hello_timeout", bounds.hello_timeout)};
     if (state_ == state::shaking_hands && home.handshakes_wait() &&
-        now - handshake_at_ > bounds.hello_timeout / 4)
+        home.waking_time() - handshake_at_ > bounds.hello_timeout / 4)
       return {errc::timed_out, "its TLS handshake is slow, and others wait (options.clients.max_handshakes)"};
     return {};
   }
@@ -380,10 +380,10 @@ CONFMAN_DECL void connection::dismiss(const failure& why) {
   since_ = clock::now();
   drop_tasks();
   held_.clear();
-  reader_ = {};
   // The stream's and the deadlines' sentences are about "it".
   const std::string subject = why.what.starts_with("it") ? "the member says of this client: " : "";
   if (stream_.writable()) protocol::append_answer(next_, {0, true, {why.code, subject + why.what}, {}});
+  reader_ = {};  // last: `why` may be its error
   wake();
 }
 

@@ -54,8 +54,10 @@ CONFMAN_DECL std::chrono::nanoseconds server::rest() {
   // The thread's clock costs a system call.
   if (ended_ || now - settled_at_ < std::chrono::milliseconds(1)) return {};
   const std::chrono::nanoseconds use = thread_time();
-  return share.settle(now - std::exchange(settled_at_, now), use - std::exchange(settled_use_, use),
-                      map.state().revision());
+  const std::chrono::nanoseconds pause = share.settle(
+      now - std::exchange(settled_at_, now), use - std::exchange(settled_use_, use), map.state().revision());
+  rested_ += pause;
+  return pause;
 }
 
 CONFMAN_DECL void server::finish() {
