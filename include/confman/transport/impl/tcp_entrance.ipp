@@ -139,7 +139,10 @@ CONFMAN_DECL void tcp_entrance::sort(const arrival_ptr& a) {
   }
   a->wire = std::make_unique<stream>(executor_);
   if (a->wire->adopt(descriptor, a->first())) return drop(a);
-  if (client) return refuse(a, {errc::not_allowed, "it is a client, and this member serves none"});
+  if (client)
+    return refuse(a, {errc::not_allowed,
+                      "it is a client, and this member serves none: ask one that has "
+                      "options.clients.enabled, or set tcp_options.on_client here"});
   if (begins_tls(a->first())) return options.tls ? wait_for_turn(a) : open(a);
   if (options.tls && options.tls->stage() == tls_stage::only) return open(a);  // which refuses it
   if (load_integer<std::uint32_t>(a->bytes.data()) <= max_greeting_bytes) return wait_for_turn(a);
