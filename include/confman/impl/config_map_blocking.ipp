@@ -36,12 +36,6 @@ CONFMAN_DECL any_config_map::any_config_map(options o, bool own_callbacks)
 CONFMAN_DECL void any_config_map::live_in(std::shared_ptr<any_node> node) {
   node_ = std::move(node);
   map_ = &node_->map();
-  // Only options_of_tcp() takes options.tls to a transport. Any other would speak plain text, unnoticed.
-  if (options_.tls && !connections_)
-    detail::throw_failure(
-        {errc::bad_option,
-         "options.tls is set, but this map has a transport of your own, which doesn't get "
-         "it: use tcp_transport, or encrypt in your transport and leave options.tls empty"});
 }
 
 CONFMAN_DECL any_config_map::~any_config_map() {

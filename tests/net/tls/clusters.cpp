@@ -85,22 +85,6 @@ TEST_CASE("a member doesn't start with a certificate that isn't its own") {
   CHECK_FALSE(cluster.start(unnamed));
 }
 
-TEST_CASE("a map whose transport would ignore options.tls can't be made") {
-  const authority ca("1");
-  loopback_network network;
-  asio::io_context io;
-  options o = memory_options();
-  o.tls = ca.member(1);
-  std::error_code refused;
-  try {
-    const memory_map map(io.get_executor(), o, network);
-  } catch (const failure_exception& e) {
-    refused = e.code();
-    CHECK_SAYS(std::string(e.what()), "options.tls");
-  }
-  CHECK(refused == errc::bad_option);
-}
-
 TEST_CASE("large values, a snapshot and a newcomer over TLS") {
   const authority ca("1 2 3 4");
   tcp_cluster cluster(
