@@ -31,8 +31,18 @@ add_executable(confman_live_bench live_bench.cpp)
 target_link_libraries(confman_live_bench PRIVATE confman::confman)
 confman_own_target(confman_live_bench)
 
-include(tls_bench.cmake OPTIONAL)
-include(clients_bench.cmake OPTIONAL)
+if(TARGET confman::tls)
+  add_executable(confman_tls_bench tls_bench.cpp measured.cpp member.cpp)
+  set_target_properties(confman_tls_bench PROPERTIES UNITY_BUILD ON)
+  target_link_libraries(confman_tls_bench PRIVATE confman::tls)
+  target_compile_definitions(confman_tls_bench PRIVATE
+                             MAKE_CERTIFICATES="${PROJECT_SOURCE_DIR}/tools/make-certificates.sh")
+  confman_own_target(confman_tls_bench)
+endif()
+
+add_executable(confman_clients_bench clients_bench.cpp)
+target_link_libraries(confman_clients_bench PRIVATE confman::confman)
+confman_own_target(confman_clients_bench)
 
 add_executable(confman_parts_bench parts_bench.cpp raw_limits.cpp)
 target_link_libraries(confman_parts_bench PRIVATE confman::confman)

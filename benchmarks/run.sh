@@ -6,7 +6,7 @@
 #   benchmarks/run.sh [--quick] [--goals] [--no-etcd] [--state] [--soak] [--directory DIR]
 #
 # --quick takes five to seven minutes; without it there are more and longer rounds.
-# --goals leaves out what has no goals: history, live sessions and compile times.
+# --goals keeps to the goals of speed, without history, live sessions, TLS, clients and compile times.
 # --no-etcd leaves out against_etcd.sh, which installs etcd and Go.
 # --state adds 1 GiB of state in each of three processes: 8 GiB of memory, 10 GiB of disk, two minutes.
 # --soak adds ten minutes of steady writes and ten of uploads; with --quick a minute each.
@@ -17,6 +17,7 @@ cd "$(dirname "$0")/.."
 source benchmarks/common.sh
 
 rounds=(1 --rounds 11)
+in_turn=(2 5)
 live_seconds=10
 compile_rounds=3
 soak_seconds=600
@@ -29,6 +30,7 @@ while [ $# -gt 0 ]; do
   case "$1" in
     --quick)
       rounds=(0.4 --rounds 5)
+      in_turn=(0.5 3)
       live_seconds=3
       compile_rounds=1
       soak_seconds=60
@@ -48,7 +50,7 @@ while [ $# -gt 0 ]; do
 done
 
 targets=(confman_{cluster,read,setting,parts}_bench)
-if [ -n "$others" ]; then targets+=(confman_{history,live}_bench); fi
+if [ -n "$others" ]; then targets+=(confman_{history,live,tls,clients}_bench); fi
 build "${targets[@]}" ${state:+confman_state_bench} ${soak:+confman_soak_bench}
 begin
 status=0
@@ -60,6 +62,8 @@ bench parts "$data" "${quick[@]}" || status=$?
 if [ -n "$others" ]; then
   bench history "${quick[@]}" || status=$?
   bench live "$data/live" "$live_seconds" ${etcd:+benchmarks/etcd_leases.py} || status=$?
+  bench tls "$data/tls" "${in_turn[@]}" || status=$?
+  bench clients "$data/clients" "${in_turn[@]}" || status=$?
   benchmarks/compile_times.sh "$compile_rounds" || status=$?
 fi
 if [ -n "$state" ]; then bench state "$data/state" || status=$?; fi

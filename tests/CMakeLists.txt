@@ -125,7 +125,7 @@ target_compile_definitions(confman_fuzz PRIVATE FUZZ_CORPUS="${CMAKE_CURRENT_SOU
 include(fuzz/http/http.cmake)
 # Suites of the parts that operators use; each folder says what it needs.
 foreach(part metrics tls service client cli)
-  include(net/${part}/suite.cmake OPTIONAL)
+  include(net/${part}/suite.cmake)
 endforeach()
 if(CONFMAN_FUZZ)
   add_subdirectory(fuzz)

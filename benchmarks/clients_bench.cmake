@@ -1,3 +1,0 @@
-add_executable(confman_clients_bench clients_bench.cpp)
-target_link_libraries(confman_clients_bench PRIVATE confman::confman)
-confman_own_target(confman_clients_bench)
