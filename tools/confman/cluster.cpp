@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <future>
 #include <set>
+#include <thread>
 
 #include "confman/client.hpp"
 #include "exit_code.hpp"
@@ -120,6 +121,31 @@ void align_hashes(client& through, survey& all) {
       for (member_report& r : all.reports)
         if (r.address == again.address && !again.silent)
           r.state_hash = again.state_hash, r.hash_revision = again.hash_revision;
+  }
+}
+
+// A member counts its syncs from its start, so a disk that was slow once would stay a problem. If one looks
+// slow, the members are asked again, and those that are well now keep only the syncs in between.
+void forget_past_slowness(client& through, survey& all) {
+  const std::vector<finding> found = examine(all);
+  const auto slow = [](const finding& f) { return f.check == "disk" && f.is == finding::result::problem; };
+  if (std::none_of(found.begin(), found.end(), slow)) return;
+  std::this_thread::sleep_for(1s);
+  std::set<std::string> addresses;
+  for (const member_report& r : all.reports)
+    if (!r.silent) addresses.insert(r.address);
+  for (const member_report& again : ask_each(through, addresses)) {
+    for (member_report& r : all.reports) {
+      if (r.address != again.address || again.silent) continue;
+      histogram& before = r.figures.disk_sync_duration;
+      histogram since = again.figures.disk_sync_duration;
+      for (std::size_t i = 0; i < since.buckets.size(); ++i)
+        since.buckets[i] -= std::min(since.buckets[i], before.buckets[i]);
+      // Without a sync the disk is idle or stalled. A member warns of a stall, and says when it is over.
+      const bool warned = again.figures.count(severity::warning, event_kind::disk) >
+                          again.figures.count(severity::info, event_kind::disk);
+      if (since.count() == 0 ? !warned : since.quantile(0.99) <= 100ms) before = since;
+    }
   }
 }
 
@@ -293,6 +319,7 @@ survey cluster::ask_all() {
   align_hashes(state_->through, all);
   all.now =
       std::chrono::duration_cast<std::chrono::seconds>(std::chrono::system_clock::now().time_since_epoch());
+  forget_past_slowness(state_->through, all);
   return all;
 }
 

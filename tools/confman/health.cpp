@@ -217,7 +217,7 @@ class examination {
       if (slow >= least_slow_syncs && slow > syncs.count() / 100)
         problem(
             fmt::format("the disk of {} is slow: since its start {} of {} took over {}. Once that is mended, "
-                        "a restart of the member clears this",
+                        "quick writes during a check clear this",
                         node(r->node.id), slow, counted(syncs.count(), "sync"), time_in_words(slow_sync)));
     }
     return "no disk is slow";

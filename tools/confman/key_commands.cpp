@@ -83,9 +83,15 @@ void run_put(const invocation& asked) {
                     "`confman put {0} -` to read its value from standard input",
                     word(key)));
   cluster to(asked);
-  write_and_print(to, asked, key,
-                  given ? asked.arguments[1]
-                        : read_input(asked.has("file") ? asked.text("file") : "-", max_large_value_bytes));
+  const std::optional<std::string> value =
+      given ? asked.arguments[1]
+            : read_input(asked.has("file") ? asked.text("file") : "-", max_large_value_bytes);
+  // `put KEY $UNSET` in a job without input must not empty the key.
+  if (value->empty() && asked.arguments.size() == 1 && !asked.has("file"))
+    wrong_usage(fmt::format(
+        "VALUE is missing, and standard input is empty. For an empty value write `confman put {} ''`",
+        word(key)));
+  write_and_print(to, asked, key, value);
 }
 
 void run_erase(const invocation& asked) {

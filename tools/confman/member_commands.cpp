@@ -130,7 +130,8 @@ void run_check(const invocation& asked) {
 
 void run_members(const invocation& asked) {
   cluster in(asked);
-  if (asked.command->name != "members") {
+  const bool changes = asked.command->name != "members";
+  if (changes) {
     const std::optional<member_change> change = change_asked_for(in, asked);
     if (!change) tell("there is nothing to change");
     try {
@@ -141,7 +142,14 @@ void run_members(const invocation& asked) {
     }
     if (change && change->what == action::remove) tell("it is removed: end its process, if that still runs");
   }
-  const node_status now = in.overview();
+  node_status now;
+  try {
+    now = in.overview();
+  } catch (const command_error& error) {
+    if (!changes) throw;
+    // The error's own exit code would say that nothing was done.
+    return tell(fmt::format("confman: that is done, but the members can't be listed now: {}", error.what()));
+  }
   print(members_view(now.members, now.leader, asked.has("json")));
 }
 
@@ -153,6 +161,8 @@ void run_leader(const invocation& asked) {
   if (to && !now.members.is_voter(member_of(now.members, to).id))
     throw command_error(
         exit_code::no, fmt::format("node {0} is a learner: `confman members promote {0}` first", to.value()));
+  if (hand_over && !to && now.members.incoming.size() == 1)
+    throw command_error(exit_code::no, "there is no other voter to hand over to: see `confman members`");
   if (hand_over && (!to || to != now.leader)) {
     const term_t before = now.term;
     in.transfer_leadership(to.value());

@@ -22,9 +22,10 @@ constexpr std::size_t changes_shown = 30;  // before a question
   if (why.code == errc::compare_failed) text = "somebody else has written meanwhile: " + text;
   if (done == 0 && exit_code_of(why.code) != exit_code::unknown)
     throw command_error(failure(why.code, text + ". Nothing was changed"));
-  throw command_error(exit_code::unknown,
-                      fmt::format("{}. Of {} the first {} were made; the same command makes what is left",
-                                  text, counted(all, "change"), done));
+  throw command_error(
+      exit_code::unknown,
+      fmt::format("{}. Of {} at least the first {} were made; the same command makes what is left", text,
+                  counted(all, "change"), done));
 }
 
 }  // namespace

@@ -23,6 +23,7 @@ def case_put_and_get(c):
         equal(c("put", "/p/a", *words).rows()[0][0], "revision")
         equal(c("get", "/p/a").out, value)
     c("put", "/p/in", stdin=b"line\n")
+    c("put", "/p/in", code=2).says("VALUE is missing")
     equal(c("get", "/p/in").data, b"line\n")
     c("put", "/p/file", "--file", c.file("value", BINARY))
     equal(c("get", "/p/file").data, BINARY)

@@ -77,6 +77,7 @@ def case_a_lost_lock_ends_the_command(c):
 
 def case_the_member_stands_still_during_an_import(c):
     with c.another("alone", [1]).start().wait_healthy("disk,spare") as alone:
+        alone("leader", "any", code=1).says("no other voter")
         alone.file("many.env", "".join(f"k{i}=1\n" for i in range(20000)))
         importing = alone.terminal("import", "many.env", "--yes", "--timeout", "4s").expect("writing [")
         alone.members[1].send_signal(signal.SIGSTOP)
