@@ -319,7 +319,7 @@ export CMAKE_CXX_COMPILER_LAUNCHER=ccache CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1
 
 # Stages that run beside another one, in this order, if both are chosen: what mostly waits leaves processors
 # to what computes. No two that run at once build in the same directory.
-declare -A beside=([asan]="processes" [tsan]="rolling headers clang_tidy")
+declare -A beside=([asan]="rolling processes" [tsan]="headers clang_tidy")
 # shellcheck disable=SC2034  # stages.sh reads it
 patient="headers clang_tidy"
 companions_of() {  # stage
