@@ -136,7 +136,9 @@ class watch_streams::stream : public std::enable_shared_from_this<stream> {
     timer_.async_wait([self = shared_from_this()](std::error_code cancelled) {
       if (cancelled || self->over_) return;
       if (!self->batch_.changes.empty()) return self->await_heartbeat();  // it is busy with events
-      self->through_ = self->all_.quiet_.advance(self->wish_.prefix, self->through_);
+      // Between two batches of the history more is to come, of which quiet_prefixes knows nothing.
+      if (!std::exchange(self->had_batch_, false))
+        self->through_ = self->all_.quiet_.advance(self->wish_.prefix, self->through_);
       self->say(": still here");
     });
   }
@@ -149,6 +151,7 @@ class watch_streams::stream : public std::enable_shared_from_this<stream> {
       if (error == errc::watch_lagged) self->through_ = std::max(self->through_, batch.through);
       if (error) return self->end({error, batch.error.what});
       self->open();
+      self->had_batch_ = true;
       self->batch_ = std::move(static_cast<confman::change_batch&>(batch));
       self->write_some();
     });
@@ -196,6 +199,7 @@ class watch_streams::stream : public std::enable_shared_from_this<stream> {
   std::optional<confman::watch_reader> reader_;
   confman::change_batch batch_;  // that is being sent
   std::size_t next_ = 0;         // of its changes
+  bool had_batch_ = false;       // since the last heartbeat
   bool over_ = false;
 };
 
