@@ -36,8 +36,10 @@ function(confman_suite name folder timeout_s)
   target_compile_definitions(${name} PRIVATE DOCTEST_CONFIG_USE_STD_HEADERS)
   confman_own_target(${name})
   # The library is compiled as it is shipped; of the tests themselves most of the time would go into code that
-  # runs once.
-  if(CMAKE_BUILD_TYPE STREQUAL "Release")
+  # runs once. Suites that mostly wait need no optimisation at all.
+  if(CMAKE_BUILD_TYPE STREQUAL "Release" AND folder MATCHES "^(net|formats|files)")
+    target_compile_options(${name} PRIVATE -O0)
+  elseif(CMAKE_BUILD_TYPE STREQUAL "Release")
     target_compile_options(${name} PRIVATE -O1)
   endif()
   set_property(GLOBAL APPEND PROPERTY CONFMAN_SUITES ${name})
