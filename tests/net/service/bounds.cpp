@@ -108,6 +108,20 @@ TEST_CASE("a client that never reads is not listened to, and gives way when othe
   CHECK_FALSE(c.map().get("/behind"));
 }
 
+TEST_CASE("answers that wait for room don't take it themselves") {
+  served_cluster c([](options& o) { o.clients.max_answer_bytes = 4096; });
+  const std::string value(20'000, 'x');
+  c.map().put("/large", value);
+  greeted_client client(c.address());
+  constexpr std::uint64_t count = 200;
+  std::string requests;
+  for (std::uint64_t id = 1; id <= count; ++id)
+    requests += raw_client::frame_of(id, p::get{"/large", {p::freshness::level::linearizable}});
+  client.send_bytes(requests);
+  for (std::uint64_t i = 0; i < count; ++i)
+    CHECK(raw_client::body_of<p::value_answer>(client.next()).entry.value().size() == value.size());
+}
+
 TEST_CASE("requests that wait are bounded, and leave the host its share of the map's queues") {
   served_cluster c([](options& o) {
     o.max_pending_requests = 24;

@@ -13,6 +13,8 @@ namespace confman::service {
 // Smaller requests and answers pass whatever the others have: a client with large ones shuts nobody out.
 inline constexpr std::size_t small_request_bytes = 4096;
 inline constexpr std::size_t small_answer_bytes = 16384;
+// While answers have no room, a connection on which so many requests wait isn't read: each may end up held.
+inline constexpr std::size_t few_requests = 8;
 // A client has to send or take so much in options.clients.stall_timeout, or all that there is.
 inline constexpr std::size_t progress_bytes = std::size_t{256} << 10;
 
@@ -240,6 +242,7 @@ CONFMAN_DECL failure connection::lacks(resource what, std::size_t amount) const 
 // --- answers
 
 CONFMAN_DECL bool connection::has_room() const noexcept {
+  if (home.full(resource::answer_bytes) && used_[resource::requests] >= few_requests) return false;
   return held_.empty() && fits(0);
 }
 
@@ -253,13 +256,14 @@ CONFMAN_DECL std::size_t connection::page_bytes() const noexcept {
   return home.full(resource::answer_bytes) ? small_answer_bytes / 2 : std::size_t{256} << 10;
 }
 
+// Held answers don't count: they would take the room that they wait for.
 CONFMAN_DECL void connection::count_unsent() noexcept {
-  unsent_.set(sending_.size() + next_.size() + held_.size() * sizeof(protocol::answer));
+  unsent_.set(sending_.size() + next_.size());
 }
 
 CONFMAN_DECL void connection::send(protocol::answer what) {
   if (state_ != state::open) return;
-  if (unsent_.amount() == 0) wrote_at_ = clock::now();
+  if (unsent_.amount() == 0 && held_.empty()) wrote_at_ = clock::now();
   if (held_.empty() && fits(home.full(resource::answer_bytes) ? protocol::answer_bytes(what) : 0))
     protocol::append_answer(next_, what);
   else
@@ -319,7 +323,7 @@ CONFMAN_DECL failure connection::overdue(clock::time_point now) const {
       return {errc::timed_out, "its TLS handshake is slow, and others wait (options.clients.max_handshakes)"};
     return {};
   }
-  if (unsent_.amount() != 0) {
+  if (unsent_.amount() != 0 || !held_.empty()) {
     if (now - wrote_at_ > bounds.stall_timeout)
       return {errc::timed_out,
               "its answers have waited for " + in_words("stall_timeout", bounds.stall_timeout)};
@@ -353,7 +357,8 @@ CONFMAN_DECL void connection::look(clock::time_point now, bool running) {
     stream_.socket().set_option(asio::socket_base::linger(true, 0), ignored);  // frees the kernel's buffers
     return close();
   }
-  if (!held_.empty() && !writing_) wake();  // others may have made room
+  const bool lacked_room = !held_.empty() || !scheduled_.empty() || !waits_for_bytes_;
+  if (state_ == state::open && lacked_room && !writing_) wake();  // others may have made room
   for (auto next = tasks_.begin(); next != tasks_.end();) {
     const std::shared_ptr<task> each = (next++)->second;  // it may remove itself
     each->look(now);
