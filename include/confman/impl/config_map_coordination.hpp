@@ -27,6 +27,7 @@ class handler_live final
   handler_live(Handler&& handler, const Executor& executor, live_session session)
       : base(std::move(handler), executor), session_(std::move(session)) {}
   void complete(std::error_code code, const apply_result& answer) override {
+    this->count_write(code);
     live_session session = opened_live(std::move(session_), *this->live, code, answer);
     base::bound::post(this->take(), code, std::move(session));
   }
@@ -47,7 +48,7 @@ class initiate_live : public initiation<any_node> {
     auto* operation = make<operation_type, cancel_wait>(with_effects, std::forward<Handler>(handler),
                                                         hold_live(node_, claim));
     operation->live = std::move(claim);
-    if (refused) return operation->complete(refused, {});
+    if (refused) return refuse(*operation, refused);
     submit(operation);
   }
 };

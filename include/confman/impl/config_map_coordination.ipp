@@ -58,8 +58,9 @@ CONFMAN_DECL failure any_config_map::check_time_to_live(std::chrono::millisecond
 
 CONFMAN_DECL live_session any_config_map::open_live(std::chrono::milliseconds time_to_live,
                                                     std::error_code& error) {
-  if (error = check_time_to_live(time_to_live).code; error) return {};
-  if (!may_block()) return error = errc::would_deadlock, live_session();
+  error = check_time_to_live(time_to_live).code;
+  if (!error && !may_block()) error = errc::would_deadlock;
+  if (error) return node_->count_refused_write(error), live_session();
   const auto operation = std::make_shared<detail::blocking_write>();
   const auto claim = std::make_shared<detail::live_claim>(time_to_live);
   const live_session session = detail::hold_live(node_, claim);
@@ -67,7 +68,7 @@ CONFMAN_DECL live_session any_config_map::open_live(std::chrono::milliseconds ti
   operation->live = claim;
   operation->keep(operation);
   error = node_->send(*operation);
-  if (error) return operation->release(), live_session();
+  if (error) return node_->count_refused_write(error), operation->release(), live_session();
   const detail::write_answer answer = operation->answer.wait_for(patience(), {errc::outcome_unknown, {}});
   error = answer.code;
   return detail::opened_live(session, *claim, answer.code, answer.outcome);

@@ -38,7 +38,10 @@ auto any_config_map::async_update(std::string_view key, Change change, Completio
 
 template <class Change>
 write_result any_config_map::update(std::string_view key, Change change, std::error_code& error) {
-  if (error = validate_key(key).code; error) return {};
+  if (error = validate_key(key).code; error) {
+    node_->count_refused_write(error);
+    return {};
+  }
   const auto deadline = std::chrono::steady_clock::now() + options_.request_timeout;
   for (bool confirmed = false;;) {
     const auto plan = detail::planned_update::make(*map_, key, change);

@@ -264,6 +264,7 @@ CONFMAN_DECL result<recovery_report> recover_lost_majority(const std::string& su
     return failure(errc::bad_option, state->report.what +
                                          ". Nothing was changed: to go on, confirm with "
                                          "lost_writes::i_know_that_acknowledged_writes_may_be_lost");
+  if (o.on_log) o.on_log({severity::warning, event_kind::life, errc::outcome_unknown, state->report.what});
   if (o.on_event) o.on_event({errc::outcome_unknown, state->report.what});
   const auto made = import_snapshot(fs, state->snapshot, o.directory, n->log, n->members);
   if (!made) return made.error();
