@@ -219,7 +219,7 @@ TEST_CASE("a directory in use by another process is refused, and free once that 
   prepared p;
   int ready[2];
   REQUIRE(::pipe(ready) == 0);
-  const pid_t child = ::fork();
+  const pid_t child = fork_when_quiet();
   if (child == 0) {
     config_map map(p.o);
     const char answer = map.start() ? 'f' : 's';

@@ -182,7 +182,7 @@ TEST_CASE("a child after a fork is refused the past at once, since a thread may 
   REQUIRE_FALSE(c.start_all());
   const std::uint64_t first = c[1].put("/a", "1").revision;
   c[1].put("/a", "2");
-  const pid_t child = ::fork();
+  const pid_t child = fork_when_quiet();
   if (child == 0) {
     const bool refused = c[1].at(first).error().code == errc::process_forked &&
                          c[1].history("/a").error().code == errc::process_forked;

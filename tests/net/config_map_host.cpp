@@ -42,7 +42,7 @@ options options_of_two(const temporary_directory& directory) {
 #if !CONFMAN_THREAD_SANITIZER
 // What `child` returns in a child process; -1 if it hangs.
 int in_child(const std::function<int()>& child) {
-  const pid_t pid = ::fork();
+  const pid_t pid = fork_when_quiet();
   if (pid == 0) ::_exit(child());
   int status = 0;
   const bool ended = eventually([&] { return ::waitpid(pid, &status, WNOHANG) == pid; }, 30s);
@@ -203,7 +203,7 @@ TEST_CASE("address and directory are free after the destructor, though a child t
   REQUIRE_FALSE(map->start());
   int ends[2];
   REQUIRE(::pipe(ends) == 0);
-  const pid_t child = ::fork();
+  const pid_t child = fork_when_quiet();
   if (child == 0) {
     ::close(ends[1]);
     char end = 0;

@@ -240,7 +240,7 @@ TEST_CASE("a daemon has the announcement, the lock and the office that it asked 
   waiter.ask(*map, "/l");
   std::optional<elected> candidate(std::in_place, *map, "/job", longest_life,
                                    [](const term_of_office& office) { office.wait_for(1h); });
-  const pid_t child = ::fork();
+  const pid_t child = fork_when_quiet();
   if (child == 0) {
     ::alarm(30);  // ends a child that hangs
     io.notify_fork(asio::execution_context::fork_child);

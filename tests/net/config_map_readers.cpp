@@ -144,7 +144,7 @@ TEST_CASE("a reader starts no thread before somebody waits: its map may run in a
   config_map map(
       quick_options(1, {{1, "127.0.0.1:" + std::to_string(free_ports(1)[0])}}, directory / "data"));
   watch_reader reader = map.watch({.keys = {"/k"}});
-  const pid_t child = ::fork();
+  const pid_t child = fork_when_quiet();
   if (child == 0) {
     if (map.start() || map.put("/k", "1").revision == 0) ::_exit(1);
     std::promise<std::size_t> told;  // not asio::use_future: its threads may have stayed in the parent
@@ -163,7 +163,7 @@ TEST_CASE("a reader says in a child process that its map isn't there") {
       quick_options(1, {{1, "127.0.0.1:" + std::to_string(free_ports(1)[0])}}, directory / "data"));
   REQUIRE_FALSE(map.start());
   watch_reader reader = map.watch({.keys = {"/k"}});
-  const pid_t child = ::fork();
+  const pid_t child = fork_when_quiet();
   if (child == 0) {
     std::promise<std::error_code> told;
     reader.next([&](std::error_code code, const watch_batch&) { told.set_value(code); });

@@ -137,7 +137,7 @@ TEST_CASE("in a child process settings may follow a map of its own") {
   REQUIRE_FALSE(map->wait_until_ready(15s));
   map->put("/n", "4");
   CHECK(eventually([&] { return *n == 4; }));
-  const pid_t child = ::fork();
+  const pid_t child = fork_when_quiet();
   if (child == 0) {
     map.reset();
     config_map own(c.options_of(1));

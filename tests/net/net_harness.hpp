@@ -316,4 +316,23 @@ class tcp_cluster {
   std::vector<std::unique_ptr<config_map>> maps_;
 };
 
+// fork(), when all other threads sleep. The address sanitizer's allocator, unlike the C library's, stays
+// locked for ever in a child if another thread was inside it.
+inline pid_t fork_when_quiet() {
+#if CONFMAN_SLOWED_DOWN
+  const auto running_threads = [] {
+    int running = 0;
+    for (const auto& task : std::filesystem::directory_iterator("/proc/self/task")) {
+      std::string line;
+      std::getline(std::ifstream(task.path() / "stat"), line);
+      const std::size_t name_ends = line.rfind(')');
+      if (name_ends != std::string::npos && line[name_ends + 2] != 'S') ++running;
+    }
+    return running;
+  };
+  (void)eventually([&] { return running_threads() == 1 && running_threads() == 1; }, 1s);
+#endif
+  return ::fork();
+}
+
 }  // namespace confman::testing

@@ -235,7 +235,7 @@ TEST_CASE("client: in the child of a fork it says why it can't work") {
   client c(o);
   CHECK_ENDS(c.status().error(), errc::unreachable);
   std::this_thread::sleep_for(50ms);  // its thread should hold no lock of the allocator
-  const pid_t child = ::fork();
+  const pid_t child = fork_when_quiet();
   if (child == 0) {
     ::alarm(20);
     ::_exit(c.status().error().code == errc::process_forked ? 0 : 1);

@@ -177,7 +177,7 @@ TEST_CASE("there are metrics before the start, after the end, after a restart an
   CHECK(std::chrono::abs(std::chrono::system_clock::now().time_since_epoch() - before.snapshot_time) < 5min);
   CHECK(book.gets(severity::info, event_kind::snapshot));
 #if !CONFMAN_THREAD_SANITIZER
-  const pid_t child = ::fork();
+  const pid_t child = fork_when_quiet();
   if (child == 0) {
     ::alarm(30);
     const metrics m = map->metrics();

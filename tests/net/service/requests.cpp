@@ -302,7 +302,7 @@ TEST_CASE("a child of a fork drops its map, and the parent's clients go on") {
   served_cluster c;
   greeted_client client(c.address());
   (void)client.must(put("/a", "1"));
-  const pid_t child = ::fork();
+  const pid_t child = fork_when_quiet();
   if (child == 0) {
     ::alarm(20);
     c.members.destroy(1);
