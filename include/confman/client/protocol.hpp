@@ -349,5 +349,5 @@ inline constexpr std::size_t request_head_bytes = frame_header_bytes + 8 + 1;
 }  // namespace confman::protocol
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/client/protocol.ipp"
+#include "confman/client/impl/protocol.ipp"
 #endif
