@@ -271,8 +271,12 @@ void http_api::transfer(const call& c) {
   const auto hand_over = [this, to]() -> confman::failure {
     if (to == settings_.map.self) return {};
     if (confman::failure error = map_.transfer_leadership(to)) return error;
-    // This node has stepped down; who leads it hears a moment later.
-    for (int i = 0; i < 100 && !leader_known(); ++i)
+    // This node has stepped down; its status names the new leader a moment later.
+    const auto another_leads = [this] {
+      const confman::node_status now = map_.status();
+      return now.leader && now.leader != now.id;
+    };
+    for (int i = 0; i < 100 && !another_leads(); ++i)
       std::this_thread::sleep_for(std::chrono::milliseconds(5));
     return {};
   };

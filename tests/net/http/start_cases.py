@@ -94,7 +94,7 @@ def a_wrong_file_says_where_and_what_to_do(c):
 @case
 def a_start_that_the_map_refuses_ends_with_2(c):
     require("in use" in c.refused(1, directory="elsewhere"), "a port that is in use")
-    require("is locked" in c.refused(5, members=(5,), directory="1"), "a directory that is in use")
+    require("belongs to node 1" in c.refused(5, members=(5,), directory="1"), "another node's directory")
 
 
 @case
