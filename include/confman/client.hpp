@@ -327,6 +327,7 @@ class client {
     return detail::start_call(calling(), std::move(plan), std::forward<CompletionToken>(token));
   }
   template <class Batch, class OnChange>
+  // NOLINTNEXTLINE(performance-unnecessary-value-param): it is moved, in a call that the check can't resolve
   [[nodiscard]] client_watch watch_with(watch_options what, OnChange on_change) {
     const executor_type executor = asio::get_associated_executor(on_change, executor_);
     return begin_watch(std::move(what), executor,

@@ -27,7 +27,8 @@ class lock_task final : public task {
     order_->key = std::move(r.key);
     order_->time_to_live = to_time(r.time_to_live_ms);
     if (r.wait_ms) order_->wait = to_time(*r.wait_ms);
-    order_->who = r.who.empty() ? client_.who().actor : std::move(r.who);
+    order_->who = std::move(r.who);
+    if (order_->who.empty()) order_->who = client_.who().actor;
     order_->done = [executor = client_.home.executor, self = weak_from_this()](
                        const failure& error, std::shared_ptr<client_lock> got) {
       (void)detail::post_to_host(executor, [self, error, lock = std::move(got)] {
