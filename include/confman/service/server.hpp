@@ -18,6 +18,7 @@
 #include <utility>
 #include <vector>
 
+#include "confman/map/watch_options.hpp"
 #include "confman/options.hpp"
 #include "confman/service/budget.hpp"
 #include "confman/service/door.hpp"

@@ -6,6 +6,7 @@
 #include "confman/service/server.hpp"
 
 #if !defined(CONFMAN_COMPILED)
+#include "confman/map/map_state.hpp"  // has the bodies of map_reader
 #include "confman/service/impl/connection.ipp"
 #include "confman/service/impl/listings.ipp"
 #include "confman/service/impl/locks.ipp"
