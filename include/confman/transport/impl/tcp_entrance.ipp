@@ -106,8 +106,10 @@ CONFMAN_DECL void tcp_entrance::arrive(tcp_socket socket) {
   a->place = all_.insert(all_.end(), a);
   read_first(a);
   if (all_.size() - waiting_.size() - shaking_.size() > max_silent_) {
-    const arrival_ptr oldest = *std::ranges::find_if(all_, [this](const arrival_ptr& one) {
-      return std::ranges::count(waiting_, one) + std::ranges::count(shaking_, one) == 0;
+    const arrival_ptr oldest = *std::find_if(all_.begin(), all_.end(), [this](const arrival_ptr& one) {
+      return std::count(waiting_.begin(), waiting_.end(), one) +
+                 std::count(shaking_.begin(), shaking_.end(), one) ==
+             0;
     });
     crowd_out(oldest, std::to_string(max_silent_) + " are open that haven't said who they are");
   }
@@ -165,14 +167,17 @@ CONFMAN_DECL std::map<asio::ip::address, std::size_t> tcp_entrance::crowds(
 // Of the address that has the fewest, the newest: under a flood the older ones have been given up.
 CONFMAN_DECL tcp_entrance::arrival_ptr tcp_entrance::most_modest(const std::vector<arrival_ptr>& among) {
   auto count = crowds(among);
-  return *std::ranges::min_element(among.rbegin(), among.rend(), {},
-                                   [&](const arrival_ptr& a) { return count[a->from]; });
+  return *std::min_element(among.rbegin(), among.rend(), [&](const arrival_ptr& a, const arrival_ptr& b) {
+    return count[a->from] < count[b->from];
+  });
 }
 
 // Of the address that has the most, the oldest.
 CONFMAN_DECL tcp_entrance::arrival_ptr tcp_entrance::most_pressing(const std::vector<arrival_ptr>& among) {
   auto count = crowds(among);
-  return *std::ranges::max_element(among, {}, [&](const arrival_ptr& a) { return count[a->from]; });
+  return *std::max_element(among.begin(), among.end(), [&](const arrival_ptr& a, const arrival_ptr& b) {
+    return count[a->from] < count[b->from];
+  });
 }
 
 CONFMAN_DECL void tcp_entrance::wait_for_turn(const arrival_ptr& a) {
