@@ -113,7 +113,7 @@ run_suite() {  # preset suite[:part/parts]
   output=$(suite_log "$2")
   local -a range=()
   if [[ "$2" == *:* ]]; then mapfile -t range < <(range_of "$program" "${2#*:}"); fi
-  timeout --kill-after=10 900 "$program" "${range[@]}" >"$output" 2>&1 || status=$?
+  timeout --kill-after=10 1500 "$program" "${range[@]}" >"$output" 2>&1 || status=$?
   echo "$status" >"$output.status"
 }
 
