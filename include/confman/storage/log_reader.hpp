@@ -67,7 +67,7 @@ class log_reader {
   }
 
   [[nodiscard]] failure open(std::uint64_t sequence) {
-    window_ = {};
+    window_ = shared_bytes();  // with `= {}` in a template, clang 14 never frees the old block
     if (open_ == sequence) return {};
     path_ = directory_->segment_path(sequence);
     result<file> f = fs_->open_file(path_, open_mode::existing);
@@ -80,7 +80,7 @@ class log_reader {
   // `count` bytes at `offset`, at most window_bytes; valid until the next call.
   [[nodiscard]] result<std::string_view> bytes(std::uint64_t offset, std::size_t count) {
     if (offset < window_at_ || offset + count > window_at_ + window_.size()) {
-      window_ = {};
+      window_ = shared_bytes();
       shared_bytes::builder block(window_bytes);
       const result<std::size_t> got = fs_->read(*file_, offset, {block.data(), block.size()});
       if (!got) return got.error();
