@@ -68,7 +68,7 @@ void allow_parameters(const request& req, std::initializer_list<std::string_view
 // Throws if there can be no such key.
 void check_key(std::string_view key);
 
-// Who makes a change, and why: ?actor=&comment=
+// The actor and the comment that a request gives for its change: ?actor=&comment=
 struct note {
   std::string actor, comment;
 };
