@@ -26,6 +26,7 @@ set_property(CACHE CONFMAN_RAPIDJSON PROPERTY STRINGS AUTO ON OFF)
 set(CONFMAN_ZSTD "AUTO" CACHE STRING "Snapshots compressed with zstd: AUTO (if it is found), ON or OFF")
 set_property(CACHE CONFMAN_ZSTD PROPERTY STRINGS AUTO ON OFF)
 option(CONFMAN_CCACHE "Compile through ccache where it is installed" OFF)
+option(CONFMAN_LIBRARY_BATCHES "Compile the library in two pieces: less in all, more after a change" OFF)
 option(CONFMAN_FUZZ "Build the fuzz targets with libFuzzer (clang only)" OFF)
 set(CONFMAN_SANITIZE "" CACHE STRING "Sanitizers for confman's own build: address,undefined or thread")
 
@@ -51,6 +52,15 @@ set_target_properties(confman PROPERTIES
 confman_own_target(confman)
 # Otherwise g++ inlines no function of a position-independent library into another one of the same file.
 target_compile_options(confman PRIVATE $<$<CXX_COMPILER_ID:GNU>:-fno-semantic-interposition>)
+if(CONFMAN_LIBRARY_BATCHES)
+  # What reads Asio, and what doesn't. The simulation's suite replaces the core, so that stays apart.
+  set_target_properties(confman PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
+  set_source_files_properties(${confman_sources} PROPERTIES UNITY_GROUP plain)
+  foreach(name client config_map lock own_policies partitioned_map reader_adapter runtime service transport)
+    set_source_files_properties(src/${name}.cpp PROPERTIES UNITY_GROUP asio)
+  endforeach()
+  set_source_files_properties(src/core.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+endif()
 
 # For tests: no server links them.
 if(CONFMAN_SIM)
