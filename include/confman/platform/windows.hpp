@@ -1,0 +1,26 @@
+#pragma once
+
+// The library's only include of <windows.h>; empty on other systems. It sets the two macros that Asio sets,
+// and obeys the same switches, so a program sees the same declarations whichever of the two comes first.
+
+#if defined(_WIN32)
+
+#if !defined(WIN32_LEAN_AND_MEAN) && !defined(ASIO_NO_WIN32_LEAN_AND_MEAN)
+#define WIN32_LEAN_AND_MEAN
+#endif
+#if !defined(NOMINMAX) && !defined(ASIO_NO_NOMINMAX)
+#define NOMINMAX 1
+#endif
+
+// The full <windows.h> brings the old <winsock.h>, after which Asio doesn't compile, unless this is first.
+#if !defined(WIN32_LEAN_AND_MEAN) && !defined(_WINSOCKAPI_)
+#include <winsock2.h>
+#endif
+
+#include <windows.h>
+
+#if _WIN32_WINNT < 0x0A00
+#error "confman needs Windows 10 or later: compile with _WIN32_WINNT defined as 0x0A00"
+#endif
+
+#endif
