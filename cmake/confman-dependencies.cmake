@@ -75,6 +75,28 @@ function(_confman_find_zstd dependencies)
   endif()
 endfunction()
 
+# What the system and its compilers need. The pkg-config file (confman-install.cmake) and Conan's recipe say the
+# same to other build systems.
+function(_confman_add_platform dependencies)
+  if(NOT WIN32)
+    # Asio 1.22 decides by what was included before it how it allocates; all of a program must decide alike.
+    # Windows has no std::aligned_alloc, so nothing is to decide there.
+    target_compile_definitions(${dependencies} INTERFACE ASIO_HAS_STD_ALIGNED_ALLOC=1)
+    return()
+  endif()
+  target_link_libraries(${dependencies} INTERFACE ws2_32 mswsock synchronization advapi32)
+  # The templates make more sections than a usual object file of Windows can number.
+  if(MSVC)
+    target_compile_options(${dependencies} INTERFACE $<$<COMPILE_LANGUAGE:CXX>:/bigobj>)
+    # Unless it is told, Asio chooses Windows 7 for the whole file. mingw-w64 chooses Windows 10 by itself.
+    if(NOT CMAKE_CXX_FLAGS MATCHES "_WIN32_WINNT")
+      target_compile_definitions(${dependencies} INTERFACE _WIN32_WINNT=0x0A00)
+    endif()
+  else()
+    target_compile_options(${dependencies} INTERFACE $<$<COMPILE_LANG_AND_ID:CXX,GNU>:-Wa$<COMMA>-mbig-obj>)
+  endif()
+endfunction()
+
 # scope: GLOBAL makes the imported targets visible above this directory, as a consumer's add_subdirectory
 # needs. A macro around find_package, so that what the packages set stays visible to the caller.
 macro(confman_find_dependencies)
@@ -88,9 +110,9 @@ macro(confman_find_dependencies)
     _confman_find_asio(confman::dependencies "${ARGN}")
     _confman_find_cereal(confman::dependencies "${ARGN}")
     _confman_find_zstd(confman::dependencies)
-    # Asio 1.22 decides by what was included before it how it allocates; all of a program must decide alike.
-    target_compile_definitions(confman::dependencies INTERFACE ASIO_STANDALONE ASIO_HAS_STD_ALIGNED_ALLOC=1)
+    target_compile_definitions(confman::dependencies INTERFACE ASIO_STANDALONE)
     target_link_libraries(confman::dependencies INTERFACE Threads::Threads)
+    _confman_add_platform(confman::dependencies)
     add_library(confman::fmt_for_headers INTERFACE IMPORTED ${ARGN})
     target_link_libraries(confman::fmt_for_headers INTERFACE
                           $<IF:$<TARGET_EXISTS:fmt::fmt-header-only>,fmt::fmt-header-only,fmt::fmt>)

@@ -42,6 +42,20 @@ else()
   set(confman_pc_zstd "")
 endif()
 
+# As _confman_add_platform() in confman-dependencies.cmake.
+if(WIN32)
+  set(confman_pc_system "-lws2_32 -lmswsock -lsynchronization -ladvapi32")
+  if(MSVC)
+    set(confman_pc_flags "-D_WIN32_WINNT=0x0A00 -bigobj")
+  else()
+    set(confman_pc_flags "-Wa,-mbig-obj -pthread")
+    string(APPEND confman_pc_system " -pthread")
+  endif()
+else()
+  set(confman_pc_flags "-DASIO_HAS_STD_ALIGNED_ALLOC=1 -pthread")
+  set(confman_pc_system "-pthread")
+endif()
+
 configure_package_config_file(cmake/confmanConfig.cmake.in confmanConfig.cmake
                               INSTALL_DESTINATION "${confman_package_dir}" NO_CHECK_REQUIRED_COMPONENTS_MACRO)
 # What was written against a version compiles with every later one: tests/promises.

@@ -28,7 +28,7 @@ KEPT_AS_WRITTEN = 'tests/promises/'
 # An include goes to the same layer or to one with a smaller number. Three stand apart: sim sees what it
 # drives, check sees nothing of confman, since it judges it, and files needs the map's public types alone.
 RANKS = {
-    'core': 0, 'clock': 0, 'wire': 1, 'storage': 2, 'transport': 3, 'map': 4, 'group': 5, 'runtime': 6,
+    'core': 0, 'clock': 0, 'platform': 0, 'wire': 1, 'storage': 2, 'transport': 3, 'map': 4, 'group': 5, 'runtime': 6,
     'transaction.hpp': 5, 'edit.hpp': 5, 'options.hpp': 7, 'live_session.hpp': 7, 'conformance': 7,
     'settings': 7, 'setting.hpp': 8, 'config_map.hpp': 8, 'restore.hpp': 9, 'scope.hpp': 9, 'lock.hpp': 9,
     'confman.hpp': 10, 'metrics.hpp': 1, 'prometheus.hpp': 2, 'client_access.hpp': 1, 'tls': 4, 'tls.hpp': 5,
@@ -39,8 +39,10 @@ RANKS = {
 UPWARD = {('include/confman/impl/config_map_clients.ipp', 'lock.hpp')}
 EVERYWHERE = {'config.hpp', 'error.hpp', 'event.hpp'}
 SIM_SEES = {'core', 'clock', 'wire', 'storage', 'transport', 'map', 'group', 'runtime', 'options.hpp',
-            'settings', 'setting.hpp', 'transaction.hpp', 'gossip', 'reader', 'partition', 'sim'}
-STANDING_APART = {'sim': SIM_SEES, 'check': {'check'}, 'files': {'wire', 'map', 'files', 'transaction.hpp'}}
+            'settings', 'setting.hpp', 'transaction.hpp', 'gossip', 'reader', 'partition', 'platform',
+            'sim'}
+STANDING_APART = {'sim': SIM_SEES, 'check': {'check'},
+                  'files': {'platform', 'wire', 'map', 'files', 'transaction.hpp'}}
 CHECK_LIBRARIES = {'fmt', 'rapidjson', 'cereal'}
 ASIO_LAYERS = {'transport', 'runtime', 'conformance', 'config_map.hpp', 'options.hpp', 'lock.hpp',
                'client', 'client.hpp', 'service', 'reader.hpp', 'partitioned_map.hpp'}
