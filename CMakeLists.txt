@@ -36,9 +36,15 @@ include(cmake/confman-dependencies.cmake)
 include(cmake/confman-testing.cmake)
 confman_find_dependencies(GLOBAL)
 
-# The compiled library. BUILD_SHARED_LIBS decides between static and shared.
+# The compiled library. BUILD_SHARED_LIBS decides between static and shared, except on Windows.
 file(GLOB confman_sources CONFIGURE_DEPENDS src/*.cpp)
-add_library(confman ${confman_sources})
+if(WIN32)
+  # A DLL and its user would each have their own copy of the headers' static variables, such as the category
+  # of errors.
+  add_library(confman STATIC ${confman_sources})
+else()
+  add_library(confman ${confman_sources})
+endif()
 add_library(confman::confman ALIAS confman)
 target_compile_definitions(confman PUBLIC CONFMAN_COMPILED)
 # A package of fmt may have the headers alone (Conan's option header_only).
@@ -47,8 +53,7 @@ target_link_libraries(confman PUBLIC confman::dependencies
 set_target_properties(confman PROPERTIES
   VERSION ${PROJECT_VERSION}
   SOVERSION ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR}
-  POSITION_INDEPENDENT_CODE ON
-  WINDOWS_EXPORT_ALL_SYMBOLS ON)
+  POSITION_INDEPENDENT_CODE ON)
 confman_own_target(confman)
 # Otherwise g++ inlines no function of a position-independent library into another one of the same file.
 target_compile_options(confman PRIVATE $<$<CXX_COMPILER_ID:GNU>:-fno-semantic-interposition>)

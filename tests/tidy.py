@@ -28,9 +28,10 @@ KEPT_AS_WRITTEN = 'tests/promises/'
 # An include goes to the same layer or to one with a smaller number. Three stand apart: sim sees what it
 # drives, check sees nothing of confman, since it judges it, and files needs the map's public types alone.
 RANKS = {
-    'core': 0, 'clock': 0, 'platform': 0, 'wire': 1, 'storage': 2, 'transport': 3, 'map': 4, 'group': 5, 'runtime': 6,
-    'transaction.hpp': 5, 'edit.hpp': 5, 'options.hpp': 7, 'live_session.hpp': 7, 'conformance': 7,
-    'settings': 7, 'setting.hpp': 8, 'config_map.hpp': 8, 'restore.hpp': 9, 'scope.hpp': 9, 'lock.hpp': 9,
+    'core': 0, 'clock': 0, 'platform': 0, 'wire': 1, 'storage': 2, 'transport': 3, 'map': 4, 'group': 5,
+    'runtime': 6, 'transaction.hpp': 5, 'edit.hpp': 5, 'options.hpp': 7, 'live_session.hpp': 7,
+    'conformance': 7, 'settings': 7, 'setting.hpp': 8, 'config_map.hpp': 8, 'restore.hpp': 9,
+    'scope.hpp': 9, 'lock.hpp': 9,
     'confman.hpp': 10, 'metrics.hpp': 1, 'prometheus.hpp': 2, 'client_access.hpp': 1, 'tls': 4, 'tls.hpp': 5,
     'client': 7, 'client.hpp': 8, 'service': 7.5, 'gossip': 3.5, 'reader': 6.5, 'reader.hpp': 9,
     'partition': 6.5, 'partitioned_map.hpp': 9,
@@ -222,6 +223,13 @@ def check_versions(report, root, paths):
                          'not the version of include/confman/config.hpp')
 
 
+def check_overlay(report, root, paths):
+    """The overlay repeats the port's manifest, since a checkout on Windows has no links."""
+    port, overlay = (f'packaging/vcpkg/{folder}/confman/vcpkg.json' for folder in ('ports', 'overlay'))
+    if port in paths and overlay in paths:
+        report.check(read(root, port) == read(root, overlay), overlay, 1, f'differs from {port}')
+
+
 def check_format(report, root, paths):
     """clang-format's output changes between versions, so only the version of Debian 12 is asked."""
     tool = shutil.which('clang-format-14') or shutil.which('clang-format')
@@ -279,6 +287,7 @@ def check_tree(root):
             check_functions(report, path, text)
     check_bodies_are_compiled(report, root, paths)
     check_versions(report, root, paths)
+    check_overlay(report, root, paths)
     check_format(report, root, paths)
     return report, len(paths)
 

@@ -113,6 +113,9 @@ CASES = [
     ('a port of another version',
      {'include/confman/config.hpp': header('#define CONFMAN_VERSION_STRING "0.2.0"'),
       'packaging/vcpkg/ports/confman/vcpkg.json': '{"version": "0.1.0"}\n'}, 'not the version of'),
+    ('an overlay that is not the port',
+     {'packaging/vcpkg/ports/confman/vcpkg.json': '{"supports": "linux"}\n',
+      'packaging/vcpkg/overlay/confman/vcpkg.json': '{}\n'}, 'differs from'),
     ('body not compiled',
      {'include/confman/core/impl/a.ipp': header('int a();')}, 'included by 0 files in src/'),
 ]

@@ -4,9 +4,11 @@ import os
 import re
 
 from conan import ConanFile
+from conan.errors import ConanInvalidConfiguration
 from conan.tools.build import check_min_cppstd
 from conan.tools.cmake import CMake, CMakeDeps, CMakeToolchain, cmake_layout
 from conan.tools.files import copy, load
+from conan.tools.microsoft import is_msvc
 
 required_conan_version = '>=2.0'
 
@@ -64,6 +66,15 @@ class ConfmanConan(ConanFile):
 
     def validate(self):
         check_min_cppstd(self, 20)
+        # docs/guide/platforms.md tells which of these are tested.
+        if self.settings.os not in ('Linux', 'Macos', 'Windows'):
+            raise ConanInvalidConfiguration(f'confman needs Linux, macOS or Windows, not {self.settings.os}')
+        if not str(self.settings.arch).startswith(('x86_64', 'armv8')) or self.settings.arch == 'armv8_32':
+            raise ConanInvalidConfiguration(f'confman needs x86_64 or armv8, not {self.settings.arch}')
+        if self.settings.os == 'Windows' and self.options.shared:
+            raise ConanInvalidConfiguration('on Windows confman is a static library: set shared=False')
+        if is_msvc(self):
+            self.output.warning('confman has not been tried with Visual C++')
 
     def layout(self):
         cmake_layout(self)
@@ -96,9 +107,8 @@ class ConfmanConan(ConanFile):
         self.cpp_info.set_property('cmake_find_mode', 'none')
         library = self._component('confman', 'confman', ['asio::asio', 'cereal::cereal', 'fmt::fmt'])
         library.builddirs.append(os.path.join('lib', 'cmake', 'confman'))
-        library.defines = ['CONFMAN_COMPILED', 'ASIO_STANDALONE', 'ASIO_HAS_STD_ALIGNED_ALLOC=1']
-        if self.settings.os in ('Linux', 'FreeBSD'):
-            library.system_libs = ['pthread']
+        library.defines = ['CONFMAN_COMPILED', 'ASIO_STANDALONE']
+        self._add_platform(library)
         if self.options.with_zstd:
             library.requires.append('zstd::zstd')
         if self.options.with_tls:
@@ -108,6 +118,19 @@ class ConfmanConan(ConanFile):
         if self.options.with_tls or self.options.with_cli:
             # Conan itself does this only for a shared library.
             self.runenv_info.prepend_path('PATH', os.path.join(self.package_folder, 'bin'))
+
+    def _add_platform(self, library):
+        """As _confman_add_platform() in cmake/confman-dependencies.cmake."""
+        if self.settings.os != 'Windows':
+            library.defines.append('ASIO_HAS_STD_ALIGNED_ALLOC=1')
+            library.system_libs = ['pthread']
+            return
+        library.system_libs = ['ws2_32', 'mswsock', 'synchronization', 'advapi32']
+        if is_msvc(self):
+            library.defines.append('_WIN32_WINNT=0x0A00')
+            library.cxxflags = ['/bigobj']
+        elif self.settings.compiler == 'gcc':
+            library.cxxflags = ['-Wa,-mbig-obj']
 
     def _component(self, name, library, requires):
         component = self.cpp_info.components[name]

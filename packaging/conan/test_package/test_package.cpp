@@ -1,18 +1,18 @@
 // A cluster of one agrees with itself on a write: that takes the core, the log, the map and the event loop.
-#include <unistd.h>
-
 #include <confman/confman.hpp>
 
 #include <cstdio>
 #include <filesystem>
+#include <random>
 #include <string>
 #include <system_error>
 
 int main() {
-  const std::string directory = "confman-test-" + std::to_string(::getpid());
+  const unsigned number = std::random_device()() % 10000;  // several builds may run at once
+  const std::string directory = "confman-test-" + std::to_string(number);
   confman::options options;
   options.self = 1;
-  options.members = {{1, "127.0.0.1:" + std::to_string(20000 + ::getpid() % 10000)}};
+  options.members = {{1, "127.0.0.1:" + std::to_string(20000 + number)}};
   options.directory = directory;
   std::string value;
   {

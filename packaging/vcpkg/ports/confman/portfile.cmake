@@ -1,3 +1,7 @@
+if(VCPKG_TARGET_IS_WINDOWS)
+    vcpkg_check_linkage(ONLY_STATIC_LIBRARY)
+endif()
+
 # For a registry: SHA512 is that of the release's archive. ../../overlay builds the tree that it lies in.
 vcpkg_from_github(
     OUT_SOURCE_PATH SOURCE_PATH
