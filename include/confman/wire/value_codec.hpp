@@ -12,7 +12,6 @@
 #include <cereal/cereal.hpp>
 #include <cereal/types/string.hpp>
 #include <cereal/types/vector.hpp>
-#include <charconv>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
@@ -24,6 +23,7 @@
 #include <type_traits>
 
 #include "confman/error.hpp"
+#include "confman/wire/number_text.hpp"
 
 namespace confman {
 
@@ -166,7 +166,7 @@ void CEREAL_LOAD_FUNCTION_NAME(value_reader& archive, cereal::BinaryData<T>& dat
 template <class T>
 [[nodiscard]] result<T> parse_number(std::string_view bytes) {
   T value{};
-  const auto [end, error] = std::from_chars(bytes.data(), bytes.data() + bytes.size(), value);
+  const auto [end, error] = number_from_chars(bytes.data(), bytes.data() + bytes.size(), value);
   if (error == std::errc::result_out_of_range)
     return failure(errc::bad_value, "value " + excerpt(bytes) + " is out of the range of its type");
   if (error != std::errc{} || end != bytes.data() + bytes.size())
@@ -205,7 +205,7 @@ template <class T>
     return value ? "true" : "false";
   } else if constexpr (std::is_arithmetic_v<T>) {
     char text[64];
-    const auto [end, error] = std::to_chars(text, text + sizeof text, value);
+    const auto [end, error] = detail::number_to_chars(text, text + sizeof text, value);
     CONFMAN_ASSERT(error == std::errc{}, "64 characters hold the shortest form of any number");
     return std::string(text, end);
   } else {
