@@ -10,10 +10,12 @@ if(NOT TARGET doctest::doctest)
 endif()
 
 # The usual linker takes many seconds for the sections of unoptimised templates.
-include(CheckLinkerFlag)
-check_linker_flag(CXX -fuse-ld=gold CONFMAN_HAS_GOLD)
-if(CONFMAN_HAS_GOLD AND CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT CMAKE_CROSSCOMPILING)
-  add_link_options(-fuse-ld=gold)
+if(CMAKE_BUILD_TYPE STREQUAL "Release" AND LINUX AND NOT CMAKE_CROSSCOMPILING)
+  include(CheckLinkerFlag)
+  check_linker_flag(CXX -fuse-ld=gold CONFMAN_HAS_GOLD)
+  if(CONFMAN_HAS_GOLD)
+    add_link_options(-fuse-ld=gold)
+  endif()
 endif()
 
 # doctest's own body and main, compiled once for all suites.
@@ -219,6 +221,10 @@ if(kill_sources)
   add_executable(confman_kill ${kill_sources})
   target_link_libraries(confman_kill PRIVATE confman::confman)
   confman_own_target(confman_kill)
+endif()
+
+if(EXISTS "${CMAKE_CURRENT_SOURCE_DIR}/platforms/CMakeLists.txt")
+  add_subdirectory(platforms)
 endif()
 
 # `cmake --build ... --target confman_suites` builds the suites and nothing else.
