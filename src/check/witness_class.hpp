@@ -86,7 +86,7 @@ struct applied_transaction {
   std::uint64_t floor = 0;  // of an unknown outcome: it can take effect behind this place only
 };
 
-using by_value = std::unordered_multimap<std::string_view, std::size_t>;
+using by_value = std::multimap<std::string_view, std::size_t>;
 
 struct key_log {
   std::vector<effect> effects;  // by revision

@@ -114,8 +114,10 @@ void witness::attribute_erases(const std::string& key, key_log& log) {
   std::vector<candidate*> erases;
   for (candidate& c : log.unknown)
     if (may_erase(all_[c.operation])) erases.push_back(&c);
-  std::sort(needs.begin(), needs.end(), [](const need& a, const need& b) { return a.until < b.until; });
-  std::sort(erases.begin(), erases.end(), [](const auto* a, const auto* b) { return a->floor < b->floor; });
+  std::stable_sort(needs.begin(), needs.end(),
+                   [](const need& a, const need& b) { return a.until < b.until; });
+  std::stable_sort(erases.begin(), erases.end(),
+                   [](const auto* a, const auto* b) { return a->floor < b->floor; });
   for (std::size_t i = 0; i < needs.size(); ++i) {
     if (i < erases.size() && erases[i]->floor < needs[i].until) continue;
     const effect& e = *needs[i].seen;

@@ -32,7 +32,8 @@ static host_options draw_host_options(dice& d) {
 }
 
 static void draw_faults(plan& p, dice& d) {
-  p.troubles = static_cast<unsigned>(d.below(2 * deaths) | (d.coin() ? d.below(2 * deaths) : 0));
+  p.troubles = static_cast<unsigned>(d.below(2 * deaths));
+  if (d.coin()) p.troubles |= static_cast<unsigned>(d.below(2 * deaths));
   p.trouble_interval = p.timeout() * d.pick<micros>(1, 3, 8);
   p.jitter = d.pick<micros>(200, 2000, p.timeout() / 10, p.timeout() / 3);
   p.loss = d.pick(0u, 0u, 10u, 50u, 200u);

@@ -126,8 +126,10 @@ class host_world {
 
   void lose_power() {
     stage_.count("losses of power");
-    for (machine& m : hosts_)
-      m.crash(dice_.pick(survival::none, survival::some), dice_.below(2 * p_.timeout()));
+    for (machine& m : hosts_) {
+      const micros down = dice_.below(2 * p_.timeout());
+      m.crash(dice_.pick(survival::none, survival::some), down);
+    }
   }
 
   // Around one host or between two sides, in one direction or both; or any links.
@@ -196,7 +198,8 @@ class host_world {
     const auto replicas = victim.portray().replicas;
     const auto survives = [](const auto& replica) { return replica.second.members.incoming.size() >= 3; };
     if (!std::all_of(replicas.begin(), replicas.end(), survives) || dice_.chance(300)) {
-      victim.crash(any_survival(), dice_.skewed(1, 2 * p_.timeout()));
+      const micros down = dice_.skewed(1, 2 * p_.timeout());
+      victim.crash(any_survival(), down);
       stage_.pass(2 * p_.timeout());
       return settle();
     }

@@ -53,8 +53,10 @@ void world::issue_transaction(std::uint32_t who, node& at) {
       expect(key, c.own.chance(200) ? c.own.below(calls.applied() + 2) : there);
     }
     if (c.own.chance(100)) add(item_kind::erase_below, "/k/");
-    for (std::uint64_t n = c.own.between(1, 4); n != 0; --n)
-      add(c.own.chance(250) ? item_kind::erase : item_kind::put, history::key_name(draw_key()));
+    for (std::uint64_t n = c.own.between(1, 4); n != 0; --n) {
+      const std::uint32_t key = draw_key();
+      add(c.own.chance(250) ? item_kind::erase : item_kind::put, history::key_name(key));
+    }
     if (extras.chance(100)) add(item_kind::erase_below, "/k/");  // what it has put there itself, too
   }
   command_view command;

@@ -8,6 +8,8 @@
 namespace confman::sim {
 
 // A seeded source of decisions. Two dice with the same seed decide alike, for ever and on every machine.
+// Draw at most once among the arguments of a call or the operands of a sum: each compiler evaluates those in
+// an order of its own, and the seed would give another run there.
 class dice {
  public:
   explicit constexpr dice(std::uint64_t seed) noexcept : source_(seed) {}

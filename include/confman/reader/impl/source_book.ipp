@@ -114,7 +114,8 @@ CONFMAN_DECL std::vector<std::string> source_book::members() const {
   std::vector<const entry*> known;
   for (const entry& e : entries_)
     if (e.depth == 0 && e.heard != 0) known.push_back(&e);
-  std::sort(known.begin(), known.end(), [](const entry* a, const entry* b) { return a->heard > b->heard; });
+  std::stable_sort(known.begin(), known.end(),
+                   [](const entry* a, const entry* b) { return a->heard > b->heard; });
   std::vector<std::string> all;
   all.reserve(known.size());
   for (const entry* const e : known) all.push_back(e->address);
