@@ -1,15 +1,11 @@
-#include <sys/time.h>
-#include <unistd.h>
-
 #include <cinttypes>
 #include <cstdio>
 #include <cstdlib>
-#include <cstring>
 #include <utility>
 
 #include "confman/sim/last_words.hpp"
 #include "confman/sim/world.hpp"
-#include "processor_time.hpp"
+#include "signals.hpp"
 
 #if defined(__has_feature)
 #if __has_feature(address_sanitizer) || __has_feature(thread_sanitizer)
@@ -25,10 +21,10 @@ namespace confman::sim {
 namespace detail {
 
 #if defined(CONFMAN_SIM_SANITIZED)
-inline constexpr int last_signals[] = {SIGABRT, SIGFPE, SIGILL, SIGVTALRM};
+inline constexpr bool catch_wild_pointers = false;
 inline constexpr long longest_world = 600;
 #else
-inline constexpr int last_signals[] = {SIGABRT, SIGFPE, SIGILL, SIGVTALRM, SIGSEGV, SIGBUS};
+inline constexpr bool catch_wild_pointers = true;
 inline constexpr long longest_world = 60;
 #endif
 
@@ -37,18 +33,12 @@ inline constexpr long longest_world = 60;
 last_words::last_words(std::function<std::string(std::uint64_t seed)> replay) : replay_(std::move(replay)) {
   CONFMAN_ASSERT(only_ == nullptr, "one at a time handles the signals of a process");
   only_ = this;
-  struct sigaction action {};
-  action.sa_handler = &last_words::on_signal;
-  for (const int signal : detail::last_signals) {
-    handler& taken = taken_.emplace_back();
-    taken.signal = signal;
-    sigaction(signal, &action, &taken.before);
-  }
+  caught_ = detail::catch_signals(&last_words::on_signal, detail::catch_wild_pointers);
 }
 
 last_words::~last_words() {
   end();
-  for (const handler& taken : taken_) sigaction(taken.signal, &taken.before, nullptr);
+  caught_.reset();
   only_ = nullptr;
 }
 
@@ -63,16 +53,15 @@ void last_words::end() {
   world_ = nullptr;
 }
 
-// This runs in the thread that caused it, and the process ends here: so printing is worth its risk, which is
-// that the thread was stopped in the middle of malloc or stdio and waits for itself. The seed is out by then.
+// The process ends here, so printing is worth its risk: the world's thread may have been stopped in the
+// middle of malloc or stdio, and then this waits for ever. The seed is out by then.
 void last_words::on_signal(int signal) {
-  std::signal(SIGALRM, SIG_DFL);
-  alarm(5);
+  detail::end_process_after(5);
   char line[64];
   const int size = std::snprintf(line, sizeof line, "\nseed %" PRIu64 ": signal %d\n", only_->seed_, signal);
-  if (write(STDOUT_FILENO, line, static_cast<std::size_t>(size)) < 0) std::_Exit(1);
+  if (!detail::write_at_once({line, static_cast<std::size_t>(size)})) std::_Exit(1);
   const std::string late = "no end after " + std::to_string(detail::longest_world) + " s of processor time";
-  const char* const why = signal == SIGVTALRM ? late.c_str() : strsignal(signal);
+  const char* const why = signal == detail::out_of_time ? late.c_str() : detail::signal_text(signal);
   const last_words& self = *only_;
   std::printf("\nFAILED seed %" PRIu64 ": %s\n", self.seed_, why);
   if (self.world_) {

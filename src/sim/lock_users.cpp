@@ -63,7 +63,7 @@ void lock_account::on_write(unsigned lock, std::uint64_t fence, bool holds) {
 // leader.
 constexpr std::uint64_t least_timeouts = 10, most_timeouts = 20;
 // Of the queues: one below it for each lock.
-constexpr std::string_view directory = "/lock/";
+constexpr std::string_view all_locks = "/lock/";
 
 struct lock_users::user {
   user(lock_users& all, unsigned n);
@@ -222,7 +222,7 @@ void lock_users::open(user& u) {
 void lock_users::stand_in_line(user& u) {
   u.lock =
       last_round_ ? u.number % lock_account::locks : static_cast<unsigned>(u.own.below(lock_account::locks));
-  u.place = std::string(directory) + std::to_string(u.lock) + "/" + std::to_string(u.claim->id()) + "-" +
+  u.place = std::string(all_locks) + std::to_string(u.lock) + "/" + std::to_string(u.claim->id()) + "-" +
             std::to_string(++u.places);
   u.turns = u.own.skewed(5, 100);
   change(u, u.place, true);
@@ -234,9 +234,9 @@ lock_users::queue lock_users::look(const user& u) const {
   queue line;
   std::uint64_t first = ~std::uint64_t{0};
   const read_guard map = u.at->map().read();
-  const std::string of_lock = std::string(directory) + std::to_string(u.lock) + "/";
+  const std::string of_lock = std::string(all_locks) + std::to_string(u.lock) + "/";
   if (const record* const place = map.find(u.place)) line.mine = place->create_revision();
-  map.for_each_prefix(directory, [&](const record& r) {
+  map.for_each_prefix(all_locks, [&](const record& r) {
     account_.on_owned(u.at->id(), r.key(), u.at->map().live().find(r.owner()) != nullptr);
     if (r.owner() == u.claim->id() && r.key() != u.place) line.stray = r.key();
     if (r.key().starts_with(of_lock) && r.create_revision() < std::min(first, line.mine)) {

@@ -7,6 +7,7 @@
 #include <limits>
 #include <system_error>
 
+#include "confman/platform/path.hpp"
 #include "confman/sim/network.hpp"
 #include "confman/sim/script.hpp"
 
@@ -243,6 +244,7 @@ result<script> read_script(std::string_view text) {
   script read;
   for (std::size_t number = 1; !text.empty(); ++number) {
     std::string_view line = detail::next_part(text, '\n');
+    if (line.ends_with('\r')) line.remove_suffix(1);  // as git and editors write it on Windows
     if (line.empty() || line.front() == '#') continue;
     std::string wrong;
     if (line.substr(0, 3) == "at ") {
@@ -259,7 +261,9 @@ result<script> read_script(std::string_view text) {
 }
 
 result<script> read_script_file(const std::string& path) {
-  std::ifstream file(path);
+  const auto native = confman::detail::to_path(path);
+  if (!native) return native.error();
+  std::ifstream file(*native, std::ios::binary);
   const std::string text{std::istreambuf_iterator<char>(file), {}};
   if (!file) return failure(errc::bad_option, path + " can't be read");
   result<script> read = read_script(text);

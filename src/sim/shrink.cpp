@@ -1,81 +1,20 @@
-#include <fcntl.h>
-#include <sys/mman.h>
-#include <sys/wait.h>
-#include <unistd.h>
-
 #include <algorithm>
 #include <chrono>
 #include <cinttypes>
-#include <csignal>
 #include <cstdio>
-#include <cstdlib>
-#include <cstring>
-#include <exception>
 #include <fstream>
 #include <memory>
 #include <string_view>
 #include <type_traits>
 #include <utility>
 
-#include "confman/sim/last_words.hpp"
+#include "confman/platform/path.hpp"
 #include "confman/sim/shrink.hpp"
-#include "confman/sim/violation.hpp"
-#include "processor_time.hpp"
+#include "trial.hpp"
 
 namespace confman::sim::shrink {
 
 namespace detail {
-
-// What a run's process tells the one that started it.
-struct report_page {
-  static constexpr std::size_t most = 50'000;
-  int broken = verdict::lost;
-  std::size_t decisions = 0;
-  char what[4000] = {};
-  statistics counts;
-  decision list[most];
-};
-static_assert(std::is_trivially_copyable_v<decision>);
-
-inline report_page* page = nullptr;
-inline const world* running = nullptr;
-
-[[noreturn]] inline void tell(int broken, const char* what) {
-  if (running) {
-    page->counts = running->counts();
-    page->decisions = std::min(running->decisions().size(), report_page::most);
-    std::copy_n(running->decisions().data(), page->decisions, page->list);
-  }
-  std::strncpy(page->what, what, sizeof(page->what) - 1);
-  page->broken = broken;
-  std::_Exit(0);
-}
-
-inline void on_signal(int signal) {
-  tell(verdict::signal + signal,
-       signal == SIGVTALRM ? "no end within the processor time of a run" : strsignal(signal));
-}
-
-[[noreturn]] inline void run_here(world& what, const settings& how) {
-  running = &what;
-  for (const int signal : {SIGABRT, SIGFPE, SIGILL, SIGSEGV, SIGBUS, SIGVTALRM})
-    std::signal(signal, on_signal);
-  sim::detail::limit_processor_time(how.run_seconds);
-  // A thousand runs would say a thousand times what broke.
-  const int nowhere = open("/dev/null", O_WRONLY);
-  if (nowhere >= 0) {
-    dup2(nowhere, STDOUT_FILENO);
-    dup2(nowhere, STDERR_FILENO);
-  }
-  try {
-    how.run(what);
-  } catch (const violation& v) {
-    tell(static_cast<int>(v.which()), v.what());
-  } catch (const std::exception& e) {
-    tell(verdict::exception, e.what());
-  }
-  tell(verdict::passed, "");
-}
 
 inline double now_seconds() {
   return std::chrono::duration<double>(std::chrono::steady_clock::now().time_since_epoch()).count();
@@ -83,18 +22,7 @@ inline double now_seconds() {
 
 class shrinker {
  public:
-  explicit shrinker(const settings& how) : how_(how), end_(now_seconds() + how.seconds) {
-    void* const shared =
-        mmap(nullptr, sizeof(report_page), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    if (shared == MAP_FAILED) {
-      std::perror("mmap");
-      std::exit(2);
-    }
-    page = static_cast<report_page*>(shared);
-  }
-  ~shrinker() { munmap(page, sizeof(report_page)); }
-  shrinker(const shrinker&) = delete;
-  shrinker& operator=(const shrinker&) = delete;
+  explicit shrinker(const settings& how) : how_(how), end_(now_seconds() + how.seconds) {}
 
   outcome run(const scenario& plan) {
     out_.first = try_out([&] { return std::make_unique<world>(plan); });
@@ -112,23 +40,9 @@ class shrinker {
   }
 
  private:
-  template <class Make>
-  verdict try_out(Make&& make) {
-    page->broken = verdict::lost;
-    page->decisions = 0;
-    page->counts = {};
-    std::memset(page->what, 0, sizeof(page->what));
+  verdict try_out(const std::function<std::unique_ptr<world>()>& make) {
     ++out_.runs;
-    std::fflush(stdout);
-    const pid_t child = fork();
-    if (child == 0) run_here(*make(), how_);
-    if (child < 0) {
-      std::perror("fork");
-      std::exit(2);
-    }
-    waitpid(child, nullptr, 0);
-    return {page->broken, page->what, std::vector<decision>(page->list, page->list + page->decisions),
-            page->counts};
+    return trial(make, how_);
   }
 
   [[nodiscard]] bool late() const { return now_seconds() > end_ || out_.runs >= how_.runs; }
@@ -246,7 +160,8 @@ bool to_file(const scenario& plan, const settings& how, const std::string& path,
               found.last.what.c_str());
   for (const decision& d : found.small.decisions) std::printf("  %s\n", to_text(d).c_str());
   const std::string replay = command + " --script " + path + " --trace";
-  std::ofstream file(path);
+  std::ofstream file;
+  if (const auto native = confman::detail::to_path(path)) file.open(*native, std::ios::binary);
   file << detail::heading(found, replay) << to_text(found.small) << std::flush;
   if (file)
     std::printf("replay: %s\n", replay.c_str());

@@ -4,8 +4,8 @@
 #include <csignal>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <string>
-#include <vector>
 
 #include "confman/config.hpp"
 
@@ -18,7 +18,8 @@ class world;
 // pointers, as it says more about them) print the seed, the scenario, what happened last and the commands
 // that show it again, and end the process with status 1 (or, where printing all of that fails, with SIGALRM
 // after five seconds; the seed is printed first). The handlers that were there before come back
-// afterwards. At most one at a time in a process, used by the thread that runs the worlds.
+// afterwards. At most one at a time in a process, used by the thread that runs the worlds. On Windows that
+// must be the main thread, and another one watches its time.
 class last_words {
  public:
   // `replay` returns what shows a seed again, in whole lines.
@@ -33,16 +34,11 @@ class last_words {
   void end();
 
  private:
-  struct handler {
-    int signal;
-    struct sigaction before;
-  };
-
   static void on_signal(int signal);
 
   inline static last_words* only_ = nullptr;
   std::function<std::string(std::uint64_t seed)> replay_;
-  std::vector<handler> taken_;
+  std::shared_ptr<void> caught_;  // the signals
   std::uint64_t seed_ = 0;
   const world* world_ = nullptr;
 };

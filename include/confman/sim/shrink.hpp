@@ -11,6 +11,10 @@
 #include "confman/sim/script.hpp"
 #include "confman/sim/world.hpp"
 
+// <windows.h> defines `small` as char.
+#pragma push_macro("small")
+#undef small
+
 namespace confman::sim::shrink {
 
 // How a run in a process of its own ended.
@@ -43,7 +47,8 @@ struct outcome {
 };
 
 // Runs the scenario; if that fails, looks for the least that fails in the same way. One run at a time, each
-// in a process of its own (fork). Call it in a process with one thread.
+// in a process of its own (fork). Call it in a process with one thread. Windows has no fork: there all runs
+// are in this process, and one that crashes or never ends prints that, and ends the process with status 1.
 [[nodiscard]] outcome smallest(const scenario& plan, const settings& how = {});
 
 // The same, printed: writes the script to this file and says how `command` runs it: with "--script FILE
@@ -52,3 +57,5 @@ struct outcome {
                            const std::string& command);
 
 }  // namespace confman::sim::shrink
+
+#pragma pop_macro("small")
