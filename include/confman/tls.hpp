@@ -15,7 +15,11 @@
 
 // A program that doesn't link confman::tls gets the remedy with the linker's error, as a part of the name:
 // undefined reference to `confman::load_tls[abi:link_confman_tls](...)'
+#if defined(__GNUC__)
 #define CONFMAN_IN_TLS_LIBRARY [[gnu::abi_tag("link_confman_tls")]]
+#else
+#define CONFMAN_IN_TLS_LIBRARY
+#endif
 
 namespace confman {
 

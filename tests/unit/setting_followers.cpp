@@ -113,7 +113,7 @@ TEST_CASE("no call runs when the owner is gone: 2,000 owners under changes") {
   writer.join();
 }
 
-#if !defined(CONFMAN_PINS_WITH_FENCE)  // the thread sanitizer knows no child of several threads
+#if !defined(CONFMAN_THREAD_SANITIZER)  // the thread sanitizer knows no child of several threads
 TEST_CASE("a child process waits for no call that runs in its parent") {
   settings s;
   const setting<int> n{s, "/n", 0};

@@ -13,17 +13,32 @@ namespace confman {
 
 namespace detail {
 
+// fold_multiply() for compilers without integers of 128 bits, such as Visual C++.
+[[nodiscard]] constexpr std::uint64_t fold_multiply_by_halves(std::uint64_t a, std::uint64_t b) noexcept {
+  constexpr std::uint64_t half = 0xFFFFFFFFu;
+  const std::uint64_t first = (a >> 32) * (b & half) + ((a & half) * (b & half) >> 32);
+  const std::uint64_t second = (a & half) * (b >> 32) + (first & half);
+  return (a * b) ^ ((a >> 32) * (b >> 32) + (first >> 32) + (second >> 32));
+}
+
 // 128-bit multiply folded to 64 bits: every input bit reaches every output bit in a few cycles.
 [[nodiscard]] inline std::uint64_t fold_multiply(std::uint64_t a, std::uint64_t b) noexcept {
+#if defined(__SIZEOF_INT128__)
   __extension__ using uint128 = unsigned __int128;
   const uint128 product = static_cast<uint128>(a) * b;
   return static_cast<std::uint64_t>(product) ^ static_cast<std::uint64_t>(product >> 64);
+#else
+  return fold_multiply_by_halves(a, b);
+#endif
 }
 
 [[nodiscard]] inline std::uint64_t load_little_endian(const char* bytes) noexcept {
-  std::uint64_t word;
-  std::memcpy(&word, bytes, sizeof word);
-  if constexpr (std::endian::native == std::endian::big) word = __builtin_bswap64(word);
+  std::uint64_t word = 0;
+  if constexpr (std::endian::native == std::endian::little) {
+    std::memcpy(&word, bytes, sizeof word);
+  } else {
+    for (int i = 7; i >= 0; --i) word = word << 8 | static_cast<unsigned char>(bytes[i]);
+  }
   return word;
 }
 

@@ -7,16 +7,7 @@
 #include <memory>
 
 #include "confman/config.hpp"
-
-// Where readers may skip their fence because the writer can make every thread of the process execute one.
-#if defined(__has_feature)
-#if __has_feature(thread_sanitizer)
-#define CONFMAN_NO_ASYMMETRIC_FENCE 1  // it would report races, because it doesn't know membarrier
-#endif
-#endif
-#if defined(__SANITIZE_THREAD__) || !defined(__linux__)
-#define CONFMAN_NO_ASYMMETRIC_FENCE 1
-#endif
+#include "confman/platform/process_barrier.hpp"
 
 namespace confman::detail {
 
@@ -61,7 +52,7 @@ class slot_table {
 //   in 1..k-1
 // Either the writer sees the slot, or the reader's load of `published` comes after the writer's fence and
 // gets state k or a later one. A reader that read epoch k sees state k or a later one, so its slot never
-// claims too much. With the asymmetric fence the reader's is free and the writer's is membarrier(2);
+// claims too much. With the asymmetric fence the reader's is free and the writer's is fence_all_threads();
 // otherwise both use seq_cst accesses. Thread safety: enter() and leave() any thread, the rest the writer's.
 class epoch_domain {
  public:
@@ -121,13 +112,11 @@ inline reader_slot* epoch_domain::enter() const {
   reader_slot* const slot = remembered.domain == id_ ? remembered.slot : find_slot();
   if (slot->depth++ == 0) {
     const std::uint64_t epoch = epoch_.load(std::memory_order_acquire);
-#if !defined(CONFMAN_NO_ASYMMETRIC_FENCE)
-    if (asymmetric_) {
+    if (uses_barrier && asymmetric_) {
       slot->epoch.store(epoch, std::memory_order_release);
       std::atomic_signal_fence(std::memory_order_seq_cst);
       return slot;
     }
-#endif
     slot->epoch.store(epoch, std::memory_order_seq_cst);
   }
   return slot;

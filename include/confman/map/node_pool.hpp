@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "confman/config.hpp"
+#include "confman/platform/prefetch.hpp"
 
 #if defined(__has_feature)
 #if __has_feature(address_sanitizer) || __has_feature(thread_sanitizer)
@@ -40,7 +41,7 @@ class node_pool {
     if (head) {
       free_block* const block = head;
       head = block->next;
-      __builtin_prefetch(head, 1);  // a block waits for the readers so long that it leaves the cache
+      prefetch_to_write(head);  // a block waits for the readers so long that it leaves the cache
       return block;
     }
     if (static_cast<std::size_t>(end_ - next_) >= bytes) {

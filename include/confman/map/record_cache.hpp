@@ -11,6 +11,7 @@
 #include "confman/config.hpp"
 #include "confman/map/node_pool.hpp"
 #include "confman/map/record.hpp"
+#include "confman/platform/prefetch.hpp"
 
 namespace confman::detail {
 
@@ -92,7 +93,7 @@ class record_cache {
       kept_ -= c * 16;
       // The writer will probably fill the next block soon, and that has left the processor's cache.
       if (const auto* const next = reinterpret_cast<const char*>(kept->next))
-        for (std::size_t at = 64; at < bytes; at += 64) __builtin_prefetch(next + at, 1);
+        for (std::size_t at = 64; at < bytes; at += 64) prefetch_to_write(next + at);
       return kept;
     }
     return ::operator new(c * 16 + 8);

@@ -11,6 +11,7 @@
 
 #include "confman/config.hpp"
 #include "confman/map/trie_node.hpp"
+#include "confman/platform/prefetch.hpp"
 
 namespace confman::detail {
 
@@ -20,7 +21,7 @@ inline constexpr std::size_t max_trie_path = max_key_bytes + 1;
 // The child on the way to `key`, or nothing. Precondition: `at` is a node.
 [[nodiscard]] inline trie_ref child_towards(trie_ref at, std::string_view key) noexcept {
   // The child's place follows from the bytes in the first line, but may lie in the next: fetch both at once.
-  __builtin_prefetch(reinterpret_cast<const char*>(at.as_node()) + 64);
+  prefetch(reinterpret_cast<const char*>(at.as_node()) + 64);
   const unsigned char label = byte_at(key, at.depth());
   return at.dense() ? at.as_node()->find_dense(label) : at.as_node()->find_sparse(label, at.wide());
 }

@@ -10,6 +10,7 @@
 #include "confman/map/node_pool.hpp"
 #include "confman/map/trie.hpp"
 #include "confman/map/trie_node.hpp"
+#include "confman/platform/prefetch.hpp"
 
 namespace confman::detail {
 
@@ -55,7 +56,7 @@ class trie_editor {
     std::size_t height = 0;
     while (!at.is_record()) {
       trie_node* const node = at.as_node();
-      __builtin_prefetch(reinterpret_cast<const char*>(node) + 64);  // see child_towards()
+      prefetch(reinterpret_cast<const char*>(node) + 64);  // see child_towards()
       const unsigned place = node->place_or_first(at, byte_at(key, at.depth()));
       path_[height++] = {node, place};
       at = node->children_by(at)[place];

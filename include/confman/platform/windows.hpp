@@ -23,4 +23,17 @@
 #error "confman needs Windows 10 or later: compile with _WIN32_WINNT defined as 0x0A00"
 #endif
 
+namespace confman::detail {
+
+// A function of a library that every process has loaded, if this version of Windows has it; otherwise null.
+template <class Function>
+[[nodiscard]] Function* system_function(const wchar_t* library, const char* name) noexcept {
+  const HMODULE loaded = ::GetModuleHandleW(library);
+  if (loaded == nullptr) return nullptr;
+  // Compilers warn of a cast between types of functions, unless it goes through this one.
+  return reinterpret_cast<Function*>(reinterpret_cast<void (*)()>(::GetProcAddress(loaded, name)));
+}
+
+}  // namespace confman::detail
+
 #endif

@@ -1,13 +1,13 @@
 // Threads don't survive a fork: how an object notices that its own stayed in the other process.
 #pragma once
 
-#include <pthread.h>
-
 #include <atomic>
 #include <memory>
 #include <mutex>
 #include <utility>
 #include <vector>
+
+#include "confman/platform/lost_threads.hpp"
 
 namespace confman::detail {
 
@@ -37,8 +37,8 @@ class fork_mark {
   [[nodiscard]] static std::atomic<unsigned>& forks() noexcept {
     static std::atomic<unsigned> count{0};
     // vfork() and clone() don't call it; what runs between them and exec() has no business with a map.
-    [[maybe_unused]] static const int registered =
-        ::pthread_atfork(nullptr, nullptr, [] { count.fetch_add(1, std::memory_order_relaxed); });
+    [[maybe_unused]] static const bool registered =
+        (call_around_forks(nullptr, nullptr, [] { count.fetch_add(1, std::memory_order_relaxed); }), true);
     return count;
   }
 

@@ -7,11 +7,12 @@
 #include <utility>
 
 #include "confman/config.hpp"
+#include "confman/platform/futex.hpp"
 
 namespace confman::detail {
 
 // Opens once. Latches that are made one after the other share a futex, in which each has a bit of its own, so
-// that one system call wakes the callers of a whole batch and nobody else (futex(2), FUTEX_WAKE_BITSET).
+// that one call wakes the callers of a whole batch and nobody else.
 // Thread safety: all functions may be called from any thread.
 class latch {
  public:
@@ -24,7 +25,7 @@ class latch {
   CONFMAN_DECL void wait() const noexcept;
 
  private:
-  std::atomic<std::uint32_t>* futex_;  // outlives all latches
+  futex* futex_;  // outlives all latches
   std::uint32_t bit_;
   std::atomic<bool> open_{false};
 };
@@ -63,11 +64,11 @@ class wake_batch {
  private:
   friend latch;
   [[nodiscard]] static CONFMAN_DECL wake_batch*& current() noexcept;
-  CONFMAN_DECL void add(std::atomic<std::uint32_t>& futex, std::uint32_t bit) noexcept;
+  CONFMAN_DECL void add(futex& place, std::uint32_t bit) noexcept;
   CONFMAN_DECL void wake() noexcept;
 
   wake_batch* const outer_;
-  std::atomic<std::uint32_t>* futex_ = nullptr;
+  futex* futex_ = nullptr;
   std::uint32_t bits_ = 0;
 };
 

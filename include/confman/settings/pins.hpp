@@ -9,16 +9,8 @@
 #include <utility>
 
 #include "confman/config.hpp"
+#include "confman/platform/process_barrier.hpp"
 #include "confman/settings/shared.hpp"
-
-// The thread sanitizer doesn't know membarrier(2), which spares readers their fence.
-#if defined(__SANITIZE_THREAD__) || !defined(__linux__)
-#define CONFMAN_PINS_WITH_FENCE 1
-#elif defined(__has_feature)
-#if __has_feature(thread_sanitizer)
-#define CONFMAN_PINS_WITH_FENCE 1
-#endif
-#endif
 
 namespace confman::detail {
 
@@ -47,8 +39,8 @@ struct alignas(128) pin_slots {
   pin_slots* next = nullptr;
 };
 
-// Null until the thread's first read, and where the kernel can't fence all threads. Plain data: no
-// initialisation on access, nothing to destroy.
+// Null until the thread's first read, and where pin_in() counts on a barrier that the kernel refuses. Plain
+// data: no initialisation on access, nothing to destroy.
 [[CONFMAN_SHARED]] inline thread_local constinit pin_slots* pins_of_this_thread = nullptr;
 
 // A value that stays while `slot` says so; without a slot it counts its readers.
@@ -71,12 +63,12 @@ CONFMAN_DECL void retire(std::shared_ptr<const pinnable> old) noexcept;
 // Says in `slot` that this thread reads `value`, to which `from` pointed a moment ago. False: no longer.
 // Either this thread sees what has replaced the value, or retire() sees the slot.
 [[nodiscard]] inline bool pin_in(pin_slot& slot, const pin_slot& from, const pinnable* value) noexcept {
-#if defined(CONFMAN_PINS_WITH_FENCE)
-  slot.store(value, std::memory_order_seq_cst);
-#else
-  slot.store(value, std::memory_order_release);
-  std::atomic_signal_fence(std::memory_order_seq_cst);  // retire() has all threads execute the real one
-#endif
+  if constexpr (uses_barrier) {
+    slot.store(value, std::memory_order_release);
+    std::atomic_signal_fence(std::memory_order_seq_cst);  // retire() has all threads execute the real one
+  } else {
+    slot.store(value, std::memory_order_seq_cst);
+  }
   return from.load(std::memory_order_seq_cst) == value;
 }
 

@@ -9,5 +9,10 @@
 // Stands in the attributes of what there is once in a process, however its parts hide their symbols. The tag
 // becomes part of the symbol: a plugin that was built with another minor version, where these may look
 // otherwise, has its own.
+// On Windows each DLL that contains the library has its own in any case.
+#if defined(_WIN32)
+#define CONFMAN_SHARED
+#else
 #define CONFMAN_SHARED \
   gnu::visibility("default"), gnu::abi_tag(CONFMAN_VERSION_TAG(CONFMAN_VERSION_MAJOR, CONFMAN_VERSION_MINOR))
+#endif

@@ -6,12 +6,7 @@
 #include <unordered_map>
 
 #include "confman/map/epoch.hpp"
-
-#if !defined(CONFMAN_NO_ASYMMETRIC_FENCE)
-#include <linux/membarrier.h>
-#include <sys/syscall.h>
-#include <unistd.h>
-#endif
+#include "confman/platform/thread_object.hpp"
 
 namespace confman::detail {
 
@@ -101,39 +96,13 @@ class thread_slots {
   std::size_t sweep_at_ = 0;
 };
 
-#if !defined(CONFMAN_NO_ASYMMETRIC_FENCE)
-// Registers the process for expedited private barriers; false where the kernel has none.
-[[nodiscard]] inline bool register_membarrier() noexcept {
-  return syscall(SYS_membarrier, MEMBARRIER_CMD_REGISTER_PRIVATE_EXPEDITED, 0, 0) == 0;
-}
-
-// Every running thread of the process has executed a full fence when this returns true.
-[[nodiscard]] inline bool fence_all_threads() noexcept {
-  if (syscall(SYS_membarrier, MEMBARRIER_CMD_PRIVATE_EXPEDITED, 0, 0) == 0) return true;
-  // A registration can be missing after a fork on old kernels.
-  return register_membarrier() && syscall(SYS_membarrier, MEMBARRIER_CMD_PRIVATE_EXPEDITED, 0, 0) == 0;
-}
-
-[[nodiscard]] inline bool has_asymmetric_fence() noexcept {
-  static const bool available = register_membarrier();
-  return available;
-}
-#else
-[[nodiscard]] inline bool fence_all_threads() noexcept {
-  return true;
-}
-[[nodiscard]] inline bool has_asymmetric_fence() noexcept {
-  return false;
-}
-#endif
-
 [[nodiscard]] inline std::uint64_t next_domain_id() noexcept {
   static std::atomic<std::uint64_t> last{0};
   return last.fetch_add(1, std::memory_order_relaxed) + 1;
 }
 
 CONFMAN_DECL epoch_domain::epoch_domain()
-    : id_(next_domain_id()), asymmetric_(has_asymmetric_fence()), slots_(std::make_shared<slot_table>()) {}
+    : id_(next_domain_id()), asymmetric_(has_process_barrier()), slots_(std::make_shared<slot_table>()) {}
 
 CONFMAN_DECL epoch_domain::~epoch_domain() {
   slots_->closed.store(true, std::memory_order_relaxed);
@@ -145,13 +114,13 @@ CONFMAN_DECL std::uint64_t epoch_domain::oldest_reader() const noexcept {
 }
 
 CONFMAN_DECL reader_slot* epoch_domain::find_slot() const {
-  if (thread_slots::ended()) {
+  thread_slots* const mine = thread_slots::ended() ? nullptr : object_of_this_thread<thread_slots>();
+  if (mine == nullptr) {
     reader_slot* const slot = slots_->acquire();
     slot->transient = true;
     return slot;
   }
-  static thread_local thread_slots mine;
-  reader_slot* const slot = mine.get(id_, slots_);
+  reader_slot* const slot = mine->get(id_, slots_);
   slots_of_this_thread[id_ % remembered_slots] = {id_, slot};
   return slot;
 }

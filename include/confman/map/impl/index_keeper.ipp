@@ -7,6 +7,7 @@
 
 #include "confman/map/index_keeper.hpp"
 #include "confman/map/record_cache.hpp"
+#include "confman/platform/prefetch.hpp"
 
 namespace confman::detail {
 
@@ -41,13 +42,13 @@ CONFMAN_DECL std::size_t index_keeper::fill(trie_ref root, std::size_t most) {
     record_index::position positions[together] = {};
     std::size_t count = 0;
     for (; next != nullptr && count < together && visited < most; next = cursor.next(), ++visited) {
-      __builtin_prefetch(next);
-      __builtin_prefetch(reinterpret_cast<const char*>(next) + 64);
+      prefetch(next);
+      prefetch(reinterpret_cast<const char*>(next) + 64);
       group[count++] = next;
     }
     for (std::size_t i = 0; i < count; ++i) {
       positions[i] = index_.position_of(group[i]->key());
-      __builtin_prefetch(positions[i].in);
+      prefetch(positions[i].in);
     }
     for (std::size_t i = 0; i < count; ++i) record_index::add(positions[i], group[i]);
     filled_through_ = group[count - 1]->key();

@@ -8,6 +8,7 @@
 #include "confman/map/intents.hpp"
 #include "confman/map/map_state.hpp"
 #include "confman/map/state_loader.hpp"
+#include "confman/platform/prefetch.hpp"
 
 namespace confman {
 
@@ -18,7 +19,7 @@ namespace detail {
 }
 
 inline void prefetch(const void* from, std::size_t lines) noexcept {
-  for (std::size_t i = 0; i < lines; ++i) __builtin_prefetch(static_cast<const char*>(from) + i * 64);
+  for (std::size_t i = 0; i < lines; ++i) prefetch(static_cast<const char*>(from) + i * 64);
 }
 
 // The key of a command, or nothing if the entry isn't a plausible one.
@@ -244,12 +245,12 @@ CONFMAN_DECL void map_state::prepare(const entry* const* entries, std::size_t co
   walk walks[prepared_together];
   std::size_t active = 0;
   for (std::size_t i = 0; i < count; ++i)
-    if (entries[i]->type == entry_type::command) __builtin_prefetch(entries[i]->payload.data());
+    if (entries[i]->type == entry_type::command) detail::prefetch(entries[i]->payload.data());
   for (std::size_t i = 0; i < count; ++i)
     if (const std::string_view key = detail::peek_key(*entries[i]); !key.empty())
       walks[active++] = {key, core_->tree.root()};
   if (const detail::record_index& index = index_.current())
-    for (std::size_t i = 0; i < active; ++i) __builtin_prefetch(index.position_of(walks[i].key).in);
+    for (std::size_t i = 0; i < active; ++i) detail::prefetch(index.position_of(walks[i].key).in);
   if (active == 1) return;  // a single walk has no other to overlap with
   while (active != 0) {
     for (std::size_t i = 0; i < active;) {
@@ -281,7 +282,7 @@ CONFMAN_DECL record::origin map_state::origin_of(const command_view& command, co
 CONFMAN_DECL void map_state::put(const command_view& command, const record* existing,
                                  detail::record_builder* upload, const map_entry& note, std::uint64_t owner) {
   // discard() will read the hash behind the old value. The processor fetches it while the new one is copied.
-  if (existing) __builtin_prefetch(existing->value().data() + existing->value().size());
+  if (existing) detail::prefetch(existing->value().data() + existing->value().size());
   record::origin from = origin_of(command, existing, note);
   from.owner = owner;
   // Two references: the tree's and that of the change event.

@@ -8,6 +8,7 @@
 #include "confman/map/snapshot_gap.hpp"
 #include "confman/map/transaction_items.hpp"
 #include "confman/map/watch.hpp"
+#include "confman/platform/prefetch.hpp"
 
 namespace confman {
 
@@ -555,10 +556,10 @@ CONFMAN_DECL void watch_hub::forget_oldest() {
   // Old records have left the processor's cache. The writer fetches each one some changes before it drops it.
   constexpr std::size_t ahead = 8;
   if (history_.size() > 4 * ahead) {
-    __builtin_prefetch(&history_[4 * ahead]);
+    detail::prefetch(&history_[4 * ahead]);
     const auto* const soon = reinterpret_cast<const char*>(history_[ahead].entry.operator->());
-    __builtin_prefetch(soon);
-    __builtin_prefetch(soon + sizeof(record));
+    detail::prefetch(soon);
+    detail::prefetch(soon + sizeof(record));
   }
   detail::kept_change& oldest = history_.front();
   history_bytes_ -= detail::cost_of(oldest);

@@ -1,17 +1,11 @@
 #pragma once
 
-#include <pthread.h>
-
 #include <mutex>
 #include <new>
 
+#include "confman/platform/lost_threads.hpp"
+#include "confman/platform/thread_object.hpp"
 #include "confman/settings/pins.hpp"
-
-#if !defined(CONFMAN_PINS_WITH_FENCE)
-#include <linux/membarrier.h>
-#include <sys/syscall.h>
-#include <unistd.h>
-#endif
 
 namespace confman::detail {
 
@@ -26,26 +20,15 @@ struct pin_domain {
   [[nodiscard, CONFMAN_SHARED]] static pin_domain& get() {
     static pin_domain* const instance = [] {
       auto* const made = new pin_domain;
-      ::pthread_atfork([] { get().mutex.lock(); }, [] { get().mutex.unlock(); },
-                       [] { get().mutex.unlock(); });
+      call_around_forks([] { get().mutex.lock(); }, [] { get().mutex.unlock(); },
+                        [] { get().mutex.unlock(); });
       return made;
     }();
     return *instance;
   }
 
   // Whether the kernel can make all threads execute a fence.
-  const bool fences_all = fence_all_threads();
-
-  [[nodiscard]] static bool fence_all_threads() noexcept {
-#if defined(CONFMAN_PINS_WITH_FENCE)
-    return false;
-#else
-    if (::syscall(SYS_membarrier, MEMBARRIER_CMD_PRIVATE_EXPEDITED, 0, 0) == 0) return true;
-    // The registration may also be missing after a fork.
-    return ::syscall(SYS_membarrier, MEMBARRIER_CMD_REGISTER_PRIVATE_EXPEDITED, 0, 0) == 0 &&
-           ::syscall(SYS_membarrier, MEMBARRIER_CMD_PRIVATE_EXPEDITED, 0, 0) == 0;
-#endif
-  }
+  const bool fences_all = has_process_barrier();
 
   [[nodiscard]] bool is_read(const pinnable* value) const noexcept {
     if (value->holds_.load(std::memory_order_acquire) != 0) return true;
@@ -125,11 +108,10 @@ class [[CONFMAN_SHARED]] end_of_pins {
 CONFMAN_DECL pinned_value pin_elsewhere(const pin_slot& from) noexcept {
   pin_domain& domain = pin_domain::get();
   pin_slots* mine = nullptr;
-  if (!end_of_pins::ended) {
-    static thread_local end_of_pins at_end;
-    if (at_end.slots == nullptr) at_end.slots = domain.take_slots();
-    mine = at_end.slots;
-    if (domain.fences_all) pins_of_this_thread = mine;
+  if (end_of_pins* const at_end = end_of_pins::ended ? nullptr : object_of_this_thread<end_of_pins>()) {
+    if (at_end->slots == nullptr) at_end->slots = domain.take_slots();
+    mine = at_end->slots;
+    if (domain.fences_all || !system_has_barrier) pins_of_this_thread = mine;
   }
   for (std::size_t i = 0; mine != nullptr && i < pin_slots::count; ++i) {
     pin_slot& slot = mine->slots[i];

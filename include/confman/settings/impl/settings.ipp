@@ -1,7 +1,5 @@
 #pragma once
 
-#include <pthread.h>
-
 #include <algorithm>
 #include <condition_variable>
 #include <cstdio>
@@ -11,6 +9,7 @@
 #include <utility>
 
 #include "confman/map/limits.hpp"
+#include "confman/platform/lost_threads.hpp"
 #include "confman/runtime/fork_mark.hpp"
 #include "confman/settings/impl/settings_book.ipp"
 #include "confman/settings/impl/settings_survey.ipp"
@@ -27,9 +26,9 @@ namespace detail {
 CONFMAN_DECL std::recursive_mutex& mutex_of_books() {
   static std::recursive_mutex* const own = [] {
     keep_pins_in_forks();
-    ::pthread_atfork([] { mutex_of_books().lock(); }, [] { mutex_of_books().unlock(); },
-                     // The thread has another id in the child, and can't unlock what it has locked here.
-                     [] { ::new (&mutex_of_books()) std::recursive_mutex; });
+    call_around_forks([] { mutex_of_books().lock(); }, [] { mutex_of_books().unlock(); },
+                      // The thread has another id in the child, and can't unlock what it has locked here.
+                      [] { ::new (&mutex_of_books()) std::recursive_mutex; });
     return new std::recursive_mutex;
   }();
   return *own;

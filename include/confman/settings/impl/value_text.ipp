@@ -2,6 +2,7 @@
 
 #include <charconv>
 #include <cmath>
+#include <limits>
 #include <numeric>
 #include <set>
 #include <system_error>
@@ -105,13 +106,23 @@ inline constexpr unit units_of_size[] = {{"TiB", std::int64_t{1} << 40, 1},
                                          {"kB", 1000, 1},
                                          {"B", 1, 1}};
 
+// Precondition: `factor` is positive. False: too large a number.
+template <class Number>
+[[nodiscard]] bool multiply(Number number, std::int64_t factor, Number& product) noexcept {
+  using limits = std::numeric_limits<Number>;
+  const auto by = static_cast<Number>(factor);
+  if (number > (limits::max)() / by || number < (limits::min)() / by) return false;
+  product = number * by;
+  return true;
+}
+
 // How many of the second fraction one of the first is, in lowest terms; false: too large a number.
 [[nodiscard]] inline bool divide(const unit& one, std::int64_t numerator, std::int64_t denominator,
                                  std::int64_t& up, std::int64_t& down) noexcept {
   const std::int64_t tops = std::gcd(one.numerator, numerator);
   const std::int64_t bottoms = std::gcd(one.denominator, denominator);
-  return !__builtin_mul_overflow(one.numerator / tops, denominator / bottoms, &up) &&
-         !__builtin_mul_overflow(numerator / tops, one.denominator / bottoms, &down);
+  return multiply(one.numerator / tops, denominator / bottoms, up) &&
+         multiply(numerator / tops, one.denominator / bottoms, down);
 }
 
 template <class Number, std::size_t Count>
@@ -131,8 +142,7 @@ template <class Number, std::size_t Count>
     const auto parts = static_cast<Number>(down);
     if (number % parts != 0)
       return why = "it is no whole number of the unit that the program counts in", false;
-    if (__builtin_mul_overflow(number / parts, up, &number))
-      return why = "it is out of the range of its type", false;
+    if (!multiply(number / parts, up, number)) return why = "it is out of the range of its type", false;
     value = number;
     return true;
   }
@@ -179,7 +189,7 @@ CONFMAN_DECL std::string write_duration(std::int64_t count, std::int64_t numerat
   for (const unit& u : units_of_time) {
     std::int64_t up = 0, down = 0, whole = 0;
     if (divide({"", numerator, denominator}, u.numerator, u.denominator, up, down) && count % down == 0 &&
-        !__builtin_mul_overflow(count / down, up, &whole))
+        multiply(count / down, up, whole))
       return shortest_text(whole) + u.name;
   }
   return shortest_text(count) + " of " + shortest_text(numerator) + "/" + shortest_text(denominator) + "s";

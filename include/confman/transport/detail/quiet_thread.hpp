@@ -4,6 +4,8 @@
 #include <thread>
 #include <utility>
 
+#include "confman/platform/this_thread.hpp"
+
 #if defined(__unix__) || defined(__APPLE__)
 #include <pthread.h>
 
@@ -31,15 +33,6 @@ template <class F>
   } const while_it_starts;  // a thread inherits the mask
 #endif
   return std::thread(std::forward<F>(run));
-}
-
-// Names the calling thread for `top -H` and debuggers; at most 15 characters.
-inline void name_this_thread(const char* name) noexcept {
-#if defined(__linux__)
-  (void)pthread_setname_np(pthread_self(), name);
-#else
-  (void)name;
-#endif
 }
 
 }  // namespace confman::detail

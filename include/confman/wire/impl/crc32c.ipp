@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstring>
 
+#include "confman/platform/crc32c_instructions.hpp"
 #include "confman/wire/crc32c.hpp"
 
 namespace confman {
@@ -42,8 +43,7 @@ CONFMAN_DECL std::uint32_t crc32c_by_table(std::string_view bytes, std::uint32_t
   return ~crc;
 }
 
-#if defined(__x86_64__) && defined(__GNUC__)
-#define CONFMAN_CRC32C_SSE42 1
+#if defined(CONFMAN_WITH_CRC32C)
 
 // The checksum's register after `lane_bytes` zero bytes, for each value of each of its bytes. It is linear,
 // so the register of a long input is put together from those of its parts.
@@ -73,25 +73,25 @@ inline constexpr std::size_t lane_bytes = 256;
   return word;
 }
 
-// The instruction takes three cycles but one can start in each, so long inputs are summed in three lanes at
-// once.
-__attribute__((target("sse4.2"))) inline std::uint32_t crc32c_by_sse42(std::string_view bytes,
-                                                                       std::uint32_t previous) noexcept {
+// The instruction takes up to three cycles but one can start in each, so long inputs are summed in three
+// lanes at once.
+CONFMAN_WITH_CRC32C inline std::uint32_t crc32c_by_instructions(std::string_view bytes,
+                                                                std::uint32_t previous) noexcept {
   std::uint64_t crc = static_cast<std::uint32_t>(~previous);
   const char* at = bytes.data();
   std::size_t left = bytes.size();
   for (; left >= 3 * lane_bytes; at += 3 * lane_bytes, left -= 3 * lane_bytes) {
     std::uint64_t second = 0, third = 0;
     for (std::size_t i = 0; i < lane_bytes; i += 8) {
-      crc = __builtin_ia32_crc32di(crc, load_word(at + i));
-      second = __builtin_ia32_crc32di(second, load_word(at + lane_bytes + i));
-      third = __builtin_ia32_crc32di(third, load_word(at + 2 * lane_bytes + i));
+      crc = crc32c_step(crc, load_word(at + i));
+      second = crc32c_step(second, load_word(at + lane_bytes + i));
+      third = crc32c_step(third, load_word(at + 2 * lane_bytes + i));
     }
     crc = shift_lane(shift_lane(crc) ^ second) ^ third;
   }
-  for (; left >= 8; at += 8, left -= 8) crc = __builtin_ia32_crc32di(crc, load_word(at));
+  for (; left >= 8; at += 8, left -= 8) crc = crc32c_step(crc, load_word(at));
   auto narrow = static_cast<std::uint32_t>(crc);
-  for (; left != 0; ++at, --left) narrow = __builtin_ia32_crc32qi(narrow, static_cast<unsigned char>(*at));
+  for (; left != 0; ++at, --left) narrow = crc32c_byte_step(narrow, static_cast<unsigned char>(*at));
   return ~narrow;
 }
 #endif
@@ -99,8 +99,9 @@ __attribute__((target("sse4.2"))) inline std::uint32_t crc32c_by_sse42(std::stri
 }  // namespace detail
 
 CONFMAN_DECL std::uint32_t crc32c(std::string_view bytes, std::uint32_t previous) noexcept {
-#if defined(CONFMAN_CRC32C_SSE42)
-  if (__builtin_cpu_supports("sse4.2")) return detail::crc32c_by_sse42(bytes, previous);
+#if defined(CONFMAN_WITH_CRC32C)
+  static const bool has_instructions = detail::processor_has_crc32c();
+  if (has_instructions) return detail::crc32c_by_instructions(bytes, previous);
 #endif
   return detail::crc32c_by_table(bytes, previous);
 }

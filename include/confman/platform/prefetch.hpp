@@ -1,0 +1,33 @@
+// Hints that the processor should begin to load a cache line. Any address will do: none is accessed.
+#pragma once
+
+#if defined(_MSC_VER) && !defined(__clang__)
+#include <intrin.h>
+#endif
+
+namespace confman::detail {
+
+#if defined(__GNUC__) || defined(__clang__)
+
+// Always inlined: g++ drops the call of a function that does nothing else.
+[[gnu::always_inline]] inline void prefetch(const void* at) noexcept {
+  __builtin_prefetch(at);
+}
+[[gnu::always_inline]] inline void prefetch_to_write(const void* at) noexcept {
+  __builtin_prefetch(at, 1);
+}
+
+#else
+
+inline void prefetch([[maybe_unused]] const void* at) noexcept {
+#if defined(_M_X64)
+  _mm_prefetch(static_cast<const char*>(at), _MM_HINT_T0);
+#endif
+}
+inline void prefetch_to_write(const void* at) noexcept {
+  prefetch(at);
+}
+
+#endif
+
+}  // namespace confman::detail
