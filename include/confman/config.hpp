@@ -13,6 +13,15 @@
 #include <cstdio>
 #include <cstdlib>
 
+// The macros min and max of <windows.h> would break each std::min. Asio, too, keeps them from being defined.
+#if defined(_WIN32)
+#if !defined(NOMINMAX)
+#define NOMINMAX 1
+#endif
+#undef min
+#undef max
+#endif
+
 #define CONFMAN_VERSION_MAJOR 0
 #define CONFMAN_VERSION_MINOR 2
 #define CONFMAN_VERSION_PATCH 0

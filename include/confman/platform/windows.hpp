@@ -1,15 +1,14 @@
 #pragma once
 
-// The library's only include of <windows.h>; empty on other systems. It sets the two macros that Asio sets,
-// and obeys the same switches, so a program sees the same declarations whichever of the two comes first.
+// The library's only include of <windows.h>; empty on other systems. It leaves out what Asio leaves out,
+// so a program sees the same declarations whichever of the two comes first.
+
+#include "confman/config.hpp"
 
 #if defined(_WIN32)
 
 #if !defined(WIN32_LEAN_AND_MEAN) && !defined(ASIO_NO_WIN32_LEAN_AND_MEAN)
 #define WIN32_LEAN_AND_MEAN
-#endif
-#if !defined(NOMINMAX) && !defined(ASIO_NO_NOMINMAX)
-#define NOMINMAX 1
 #endif
 
 // The full <windows.h> brings the old <winsock.h>, after which Asio doesn't compile, unless this is first.

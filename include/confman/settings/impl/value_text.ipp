@@ -9,13 +9,14 @@
 
 #include "confman/map/limits.hpp"
 #include "confman/settings/value_text.hpp"
+#include "confman/wire/number_text.hpp"
 
 namespace confman::detail {
 
 // Takes the number at the beginning of `text` and what follows it. "": all is well.
 template <class Number>
 [[nodiscard]] std::string take_number(std::string_view& text, Number& value, const char* expected) {
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
+  const auto [end, error] = number_from_chars(text.data(), text.data() + text.size(), value);
   if (error == std::errc::result_out_of_range) return "it is out of the range of its type";
   if (error != std::errc{}) return std::string("it is not ") + expected;
   text.remove_prefix(static_cast<std::size_t>(end - text.data()));
@@ -111,7 +112,7 @@ template <class Number>
 [[nodiscard]] bool multiply(Number number, std::int64_t factor, Number& product) noexcept {
   using limits = std::numeric_limits<Number>;
   const auto by = static_cast<Number>(factor);
-  if (number > (limits::max)() / by || number < (limits::min)() / by) return false;
+  if (number > limits::max() / by || number < limits::min() / by) return false;
   product = number * by;
   return true;
 }
@@ -165,7 +166,7 @@ CONFMAN_DECL bool read_bytes(std::string_view text, std::uint64_t& value, std::s
 template <class Number>
 [[nodiscard]] std::string shortest_text(Number value) {
   char text[64];
-  const auto [end, error] = std::to_chars(text, text + sizeof text, value);
+  const auto [end, error] = number_to_chars(text, text + sizeof text, value);
   CONFMAN_ASSERT(error == std::errc{}, "64 characters hold the shortest form of any number");
   return std::string(text, end);
 }
