@@ -12,6 +12,8 @@
 #include "confman/transport/impl/loopback_transport.ipp"
 #include "confman/transport/impl/name_lookup.ipp"
 #include "confman/transport/impl/outbox.ipp"
+#include "confman/transport/impl/socket_calls_posix.ipp"
+#include "confman/transport/impl/socket_calls_windows.ipp"
 #include "confman/transport/impl/stream.ipp"
 #include "confman/transport/impl/tcp_context.ipp"
 #include "confman/transport/impl/tcp_dial.ipp"

@@ -1,10 +1,6 @@
 // The clients at a map's port: the thread that serves them, and the map as their service sees it.
 #pragma once
 
-#include <sys/resource.h>
-#include <sys/socket.h>
-#include <unistd.h>
-
 #include <asio/bind_executor.hpp>
 #include <asio/post.hpp>
 #include <condition_variable>
@@ -18,8 +14,10 @@
 
 #include "confman/config_map.hpp"
 #include "confman/impl/config_map_node.hpp"
+#include "confman/platform/this_thread.hpp"
 #include "confman/runtime/caught.hpp"
 #include "confman/service/service.hpp"
+#include "confman/transport/detail/socket_calls.hpp"
 
 #if !defined(CONFMAN_COMPILED)
 // Its end has the bodies of lock_for_client() and first_place(). Where a file has included it first, they
@@ -43,7 +41,7 @@ class client_service final : public part_of_map,
         door_(map.options_.clients.max_connections, std::move(counters)) {}
 
   // On the thread that accepts. Owns the descriptor.
-  void take(int descriptor) noexcept {
+  void take(native_socket descriptor) noexcept {
     try {
       service::door::ticket ticket = door_.enter(descriptor);
       if (ticket.place && hand_over(descriptor, ticket)) return;
@@ -51,7 +49,7 @@ class client_service final : public part_of_map,
     } catch (const std::exception&) {  // no memory, or no thread: the next client tries again
       door_.counters().count_refusal(errc::busy);
     }
-    (void)::close(descriptor);
+    close_descriptor(descriptor);
   }
 
   [[nodiscard]] bool forked() const noexcept override { return context_.forked(); }
@@ -103,7 +101,7 @@ class client_service final : public part_of_map,
     }
   };
 
-  [[nodiscard]] bool hand_over(int descriptor, service::door::ticket& ticket) {
+  [[nodiscard]] bool hand_over(native_socket descriptor, service::door::ticket& ticket) {
     const std::lock_guard lock(mutex_);
     if (ended_) return false;
     if (!started_) started_ = context_.start([this](asio::io_context& loop) { serve(loop); });
@@ -113,7 +111,7 @@ class client_service final : public part_of_map,
           server_.emplace(context_.get_executor(), static_cast<service::served_map&>(*this), map_.options_,
                           directory_, door_.counters());
       } catch (const std::exception&) {
-        (void)::close(descriptor);
+        close_descriptor(descriptor);
         throw;
       }
       server_->accept(descriptor, std::move(given));
@@ -122,21 +120,16 @@ class client_service final : public part_of_map,
   }
 
   // Without the service's thread. A client that speaks TLS would misread plain text.
-  void turn_away(int descriptor, const failure& why) const {
+  void turn_away(native_socket descriptor, const failure& why) const {
     door_.counters().count_refusal(why.code);
     if (map_.options_.tls) return;
     std::string bytes;
     protocol::append_answer(bytes, {0, true, why, {}});
-    (void)::send(descriptor, bytes.data(), bytes.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
-    (void)::recv(descriptor, bytes.data(), bytes.size(), MSG_DONTWAIT);  // an unread hello would reset it
+    send_last_words(descriptor, bytes);
   }
 
   void serve(asio::io_context& loop) {
-#if defined(__linux__)
-    // There each thread has its own (setpriority(2)). Not the lowest: this one takes mutexes of the member's.
-    const auto self = static_cast<id_t>(::gettid());
-    (void)::setpriority(PRIO_PROCESS, self, ::getpriority(PRIO_PROCESS, self) + 5);
-#endif
+    lower_priority_of_this_thread();  // a little: this thread takes mutexes of the member's
     for (;;) {
       try {
         if (loop.run_one() == 0) return;
@@ -161,31 +154,15 @@ class client_service final : public part_of_map,
 
   // --- served_map
 
-  map_reader& state() override {
-    return map_.node_->map();
-  }
-  bool ready() const override {
-    return map_.ready();
-  }
-  node_status status() const override {
-    return map_.status();
-  }
-  cluster_id cluster() const override {
-    return map_.node_->cluster();
-  }
-  metrics measure() const override {
-    return map_.metrics();
-  }
-  void report(event what) override {
-    map_.node_->report(std::move(what));
-  }
-  void count_refused_write(std::error_code why) override {
-    map_.node_->count_refused_write(why);
-  }
+  map_reader& state() override { return map_.node_->map(); }
+  bool ready() const override { return map_.ready(); }
+  node_status status() const override { return map_.status(); }
+  cluster_id cluster() const override { return map_.node_->cluster(); }
+  metrics measure() const override { return map_.metrics(); }
+  void report(event what) override { map_.node_->report(std::move(what)); }
+  void count_refused_write(std::error_code why) override { map_.node_->count_refused_write(why); }
 
-  result<std::vector<change>> history(std::string_view key) const override {
-    return map_.history(key);
-  }
+  result<std::vector<change>> history(std::string_view key) const override { return map_.history(key); }
   result<std::vector<difference>> diff(std::uint64_t from, std::uint64_t to,
                                        std::string_view prefix) const override {
     return map_.diff(from, to, prefix);
@@ -258,7 +235,7 @@ CONFMAN_DECL tcp_options any_config_map::options_of_tcp() {
   const auto clients = std::make_shared<detail::client_service>(*this, connections_);
   clients_ = clients;
   // The transport has stopped before the map gives the service up.
-  tcp.on_client = [service = clients.get()](int descriptor) { service->take(descriptor); };
+  tcp.on_client = [service = clients.get()](native_socket descriptor) { service->take(descriptor); };
   return tcp;
 }
 

@@ -6,6 +6,14 @@ namespace confman {
 
 namespace detail {
 
+#if defined(__linux__)
+inline constexpr const char* address_in_use_text =
+    "the listen address is in use: stop what listens there (ss -ltnp shows it), or choose another port";
+#else
+inline constexpr const char* address_in_use_text =
+    "the listen address is in use: stop what listens there, or choose another port";
+#endif
+
 class category_t final : public std::error_category {
  public:
   const char* name() const noexcept override { return "confman"; }
@@ -85,8 +93,7 @@ class category_t final : public std::error_category {
         return "the peer speaks no version of the protocol that is known here: start a newer confman on the "
                "older of the two";
       case errc::address_in_use:
-        return "the listen address is in use: stop what listens there (ss -ltnp shows it), or choose another "
-               "port";
+        return address_in_use_text;
       case errc::change_in_flight:
         return "another change of members is under way, or the leader is too new: wait for it to end, then "
                "retry";

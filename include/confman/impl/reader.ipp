@@ -10,6 +10,7 @@
 #include "confman/runtime/blocking_operation.hpp"
 #include "confman/runtime/longest_wait.hpp"
 #include "confman/transport/address.hpp"
+#include "confman/transport/host_addresses.hpp"
 
 namespace confman {
 
@@ -65,8 +66,7 @@ namespace detail {
     return {errc::bad_address, field + " is " + shown_address(told) +
                                    ": write host:port alone, such as 10.0.0.9:7402, in at most " +
                                    std::to_string(max_address_bytes) + " bytes"};
-  std::error_code is_a_name;
-  if (asio::ip::make_address(parsed->host, is_a_name).is_unspecified() && !is_a_name)
+  if (const auto ip = numeric_address(parsed->host); ip && ip->is_unspecified())
     return {errc::bad_address, field + " is " + shown_address(told) +
                                    ", where no other reader can reach this relay: name this machine's "
                                    "address in reader_options.advertise"};

@@ -12,6 +12,7 @@
 #include "confman/config.hpp"
 #include "confman/service/door.hpp"
 #include "confman/service/server.hpp"
+#include "confman/transport/detail/socket_kinds.hpp"
 
 namespace confman::detail {
 
@@ -35,12 +36,13 @@ class relay_port {
   [[nodiscard]] CONFMAN_DECL std::error_code open_at(const asio::ip::tcp::endpoint& where);
   CONFMAN_DECL void await();
   CONFMAN_DECL void accept();
-  CONFMAN_DECL void read_preamble(const std::shared_ptr<arrival>& who);
+  CONFMAN_DECL void expect_preamble(const std::shared_ptr<arrival>& who);
+  CONFMAN_DECL void read_preamble(std::list<std::shared_ptr<arrival>>::iterator place);
 
   const std::shared_ptr<connection_counters> counters_ = std::make_shared<connection_counters>();
   service::door door_;
   service::server server_;
-  asio::ip::tcp::acceptor acceptor_;
+  listening_socket acceptor_;
   asio::ip::tcp protocol_ = asio::ip::tcp::v4();
   std::uint16_t port_ = 0;
   asio::steady_timer pause_;

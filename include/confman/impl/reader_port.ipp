@@ -1,17 +1,13 @@
 #pragma once
 
-#include <sys/socket.h>
-
 #include <array>
-#include <asio/ip/v6_only.hpp>
-#include <asio/read.hpp>
-#include <cerrno>
 #include <utility>
 
 #include "confman/impl/reader_port.hpp"
+#include "confman/platform/remedies.hpp"
 #include "confman/transport/address.hpp"
 #include "confman/transport/detail/name_lookup.hpp"
-#include "confman/transport/detail/new_socket.hpp"
+#include "confman/transport/detail/tcp_context.hpp"
 #include "confman/transport/stream.hpp"
 
 namespace confman::detail {
@@ -23,10 +19,11 @@ struct relay_port::arrival {
     socket.close(ignored);
   }
 
-  asio::ip::tcp::socket socket;
+  loose_socket socket;
   asio::steady_timer deadline;
   service::door::ticket ticket;
   std::array<char, client_preamble.size()> first{};
+  std::size_t size = 0;  // of `first` that have come
 };
 
 CONFMAN_DECL relay_port::relay_port(const asio::io_context::executor_type& on, service::served_source& served,
@@ -45,31 +42,23 @@ CONFMAN_DECL failure relay_port::listen(const std::string& address) {
   for (const asio::ip::address& each : *found) {
     error = open_at({each, wanted.port});
     if (!error) return await(), failure();
-    if (error == asio::error::address_in_use)
-      return {
-          errc::address_in_use,
-          where + "another process listens there; stop it (ss -ltnp shows which), or choose another port"};
+    if (error == asio::error::address_in_use) return {errc::address_in_use, where + port_is_taken()};
   }
   if (error == asio::error::access_denied)
     return {errc::bad_address, where + "permission denied; choose a port from 1024 up"};
-  if (error.value() == EADDRNOTAVAIL)
+  if (foreign_address(error))
     return {errc::bad_address, where +
                                    "no interface of this machine has it; listen at 0.0.0.0 and the port, and "
                                    "name this address in reader_options.advertise"};
-  return {error, where + error.message() + "; check the limits of the process (ulimit -n)"};
+  return {error,
+          where + socket_error_text(error) + "; check the limits of the process (" + remedy.files_tool + ")"};
 }
 
 CONFMAN_DECL std::error_code relay_port::open_at(const asio::ip::tcp::endpoint& where) {
   std::error_code error;
   acceptor_.close(error);
   protocol_ = where.protocol();
-  error = open_socket(acceptor_, protocol_);
-  if (!error) acceptor_.non_blocking(true, error);
-  if (!error) acceptor_.set_option(asio::socket_base::reuse_address(true), error);
-  if (!error && where.address().is_v6() && where.address().is_unspecified())
-    acceptor_.set_option(asio::ip::v6_only(false), error);
-  if (!error) acceptor_.bind(where, error);
-  if (!error) acceptor_.listen(asio::socket_base::max_listen_connections, error);
+  error = listen_at(acceptor_, where);
   if (!error) port_ = acceptor_.local_endpoint(error).port();
   return error;
 }
@@ -82,42 +71,49 @@ CONFMAN_DECL void relay_port::await() {
 CONFMAN_DECL void relay_port::accept() {
   if (!acceptor_.is_open()) return;
   const auto who = std::make_shared<arrival>(server_.executor);
-  const int descriptor = ::accept4(acceptor_.native_handle(), nullptr, nullptr, SOCK_CLOEXEC);
-  if (descriptor < 0 && (errno == EAGAIN || errno == EINTR || errno == ECONNABORTED)) return await();
-  if (const std::error_code error =
-          descriptor < 0 ? last_system_error() : give_descriptor(who->socket, protocol_, descriptor)) {
+  std::error_code error = accept_into(who->socket, acceptor_, protocol_);
+  if (error == asio::error::would_block) return await();
+  if (error) {
     server_.report(severity::warning, event_kind::bound, error,
-                   "this relay can't accept a connection: " + error.message() +
-                       "; it tries again; check the limits of the process (ulimit -n)");
+                   "this relay can't accept a connection: " + socket_error_text(error) +
+                       "; it tries again; check the limits of the process (" + remedy.files_tool + ")");
     pause_.expires_after(std::chrono::milliseconds(100));  // or this would spin
     return pause_.async_wait([this](std::error_code) { accept(); });
   }
   await();
-  who->ticket = door_.enter(descriptor);
-  if (who->ticket.place) read_preamble(who);
+  who->socket.non_blocking(true, error);
+  who->ticket = door_.enter(who->socket.native_handle());
+  if (who->ticket.place && !error) expect_preamble(who);
 }
 
-CONFMAN_DECL void relay_port::read_preamble(const std::shared_ptr<arrival>& who) {
+CONFMAN_DECL void relay_port::expect_preamble(const std::shared_ptr<arrival>& who) {
   const auto place = arrivals_.insert(arrivals_.end(), who);
   who->deadline.expires_after(server_.settings.clients.hello_timeout);
   who->deadline.async_wait([weak = std::weak_ptr(who)](std::error_code) {
     if (const auto silent = weak.lock()) silent->drop();
   });
-  asio::async_read(who->socket, asio::buffer(who->first), [this, place](std::error_code error, std::size_t) {
-    const std::shared_ptr<arrival> came = *place;
-    arrivals_.erase(place);
-    if (error || !acceptor_.is_open() ||
-        std::string_view(came->first.data(), came->first.size()) != client_preamble)
-      return;
-    const int descriptor = came->socket.release(error);
-    if (!error) server_.accept(descriptor, std::move(came->ticket));
-  });
+  read_preamble(place);
+}
+
+CONFMAN_DECL void relay_port::read_preamble(std::list<std::shared_ptr<arrival>>::iterator place) {
+  const std::shared_ptr<arrival> who = *place;
+  std::error_code error;  // also after drop()
+  while (!error && who->size < who->first.size())
+    who->size += who->socket.read_some(asio::buffer(who->first) + who->size, error);
+  if (error == asio::error::would_block)
+    return who->socket.async_wait(asio::socket_base::wait_read, [this, place](std::error_code ended) {
+      if (ended) (*place)->drop();
+      read_preamble(place);
+    });
+  arrivals_.erase(place);
+  if (error || std::string_view(who->first.data(), who->first.size()) != client_preamble) return;
+  const native_socket descriptor = who->socket.release(error);
+  if (!error) server_.accept(descriptor, std::move(who->ticket));
 }
 
 CONFMAN_DECL void relay_port::close() {
   std::error_code ignored;
-  // A child of this process may share the socket, which close() alone would leave listening.
-  if (acceptor_.is_open()) (void)::shutdown(acceptor_.native_handle(), SHUT_RDWR);
+  if (acceptor_.is_open()) end_for_children(acceptor_.native_handle());
   acceptor_.close(ignored);
   pause_.cancel();
   for (const std::shared_ptr<arrival>& each : arrivals_) each->drop();

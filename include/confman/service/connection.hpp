@@ -60,7 +60,7 @@ class connection : public std::enable_shared_from_this<connection> {
 
   // --- for the server ---
 
-  CONFMAN_DECL void begin(int descriptor);
+  CONFMAN_DECL void begin(native_socket descriptor);
   CONFMAN_DECL void shake_hands();
   // Now and then. `running`: whether the member does.
   CONFMAN_DECL void look(clock::time_point now, bool running);

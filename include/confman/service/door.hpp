@@ -1,17 +1,18 @@
 // Counts clients in as they are accepted, before the service's thread sees them: that may be resting.
 #pragma once
 
-#include <sys/resource.h>
-
 #include <algorithm>
 #include <atomic>
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <utility>
 
 #include "confman/error.hpp"
+#include "confman/platform/remedies.hpp"
 #include "confman/transport/connection_counters.hpp"
+#include "confman/transport/detail/socket_calls.hpp"
 
 namespace confman::service {
 
@@ -29,17 +30,16 @@ class door {
 
   // A new descriptor is the lowest that was free (open(2)), so it tells that all below it are in use,
   // whichever part of the process has them.
-  [[nodiscard]] ticket enter(int descriptor) {
-    rlimit files{};
-    if (::getrlimit(RLIMIT_NOFILE, &files) != 0) files.rlim_cur = RLIM_INFINITY;
-    const rlim_t reserve = std::min(std::max<rlim_t>(files.rlim_cur / 4, 128), files.rlim_cur / 2);
-    const rlim_t free = files.rlim_cur - std::min(files.rlim_cur, static_cast<rlim_t>(descriptor));
+  [[nodiscard]] ticket enter(native_socket descriptor) {
+    const std::uint64_t files = detail::descriptor_limit().value_or(~std::uint64_t{0});
+    const std::uint64_t reserve = std::min(std::max<std::uint64_t>(files / 4, 128), files / 2);
+    const std::uint64_t free = files - std::min<std::uint64_t>(files, descriptor);
     ticket given;
     if (free <= reserve)
-      given.refusal = {errc::busy, "this member's process may open " + std::to_string(files.rlim_cur) +
+      given.refusal = {errc::busy, "this member's process may open " + std::to_string(files) +
                                        " files, and keeps the last " + std::to_string(reserve) +
-                                       " from clients: try another member, or raise the limit (ulimit -n, "
-                                       "LimitNOFILE)"};
+                                       " from clients: try another member, or raise the limit (" +
+                                       detail::remedy.files_tool + ", " + detail::remedy.files_setting + ")"};
     else if (counters_->clients >= max_connections_)
       given.refusal = {errc::busy, "this member has reached options.clients.max_connections (" +
                                        std::to_string(max_connections_) +

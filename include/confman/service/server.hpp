@@ -49,7 +49,7 @@ class server {
   CONFMAN_DECL ~server();
 
   // Owns the descriptor.
-  CONFMAN_DECL void accept(int descriptor, door::ticket ticket);
+  CONFMAN_DECL void accept(native_socket descriptor, door::ticket ticket);
   // Call it between handlers. Returns how long the thread has to rest.
   [[nodiscard]] CONFMAN_DECL std::chrono::nanoseconds rest();
   // The map is asked for nothing that waits any more.

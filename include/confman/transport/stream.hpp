@@ -17,6 +17,7 @@
 
 #include "confman/config.hpp"
 #include "confman/error.hpp"
+#include "confman/transport/detail/socket_kinds.hpp"
 #include "confman/transport/security.hpp"
 
 namespace confman::detail {
@@ -50,15 +51,18 @@ class stream {
   using handler = std::function<void(std::error_code)>;
 
   explicit stream(const asio::any_io_executor& executor) : socket_(executor) {}
+  // Its handlers run on `here` until move_on(). Before that it only accepts, finishes and closes.
+  stream(const asio::any_io_executor& here, const asio::any_io_executor& destination)
+      : socket_(here, destination) {}
   stream(stream&&) = delete;
 
   // To connect it, and for its options and addresses.
   [[nodiscard]] socket_type& socket() noexcept { return socket_; }
   // Owns the descriptor of an accepted connection from now on, and closes it if this fails. `first`: what was
   // read from it already, and belongs to the stream.
-  [[nodiscard]] CONFMAN_DECL std::error_code adopt(int descriptor, std::string_view first = {});
-  // Goes on on another executor. Precondition: nothing is pending.
-  [[nodiscard]] CONFMAN_DECL std::error_code move_to(const asio::any_io_executor& executor);
+  [[nodiscard]] CONFMAN_DECL std::error_code adopt(native_socket descriptor, std::string_view first = {});
+  // Goes on at its destination. Once. Precondition: nothing is pending.
+  [[nodiscard]] std::error_code move_on() { return socket_.move_on(); }
 
   // The side that has connected: sends `preamble`, and shakes hands unless `tls` is null. That the other side
   // refuses this one's certificate shows only in the first read or a later write.
@@ -96,6 +100,8 @@ class stream {
   // async_write() must be given even if it is empty.
   [[nodiscard]] CONFMAN_DECL std::error_code write_now(std::vector<asio::const_buffer>& buffers);
 
+  // Bytes for async_finish() to send first. Precondition: no TLS handshake has begun.
+  void set_last_words(std::string bytes) noexcept { to_send_ = std::move(bytes); }
   // Ends this side's half, and drops what arrives until the other side has ended, too, or has sent 1 MiB:
   // closing with unread bytes would reset the connection, and may cost the other side the last words. Then
   // close(). Precondition: nothing is pending.
@@ -129,7 +135,7 @@ class stream {
   void drain(std::size_t left, handler done);
   void give_up(failure why);
 
-  socket_type socket_;
+  moving_socket socket_;
   std::unique_ptr<secure_channel> channel_;  // null in plain text
   std::string received_;                     // read from the socket, and not used yet
   std::string to_send_;                      // for the socket, which hasn't taken it yet

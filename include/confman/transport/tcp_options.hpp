@@ -13,6 +13,7 @@
 #include "confman/error.hpp"
 #include "confman/transport/connection_counters.hpp"
 #include "confman/transport/lane.hpp"
+#include "confman/transport/native_socket.hpp"
 
 namespace confman {
 
@@ -70,10 +71,11 @@ struct tcp_options {
   std::shared_ptr<security> tls{};                  // null: plain text
   std::shared_ptr<connection_counters> counters{};  // may be null
   // Gets the descriptor of a connection that began with a client's preamble, and owns it. The preamble is
-  // read, and nothing else; the socket doesn't block, is closed on exec, and has no other options set. Called
-  // on the thread that accepts, between start() and the return of stop(), which waits for it: it must neither
-  // block nor throw. Empty: clients get a refusal frame with not_allowed.
-  std::function<void(int descriptor)> on_client{};
+  // read, and nothing else; the socket doesn't block, no program that the host starts inherits it, and it has
+  // no other options set. On Windows it is tied to no completion port. Called on the thread that accepts,
+  // between start() and the return of stop(), which waits for it: it must neither block nor throw. Empty:
+  // clients get a refusal frame with not_allowed.
+  std::function<void(native_socket descriptor)> on_client{};
 };
 
 }  // namespace confman

@@ -1,7 +1,5 @@
 #pragma once
 
-#include <sys/socket.h>
-
 #include <algorithm>
 #include <asio/error.hpp>
 #include <utility>
@@ -9,6 +7,7 @@
 #include "confman/client/member_link.hpp"
 #include "confman/client/retry_rules.hpp"
 #include "confman/transport/address.hpp"
+#include "confman/transport/detail/socket_calls.hpp"
 
 namespace confman::detail {
 
@@ -27,10 +26,8 @@ CONFMAN_DECL void member_link::dial(name_lookup& names, std::shared_ptr<security
   tls_ = std::move(tls);
   tell(0, protocol::hello{.cluster = cluster});
   const host_port where = *parse_address(member.address);
-  std::error_code is_a_name;
-  const asio::ip::address numeric = asio::ip::make_address(where.host, is_a_name);
-  if (!is_a_name) {
-    endpoints_.emplace_back(numeric, where.port);
+  if (const auto numeric = numeric_address(where.host)) {
+    endpoints_.emplace_back(*numeric, where.port);
     return connect();
   }
   names.ask(where.host, weak_from_this(), [this, port = where.port, turn](const name_lookup::answer& found) {
@@ -48,17 +45,14 @@ CONFMAN_DECL void member_link::connect() {
   endpoints_.pop_front();
   std::error_code ignored;  // async_connect() meets the same error
   stream_.socket().close(ignored);
-  // With the flag from the beginning: another thread of the host may start a program at any moment.
-  if (const int made = ::socket(to.protocol().family(), SOCK_STREAM | SOCK_CLOEXEC, 0); made >= 0)
-    ignored = stream_.adopt(made);
-  // The port from which this calls may be one that a member of this machine is to listen at.
-  stream_.socket().set_option(asio::socket_base::reuse_address(true), ignored);
+  ignored = open_socket(stream_.socket(), to.protocol());
+  prepare_call(stream_.socket(), to);
   stream_.socket().async_connect(to, [this, to, self = shared_from_this()](std::error_code error) {
     if (!listener_) return;
     // If nobody listens at a port of this machine, TCP may connect the socket to itself.
     if (std::error_code none; !error && stream_.socket().local_endpoint(none) == to)
       error = asio::error::connection_refused;
-    if (error) return endpoints_.empty() ? lose({errc::unreachable, error.message()}) : connect();
+    if (error) return endpoints_.empty() ? lose({errc::unreachable, socket_error_text(error)}) : connect();
     stream_.socket().set_option(asio::ip::tcp::no_delay(true), error);
     stream_.async_open(tls_, client_preamble, [this, self](const failure& refused) {
       if (!listener_) return;

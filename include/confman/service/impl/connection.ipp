@@ -44,7 +44,7 @@ CONFMAN_DECL void task::answer(protocol::answer_body body, bool last, failure er
 CONFMAN_DECL connection::connection(server& at, door::ticket ticket)
     : home(at), ticket_(std::move(ticket)), stream_(at.executor) {}
 
-CONFMAN_DECL void connection::begin(int descriptor) {
+CONFMAN_DECL void connection::begin(native_socket descriptor) {
   guard([&] {
     if (stream_.adopt(descriptor)) return close();
     std::error_code gone;

@@ -1,23 +1,15 @@
 #pragma once
 
-#include <time.h>
-#include <unistd.h>
-
 #include <algorithm>
 #include <filesystem>
 
+#include "confman/platform/path.hpp"
+#include "confman/platform/this_thread.hpp"
 #include "confman/service/connection.hpp"
 #include "confman/service/reader_desk.hpp"
 #include "confman/service/server.hpp"
 
 namespace confman::service {
-
-// The processor time of the calling thread.
-[[nodiscard]] inline std::chrono::nanoseconds thread_time() noexcept {
-  timespec now{};
-  (void)::clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now);
-  return std::chrono::seconds(now.tv_sec) + std::chrono::nanoseconds(now.tv_nsec);
-}
 
 CONFMAN_DECL server::server(const executor_type& on, served_source& of, std::shared_ptr<reader_desk> desk,
                             const options& given, connection_counters& counts)
@@ -30,7 +22,7 @@ CONFMAN_DECL server::server(const executor_type& on, served_source& of, std::sha
       scratch_(std::size_t{256} << 10),
       timer_(on),
       settled_at_(clock::now()),
-      settled_use_(thread_time()) {}
+      settled_use_(detail::processor_time_of_this_thread()) {}
 
 CONFMAN_DECL server::server(const executor_type& on, served_map& of, const options& given,
                             const std::string& directory, connection_counters& counts)
@@ -38,18 +30,19 @@ CONFMAN_DECL server::server(const executor_type& on, served_map& of, const optio
   map_ = &of;
   backup_folder = directory + "/client-backup";
   std::error_code ignored;
-  std::filesystem::remove_all(backup_folder, ignored);  // of a process that died during a backup
+  // Of a process that died during a backup.
+  if (const auto folder = detail::to_path(backup_folder)) std::filesystem::remove_all(*folder, ignored);
 }
 
 CONFMAN_DECL server::~server() = default;
 
-CONFMAN_DECL void server::accept(int descriptor, door::ticket ticket) {
+CONFMAN_DECL void server::accept(native_socket descriptor, door::ticket ticket) {
   std::shared_ptr<connection> client;
   try {
     client = std::make_shared<connection>(*this, std::move(ticket));
     connections_.emplace(client.get(), client);
   } catch (const std::bad_alloc&) {
-    (void)::close(descriptor);
+    detail::close_descriptor(descriptor);
     return;
   }
   client->begin(descriptor);
@@ -60,7 +53,7 @@ CONFMAN_DECL std::chrono::nanoseconds server::rest() {
   const clock::time_point now = clock::now();
   // The thread's clock costs a system call.
   if (ended_ || now - settled_at_ < std::chrono::milliseconds(1)) return {};
-  const std::chrono::nanoseconds use = thread_time();
+  const std::chrono::nanoseconds use = detail::processor_time_of_this_thread();
   const std::chrono::nanoseconds pause =
       share.settle(now - std::exchange(settled_at_, now), use - std::exchange(settled_use_, use),
                    source.state().revision());

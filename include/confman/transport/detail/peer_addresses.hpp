@@ -5,11 +5,11 @@
 #include <asio/ip/address.hpp>
 #include <optional>
 #include <string>
-#include <system_error>
 #include <utility>
 #include <vector>
 
 #include "confman/transport/address.hpp"
+#include "confman/transport/host_addresses.hpp"
 
 namespace confman::detail {
 
@@ -29,10 +29,9 @@ class peer_addresses {
   }
   // Takes the address from the peer's hello, on a connection from `from`. False: that adds nothing new.
   bool heard(const host_port& advertised, const asio::ip::address& from) {
-    std::error_code not_numeric;
-    const asio::ip::address ip = asio::ip::make_address(advertised.host, not_numeric);
+    const std::optional<asio::ip::address> ip = numeric_address(advertised.host);
     if (advertised.port == 0) return false;
-    const bool nowhere = !not_numeric && ip.is_unspecified();
+    const bool nowhere = ip && ip->is_unspecified();
     const host_port seen{from.to_string(), advertised.port};
     const std::vector<host_port> before = all();
     // It was where the list has it, and has moved on: maybe back to where it was before.

@@ -18,6 +18,7 @@
 #include "confman/error.hpp"
 #include "confman/transport/concepts.hpp"
 #include "confman/transport/detail/repeat_filter.hpp"
+#include "confman/transport/detail/socket_calls.hpp"
 #include "confman/transport/framing.hpp"
 #include "confman/transport/security.hpp"
 #include "confman/transport/tcp_options.hpp"
@@ -26,8 +27,6 @@ namespace confman::detail {
 
 class name_lookup;
 class tcp_session;
-
-using tcp_socket = asio::ip::tcp::socket;
 
 // Who owns whom: the engine owns this, the links and the acceptor; links and sessions own this; pending
 // operations own their link, session or engine. Nothing here owns any of those, so there is no cycle. Used on
@@ -94,24 +93,25 @@ class tcp_context : public std::enable_shared_from_this<tcp_context> {
   repeat_filter reported_{128};
 };
 
-// Options every connection gets; failures are of no consequence. The kernel's send queue is kept short: what
-// is in it can't be passed by anything more urgent.
-CONFMAN_DECL void tune_socket(tcp_socket& socket, std::chrono::milliseconds dead_peer_timeout);
-
-// Ends the connection, or the listening, also where a child that this process has forked keeps the
-// descriptor: closing alone would leave it open there. Call it before close().
-CONFMAN_DECL void end_for_children(tcp_socket::native_handle_type handle) noexcept;
-
-// For errors of the system that a person can mend: what to do, to follow the system's text. Else empty.
-[[nodiscard]] CONFMAN_DECL std::string advice(std::error_code error);
+// The system's text, and after it what to do, where a person can mend the error.
+[[nodiscard]] CONFMAN_DECL std::string with_advice(std::error_code error);
+// What to do about asio::error::address_in_use.
+[[nodiscard]] CONFMAN_DECL std::string port_is_taken();
 
 // Whether the certificate of a connection, if it has one, is that of the node which its hello names. `where`:
 // for the message. Errors: bad_certificate.
 [[nodiscard]] CONFMAN_DECL failure check_certified(const tls_identity* certified, const hello& theirs,
                                                    const std::string& where);
 
-// Of the other side; an IPv4 address as such, also where it has come to an IPv6 socket.
-[[nodiscard]] CONFMAN_DECL asio::ip::address remote_address(const tcp_socket& socket);
+// An IPv4 address as such, also where it has come to an IPv6 socket.
+[[nodiscard]] CONFMAN_DECL asio::ip::address unmapped(const asio::ip::address& address);
+
+// Of the other side.
+template <class Socket>
+[[nodiscard]] asio::ip::address remote_address(const Socket& socket) {
+  std::error_code ignored;
+  return unmapped(socket.remote_endpoint(ignored).address());
+}
 
 // "1.2.3.4:5", for messages.
 [[nodiscard]] CONFMAN_DECL std::string endpoint_text(const asio::ip::tcp::endpoint& endpoint);

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "confman/transport/detail/repeat_filter.hpp"
+#include "confman/transport/detail/socket_kinds.hpp"
 #include "confman/transport/detail/tcp_context.hpp"
 #include "confman/transport/stream.hpp"
 
@@ -42,12 +43,12 @@ class tcp_entrance : public std::enable_shared_from_this<tcp_entrance> {
   using member_handler = std::function<void(std::unique_ptr<stream>)>;
   // A socket that listens, until this is destroyed.
   struct gate {
-    gate(asio::ip::tcp::acceptor listening, const asio::ip::tcp& its_protocol)
+    gate(listening_socket listening, const asio::ip::tcp& its_protocol)
         : acceptor(std::move(listening)), protocol(its_protocol) {}
     ~gate() { close(); }
     CONFMAN_DECL void close() noexcept;
 
-    asio::ip::tcp::acceptor acceptor;  // doesn't block
+    listening_socket acceptor;  // doesn't block
     asio::ip::tcp protocol;
     bool armed = false;  // a handler will come for it
   };
@@ -68,17 +69,17 @@ class tcp_entrance : public std::enable_shared_from_this<tcp_entrance> {
   struct arrival;
   using arrival_ptr = std::shared_ptr<arrival>;
   struct arrival {
-    explicit arrival(tcp_socket accepted) : socket(std::move(accepted)) {}
+    explicit arrival(loose_socket accepted) : socket(std::move(accepted)) {}
     [[nodiscard]] std::string_view first() const noexcept { return {bytes.data(), size}; }
 
-    tcp_socket socket;             // until the first bytes are there
+    loose_socket socket;           // until the first bytes are there
     std::unique_ptr<stream> wire;  // from then on
     std::array<char, client_preamble.size()> bytes{};
     std::size_t size = 0;
     asio::ip::address from;
     clock::time_point since = clock::now();
     std::list<arrival_ptr>::iterator place;
-    std::string refusal;  // its bytes, while they are written
+    bool refused = false;
     bool gone = false;
   };
 
@@ -86,7 +87,7 @@ class tcp_entrance : public std::enable_shared_from_this<tcp_entrance> {
   void accept(gate& at);
   [[nodiscard]] bool may_go_on_accepting();
   void accept_after(gate& at, clock::duration pause);
-  void arrive(tcp_socket socket);
+  void arrive(loose_socket socket);
   void read_first(const arrival_ptr& a);
   void sort(const arrival_ptr& a);
   void wait_for_turn(const arrival_ptr& a);

@@ -50,8 +50,6 @@ class tcp_listener : public std::enable_shared_from_this<tcp_listener> {
   CONFMAN_DECL failure unreached(const asio::ip::address& local, bool for_long);
 
  private:
-  using acceptor = asio::ip::tcp::acceptor;
-
   struct own_loop {
     asio::io_context io{1};
     asio::executor_work_guard<asio::io_context::executor_type> work{io.get_executor()};

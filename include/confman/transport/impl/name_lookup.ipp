@@ -1,13 +1,7 @@
 #pragma once
 
-#include <netdb.h>
-#include <sys/socket.h>
-
 #include <algorithm>
-#include <asio/ip/tcp.hpp>
 #include <asio/post.hpp>
-#include <cerrno>
-#include <cstring>
 #include <exception>
 #include <new>
 #include <string_view>
@@ -15,8 +9,10 @@
 #include <thread>
 #include <utility>
 
+#include "confman/platform/remedies.hpp"
 #include "confman/transport/detail/name_lookup.hpp"
 #include "confman/transport/detail/quiet_thread.hpp"
+#include "confman/transport/detail/socket_calls.hpp"
 
 namespace confman::detail {
 
@@ -133,30 +129,14 @@ CONFMAN_DECL result<host_addresses> look_up_host(const std::string& host) {
     return failure(errc::bad_address,
                    "the system takes a number with a 0 in front for an octal one, as in '" + host +
                        "': write the address without such zeros");
-  addrinfo wanted{};
-  wanted.ai_family = AF_UNSPEC;
-  wanted.ai_socktype = SOCK_STREAM;
-  addrinfo* list = nullptr;
-  const int error = ::getaddrinfo(host.c_str(), nullptr, &wanted, &list);
-  if (error != 0) {
-    const bool of_system = error == EAI_SYSTEM;
-    const std::error_code code =
-        of_system ? std::error_code(errno, std::generic_category()) : make_error_code(errc::bad_address);
-    return failure(code, "the host name '" + host + "' can't be looked up (" +
-                             (of_system ? code.message() : std::string(::gai_strerror(error))) +
-                             "): is it right, and does a name server answer? See /etc/hosts and "
-                             "/etc/resolv.conf");
-  }
-  const std::unique_ptr<addrinfo, void (*)(addrinfo*)> owned(list, ::freeaddrinfo);
+  const result<host_addresses> all = ask_system_for(host);
+  if (!all)
+    return failure(all.error().code, "the host name '" + host + "' can't be looked up (" + all.error().what +
+                                         "): is it right, and does a name server answer? See " +
+                                         remedy.hosts_file + " and " + remedy.name_servers);
   host_addresses found;
-  for (const addrinfo* one = list; one; one = one->ai_next) {
-    asio::ip::tcp::endpoint endpoint;
-    if (one->ai_addrlen > endpoint.capacity()) continue;
-    std::memcpy(endpoint.data(), one->ai_addr, one->ai_addrlen);
-    endpoint.resize(one->ai_addrlen);
-    if (std::find(found.begin(), found.end(), endpoint.address()) == found.end())
-      found.push_back(endpoint.address());
-  }
+  for (const asio::ip::address& one : *all)
+    if (std::find(found.begin(), found.end(), one) == found.end()) found.push_back(one);
   return found;
 }
 

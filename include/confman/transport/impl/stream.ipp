@@ -1,14 +1,11 @@
 #pragma once
 
-#include <sys/socket.h>
-
 #include <algorithm>
 #include <asio/error.hpp>
 #include <asio/post.hpp>
 #include <asio/write.hpp>
 #include <cstring>
 
-#include "confman/transport/detail/new_socket.hpp"
 #include "confman/transport/stream.hpp"
 
 namespace confman::detail {
@@ -36,23 +33,10 @@ inline void drop_front(std::string& bytes, std::size_t size) {
     bytes.erase(0, size);
 }
 
-CONFMAN_DECL std::error_code stream::adopt(int descriptor, std::string_view first) {
-  sockaddr_storage local{};
-  socklen_t size = sizeof local;
-  (void)::getsockname(descriptor, reinterpret_cast<sockaddr*>(&local), &size);  // or assigning fails, too
-  const std::error_code error = give_descriptor(
-      socket_, local.ss_family == AF_INET6 ? asio::ip::tcp::v6() : asio::ip::tcp::v4(), descriptor);
+CONFMAN_DECL std::error_code stream::adopt(native_socket descriptor, std::string_view first) {
+  const std::error_code error = give_descriptor(socket_, protocol_of(descriptor), descriptor);
   received_ += first;
   return error;
-}
-
-CONFMAN_DECL std::error_code stream::move_to(const asio::any_io_executor& executor) {
-  socket_type there(executor);
-  std::error_code error;
-  const int descriptor = socket_.release(error);
-  if (error) return error;
-  socket_ = std::move(there);
-  return adopt(descriptor);
 }
 
 // --- the socket, which never blocks ---
@@ -165,7 +149,7 @@ CONFMAN_DECL void stream::shake_hands(open_handler done) {
 
 CONFMAN_DECL failure stream::ended_in_handshake(std::error_code error) const {
   return {error,
-          "it ended the connection during the TLS handshake (" + error.message() + ")" +
+          "it ended the connection during the TLS handshake (" + socket_error_text(error) + ")" +
               (heard_ ? "" : ": it is stopping, has too many connections, or its version knows no TLS")};
 }
 
@@ -374,7 +358,7 @@ CONFMAN_DECL void stream::close() noexcept {
 
 CONFMAN_DECL failure stream::explain(std::error_code error) const {
   if (broken_) return broken_;
-  return {error, error.message()};
+  return {error, socket_error_text(error)};
 }
 
 }  // namespace confman::detail

@@ -1,21 +1,13 @@
 #pragma once
 
-#include <algorithm>
-#include <asio/error.hpp>
 #include <asio/post.hpp>
-#include <cerrno>
 #include <utility>
 #include <vector>
 
+#include "confman/platform/remedies.hpp"
 #include "confman/transport/cluster_kind.hpp"
 #include "confman/transport/detail/name_lookup.hpp"
 #include "confman/transport/detail/tcp_context.hpp"
-
-#if defined(__unix__) || defined(__APPLE__)
-#include <netinet/in.h>
-#include <netinet/tcp.h>
-#include <sys/socket.h>
-#endif
 
 namespace confman::detail {
 
@@ -119,26 +111,6 @@ CONFMAN_DECL hello tcp_context::greeting(node_id to) const {
   return h;
 }
 
-// Where TCP_USER_TIMEOUT is set it decides alone when an idle connection is dead, too, and TCP_KEEPCNT counts
-// for nothing; elsewhere that many questions without an answer end it.
-inline void ask_for_life(tcp_socket::native_handle_type handle, std::chrono::milliseconds dead_peer_timeout) {
-#if defined(TCP_KEEPINTVL) && defined(TCP_KEEPCNT)
-  constexpr int questions = 5;
-  const auto pause = std::max<int>(
-      static_cast<int>(std::chrono::ceil<std::chrono::seconds>(dead_peer_timeout / questions).count()), 1);
-#if defined(TCP_KEEPIDLE)
-  (void)::setsockopt(handle, IPPROTO_TCP, TCP_KEEPIDLE, &pause, sizeof pause);
-#elif defined(TCP_KEEPALIVE)
-  (void)::setsockopt(handle, IPPROTO_TCP, TCP_KEEPALIVE, &pause, sizeof pause);
-#endif
-  (void)::setsockopt(handle, IPPROTO_TCP, TCP_KEEPINTVL, &pause, sizeof pause);
-  (void)::setsockopt(handle, IPPROTO_TCP, TCP_KEEPCNT, &questions, sizeof questions);
-#else
-  (void)handle;
-  (void)dead_peer_timeout;
-#endif
-}
-
 CONFMAN_DECL failure tcp_context::check(const hello& theirs, const hello_expectation& ours) const {
   failure wrong = check_hello(theirs, ours);
   if (wrong.code != errc::wrong_cluster) return wrong;
@@ -159,44 +131,13 @@ CONFMAN_DECL failure tcp_context::check(const hello& theirs, const hello_expecta
   return wrong;
 }
 
-CONFMAN_DECL void tune_socket(tcp_socket& socket, std::chrono::milliseconds dead_peer_timeout) {
-  std::error_code ignored;
-  socket.set_option(asio::ip::tcp::no_delay(true), ignored);
-  socket.set_option(asio::socket_base::keep_alive(true), ignored);
-  ask_for_life(socket.native_handle(), dead_peer_timeout);
-#if defined(TCP_NOTSENT_LOWAT)
-  // Bytes that aren't on their way yet; those that are don't count, so it costs no throughput on long links.
-  const int unsent = 256 * 1024;
-  (void)::setsockopt(socket.native_handle(), IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent, sizeof unsent);
-#else
-  socket.set_option(asio::socket_base::send_buffer_size(512 * 1024), ignored);
-#endif
-#if defined(TCP_USER_TIMEOUT)
-  // Without it a connection cut by a partition lives on for 15 minutes and retries ever more rarely, so that
-  // the peer stays away long after the network has healed.
-  const auto timeout = static_cast<unsigned>(dead_peer_timeout.count());
-  (void)::setsockopt(socket.native_handle(), IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout, sizeof timeout);
-#else
-  (void)dead_peer_timeout;
-#endif
+CONFMAN_DECL std::string with_advice(std::error_code error) {
+  return socket_error_text(error) + (out_of_sockets(error) ? std::string("; ") + remedy.more_files : "");
 }
 
-CONFMAN_DECL void end_for_children(tcp_socket::native_handle_type handle) noexcept {
-#if defined(__unix__) || defined(__APPLE__)
-  (void)::shutdown(handle, SHUT_RDWR);
-#else
-  (void)handle;
-#endif
-}
-
-CONFMAN_DECL std::string advice(std::error_code error) {
-  // Asio's category doesn't know these as conditions.
-  const bool of_system =
-      error.category() == asio::error::get_system_category() || error.category() == std::system_category();
-  if (of_system && (error.value() == EMFILE || error.value() == ENFILE))
-    return "; this process needs more files at a time than it may have: raise the limit (ulimit -n, or "
-           "LimitNOFILE of systemd)";
-  return {};
+CONFMAN_DECL std::string port_is_taken() {
+  return std::string("another process listens there; stop it (") + remedy.port_tool +
+         " shows which), or choose another port" + remedy.port_aside;
 }
 
 CONFMAN_DECL failure check_certified(const tls_identity* certified, const hello& theirs,
@@ -209,12 +150,9 @@ CONFMAN_DECL failure check_certified(const tls_identity* certified, const hello&
 }
 
 // Where [::] is listened at, IPv4 peers come as ::ffff:10.0.0.1, which nobody else calls them.
-CONFMAN_DECL asio::ip::address remote_address(const tcp_socket& socket) {
-  std::error_code ignored;
-  asio::ip::address from = socket.remote_endpoint(ignored).address();
-  if (from.is_v6() && from.to_v6().is_v4_mapped())
-    from = asio::ip::make_address_v4(asio::ip::v4_mapped, from.to_v6());
-  return from;
+CONFMAN_DECL asio::ip::address unmapped(const asio::ip::address& address) {
+  if (!address.is_v6() || !address.to_v6().is_v4_mapped()) return address;
+  return asio::ip::make_address_v4(asio::ip::v4_mapped, address.to_v6());
 }
 
 CONFMAN_DECL std::string endpoint_text(const asio::ip::tcp::endpoint& endpoint) {

@@ -7,8 +7,8 @@
 #include <asio/post.hpp>
 #include <utility>
 
+#include "confman/platform/remedies.hpp"
 #include "confman/transport/detail/name_lookup.hpp"
-#include "confman/transport/detail/new_socket.hpp"
 #include "confman/transport/detail/tcp_dial.hpp"
 #include "confman/wire/gather_buffer.hpp"
 
@@ -32,12 +32,10 @@ CONFMAN_DECL void tcp_dial::also(const host_port& address) {
 }
 
 CONFMAN_DECL void tcp_dial::begin(const host_port& address) {
-  std::error_code not_numeric;
-  const asio::ip::address ip = asio::ip::make_address(address.host, not_numeric);
-  if (not_numeric)
-    look_up(address);
+  if (const auto ip = numeric_address(address.host))
+    add({*ip, address.port}, address);
   else
-    add({ip, address.port}, address);
+    look_up(address);
 }
 
 CONFMAN_DECL void tcp_dial::stop() {
@@ -127,8 +125,8 @@ CONFMAN_DECL void tcp_dial::wait_for_names() {
     if (error || self->ended_ || !self->under_way_.empty()) return;
     self->to_.waits(
         {errc::timed_out, self->name(self->plan_.addresses.front()) +
-                              ": looking its host name up takes long; does the name server answer "
-                              "(/etc/resolv.conf)? An address in numbers needs none"});
+                              ": looking its host name up takes long; does the name server answer (" +
+                              remedy.name_servers + ")? An address in numbers needs none"});
   });
 }
 
@@ -142,11 +140,10 @@ CONFMAN_DECL void tcp_dial::try_next() {
   under_way_.push_back(c);
   limit(c, context_->options.connect_timeout);
   auto connected = [self = shared_from_this(), c](std::error_code error) { self->on_connect(c, error); };
-  if (std::error_code error = open_socket(c->wire.socket(), c->endpoint.protocol())) {
+  if (const std::error_code error = open_socket(c->wire.socket(), c->endpoint.protocol())) {
     asio::post(context_->executor, [connected, error] { connected(error); });
   } else {
-    // The port from which this calls may be one that a member of this machine is to listen at.
-    c->wire.socket().set_option(asio::socket_base::reuse_address(true), error);
+    prepare_call(c->wire.socket(), c->endpoint);
     c->wire.socket().async_connect(c->endpoint, std::move(connected));
   }
   timer_armed_ = false;
@@ -171,8 +168,7 @@ CONFMAN_DECL bool tcp_dial::has(const connection_ptr& c) const {
 
 CONFMAN_DECL void tcp_dial::on_connect(const connection_ptr& c, std::error_code error) {
   if (!has(c)) return;
-  if (error)
-    return fail(c, {error, "can't connect to " + name(c->address) + ": " + error.message() + advice(error)});
+  if (error) return fail(c, {error, "can't connect to " + name(c->address) + ": " + with_advice(error)});
   if (met_itself(c->wire.socket()))
     return fail(c, {asio::error::connection_refused,
                     "can't connect to " + name(c->address) + ": nobody listens there"});
@@ -246,7 +242,7 @@ CONFMAN_DECL void tcp_dial::on_read(const connection_ptr& c, std::error_code err
     return fail(c, {error, "no TLS with " + name(c->address) + ": " + c->wire.explain(error).what});
   if (error)
     return fail(c, {error, "the connection to " + name(c->address) +
-                               " ended before it was welcomed: " + error.message()});
+                               " ended before it was welcomed: " + socket_error_text(error)});
   c->reader.commit(size);
   frame f;
   if (c->reader.next(f)) return on_frame(c, f);

@@ -1,16 +1,11 @@
 #pragma once
 
-#include <sys/resource.h>
-#include <sys/socket.h>
-
 #include <algorithm>
 #include <asio/error.hpp>
 #include <asio/post.hpp>
-#include <cerrno>
 #include <cstdint>
 #include <utility>
 
-#include "confman/transport/detail/new_socket.hpp"
 #include "confman/transport/detail/tcp_entrance.hpp"
 #include "confman/wire/archive.hpp"
 
@@ -27,8 +22,8 @@ inline std::chrono::steady_clock::duration share_of_second(std::size_t parts) {
 // Whatever connects must leave the member descriptors for its log.
 inline std::size_t room_for_silent(const tcp_options& options) {
   std::size_t room = options.on_client ? options.max_silent : options.max_incoming;
-  if (rlimit files{}; ::getrlimit(RLIMIT_NOFILE, &files) == 0)
-    room = static_cast<std::size_t>(std::min<rlim_t>(room, files.rlim_cur / 4));
+  if (const auto files = descriptor_limit())
+    room = static_cast<std::size_t>(std::min<std::uint64_t>(room, *files / 4));
   return std::max<std::size_t>(room, 1);
 }
 
@@ -77,22 +72,13 @@ CONFMAN_DECL void tcp_entrance::await_connection(gate& at) {
   at.armed = true;
 }
 
-// Linux passes on the errors of a connection that has failed while it waited (accept(2)).
-inline bool nothing_to_accept(int error) noexcept {
-  constexpr std::array harmless{EAGAIN,    EINTR,  ECONNABORTED, ENETDOWN,   EPROTO,     ENOPROTOOPT,
-                                EHOSTDOWN, ENONET, EHOSTUNREACH, EOPNOTSUPP, ENETUNREACH};
-  return std::find(harmless.begin(), harmless.end(), error) != harmless.end();
-}
-
 CONFMAN_DECL void tcp_entrance::accept(gate& at) {
-  tcp_socket socket(executor_);
-  const int descriptor = ::accept4(at.acceptor.native_handle(), nullptr, nullptr, SOCK_CLOEXEC);
-  if (descriptor < 0 && nothing_to_accept(errno)) return await_connection(at);
-  if (const std::error_code error =
-          descriptor < 0 ? last_system_error() : give_descriptor(socket, at.protocol, descriptor)) {
+  loose_socket socket(executor_);
+  const std::error_code error = accept_into(socket, at.acceptor, at.protocol);
+  if (error == asio::error::would_block) return await_connection(at);
+  if (error) {
     accept_after(at, std::chrono::milliseconds(100));  // out of descriptors, say: this would spin
-    return report(
-        {error, "can't accept a connection: " + error.message() + advice(error) + ". It tries again"});
+    return report({error, "can't accept a connection: " + with_advice(error) + ". It tries again"});
   }
   if (may_go_on_accepting())
     await_connection(at);
@@ -122,7 +108,7 @@ CONFMAN_DECL void tcp_entrance::accept_after(gate& at, clock::duration pause) {
   at.armed = true;
 }
 
-CONFMAN_DECL void tcp_entrance::arrive(tcp_socket socket) {
+CONFMAN_DECL void tcp_entrance::arrive(loose_socket socket) {
   std::error_code error;
   socket.non_blocking(true, error);
   if (error) return;
@@ -158,9 +144,10 @@ CONFMAN_DECL void tcp_entrance::sort(const arrival_ptr& a) {
   const tcp_options& options = context_->options;
   const bool client = a->first() == client_preamble;
   const bool served = client && options.on_client;
-  if (!served) a->wire = std::make_unique<stream>(executor_);  // while the descriptor has an owner
+  // While the descriptor has an owner.
+  if (!served) a->wire = std::make_unique<stream>(executor_, context_->executor);
   std::error_code error;
-  const int descriptor = a->socket.release(error);
+  const native_socket descriptor = a->socket.release(error);
   if (error) return drop(a);
   if (served) {
     forget(a);
@@ -262,7 +249,7 @@ CONFMAN_DECL void tcp_entrance::open(const arrival_ptr& a) {
 CONFMAN_DECL void tcp_entrance::hand_over(const arrival_ptr& a) {
   if (context_->handed_over >= context_->options.max_incoming)
     return crowd_out(a, "this member hasn't got to those before it");
-  if (a->wire->move_to(context_->executor)) return drop(a);
+  if (a->wire->move_on()) return drop(a);
   forget(a);
   ++context_->handed_over;
   try {
@@ -283,15 +270,13 @@ CONFMAN_DECL void tcp_entrance::refuse(const arrival_ptr& a, const failure& why)
   const failure told(why.code, "node " + std::to_string(context_->options.self.value()) +
                                    " refused a connection from " + a->from.to_string() + ": " + why.what);
   report(told);
-  const auto finish = [self = shared_from_this(), a](std::error_code error) {
-    if (a->gone || error) return self->drop(a);
-    a->wire->async_finish([self, a](std::error_code) { self->drop(a); });
-  };
-  if (!a->wire->writable()) return finish({});  // TLS has said why
-  gather_buffer frame;
-  append_refusal_frame(why, frame);
-  a->refusal = frame.str();
-  a->wire->async_write(asio::buffer(a->refusal), finish);
+  a->refused = true;
+  if (a->wire->writable()) {  // or TLS has said why
+    gather_buffer frame;
+    append_refusal_frame(why, frame);
+    a->wire->set_last_words(frame.str());
+  }
+  a->wire->async_finish([self = shared_from_this(), a](std::error_code) { self->drop(a); });
 }
 
 CONFMAN_DECL void tcp_entrance::crowd_out(const arrival_ptr& a, const std::string& because) {
@@ -325,8 +310,7 @@ CONFMAN_DECL void tcp_entrance::watch_deadlines() {
     const clock::time_point too_old = clock::now() - self->context_->options.hello_timeout;
     while (!self->all_.empty() && self->all_.front()->since <= too_old) {
       const arrival_ptr late = self->all_.front();
-      const bool refused = late->wire && (!late->refusal.empty() || !late->wire->writable());
-      if (!refused) self->context_->count_refusal(errc::timed_out);
+      if (!late->refused) self->context_->count_refusal(errc::timed_out);
       self->drop(late);
     }
     self->watch_deadlines();

@@ -9,7 +9,6 @@
 #include <variant>
 
 #include "confman/transport/detail/name_lookup.hpp"
-#include "confman/transport/detail/new_socket.hpp"
 #include "confman/transport/detail/sign_of_life.hpp"
 #include "confman/transport/detail/tcp_link.hpp"
 #include "confman/wire/message_codec.hpp"
@@ -130,15 +129,14 @@ CONFMAN_DECL asio::ip::address tcp_link::local_address() const {
 
 CONFMAN_DECL std::optional<asio::ip::address> tcp_link::way_out(const asio::ip::tcp::endpoint& here) const {
   for (const host_port& place : addresses_.all()) {
-    std::error_code error;
-    host_addresses known{asio::ip::make_address(place.host, error)};
-    if (error) known = context_->names->last_good(place.host);
+    const auto numeric = numeric_address(place.host);
+    const host_addresses known = numeric ? host_addresses{*numeric} : context_->names->last_good(place.host);
     for (const asio::ip::address& ip : known) {
       if (ip == here.address()) continue;
       // Connecting a datagram socket only looks the way up (udp(7)).
       asio::ip::udp::socket way(context_->executor);
       const asio::ip::udp::endpoint there(ip, place.port);
-      error = open_socket(way, there.protocol());
+      std::error_code error = open_socket(way, there.protocol());
       if (!error) way.connect(there, error);
       if (error) continue;
       const asio::ip::udp::endpoint local = way.local_endpoint(error);

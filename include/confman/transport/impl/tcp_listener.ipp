@@ -3,18 +3,17 @@
 #include <algorithm>
 #include <asio/error.hpp>
 #include <asio/ip/address.hpp>
-#include <asio/ip/v6_only.hpp>
 #include <asio/post.hpp>
-#include <cerrno>
 #include <chrono>
 #include <new>
 #include <optional>
 #include <thread>
 #include <utility>
 
+#include "confman/platform/remedies.hpp"
 #include "confman/transport/detail/name_lookup.hpp"
-#include "confman/transport/detail/new_socket.hpp"
 #include "confman/transport/detail/quiet_thread.hpp"
+#include "confman/transport/detail/socket_kinds.hpp"
 #include "confman/transport/detail/tcp_listener.hpp"
 
 namespace confman::detail {
@@ -62,8 +61,7 @@ CONFMAN_DECL failure tcp_listener::make_entrance() try {
   entrance_ = std::move(entrance);
   return {};
 } catch (const std::system_error& error) {
-  return {error.code(), "can't start the thread that accepts connections: " + error.code().message() +
-                            advice(error.code())};
+  return {error.code(), "can't start the thread that accepts connections: " + with_advice(error.code())};
 }
 
 CONFMAN_DECL failure tcp_listener::begin() {
@@ -72,9 +70,7 @@ CONFMAN_DECL failure tcp_listener::begin() {
   if (!address) return address.error();
   wanted_ = *address;
   context_->advertised = options.advertise.empty() ? options.listen : options.advertise;
-  std::error_code not_numeric;
-  const asio::ip::address ip = asio::ip::make_address(wanted_.host, not_numeric);
-  if (!not_numeric) return open_at({ip, wanted_.port});
+  if (const auto ip = numeric_address(wanted_.host)) return open_at({*ip, wanted_.port});
   const std::optional<result<host_addresses>> found =
       context_->names->ask_briefly(wanted_.host, own_name_patience);
   if (found && *found) return open_any(**found);
@@ -101,15 +97,8 @@ CONFMAN_DECL failure tcp_listener::open_any(const host_addresses& found) {
 
 CONFMAN_DECL failure tcp_listener::open_at(const asio::ip::tcp::endpoint& endpoint) {
   const std::string where = "listen address " + endpoint_text(endpoint) + ": ";
-  acceptor place(entrance_->executor());
-  std::error_code error = open_socket(place, endpoint.protocol());
-  if (!error) place.non_blocking(true, error);
-  if (!error) place.set_option(asio::socket_base::reuse_address(true), error);
-  // [::] stands for every address of this machine, whatever the system's default is (ipv6(7), bindv6only).
-  if (!error && endpoint.address().is_v6() && endpoint.address().is_unspecified())
-    place.set_option(asio::ip::v6_only(false), error);
-  if (!error) place.bind(endpoint, error);
-  if (!error) place.listen(asio::socket_base::max_listen_connections, error);
+  listening_socket place(entrance_->executor());
+  std::error_code error = listen_at(place, endpoint);
   if (!error) {
     const auto bound = place.local_endpoint(error);
     wanted_.port = bound.port();
@@ -119,18 +108,15 @@ CONFMAN_DECL failure tcp_listener::open_at(const asio::ip::tcp::endpoint& endpoi
     if (started_) open_entrance();
     return {};
   }
-  if (error == asio::error::address_in_use)
-    return {errc::address_in_use, where +
-                                      "another process listens there; stop it (ss -ltnp shows which), or "
-                                      "choose another port"};
-  if (error == std::error_code(EADDRNOTAVAIL, asio::error::get_system_category()))
+  if (error == asio::error::address_in_use) return {errc::address_in_use, where + port_is_taken()};
+  if (foreign_address(error))
     return {errc::bad_address,
             where +
                 "no interface of this machine has it; where peers reach it by another address, set "
                 "options.listen to 0.0.0.0 and the port"};
   if (error == asio::error::access_denied)
     return {errc::bad_address, where + "permission denied; choose a port from 1024 up"};
-  return {error, where + error.message() + advice(error)};
+  return {error, where + with_advice(error)};
 }
 
 CONFMAN_DECL void tcp_listener::start(tcp_entrance::member_handler accepted) {
@@ -185,11 +171,10 @@ CONFMAN_DECL void tcp_listener::look_up_later(const failure& why) {
 }
 
 CONFMAN_DECL std::optional<asio::ip::address> tcp_listener::only_loopback() const {
-  std::error_code not_numeric;
-  (void)asio::ip::make_address(wanted_.host, not_numeric);
   // An operator who writes localhost, or tells peers another address, wants no port open to other machines:
   // there may be a tunnel before it.
-  if (!not_numeric || !own_name() || wanted_.host == "localhost" || places_.size() != 1) return std::nullopt;
+  if (numeric_address(wanted_.host) || !own_name() || wanted_.host == "localhost" || places_.size() != 1)
+    return std::nullopt;
   const asio::ip::address here = places_.front().address();
   return here.is_loopback() ? std::optional(here) : std::nullopt;
 }
@@ -202,8 +187,8 @@ CONFMAN_DECL failure tcp_listener::unreached(const asio::ip::address& local, boo
             "no member has reached " + who + " yet: its own name '" + wanted_.host + "' stands for " +
                 here->to_string() + " on this machine, where no other machine gets to. " +
                 (also ? "It listens at " + endpoint_text({local, wanted_.port}) + " as well now. " : "") +
-                "Correct the name's line in /etc/hosts, or set options.listen to 0.0.0.0:" +
-                std::to_string(wanted_.port)};
+                "Correct the name's line in " + remedy.hosts_file +
+                ", or set options.listen to 0.0.0.0:" + std::to_string(wanted_.port)};
   }
   if (!for_long || places_.empty()) return {};
   return {errc::bad_address, who + " reaches others, but nobody reaches it: it listens at " +
