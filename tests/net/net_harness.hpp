@@ -4,9 +4,12 @@
 // Before Asio: see config_map.hpp.
 #include "confman/config.hpp"
 
+#if !defined(_WIN32)
 #include <fcntl.h>
 #include <sys/file.h>
+#include <sys/wait.h>
 #include <unistd.h>
+#endif
 
 #include <algorithm>
 #include <asio/executor_work_guard.hpp>
@@ -22,13 +25,16 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <random>
 #include <string>
 #include <thread>
 #include <utility>
 #include <vector>
 
 #include "confman/confman.hpp"
+#include "confman/platform/path.hpp"
 #include "confman/storage/memory_storage.hpp"
+#include "confman/transport/detail/socket_kinds.hpp"
 #include "confman/transport/loopback_transport.hpp"
 
 // What the thread sanitizer can't follow is left out there: exceptions that go from one thread to another
@@ -69,6 +75,18 @@ using memory_map = basic_config_map<loopback_transport, memory_storage>;
 // again.
 class own_ports {
  public:
+#if defined(_WIN32)
+  // A socket at the port before them is the lock. Under Wine, Linux's tests take theirs from 10000 up.
+  own_ports() {
+    for (first_ = 32001 - count; first_ > 20000; first_ -= count + 1) {
+      const auto before = static_cast<std::uint16_t>(first_ - 1);
+      std::error_code taken = detail::listen_at(lock_, {asio::ip::address_v4::loopback(), before});
+      if (!taken) return;
+      lock_.close(taken);
+    }
+    std::abort();
+  }
+#else
   own_ports() {
     unsigned first_outgoing = 32768;
     std::ifstream("/proc/sys/net/ipv4/ip_local_port_range") >> first_outgoing;
@@ -81,12 +99,19 @@ class own_ports {
     }
     std::abort();
   }
-  std::uint16_t next() noexcept { return static_cast<std::uint16_t>(first_ + next_++ % count); }
+#endif
+  std::uint16_t next() noexcept {
+    return static_cast<std::uint16_t>(first_ + next_++ % count);
+  }
 
  private:
   static constexpr unsigned count = 400;
   unsigned first_ = 0;
   std::atomic<unsigned> next_{0};
+#if defined(_WIN32)
+  asio::io_context io_;
+  detail::listening_socket lock_{io_.get_executor()};
+#endif
 };
 
 // Ports of loopback that were free a moment ago, all different.
@@ -108,13 +133,23 @@ inline std::vector<std::uint16_t> free_ports(std::size_t count) {
   return ports;
 }
 
+// The next connection of `place`, which blocks, for stream::adopt(). Windows ties one that Asio has accepted
+// to that acceptor's io_context.
+inline native_socket accept_untied(asio::ip::tcp::acceptor& place) {
+  std::error_code error;
+  const native_socket descriptor = detail::accept_descriptor(place.native_handle(), error);
+  if (error) throw std::system_error(error);
+  return descriptor;
+}
+
 // A directory that is removed with this object.
 class temporary_directory {
  public:
   temporary_directory() {
-    std::string name = (std::filesystem::temp_directory_path() / "confman-test-XXXXXX").string();
-    if (!::mkdtemp(name.data())) std::abort();
-    path_ = name;
+    std::random_device random;
+    do path_ = std::filesystem::temp_directory_path() / ("confman-test-" + std::to_string(random()));
+    while (!std::filesystem::create_directory(path_));
+    std::filesystem::permissions(path_, std::filesystem::perms::owner_all);
   }
   temporary_directory(const temporary_directory&) = delete;
   temporary_directory& operator=(const temporary_directory&) = delete;
@@ -122,8 +157,8 @@ class temporary_directory {
     std::error_code ignored;
     std::filesystem::remove_all(path_, ignored);
   }
-  [[nodiscard]] std::string path() const { return path_.string(); }
-  [[nodiscard]] std::string operator/(const std::string& name) const { return (path_ / name).string(); }
+  [[nodiscard]] std::string path() const { return detail::from_path(path_); }
+  [[nodiscard]] std::string operator/(const std::string& name) const { return path() + "/" + name; }
 
  private:
   std::filesystem::path path_;
@@ -132,10 +167,12 @@ class temporary_directory {
 // Every file below a directory with its content: equal before and after means that nothing was changed.
 inline std::map<std::string, std::string> image_of(const std::string& directory) {
   std::map<std::string, std::string> image;
-  if (!std::filesystem::exists(directory)) return image;
+  const std::filesystem::path top = *detail::to_path(directory);
+  if (!std::filesystem::exists(top)) return image;
   image["."] = "exists";
-  for (const auto& entry : std::filesystem::recursive_directory_iterator(directory)) {
-    const std::string name = std::filesystem::relative(entry.path(), directory).string();
+  for (const auto& entry : std::filesystem::recursive_directory_iterator(top)) {
+    std::string name = detail::from_path(entry.path().lexically_relative(top));
+    std::replace(name.begin(), name.end(), '\\', '/');
     if (entry.is_directory()) {
       image[name] = "<directory>";
       continue;
@@ -317,6 +354,7 @@ class tcp_cluster {
   std::vector<std::unique_ptr<config_map>> maps_;
 };
 
+#if !defined(_WIN32)
 // fork(), when all other threads sleep. The address sanitizer's allocator, unlike the C library's, stays
 // locked for ever in a child if another thread was inside it.
 inline pid_t fork_when_quiet() {
@@ -335,5 +373,6 @@ inline pid_t fork_when_quiet() {
 #endif
   return ::fork();
 }
+#endif
 
 }  // namespace confman::testing
