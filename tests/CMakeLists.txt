@@ -79,7 +79,7 @@ confman_batches(confman_unit
   "unit/runtime_[a-f]*.cpp unit/runtime_group*.cpp" "unit/runtime_[h-z]*.cpp"
   "unit/map_[bcfh]*.cpp unit/map_reclaimer*.cpp unit/map_tra*.cpp"
   "unit/map_l*.cpp unit/map_s[en]*.cpp unit/map_tri*.cpp" "unit/map_rev*.cpp unit/map_th*.cpp unit/map_u*.cpp"
-  "unit/setting_[fsvw]*.cpp" "unit/clock_*.cpp unit/error_*.cpp unit/wire_[a-l]*.cpp"
+  "unit/setting_[fsvw]*.cpp" "unit/clock_*.cpp unit/error_*.cpp unit/wire_[a-ln]*.cpp"
   "unit/metrics_*.cpp unit/service_*.cpp")
 # Without optimisation their loops take longer than optimising them does.
 set_source_files_properties(unit/core_churn.cpp unit/core_joint_change.cpp unit/core_quorum_exhaustive.cpp
@@ -92,7 +92,7 @@ confman_batches(confman_storage "storage/snapshot_*.cpp" "storage/log_[a-c]*.cpp
                 "storage/conformance_*.cpp" "storage/[np]*.cpp storage/spare_*.cpp")
 if(CONFMAN_SIM)
   confman_suite(confman_sim sim 900)
-  confman_batches(confman_sim "sim/oracle_*_test.cpp sim/damage_test.cpp"
+  confman_batches(confman_sim "sim/oracle_*_test.cpp sim/damage_test.cpp" "sim/report.cpp sim/workers.cpp"
                   "sim/disk_test.cpp sim/network_test.cpp sim/memory_test.cpp"
                   "sim/disk_wait_test.cpp sim/fence_test.cpp sim/last_words_test.cpp"
                   "sim/operator_test.cpp sim/[pr]*_test.cpp sim/s[ht]*_test.cpp sim/[tu]*_test.cpp")
@@ -201,14 +201,17 @@ confman_own_target(confman_scripts)
 add_test(NAME confman_scripts COMMAND confman_scripts "${CMAKE_CURRENT_SOURCE_DIR}/scripts/quorum"
                                       "${CMAKE_CURRENT_SOURCE_DIR}/scripts/confchange")
 
-# The search of all states of small clusters; tests/exhaustive.sh runs it further.
-file(GLOB exhaustive_sources CONFIGURE_DEPENDS exhaustive/*.cpp)
-add_executable(confman_exhaustive ${exhaustive_sources})
-target_include_directories(confman_exhaustive PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}")
-target_link_libraries(confman_exhaustive PRIVATE confman::confman)
-confman_batches(confman_exhaustive "exhaustive/[c-h]*.cpp exhaustive/node.cpp exhaustive/scopes.cpp")
-confman_own_target(confman_exhaustive)
-add_test(NAME confman_exhaustive COMMAND confman_exhaustive --smoke)
+# The search of all states of small clusters; tests/exhaustive.sh runs it further. It tries the core alone,
+# which is the same everywhere, and needs Linux for its tables.
+if(LINUX)
+  file(GLOB exhaustive_sources CONFIGURE_DEPENDS exhaustive/*.cpp)
+  add_executable(confman_exhaustive ${exhaustive_sources})
+  target_include_directories(confman_exhaustive PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}")
+  target_link_libraries(confman_exhaustive PRIVATE confman::confman)
+  confman_batches(confman_exhaustive "exhaustive/[c-h]*.cpp exhaustive/node.cpp exhaustive/scopes.cpp")
+  confman_own_target(confman_exhaustive)
+  add_test(NAME confman_exhaustive COMMAND confman_exhaustive --smoke)
+endif()
 
 # Upgrades to a later format: headers alone, with one format more than the library has (core/format.hpp).
 confman_suite(confman_formats formats 300)

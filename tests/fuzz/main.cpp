@@ -42,7 +42,7 @@ void on_abort(int) {
 }
 
 void replay(const fuzz::target& t, const std::filesystem::path& path) {
-  std::snprintf(running, sizeof running, "%s %s", t.name, path.c_str());
+  std::snprintf(running, sizeof running, "%s %s", t.name, path.string().c_str());
   std::ifstream file(path, std::ios::binary);
   const std::string bytes((std::istreambuf_iterator<char>(file)), std::istreambuf_iterator<char>());
   t.run(bytes);

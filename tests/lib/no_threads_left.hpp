@@ -3,9 +3,14 @@
 
 #include <doctest/doctest.h>
 
-#include <pthread.h>
-
 #include <cstddef>
+#include <cstdlib>
+
+// Only glibc lets a test do this: musl cuts the size down to 8 MiB, and the others have no such default.
+#if defined(__GLIBC__)
+#define CONFMAN_TESTS_LIMIT_THREADS 1
+
+#include <pthread.h>
 
 namespace confman_test {
 
@@ -28,3 +33,5 @@ class no_threads_left {
 };
 
 }  // namespace confman_test
+
+#endif

@@ -216,6 +216,9 @@ TEST_CASE("readers: the invariants hold in small worlds with faults of all kinds
     } catch (const broken& found) {
       FAIL_CHECK(fmt::format("seed {} at {} us: {}", seed, one.seen().now(), found.what()));
     }
+    // These lines are the same on every platform.
+    if (from_environment("CONFMAN_READERS_DIGEST", 0) != 0)
+      fmt::print("seed {}: {} events until {} us\n", seed, one.seen().events(), one.seen().now());
     for (const auto& [what, times] : one.seen().met) met[what] += times;
   }
   if (seeds < 100) return;

@@ -2,8 +2,6 @@
 #include "confman/sim/last_words.hpp"
 
 #include <doctest/doctest.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
 #include <csignal>
 #include <cstdlib>
@@ -12,27 +10,18 @@
 #include <system_error>
 
 #include "confman/sim/seeds.hpp"
+#include "lib/effort.hpp"
+#include "lib/in_child.hpp"
 
 namespace {
 
 using namespace confman::sim;
-
-struct ended {
-  std::string printed;
-  int status = -1;  // as exit() was given it
-  [[nodiscard]] bool says(const char* words) const { return printed.find(words) != std::string::npos; }
-};
+using confman_test::ended;
 
 // Runs seeds in a process of its own, with an application that does this when it begins.
 template <class Begin>
 ended run(seed_range seeds, Begin begin) {
-  int ends[2];
-  REQUIRE(pipe(ends) == 0);
-  std::fflush(stdout);
-  const pid_t child = fork();
-  REQUIRE(child >= 0);
-  if (child == 0) {
-    dup2(ends[1], STDOUT_FILENO);
+  return confman_test::in_child([&] {
     const auto make = [&](scenario&) {
       application_suite suite;
       suite.start = [&](application_host& host) {
@@ -41,19 +30,8 @@ ended run(seed_range seeds, Begin begin) {
       };
       return suite;
     };
-    const bool good = run_seeds(seeds, make, "my_program --mine");
-    std::_Exit(good ? 0 : 3);
-  }
-  close(ends[1]);
-  ended all;
-  char some[4096];
-  for (ssize_t n = 0; (n = read(ends[0], some, sizeof(some))) > 0;)
-    all.printed.append(some, static_cast<std::size_t>(n));
-  close(ends[0]);
-  int status = 0;
-  REQUIRE(waitpid(child, &status, 0) == child);
-  if (WIFEXITED(status)) all.status = WEXITSTATUS(status);
-  return all;
+    return run_seeds(seeds, make, "my_program --mine") ? 0 : 4;
+  });
 }
 
 seed_range only(std::uint64_t seed) {
@@ -75,6 +53,17 @@ TEST_CASE("an application that aborts names the seed and how to see it again") {
   CHECK(end.says("shrink: my_program --mine --shrink 7\n"));
 }
 
+TEST_CASE("so does one that follows a wild pointer" * doctest::skip(confman_test::every_nth != 1)) {
+  const ended end = run(only(7), [](application_host&) {
+    volatile int* volatile nowhere = nullptr;
+    *nowhere = 1;  // NOLINT(clang-analyzer-core.NullDereference): on purpose
+  });
+  CAPTURE(end.printed);
+  CHECK(end.status == 1);
+  CHECK(end.says("\nseed 7: Segmentation fault\nreplay: my_program --mine --seeds 1 --first 7 --trace\n"));
+}
+
+#if !defined(_WIN32)  // no signal stands for the minute there; shrink_test.cpp has a shorter limit
 TEST_CASE("so does one that finds no end") {
   const ended end = run(only(7), [](application_host&) { std::raise(SIGVTALRM); });
   CAPTURE(end.printed);
@@ -82,6 +71,7 @@ TEST_CASE("so does one that finds no end") {
   CHECK(end.says("\nseed 7: no end after "));
   CHECK(end.says("replay: my_program --mine --seeds 1 --first 7 --trace\n"));
 }
+#endif
 
 TEST_CASE("an application that isn't the same twice is found (23)") {
   int worlds = 0;
@@ -92,17 +82,17 @@ TEST_CASE("an application that isn't the same twice is found (23)") {
   };
   const ended end = run(only(50), begin);
   CAPTURE(end.printed);
-  CHECK(end.status == 3);
+  CHECK(end.status == 4);
   CHECK(end.says("\nseed 50: invariant 23 (determinism): two runs of it differ"));
   CHECK(end.says("replay: my_program --mine --seeds 1 --first 50 --trace\n"));
 }
 
 TEST_CASE("who handled the signals before does so afterwards") {
   static int heard = 0;
-  const auto before = std::signal(SIGVTALRM, [](int) { ++heard; });
+  const auto before = std::signal(SIGFPE, [](int) { ++heard; });
   CHECK(run_seeds(
       only(3), [](scenario&) { return application_suite{}; }, "my_program"));
-  std::raise(SIGVTALRM);
+  std::raise(SIGFPE);
   CHECK(heard == 1);
-  std::signal(SIGVTALRM, before);
+  std::signal(SIGFPE, before);
 }

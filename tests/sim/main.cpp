@@ -1,18 +1,10 @@
 // Runs seeds of the simulated world over several processes. tests/sim.sh is its front.
-#include <malloc.h>
-#include <poll.h>
-#include <sys/mman.h>
-#include <sys/wait.h>
-#include <unistd.h>
-
-#include <chrono>
+#include <algorithm>
 #include <cinttypes>
-#include <csignal>
 #include <cstdio>
 #include <cstdlib>
 #include <ctime>
 #include <filesystem>
-#include <new>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -21,12 +13,14 @@
 #include <doctest/doctest.h>
 
 #include "confman/sim/last_words.hpp"
+#include "confman/sim/partition_world.hpp"
 #include "confman/sim/script.hpp"
 #include "confman/sim/shrink.hpp"
 #include "confman/sim/world.hpp"
 #include "lib/effort.hpp"
 #include "marks.hpp"
 #include "report.hpp"
+#include "workers.hpp"
 #if defined(CONFMAN_SIM_HISTORIES)
 #include "history_file.hpp"
 #endif
@@ -48,6 +42,7 @@ struct settings {
   bool keep_going = false;
   bool marks = false;
   bool shrink = false;
+  bool digest = false;
   std::string script;   // a file
   std::string history;  // a file
 };
@@ -158,12 +153,30 @@ bool run_recorded(const settings& options) {
 #endif
 }
 
-[[noreturn]] void run_share(unsigned share, const settings& options, report::share& result) {
+// A line for each seed, of its world and of its partitioned world: the same on every platform.
+bool print_digests(const settings& options) {
+  namespace partitions = confman::sim::partitions;
+  bool good = true;
+  for (std::uint64_t seed = options.first; seed - options.first < options.seeds; ++seed) {
+    std::printf("seed %" PRIu64 ": ", seed);
+    try {
+      const outcome end = world(scenario::draw(seed)).run();
+      std::printf("%016" PRIx64 " of %" PRIu64 " records", end.trace_hash, end.trace_count);
+    } catch (const confman::sim::violation& v) {
+      good = false;
+      std::printf("FAILED: %s", v.what());
+    }
+    const partitions::run_result end = partitions::run(partitions::draw_plan(seed));
+    std::printf("; partitioned %016" PRIx64 " of %zu calls\n", end.digest, end.calls.size());
+    if (end.broken) good = false, std::printf("FAILED: %s\n", end.broken->what());
+    std::fflush(stdout);
+  }
+  return good;
+}
+
+bool run_share(unsigned share, const settings& options, report::share& result) {
   last_words words(replay_of);
   marks::reset();
-  // One world after the other takes and frees the same memory: it isn't given back in between.
-  mallopt(M_TRIM_THRESHOLD, 1 << 30);
-  mallopt(M_MMAP_THRESHOLD, 1 << 28);
   bool good = true;
   for (std::uint64_t i = share; i < options.seeds && (good || options.keep_going); i += options.jobs) {
     if (!run_seed(options.first + i, options, words, result.counts)) {
@@ -174,67 +187,20 @@ bool run_recorded(const settings& options) {
     marks::copy_to(result.marks);
     result.processor_seconds = static_cast<double>(std::clock()) / CLOCKS_PER_SEC;
   }
-  std::fflush(stdout);
-  std::_Exit(good ? 0 : 1);
-}
-
-double now_seconds() {
-  return std::chrono::duration<double>(std::chrono::steady_clock::now().time_since_epoch()).count();
-}
-
-// Waits for the processes; with a failure in one the others are ended, unless they are to go on.
-bool wait_for(std::vector<pid_t>& children, const settings& options, const report::share* shares,
-              double begin) {
-  bool good = true;
-  double next_word = begin + 30;
-  for (std::size_t left = children.size(); left != 0;) {
-    int status = 0;
-    const pid_t ended = waitpid(-1, &status, WNOHANG);
-    if (ended == 0) {
-      poll(nullptr, 0, 20);
-      if (now_seconds() < next_word) continue;
-      next_word += 30;
-      report::progress(shares, children.size(), options.seeds, now_seconds() - begin);
-      continue;
-    }
-    if (ended < 0) break;
-    --left;
-    for (pid_t& child : children)
-      if (child == ended) child = 0;
-    if (WIFEXITED(status) && WEXITSTATUS(status) == 0) continue;
-    good = false;
-    if (WIFSIGNALED(status)) std::printf("a process was ended by signal %d\n", WTERMSIG(status));
-    if (!options.keep_going)
-      for (const pid_t child : children)
-        if (child != 0) kill(child, SIGKILL);
-  }
   return good;
 }
 
-bool run_all(const settings& options) {
-  const std::size_t bytes = sizeof(report::share) * options.jobs;
-  void* const shared = mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-  if (shared == MAP_FAILED) {
-    std::perror("mmap");
-    return false;
-  }
-  auto* const shares = static_cast<report::share*>(shared);
-  for (unsigned i = 0; i < options.jobs; ++i) ::new (shares + i) report::share();
-  const double begin = now_seconds();
-  std::vector<pid_t> children;
-  std::fflush(stdout);
-  for (unsigned i = 0; i < options.jobs; ++i) {
-    const pid_t child = fork();
-    if (child == 0) run_share(i, options, shares[i]);
-    if (child < 0) std::perror("fork");
-    if (child > 0) children.push_back(child);
-  }
-  bool good = children.size() == options.jobs && wait_for(children, options, shares, begin);
-  const report::share all = report::sum(shares, options.jobs);
+bool run_all(settings options) {
+  options.jobs =
+      static_cast<unsigned>(std::clamp<std::uint64_t>(options.seeds, 1, workers::count(options.jobs)));
+  std::vector<report::share> shares(options.jobs);
+  const auto work = [&](unsigned share, report::share& result) { return run_share(share, options, result); };
+  const double begin = workers::now_seconds();
+  bool good = workers::run({options.seeds, options.keep_going, work}, shares);
+  const report::share all = report::sum(shares.data(), shares.size());
   good = marks::covered(all.marks, good ? all.seeds : 0, options.marks) && good;
-  const bool covered = report::summary(shares, options.jobs, options.first, now_seconds() - begin, good);
-  munmap(shared, bytes);
-  return good && covered;
+  const double seconds = workers::now_seconds() - begin;
+  return report::summary(shares.data(), shares.size(), options.first, seconds, good) && good;
 }
 
 [[noreturn]] void usage(const char* name) {
@@ -242,8 +208,8 @@ bool run_all(const settings& options) {
       stderr,
       "usage: %s [--seeds N] [--first S] [--jobs J] [--verbose] [--trace] [--check-determinism] "
       "[--keep-going] [--marks] [--ruin]\n       %s --script FILE [--trace]\n       %s --shrink SEED\n"
-      "       %s --history FILE [--first S]\n",
-      name, name, name, name);
+      "       %s --history FILE [--first S]\n       %s --digest [--seeds N] [--first S]\n",
+      name, name, name, name, name);
   std::exit(2);
 }
 
@@ -280,14 +246,13 @@ settings parse(int argc, char** argv) {
       ruin_all = true;
     else if (name == "--keep-going")
       options.keep_going = true;
+    else if (name == "--digest")
+      options.digest = true;
     else if (name == "--marks")
       options.marks = true;
     else
       usage(argv[0]);
   }
-  if (options.jobs == 0) options.jobs = static_cast<unsigned>(std::max(1L, sysconf(_SC_NPROCESSORS_ONLN)));
-  if (options.jobs > options.seeds)
-    options.jobs = static_cast<unsigned>(std::max<std::uint64_t>(1, options.seeds));
   return options;
 }
 
@@ -302,6 +267,6 @@ int main(int argc, char** argv) {
   if (options.shrink) return shrink_seed(options.first) ? 0 : 1;
   if (!options.history.empty()) return run_recorded(options) ? 0 : 1;
   if (!options.script.empty()) return run_script(options) ? 0 : 1;
-  std::setvbuf(stdout, nullptr, _IOLBF, 0);  // whole lines of each process, whatever it is written to
+  if (options.digest) return print_digests(options) ? 0 : 1;
   return run_all(options) ? 0 : 1;
 }

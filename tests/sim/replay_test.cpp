@@ -177,6 +177,12 @@ TEST_SUITE("kept scripts") {
     CHECK(refused([](scenario& s) { s.spares = ~0u; }) == "scenario: 1 to 15 nodes and spares are possible");
   }
 
+  TEST_CASE("a script may have the line ends of Windows") {
+    const auto read = read_script("# a comment\r\n\r\nnodes 5\r\n");
+    REQUIRE(read);
+    CHECK(read->plan.nodes == 5);
+  }
+
   TEST_CASE("the scripts that are kept pass") {
     const std::filesystem::path folder = SIM_SCRIPTS;
     std::size_t scripts = 0;

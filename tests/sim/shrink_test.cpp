@@ -9,6 +9,7 @@
 #include <stdexcept>
 
 #include "lib/effort.hpp"
+#include "lib/in_child.hpp"
 
 using namespace confman::sim;
 
@@ -62,6 +63,7 @@ TEST_SUITE("shrink" * doctest::skip(confman_test::effort(10u) < 10)) {
     CHECK(found.last.broken == found.first.broken);
   }
 
+#if !defined(_WIN32)  // which has no fork: see below
   TEST_CASE("so is an abort, and an endless loop") {
     shrink::settings how = patient();
     how.run = [](world& w) {
@@ -83,6 +85,7 @@ TEST_SUITE("shrink" * doctest::skip(confman_test::effort(10u) < 10)) {
     CHECK(endless.first.broken == shrink::verdict::signal + SIGVTALRM);
     CHECK(endless.small.decisions.size() < endless.first.decisions.size());
   }
+#endif
 
   TEST_CASE("a failure of another kind isn't taken for it, and what passes isn't shrunk") {
     shrink::settings how = patient();
@@ -111,3 +114,30 @@ TEST_SUITE("shrink" * doctest::skip(confman_test::effort(10u) < 10)) {
     CHECK(good.runs == 1);
   }
 }
+
+#if defined(_WIN32)
+TEST_CASE("without fork an abort ends the shrinking, which says where it can be done") {
+  shrink::settings how = patient();
+  how.run = [](world&) { std::abort(); };
+  const auto end =
+      confman_test::in_child([&] { return shrink::smallest(scenario(), how).reproduced ? 0 : 4; });
+  CAPTURE(end.printed);
+  CHECK(end.status == 1);
+  CHECK(end.says("shrinking ends here: Aborted\n"));
+  CHECK(end.says("Shrink this seed on Linux"));
+}
+
+TEST_CASE("so does an endless loop") {
+  shrink::settings how = patient();
+  how.run_seconds = 1;
+  how.run = [](world&) {
+    for (volatile bool endless = true; endless;) {
+    }
+  };
+  const auto end =
+      confman_test::in_child([&] { return shrink::smallest(scenario(), how).reproduced ? 0 : 4; });
+  CAPTURE(end.printed);
+  CHECK(end.status == 1);
+  CHECK(end.says("shrinking ends here: no end within the processor time of a run\n"));
+}
+#endif

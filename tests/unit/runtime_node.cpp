@@ -3,9 +3,6 @@
 
 #include "confman/config.hpp"
 
-#include <sys/wait.h>
-#include <unistd.h>
-
 #include <asio/any_io_executor.hpp>
 #include <asio/io_context.hpp>
 #include <chrono>
@@ -26,6 +23,7 @@
 #include "confman/runtime/watch_handle.hpp"
 #include "confman/storage/memory_file_system.hpp"
 #include "confman/storage/memory_storage.hpp"
+#include "lib/in_child.hpp"
 #include "lib/no_threads_left.hpp"
 
 using namespace confman;
@@ -150,6 +148,7 @@ TEST_CASE("a member that ends tells everybody, although one answer fails") {
   member->close();
 }
 
+#if defined(CONFMAN_TESTS_LIMIT_THREADS)
 TEST_CASE("a start without a thread ends in an error") {
   asio::io_context host;
   const auto member = make_node(host.get_executor());
@@ -187,21 +186,21 @@ TEST_CASE("a snapshot that gets no thread fails, and the member goes on") {
   member->close();
   CHECK_FALSE(ended.answer.wait());
 }
+#endif
 
+#if !defined(_WIN32)  // which has no fork
 TEST_CASE("after a fork nothing is put into the mailbox of the other process") {
   asio::io_context host;
   const auto member = make_node(host.get_executor());
   detail::blocking_read ended;
   member->run(ended);
   member->begin();
-  const pid_t child = ::fork();
-  if (child == 0) {
+  const auto child = confman_test::in_child([&] {
     test_letter cancel([] {});
     member->send_always(cancel);
-    ::_exit(cancel.discarded ? 0 : 1);
-  }
-  int status = -1;
-  REQUIRE(::waitpid(child, &status, 0) == child);
-  CHECK(status == 0);
+    return cancel.discarded ? 0 : 1;
+  });
+  CHECK(child.status == 0);
   member->close();
 }
+#endif

@@ -1,7 +1,5 @@
 // Which value a setting has, and who is told when a text can't be one.
 #include <doctest/doctest.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
 #include <atomic>
 #include <chrono>
@@ -14,10 +12,21 @@
 #include <type_traits>
 #include <vector>
 
+#include "confman/platform/process_barrier.hpp"
 #include "confman/setting.hpp"
+#include "lib/in_child.hpp"
 #include "setting_source.hpp"
 
 namespace {
+
+// nullptr removes the variable.
+void set_variable(const char* name, const char* value) {
+#if defined(_WIN32)
+  ::_putenv_s(name, value ? value : "");
+#else
+  (void)(value ? ::setenv(name, value, 1) : ::unsetenv(name));
+#endif
+}
 
 using namespace std::chrono_literals;
 using confman::errc;
@@ -135,8 +144,8 @@ TEST_CASE("explain() lists the settings that there are, by key") {
 }
 
 TEST_CASE("the environment wins over the key, an override over both") {
-  ::setenv("CONFMAN_TEST_SETTING", "7", 1);
-  ::setenv("CONFMAN_TEST_BAD_SETTING", "seven", 1);
+  set_variable("CONFMAN_TEST_SETTING", "7");
+  set_variable("CONFMAN_TEST_BAD_SETTING", "seven");
   settings s;
   const setting<int> n{s, "/n", 1, {.environment = "CONFMAN_TEST_SETTING"}};
   CHECK_FALSE(s.set("/n", "3"));
@@ -225,7 +234,7 @@ TEST_CASE("a literal key has its value last that a key of the run declared first
 }
 
 TEST_CASE("the environment is read anew when nobody has used the setting, by a name that may be gone") {
-  ::setenv("CONFMAN_TEST_SETTING_AGAIN", "1", 1);
+  set_variable("CONFMAN_TEST_SETTING_AGAIN", "1");
   const auto declared = [] {
     const auto name = std::make_unique<std::string>("CONFMAN_TEST_SETTING_AGAIN");
     return setting<int>{"/setting_values/again", 0, {.environment = name->c_str()}};
@@ -233,7 +242,7 @@ TEST_CASE("the environment is read anew when nobody has used the setting, by a n
   {
     const auto one = declared();
     CHECK(*one == 1);
-    ::setenv("CONFMAN_TEST_SETTING_AGAIN", "two", 1);
+    set_variable("CONFMAN_TEST_SETTING_AGAIN", "two");
     const auto like_one = declared();
     CHECK(*like_one == 1);
     CHECK_FALSE(names(settings::of_process().problems(), "CONFMAN_TEST_SETTING_AGAIN"));
@@ -244,7 +253,7 @@ TEST_CASE("the environment is read anew when nobody has used the setting, by a n
     CHECK(names(settings::of_process().problems(), "CONFMAN_TEST_SETTING_AGAIN"));
   }
   CHECK_FALSE(names(settings::of_process().problems(), "CONFMAN_TEST_SETTING_AGAIN"));
-  ::unsetenv("CONFMAN_TEST_SETTING_AGAIN");
+  set_variable("CONFMAN_TEST_SETTING_AGAIN", nullptr);
   CHECK(*declared() == 0);
   CHECK_FALSE(names(settings::of_process().problems(), "CONFMAN_TEST_SETTING_AGAIN"));
 }
@@ -318,25 +327,13 @@ TEST_CASE("settings outlive what they belong to") {
 
 TEST_CASE("a global that is read before its constructor ends the process with a sentence") {
   alignas(setting<int>) static unsigned char not_yet[sizeof(setting<int>)] = {};
-  int sentence[2];
-  REQUIRE(::pipe(sentence) == 0);
-  const pid_t child = ::fork();
-  if (child == 0) {
-    std::signal(SIGABRT, SIG_DFL);
-    ::dup2(sentence[1], 2);
-    ::_exit(**reinterpret_cast<const setting<int>*>(not_yet));
-  }
-  ::close(sentence[1]);
-  char text[400] = {};
-  CHECK(::read(sentence[0], text, sizeof text - 1) > 0);
-  ::close(sentence[0]);
-  CHECK(std::string(text).find("before its constructor ran") != std::string::npos);
-  int status = 0;
-  REQUIRE(::waitpid(child, &status, 0) == child);
-  CHECK(WIFSIGNALED(status));
+  const auto child = confman_test::in_child([] { return **reinterpret_cast<const setting<int>*>(not_yet); });
+  CHECK(child.says("before its constructor ran"));
+  CHECK(child.status == -1);
 }
 
-#if !defined(CONFMAN_PINS_WITH_FENCE)  // the thread sanitizer knows no child of several threads
+// Windows has no fork, and the thread sanitizer knows no child of several threads.
+#if !defined(_WIN32) && !defined(CONFMAN_THREAD_SANITIZER)
 TEST_CASE("a child process has settings, whatever other threads did at the fork") {
   settings s;
   const auto slow = [](const int& v) -> std::string {
