@@ -133,11 +133,11 @@ struct trie_node {
       const dense_header* d = dense_body();
       return {dense_place(*d, label), (d->bits[label >> 6] >> (label & 63) & 1) != 0};
     }
-    const auto small = static_cast<unsigned>(head & 63);
-    if (const unsigned hits = equal_labels(label) & ((1u << small) - 1); hits != 0)
+    const auto used = static_cast<unsigned>(head & 63);
+    if (const unsigned hits = equal_labels(label) & ((1u << used) - 1); hits != 0)
       return {static_cast<unsigned>(std::countr_zero(hits)), true};
     unsigned place = 0;
-    while (place < small && labels()[place] < label) ++place;
+    while (place < used && labels()[place] < label) ++place;
     return {place, false};
   }
 

@@ -12,6 +12,10 @@
 
 #include "confman/core/shared_bytes.hpp"
 
+// <windows.h> defines `small` as char.
+#pragma push_macro("small")
+#undef small
+
 namespace confman {
 
 // Holds one or many frames. A sink for basic_writer. clear() keeps the memory, so that a reused buffer
@@ -48,6 +52,7 @@ class gather_buffer {
   void overwrite(std::size_t at, std::string_view bytes) noexcept {
     std::memcpy(small_.get() + at, bytes.data(), bytes.size());
   }
+  void overwrite(mark at, std::string_view bytes) noexcept { overwrite(at.small, bytes); }
 
   // Calls f(std::string_view) for each piece from `from` on, in order. Views die with the next append or
   // clear.
@@ -104,3 +109,5 @@ class gather_buffer {
 };
 
 }  // namespace confman
+
+#pragma pop_macro("small")

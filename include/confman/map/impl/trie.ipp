@@ -35,9 +35,9 @@ CONFMAN_DECL const record* trie_cursor::seek(std::string_view key, bool after) n
     path_[height_++] = {node, place};
     at = node->child(place);
   }
-  const record* const near = at.as_record();
-  const std::size_t differs = first_difference(key, near->key());
-  if (differs == std::string_view::npos) return after ? next() : near;
+  const record* const nearest = at.as_record();
+  const std::size_t differs = first_difference(key, nearest->key());
+  if (differs == std::string_view::npos) return after ? next() : nearest;
   // ... then back up to where the key leaves the tree: everything below agrees with `near` up to `differs`.
   while (height_ != 0 && path_[height_ - 1].node->depth() > differs) --height_;
   if (height_ != 0 && path_[height_ - 1].node->depth() == differs) {
@@ -47,7 +47,7 @@ CONFMAN_DECL const record* trie_cursor::seek(std::string_view key, bool after) n
     --height_;
     return next();
   }
-  if (byte_at(near->key(), differs) < byte_at(key, differs)) return next();
+  if (byte_at(nearest->key(), differs) < byte_at(key, differs)) return next();
   return first_below(height_ == 0 ? root_ : path_[height_ - 1].node->child(path_[height_ - 1].place));
 }
 

@@ -222,15 +222,15 @@ class entry_lengths {
 // Takes the payloads, which follow each other: as slices where decode_message() says so, else as copies.
 inline void take_payloads(bounded_reader& a, const entry_lengths& lengths, std::vector<entry>& entries) {
   const auto thrifty = [&](std::size_t i) { return a.slice_is_thrifty(lengths[i], shared_block_bytes); };
-  const auto small = [&](std::size_t i) { return lengths[i] <= shared_block_bytes / 4 && !thrifty(i); };
+  const auto is_small = [&](std::size_t i) { return lengths[i] <= shared_block_bytes / 4 && !thrifty(i); };
   for (std::size_t i = 0; i < entries.size() && a.ok();) {
-    if (!small(i)) {
+    if (!is_small(i)) {
       entries[i].payload = thrifty(i) ? a.take_shared(lengths[i]) : a.take_copy(lengths[i]);
       ++i;
       continue;
     }
     std::size_t end = i, size = 0;
-    while (end < entries.size() && small(end) && size + lengths[end] <= shared_block_bytes)
+    while (end < entries.size() && is_small(end) && size + lengths[end] <= shared_block_bytes)
       size += lengths[end++];
     const shared_bytes block = shared_bytes::copy(a.take(size));
     if (!a.ok()) return;
