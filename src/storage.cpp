@@ -18,7 +18,9 @@
 #include "confman/storage/snapshot_writer.hpp"
 
 #include "confman/storage/impl/compression.ipp"
-#include "confman/storage/impl/file_system.ipp"
+#include "confman/storage/impl/file_paths.ipp"
 #include "confman/storage/impl/log_format.ipp"
 #include "confman/storage/impl/log_replay.ipp"
+#include "confman/storage/impl/posix_file_system.ipp"
 #include "confman/storage/impl/snapshot_format.ipp"
+#include "confman/storage/impl/windows_file_system.ipp"

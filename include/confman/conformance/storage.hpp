@@ -12,6 +12,7 @@
 
 #include "confman/conformance/finding.hpp"
 #include "confman/conformance/impl/storage_checks.hpp"
+#include "confman/platform/path.hpp"
 #include "confman/runtime/storage_traits.hpp"
 #include "confman/storage/concepts.hpp"
 
@@ -19,21 +20,23 @@ namespace confman::conformance {
 
 // What a killed process leaves: copies the files of `directory`, as the system has them now, to a new one
 // beside it, and returns that one's path. Empty: there is no such directory. Throws what std::filesystem
-// does.
+// does, and on Windows failure_exception for a path that is not UTF-8.
 [[nodiscard]] inline std::string copy_files(const std::string& directory) {
-  if (!std::filesystem::is_directory(directory)) return {};
+  const std::filesystem::path from = *confman::detail::to_path(directory);
+  if (!std::filesystem::is_directory(from)) return {};
   std::string copy = directory + "+";
-  while (std::filesystem::exists(copy)) copy += '+';
-  std::filesystem::copy(directory, copy, std::filesystem::copy_options::recursive);
+  while (std::filesystem::exists(*confman::detail::to_path(copy))) copy += '+';
+  std::filesystem::copy(from, *confman::detail::to_path(copy), std::filesystem::copy_options::recursive);
   return copy;
 }
 
 // A bad disk: changes a byte of `text`, wherever it stands in a file of `directory`. Returns whether it does.
-// Throws what std::filesystem does.
+// Throws as copy_files() does.
 [[nodiscard]] inline bool damage_files(const std::string& directory, const std::string& text) {
-  if (!std::filesystem::is_directory(directory)) return false;
+  const std::filesystem::path top = *confman::detail::to_path(directory);
+  if (!std::filesystem::is_directory(top)) return false;
   bool found = false;
-  for (const auto& file : std::filesystem::recursive_directory_iterator(directory)) {
+  for (const auto& file : std::filesystem::recursive_directory_iterator(top)) {
     if (!file.is_regular_file()) continue;
     std::fstream stream(file.path(), std::ios::in | std::ios::out | std::ios::binary);
     const std::string bytes(std::istreambuf_iterator<char>(stream), {});

@@ -1,10 +1,10 @@
 #pragma once
 
 #include <chrono>
-#include <filesystem>
 #include <random>
 
 #include "confman/config_map.hpp"
+#include "confman/platform/path.hpp"
 #include "confman/runtime/cluster_claim.hpp"
 #include "confman/runtime/node_options.hpp"
 #include "confman/transport/tcp_options.hpp"
@@ -95,9 +95,7 @@ CONFMAN_DECL tcp_options translate_tcp(const options& o) {
 }
 
 CONFMAN_DECL std::string from_here(const std::string& path) {
-  std::error_code stays;
-  const std::filesystem::path absolute = std::filesystem::absolute(path, stays);
-  return stays ? path : absolute.string();
+  return absolute_path(path);
 }
 
 inline command_view command_by(const options& o, command_kind kind) {

@@ -71,7 +71,7 @@ class host_node final : public any_host_node, private host_owner {
 
  private:
   enum class state { idle, opening, running, leaving, stopping, stopped };
-  using disk = host_disk<posix_file_system>;
+  using disk = host_disk<native_file_system>;
   struct numbered_write : host_write {
     write_seq seq;  // for the disk_queue; a host has one write at a time, and needs no number
   };

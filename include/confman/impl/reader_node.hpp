@@ -158,8 +158,8 @@ class reader_node final : private reader_with_core,
   std::shared_ptr<void> observes_certificate_;
   std::string last_refusal_;
   bool broken_ = false;
-  posix_file_system files_;
-  std::optional<posix_file_system::file> lock_;
+  native_file_system files_;
+  std::optional<native_file_system::file> lock_;
   background_thread saver_{"confman save"};  // last: its work uses the rest
 };
 

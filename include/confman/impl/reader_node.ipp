@@ -322,7 +322,7 @@ CONFMAN_DECL result<std::optional<readers::saved_state>> reader_node::open_direc
   if (options_.directory.empty()) return nothing();
   if (failure refused = files_.make_directory(options_.directory)) return refused;
   // The name of a member's lock: the two must not share a directory either.
-  result<posix_file_system::file> lock =
+  result<native_file_system::file> lock =
       files_.lock(options_.directory + '/' + std::string(log_format::lock_name));
   if (!lock) return lock.error();
   lock_ = *std::move(lock);

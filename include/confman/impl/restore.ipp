@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <atomic>
-#include <filesystem>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -33,16 +32,15 @@ inline result<node_options> translate_new_member(const options& o, const char* w
 }
 
 inline failure check_directory_is_new(const std::string& directory) {
-  std::error_code error;
-  const auto status = std::filesystem::status(directory, error);
-  if (!std::filesystem::exists(status)) return {};
-  if (!std::filesystem::is_directory(status))
+  const file_kind kind = kind_of_file(directory);
+  if (kind == file_kind::missing) return {};
+  if (kind != file_kind::directory)
     return {errc::directory_not_empty, directory + " is no directory; nothing was changed"};
-  posix_file_system fs;
+  native_file_system fs;
   const auto names = fs.list_directory(directory);
   if (!names) return names.error();
   for (const std::string& name : *names)
-    if (name != "lost+found")
+    if (!made_by_the_system(name))
       return {errc::directory_not_empty, directory + " is not empty (it holds '" + name +
                                              "'); nothing was changed: choose a new directory"};
   return {};
@@ -62,32 +60,31 @@ class scratch_directory {
   scratch_directory(const scratch_directory&) = delete;
   scratch_directory& operator=(const scratch_directory&) = delete;
   ~scratch_directory() {
-    std::error_code ignored;
-    if (made_) std::filesystem::remove_all(path_, ignored);
+    if (made_) remove_tree(path_);
   }
   [[nodiscard]] const std::string& path() const noexcept { return path_; }
 
   // Copies the files of a data directory here, without its lock. Reads them only.
   [[nodiscard]] failure copy_from(const std::string& from) {
-    namespace files = std::filesystem;
     if (failure f = check_directory_is_new(path_)) return f;
-    std::error_code error;
-    files::create_directories(path_, error);
-    if (error) return broken("make", path_, error);
+    native_file_system fs;
+    if (failure f = fs.make_directory(path_)) return broken(f.what);
     made_ = true;
-    for (files::directory_iterator at(from, error), end; !error && at != end; at.increment(error)) {
-      if (at->path().filename() == log_format::lock_name || !at->is_regular_file(error)) continue;
-      files::copy_file(at->path(), files::path(path_) / at->path().filename(), error);
-      if (error) return broken("copy", at->path().string(), error);
+    const result<std::vector<std::string>> names = fs.list_directory(from);
+    if (!names) return broken(names.error().what);
+    for (const std::string& name : *names) {
+      const std::string file = from + '/' + name;
+      const file_kind kind = kind_of_file(file);
+      if (name == log_format::lock_name || kind == file_kind::directory || kind == file_kind::other) continue;
+      const std::string why = copy_to_new_file(file, path_ + '/' + name);
+      if (!why.empty()) return broken(fmt::format("copy '{}': {}", file, why));
     }
-    if (error) return broken("list", from, error);
     return {};
   }
 
  private:
-  [[nodiscard]] static failure broken(const char* what, const std::string& path, const std::error_code& why) {
-    return {errc::storage_failed,
-            fmt::format("recovery: can't {} '{}': {}; nothing was changed", what, path, why.message())};
+  [[nodiscard]] static failure broken(const std::string& what) {
+    return {errc::storage_failed, fmt::format("recovery: can't {}; nothing was changed", what)};
   }
   std::string path_;
   bool made_ = false;
@@ -95,12 +92,11 @@ class scratch_directory {
 
 inline result<log_format::identity> read_identity(const std::string& directory) {
   const std::string path = directory + '/' + log_format::identity_name;
-  std::error_code error;
-  if (!std::filesystem::is_regular_file(path, error))
+  if (kind_of_file(path) != file_kind::regular)
     return failure(errc::bad_option, "recovery: '" + directory +
                                          "' is no data directory of confman (it has no file '" +
                                          log_format::identity_name + "'); nothing was changed");
-  posix_file_system fs;
+  native_file_system fs;
   auto f = fs.open_file(path, open_mode::existing);
   if (!f) return f.error();
   std::string bytes(log_format::identity_limit + 1, '\0');
@@ -122,7 +118,7 @@ inline result<log_format::identity> read_identity(const std::string& directory) 
 }
 
 // The name that a data directory remembers for its cluster, which may have got it later than its id.
-inline std::string name_in(posix_file_system& fs, const std::string& directory) {
+inline std::string name_in(native_file_system& fs, const std::string& directory) {
   const auto text = read_small_file(fs, directory + '/' + cluster_record::file_name);
   const auto record = text ? cluster_record::parse(*text) : std::nullopt;
   return record ? record->name : std::string();
@@ -196,7 +192,7 @@ inline result<survived_state> load_survivor(const std::string& survivor, const s
   kept.group = who.group;
   const std::atomic<bool> never{false};
   auto snapshots =
-      snapshot_worker<posix_file_system>::open(std::make_shared<posix_file_system>(), copy, kept, never);
+      snapshot_worker<native_file_system>::open(std::make_shared<native_file_system>(), copy, kept, never);
   if (!snapshots) return snapshots.error();
   auto loaded = (*snapshots)->load_newest();
   if (!loaded) return loaded.error();
@@ -230,8 +226,8 @@ CONFMAN_DECL failure restore(const std::string& backup, const options& o) {
   const result<node_options> n = detail::translate_new_member(o, "restore");
   if (!n) return n.error();
   if (failure f = detail::check_directory_is_new(o.directory)) return f;
-  posix_file_system fs;
-  const auto from = snapshot_reader<posix_file_system>::open(fs, backup);
+  native_file_system fs;
+  const auto from = snapshot_reader<native_file_system>::open(fs, backup);
   if (!from) return from.error();
   if (from->header().cluster == n->log.cluster) return detail::same_cluster("the backup '" + backup + "'", o);
   const auto made = import_snapshot(fs, backup, o.directory, n->log, n->members);
@@ -249,14 +245,12 @@ CONFMAN_DECL result<recovery_report> recover_lost_majority(const std::string& su
   if (failure f = detail::check_directory_is_new(o.directory)) return f;
   const result<log_format::identity> who = detail::read_identity(survivor);
   if (!who) return who.error();
-  posix_file_system fs;
+  native_file_system fs;
   if (who->cluster == n->log.cluster || detail::name_in(fs, survivor) == o.cluster)
     return detail::same_cluster("'" + survivor + "'", o);
   const auto lock = fs.lock(survivor + '/' + log_format::lock_name);
   if (!lock) return lock.error();
-  std::string scratch_path = o.directory;
-  while (scratch_path.size() > 1 && scratch_path.back() == '/') scratch_path.pop_back();
-  detail::scratch_directory scratch(scratch_path + ".recovery");
+  detail::scratch_directory scratch(detail::without_slashes(o.directory) + ".recovery");
   if (failure f = scratch.copy_from(survivor)) return f;
   const auto state = detail::load_survivor(survivor, scratch.path(), *who, n->members);
   if (!state) return state.error();

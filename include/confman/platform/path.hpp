@@ -2,6 +2,7 @@
 // std::filesystem take the ANSI code page or throw, so all paths go through the functions here.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <filesystem>
 #include <optional>
@@ -10,6 +11,7 @@
 #include <system_error>
 
 #include "confman/error.hpp"
+#include "confman/platform/windows.hpp"
 
 namespace confman::detail {
 
@@ -54,6 +56,11 @@ namespace confman::detail {
 
 // to_path() and from_path() stand for std::filesystem::path(text) and path.string(). Error of to_path(), on
 // Windows only: bad_option, for text that is not UTF-8 or has a NUL. Elsewhere the bytes stay as they are.
+//
+// absolute_path() leads to the same place after the host has changed its working directory. If that can't be
+// told, the text comes back as it is, and fails where it is used.
+//
+// drive_bytes() is the length of the "C:" that a path may begin with.
 #if defined(_WIN32)
 
 inline constexpr std::string_view path_separators = "\\/";
@@ -73,6 +80,45 @@ inline constexpr std::string_view path_separators = "\\/";
   return from_utf16(path.native());
 }
 
+[[nodiscard]] inline std::size_t drive_bytes(std::string_view text) noexcept {
+  return text.size() >= 2 && text[1] == ':' ? 2 : 0;
+}
+
+// Windows takes a path that begins like this as it stands: with backslashes only, and of any length.
+inline constexpr std::wstring_view extended_prefix = LR"(\\?\)";
+
+// Not std::filesystem::absolute(): MinGW's takes \\server\share for a folder of the current drive.
+[[nodiscard]] inline std::wstring full_path(std::wstring path) {
+  std::replace(path.begin(), path.end(), L'/', L'\\');
+  if (path.starts_with(extended_prefix)) return path;
+  for (std::wstring full(MAX_PATH, L'\0');;) {
+    const DWORD size =
+        ::GetFullPathNameW(path.c_str(), static_cast<DWORD>(full.size()), full.data(), nullptr);
+    if (size == 0) return path;
+    if (size < full.size()) return full.substr(0, size);
+    full.resize(size + 1);
+  }
+}
+
+[[nodiscard]] inline std::string absolute_path(const std::string& text) {
+  const result<std::filesystem::path> path = to_path(text);
+  return path ? from_utf16(full_path(path->native())) : text;
+}
+
+// The path for a call of Win32, which then has no limit of 260 characters. Errors: bad_option, as to_path(),
+// and for a colon in a name, which would make a hidden stream in another file.
+[[nodiscard]] inline result<std::wstring> extended_path(std::string_view text) {
+  const result<std::filesystem::path> path = to_path(text);
+  if (!path) return path.error();
+  std::wstring full = full_path(path->native());
+  if (full.starts_with(LR"(\\.\)")) full[2] = L'?';
+  if (full.starts_with(LR"(\\)") && !full.starts_with(extended_prefix)) full.replace(0, 1, LR"(\\?\UNC)");
+  if (!full.starts_with(extended_prefix)) full.insert(0, extended_prefix);
+  if (full.find(L':', extended_prefix.size() + 2) == std::wstring::npos) return full;
+  return failure(errc::bad_option, "the path " + std::string(text) +
+                                       " has a colon in a name, which Windows doesn't allow; leave it out");
+}
+
 #else
 
 inline constexpr std::string_view path_separators = "/";
@@ -85,16 +131,16 @@ inline constexpr std::string_view path_separators = "/";
   return path.native();
 }
 
-#endif
-
-// The path that leads to the same place after the host has changed its working directory. If that can't be
-// told, the text comes back as it is, and fails where it is used.
-[[nodiscard]] inline std::string absolute_path(const std::string& text) {
-  const result<std::filesystem::path> path = to_path(text);
-  if (!path) return text;
-  std::error_code error;
-  const std::filesystem::path absolute = std::filesystem::absolute(*path, error);
-  return error ? text : from_path(absolute);
+[[nodiscard]] inline std::size_t drive_bytes(std::string_view) noexcept {
+  return 0;
 }
+
+[[nodiscard]] inline std::string absolute_path(const std::string& text) {
+  std::error_code error;
+  const std::filesystem::path absolute = std::filesystem::absolute(text, error);
+  return error ? text : absolute.native();
+}
+
+#endif
 
 }  // namespace confman::detail

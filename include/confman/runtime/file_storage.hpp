@@ -17,18 +17,18 @@ template <file_system FileSystem>
 class log;
 
 namespace detail {
-[[nodiscard]] CONFMAN_DECL result<std::unique_ptr<log<posix_file_system>>> open_log(
+[[nodiscard]] CONFMAN_DECL result<std::unique_ptr<log<native_file_system>>> open_log(
     const std::string& directory, const log_options& options, recovered_log& recovered);
 }
 
-// Durable. A log<posix_file_system>, of which files that include this compile nothing. What the functions do:
-// storage/log.hpp.
+// Durable. A log<native_file_system>, of which files that include this compile nothing. What the functions
+// do: storage/log.hpp.
 class file_storage {
  public:
   [[nodiscard]] static CONFMAN_DECL result<std::unique_ptr<file_storage>> open(const std::string& directory,
                                                                                const log_options& options,
                                                                                recovered_log& recovered);
-  CONFMAN_DECL explicit file_storage(std::unique_ptr<log<posix_file_system>> own) noexcept;
+  CONFMAN_DECL explicit file_storage(std::unique_ptr<log<native_file_system>> own) noexcept;
   file_storage(const file_storage&) = delete;
   file_storage& operator=(const file_storage&) = delete;
   CONFMAN_DECL ~file_storage();
@@ -41,7 +41,7 @@ class file_storage {
   [[nodiscard]] CONFMAN_DECL std::uint64_t stored_bytes() const noexcept;
 
  private:
-  std::unique_ptr<log<posix_file_system>> own_;
+  std::unique_ptr<log<native_file_system>> own_;
 };
 
 static_assert(openable_storage<file_storage>);

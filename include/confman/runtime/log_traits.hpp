@@ -11,10 +11,10 @@
 namespace confman {
 
 template <>
-struct storage_traits<log<posix_file_system>> : storage_on_disk {
-  static result<std::unique_ptr<log<posix_file_system>>> open(const std::string& directory,
-                                                              const log_options& options,
-                                                              recovered_log& recovered) {
+struct storage_traits<log<native_file_system>> : storage_on_disk {
+  static result<std::unique_ptr<log<native_file_system>>> open(const std::string& directory,
+                                                               const log_options& options,
+                                                               recovered_log& recovered) {
     return detail::open_log(directory, options, recovered);
   }
 };

@@ -1,8 +1,6 @@
 // What a node finds in its data directory when it starts.
 #pragma once
 
-#include <sys/stat.h>
-
 #include <atomic>
 #include <chrono>
 #include <concepts>
@@ -71,11 +69,9 @@ struct node_opening {
 
  private:
   // A file system of the user's own has no times.
-  [[nodiscard]] static std::chrono::seconds time_of(const std::string& path) noexcept {
-    struct stat found {};
-    const bool known =
-        std::same_as<typename traits::file_system, posix_file_system> && ::stat(path.c_str(), &found) == 0;
-    return std::chrono::seconds(known ? found.st_mtime : 0);
+  [[nodiscard]] static std::chrono::seconds time_of(const std::string& path) {
+    constexpr bool known = std::same_as<typename traits::file_system, native_file_system>;
+    return known ? detail::modified_at(path) : std::chrono::seconds(0);
   }
 };
 

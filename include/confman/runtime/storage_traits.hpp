@@ -16,7 +16,7 @@ class memory_storage;
 // For a log that is kept on a disk: it gets a thread of its own, and snapshots lie in the data directory.
 struct storage_on_disk {
   static constexpr bool blocks = true;
-  using file_system = posix_file_system;
+  using file_system = native_file_system;
   // The log and the snapshots use the same file system, since they share a directory. It is never destroyed:
   // a map may outlive every other static object.
   static CONFMAN_DECL const std::shared_ptr<file_system>& make_file_system();

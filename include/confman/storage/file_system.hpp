@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "confman/error.hpp"
+#include "confman/storage/locked_directories.hpp"
 
 namespace confman {
 
@@ -60,7 +61,7 @@ concept file_system =
   // Writes `bytes` zeros from the offset on (real blocks, not a hole: later writes then need no metadata).
   { fs.zero_fill(file, bytes, bytes) } -> std::same_as<failure>;
   { fs.resize(file, bytes) } -> std::same_as<failure>;
-  // Makes the file's content and size durable (fdatasync). After a failure the content is undefined: never
+  // Makes the file's content and size durable. After a failure the content is undefined: never
   // retry. If other files may have lost something, too, syncs fail for all files in a directory that is
   // locked, until its lock is taken anew.
   { fs.sync(file) } -> std::same_as<failure>;
@@ -89,10 +90,84 @@ class descriptor_patience {
   const waiting* before_;
 };
 
-// The real thing. One instance may serve any number of logs and threads; what shares a directory has to
-// share the instance, too. The directory of a lock stays open as long as the lock: syncing its names needs no
-// free descriptor, and what is done to files in it is done there, even if its path leads to another directory
-// by now, where another process may have its files.
+#if defined(_WIN32)
+
+// The disks of Windows. One instance may serve any number of logs and threads; what shares a directory has to
+// share the instance, too. Paths are UTF-8, of any length, with either kind of slash; others fail with
+// bad_option, as does a colon in a name. A call waits up to five seconds for a file that another program
+// holds, such as a virus scanner. Only NTFS promises that sync_directory() makes names durable.
+class windows_file_system {
+ public:
+  // The system reads a page from the disk before it changes a part of it, unless its cache has it.
+  static constexpr std::size_t block_bytes = 4096;
+
+  // A HANDLE and the path it was opened by (for messages). Closes in the destructor.
+  class file {
+   public:
+    file() noexcept = default;
+    file(void* handle, std::string path) noexcept : handle_(handle), path_(std::move(path)) {}
+    file(file&& other) noexcept { *this = std::move(other); }
+    file& operator=(file&& other) noexcept {
+      std::swap(handle_, other.handle_);
+      std::swap(path_, other.path_);
+      std::swap(directory_, other.directory_);
+      std::swap(place_, other.place_);
+      return *this;
+    }
+    CONFMAN_DECL ~file();
+
+    [[nodiscard]] void* handle() const noexcept { return handle_; }
+    [[nodiscard]] const std::string& path() const noexcept { return path_; }
+
+   private:
+    friend windows_file_system;
+    void* handle_ = nullptr;
+    std::string path_;
+    std::shared_ptr<const file> directory_;  // of a lock
+    std::wstring place_;                     // of that directory: its path without links
+  };
+
+  [[nodiscard]] CONFMAN_DECL failure make_directory(const std::string& path);
+  [[nodiscard]] CONFMAN_DECL result<std::vector<std::string>> list_directory(const std::string& path);
+  [[nodiscard]] CONFMAN_DECL failure sync_directory(const std::string& path);
+  [[nodiscard]] CONFMAN_DECL result<file> open_file(const std::string& path, open_mode mode);
+  // On FAT and on network shares it fails if `to` stays open.
+  [[nodiscard]] CONFMAN_DECL failure rename(const std::string& from, const std::string& to);
+  [[nodiscard]] CONFMAN_DECL failure remove(const std::string& path);
+  // Waits a second for a lock that is taken, since that of a process which has ended may linger. While it is
+  // held, nobody can rename or remove the file or its directory, and what is done to files there is done in
+  // that directory, wherever a link on its path leads by now.
+  [[nodiscard]] CONFMAN_DECL result<file> lock(const std::string& path);
+  [[nodiscard]] CONFMAN_DECL result<std::uint64_t> size(file& f);
+  [[nodiscard]] CONFMAN_DECL result<std::size_t> read(file& f, std::uint64_t offset, std::span<char> into);
+  [[nodiscard]] CONFMAN_DECL failure write(file& f, std::uint64_t offset,
+                                           std::span<const std::string_view> pieces);
+  [[nodiscard]] CONFMAN_DECL failure zero_fill(file& f, std::uint64_t offset, std::uint64_t bytes);
+  [[nodiscard]] CONFMAN_DECL failure resize(file& f, std::uint64_t bytes);
+  [[nodiscard]] CONFMAN_DECL failure sync(file& f);
+
+  // These three do what those of posix_file_system do.
+  [[nodiscard]] CONFMAN_DECL failure sync_gently(file& f);
+  [[nodiscard]] CONFMAN_DECL failure rename_new(const std::string& from, const std::string& to);
+  [[nodiscard]] CONFMAN_DECL failure check_place(const file& lock, const std::string& name) const;
+
+ private:
+  [[nodiscard]] CONFMAN_DECL failure make_directory(const std::string& path, bool for_this_user);
+  [[nodiscard]] CONFMAN_DECL failure rename(const std::string& from, const std::string& to, bool replace);
+  // What the calls of Win32 take.
+  [[nodiscard]] CONFMAN_DECL result<std::wstring> place_of(const std::string& path) const;
+
+  detail::locked_directories<file> locked_;
+};
+
+using native_file_system = windows_file_system;
+
+#else
+
+// The disks of Linux and macOS. One instance may serve any number of logs and threads; what shares a
+// directory has to share the instance, too. The directory of a lock stays open as long as the lock: syncing
+// its names needs no free descriptor, and what is done to files in it is done there, even if its path leads
+// to another directory by now, where another process may have its files.
 class posix_file_system {
  public:
   // The kernel reads a block from the disk before it changes a part of it, unless its page cache has it.
@@ -167,27 +242,21 @@ class posix_file_system {
     std::string name;
   };
   [[nodiscard]] CONFMAN_DECL place place_of(const std::string& path) const;
-  // Null: no lock is held in it.
-  [[nodiscard]] CONFMAN_DECL std::shared_ptr<const file> locked_directory(const std::string& path) const;
-  // What failed for all that is in a directory, while it is locked.
-  [[nodiscard]] CONFMAN_DECL failure loss_in(const std::string& directory) const;
-  CONFMAN_DECL void note_loss(const std::string& directory, const failure& why);
 
-  // Held while names are synced: nobody's sync may succeed beside one that fails.
-  std::mutex names_;
-  mutable std::mutex locked_mutex_;  // never held while the disk works
-  struct held_directory {
-    std::weak_ptr<const file> directory;  // that the lock keeps open
-    failure lost;                         // the sync that failed for all files in it
-  };
-  std::map<std::string, held_directory> locked_;  // by directory
-  std::atomic<bool> any_lost_{false};             // one of them ever had a loss
+  detail::locked_directories<file> locked_;
 };
 
-static_assert(file_system<posix_file_system>);
+// The file system of this platform, which the library uses wherever you name no other: windows_file_system on
+// Windows, posix_file_system elsewhere.
+using native_file_system = posix_file_system;
+
+#endif
+
+static_assert(file_system<native_file_system>);
 
 }  // namespace confman
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/storage/impl/file_system.ipp"
+#include "confman/storage/impl/posix_file_system.ipp"
+#include "confman/storage/impl/windows_file_system.ipp"
 #endif

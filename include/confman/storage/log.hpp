@@ -504,7 +504,7 @@ class log {
   std::uint32_t records_ = 0;
 };
 
-static_assert(storage<log<posix_file_system>>);
+static_assert(storage<log<native_file_system>>);
 
 }  // namespace confman
 

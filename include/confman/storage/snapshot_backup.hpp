@@ -18,13 +18,6 @@ namespace confman {
 
 namespace detail {
 
-// The directory and the name of a path.
-inline std::pair<std::string, std::string> split_path(const std::string& path) {
-  const std::size_t slash = path.rfind('/');
-  if (slash == std::string::npos) return {".", path};
-  return {slash == 0 ? "/" : path.substr(0, slash), path.substr(slash + 1)};
-}
-
 // Whether a file with this description could be read again.
 [[nodiscard]] inline failure check_import(const log_options& identity, const snapshot_meta& meta) {
   if (!identity.cluster || !identity.node || !identity.fresh_incarnation)
@@ -130,7 +123,7 @@ template <file_system FileSystem>
   const result<std::vector<std::string>> names = fs.list_directory(directory);
   if (!names) return names.error();
   for (const std::string& name : *names)
-    if (name != "lost+found")
+    if (!detail::made_by_the_system(name))
       return failure(errc::directory_not_empty, directory + " is not empty (" + name +
                                                     "); nothing was changed: restore into a new directory");
   snapshot_options options;

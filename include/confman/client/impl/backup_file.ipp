@@ -1,10 +1,6 @@
 // A backup that a client receives: complete, verified and synced under its name, or not there.
 #pragma once
 
-#include <unistd.h>
-
-#include <cerrno>
-#include <filesystem>
 #include <optional>
 #include <random>
 #include <string>
@@ -12,6 +8,7 @@
 #include <utility>
 
 #include "confman/client/impl/paged_calls.ipp"
+#include "confman/platform/path.hpp"
 #include "confman/storage/file_system.hpp"
 #include "confman/storage/snapshot_reader.hpp"
 
@@ -52,20 +49,16 @@ class backup_file {
 
   [[nodiscard]] failure create(const std::string& path) {
     if (path.empty() || path.find('\0') != std::string::npos) return {errc::bad_option, "name a file for it"};
-    std::error_code ignored;  // what follows meets the same trouble, and says more
-    const std::filesystem::path whole = std::filesystem::absolute(path, ignored);
-    path_ = whole.empty() ? path : whole.string();
-    directory_ = whole.empty() ? "." : whole.parent_path().string();
-    if (std::filesystem::exists(std::filesystem::symlink_status(path_, ignored)))
+    path_ = absolute_path(path);
+    directory_ = without_slashes(split_path(path_).first);
+    if (name_is_taken(path_))
       return {errc::bad_option, path_ + " exists already; name a new file, or remove that one"};
     // The file system's own sentences are about a member's data directory.
-    if (::access(directory_.c_str(), W_OK) != 0) {
-      const std::string why = std::generic_category().message(errno);
+    if (const std::string why = why_not_writable(directory_); !why.empty())
       return {errc::storage_failed,
               directory_ + ": " + why + "; name a file in a folder that you can write to"};
-    }
     const std::string aside = path_ + '.' + std::to_string(std::random_device{}()) + ".new";
-    result<posix_file_system::file> made = disk_.open_file(aside, open_mode::create);
+    result<native_file_system::file> made = disk_.open_file(aside, open_mode::create);
     if (!made) return made.error();
     file_ = *std::move(made);
     left_ = aside;
@@ -91,7 +84,7 @@ class backup_file {
       return engine_->closed() ? failure(errc::stopped, "the client was destroyed") : failure();
     };
     if (failure error = disk_.sync(file_)) return error;
-    auto written = snapshot_reader<posix_file_system>::open(disk_, left_);
+    auto written = snapshot_reader<native_file_system>::open(disk_, left_);
     // A build without zstd, or an older one, can't look into it; each frame had its checksum.
     if (failure error = written ? written->verify(go_on) : written.error();
         error.code != errc::format_unsupported)
@@ -109,8 +102,8 @@ class backup_file {
   }
 
   const std::shared_ptr<client_engine> engine_;
-  posix_file_system disk_;
-  posix_file_system::file file_;
+  native_file_system disk_;
+  native_file_system::file file_;
   std::string path_;
   std::string directory_;
   std::string left_;  // what has to be removed after a failure

@@ -8,13 +8,13 @@
 
 namespace confman {
 
-CONFMAN_DECL result<std::unique_ptr<log<posix_file_system>>> detail::open_log(const std::string& directory,
-                                                                              const log_options& options,
-                                                                              recovered_log& recovered) {
+CONFMAN_DECL result<std::unique_ptr<log<native_file_system>>> detail::open_log(const std::string& directory,
+                                                                               const log_options& options,
+                                                                               recovered_log& recovered) {
   auto opened =
-      log<posix_file_system>::open(*storage_on_disk::make_file_system(), directory, options, recovered);
+      log<native_file_system>::open(*storage_on_disk::make_file_system(), directory, options, recovered);
   if (!opened) return opened.error();
-  return std::make_unique<log<posix_file_system>>(*std::move(opened));
+  return std::make_unique<log<native_file_system>>(*std::move(opened));
 }
 
 CONFMAN_DECL result<std::unique_ptr<file_storage>> file_storage::open(const std::string& directory,
@@ -25,7 +25,7 @@ CONFMAN_DECL result<std::unique_ptr<file_storage>> file_storage::open(const std:
   return std::make_unique<file_storage>(*std::move(opened));
 }
 
-CONFMAN_DECL file_storage::file_storage(std::unique_ptr<log<posix_file_system>> own) noexcept
+CONFMAN_DECL file_storage::file_storage(std::unique_ptr<log<native_file_system>> own) noexcept
     : own_(std::move(own)) {}
 
 CONFMAN_DECL file_storage::~file_storage() = default;

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <algorithm>
-#include <filesystem>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -217,13 +216,16 @@ class backup_file {
  public:
   explicit backup_file(std::string folder) : folder_(std::move(folder)) { remove(); }
   backup_file(backup_file&&) = delete;
-  ~backup_file() { remove(); }
+  ~backup_file() {
+    file_ = {};  // on Windows an open file may keep its folder
+    remove();
+  }
 
   [[nodiscard]] std::string path() const { return folder_ + "/backup"; }
   [[nodiscard]] failure make_folder() { return files_.make_directory(folder_); }
   [[nodiscard]] failure open(version at) {
     at_ = at;
-    result<posix_file_system::file> opened = files_.open_file(path(), open_mode::existing);
+    result<native_file_system::file> opened = files_.open_file(path(), open_mode::existing);
     remove();
     if (!opened) return opened.error();
     file_ = *std::move(opened);
@@ -243,14 +245,11 @@ class backup_file {
   }
 
  private:
-  void remove() {
-    std::error_code ignored;
-    std::filesystem::remove_all(folder_, ignored);
-  }
+  void remove() { confman::detail::remove_tree(folder_); }
 
   const std::string folder_;
-  posix_file_system files_;
-  posix_file_system::file file_;
+  native_file_system files_;
+  native_file_system::file file_;
   version at_;
   std::uint64_t total_ = 0;
   std::uint64_t offset_ = 0;

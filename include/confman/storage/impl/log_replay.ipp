@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <iterator>
 
+#include "confman/storage/file_paths.hpp"
 #include "confman/storage/log_replay.hpp"
 
 namespace confman {
@@ -12,7 +13,8 @@ CONFMAN_DECL failure log_replay::damage(const std::string& path, std::uint64_t o
   return {
       errc::log_damaged,
       "log damaged: " + path + " at offset " + std::to_string(offset) + ": " + why +
-          ". Nothing was changed. Check the disk (dmesg, smartctl); then restore this directory from a copy "
+          ". Nothing was changed. Check the disk (" + detail::disk_tools +
+          "); then restore this directory from a copy "
           "taken while the node was stopped and never started since; or remove this member from the cluster "
           "(confman members remove ID), set its directory aside, and let the node join again as a new "
           "member, to be repaired by its peers"};

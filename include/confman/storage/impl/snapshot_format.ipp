@@ -5,6 +5,7 @@
 #include "confman/core/chain.hpp"
 #include "confman/core/configuration_log.hpp"
 #include "confman/storage/compression.hpp"
+#include "confman/storage/file_paths.hpp"
 #include "confman/storage/snapshot_format.hpp"
 
 namespace confman::snapshot_format {
@@ -60,7 +61,8 @@ CONFMAN_DECL void content_digest::add(std::string_view bytes) noexcept {
 CONFMAN_DECL failure damage(const std::string& path, std::uint64_t offset, const std::string& why) {
   return {errc::snapshot_damaged,
           "snapshot damaged: " + path + " at offset " + std::to_string(offset) + ": " + why +
-              ". Check the disk (dmesg, smartctl). A member gets another one from its peers when this file "
+              ". Check the disk (" + confman::detail::disk_tools +
+              "). A member gets another one from its peers when this file "
               "and the log are removed and it joins again; a backup has to be replaced by another copy"};
 }
 

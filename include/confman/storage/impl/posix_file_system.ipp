@@ -1,5 +1,9 @@
 #pragma once
 
+#include "confman/storage/file_system.hpp"
+
+#if !defined(_WIN32)
+
 #include <dirent.h>
 #include <fcntl.h>
 #include <sys/file.h>
@@ -10,19 +14,20 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
-#include <chrono>
 #include <filesystem>
-#include <limits>
 #include <system_error>
-#include <thread>
 
-#include "confman/storage/file_system.hpp"
+#include "confman/platform/path.hpp"
+#include "confman/platform/posix_files.hpp"
+#include "confman/storage/impl/real_disks.hpp"
 
 namespace confman {
 
 namespace detail {
 
-inline const char* disk_advice(int error) {
+inline std::string disk_advice(int error) {
+  if (posix_files::cannot_lock(error))
+    return "this file system can't lock files (a network share?): put the directory on a local one";
   switch (error) {
     case ENOSPC:
     case EDQUOT:
@@ -31,7 +36,8 @@ inline const char* disk_advice(int error) {
     case EPERM:
       return "give the user that runs this process read and write permission there";
     case EROFS:
-      return "the file system is mounted read-only: find out why (dmesg), remount it, start again";
+      return std::string("the file system is mounted read-only: find out why (") + posix_files::system_log +
+             "), remount it, start again";
     case ENOENT:
       return "the file or directory is missing: check the configured data directory";
     case ENOTDIR:
@@ -39,11 +45,11 @@ inline const char* disk_advice(int error) {
     case EMFILE:
       return "raise the limit of open files (ulimit -n)";
     case ENFILE:
-      return "the whole system has no free file left: find who holds so many, or raise fs.file-max (sysctl)";
-    case ENOLCK:  // NFS without its lock service, flock(2)
-      return "this file system can't lock files (a network share?): put the directory on a local one";
+      return std::string("the whole system has no free file left: find who holds so many, or raise ") +
+             posix_files::limit_of_all_files + " (sysctl)";
     case EIO:
-      return "the disk reports an error: check it (dmesg, smartctl) and replace it if need be";
+      return std::string("the disk reports an error: check it (") + disk_tools +
+             ") and replace it if need be";
     default:
       return "check the file system and its disk, then start the node again";
   }
@@ -55,26 +61,18 @@ inline failure disk_failure(const char* operation, const std::string& path, int 
 }
 
 inline failure disk_failure(const char* operation, const std::string& path, std::uint64_t offset, int error) {
-  return {errc::storage_failed, std::string(operation) + " " + path + " at offset " + std::to_string(offset) +
-                                    ": " + std::generic_category().message(error) + "; " +
-                                    disk_advice(error)};
-}
-
-inline std::string parent_directory(const std::string& path) {
-  const std::size_t last = path.find_last_not_of('/');
-  if (last == std::string::npos) return "/";
-  const std::size_t slash = path.find_last_of('/', last);
-  if (slash == std::string::npos) return ".";
-  const std::size_t end = path.find_last_not_of('/', slash);
-  return end == std::string::npos ? "/" : path.substr(0, end + 1);
+  return disk_failure(operation, at_offset(path, offset), error);
 }
 
 // Writes every piece, whatever the kernel takes at a time. `pieces` is consumed.
 inline failure write_all(int descriptor, const std::string& path, std::uint64_t offset, iovec* pieces,
                          std::size_t count) {
   while (count != 0) {
-    const int batch = static_cast<int>(std::min<std::size_t>(count, 1024));  // IOV_MAX on Linux
-    const ssize_t written = ::pwritev(descriptor, pieces, batch, static_cast<off_t>(offset));
+    if (pieces->iov_len == 0) {  // a write of nothing would look like a full disk
+      ++pieces, --count;
+      continue;
+    }
+    const ssize_t written = posix_files::write_some(descriptor, pieces, count, static_cast<off_t>(offset));
     if (written < 0 && errno == EINTR) continue;
     if (written < 0) return disk_failure("write", path, offset, errno);
     if (written == 0) return disk_failure("write", path, offset, ENOSPC);
@@ -87,16 +85,6 @@ inline failure write_all(int descriptor, const std::string& path, std::uint64_t 
     }
   }
   return {};
-}
-
-// The directory of one path has one name here, however it is written.
-inline std::string without_slashes(const std::string& path) {
-  const std::size_t last = path.find_last_not_of('/');
-  return last == std::string::npos ? path.substr(0, 1) : path.substr(0, last + 1);
-}
-
-inline std::string file_name(const std::string& path) {
-  return path.substr(path.find_last_of('/') + 1);
 }
 
 inline bool no_space(int error) noexcept {
@@ -136,12 +124,6 @@ inline bool holds_more_than(const std::string& directory, const std::string& nam
   return false;
 }
 
-inline failure in_use(const std::string& lock) {
-  return {errc::directory_in_use, lock +
-                                      " is locked: another process (or another log in this one) uses this "
-                                      "directory; stop it, or give this node a directory of its own"};
-}
-
 }  // namespace detail
 
 CONFMAN_DECL posix_file_system::file::~file() {
@@ -164,13 +146,13 @@ CONFMAN_DECL failure posix_file_system::make_directory(const std::string& path, 
   const std::string parent = detail::parent_directory(path);
   if (parent != path && parent != "." && parent != "/")
     if (failure f = make_directory(parent, 0777)) return f;
-  if (::mkdir(path.c_str(), mode) != 0 && errno != EEXIST)
+  if (::mkdir(path.c_str(), static_cast<mode_t>(mode)) != 0 && errno != EEXIST)
     return detail::disk_failure("make directory", path, errno);
   return sync_directory(parent);
 }
 
 CONFMAN_DECL result<std::vector<std::string>> posix_file_system::list_directory(const std::string& path) {
-  const std::shared_ptr<const file> locked = locked_directory(detail::without_slashes(path));
+  const std::shared_ptr<const file> locked = locked_.find(detail::without_slashes(path));
   const int descriptor =
       detail::open_patiently("list directory", path, locked ? locked->descriptor() : AT_FDCWD,
                              locked ? "." : path, O_RDONLY | O_DIRECTORY);
@@ -195,55 +177,26 @@ CONFMAN_DECL result<std::vector<std::string>> posix_file_system::list_directory(
 }
 
 CONFMAN_DECL failure posix_file_system::sync_directory(const std::string& path) {
-  const std::lock_guard lock(names_);
-  const std::string name = detail::without_slashes(path);
-  std::shared_ptr<const file> directory = locked_directory(name);
-  const bool held = directory != nullptr;
-  if (failure lost = loss_in(name)) return lost;
-  if (!directory) {
-    const int descriptor =
-        detail::open_patiently("open directory", path, AT_FDCWD, path, O_RDONLY | O_DIRECTORY);
-    if (descriptor < 0) return detail::disk_failure("open directory", path, errno);
-    directory = std::make_shared<file>(descriptor, path);
-  }
-  if (::fsync(directory->descriptor()) == 0) return {};
-  const int error = errno;
-  // Folders shared with a host or another machine may have no such thing (fsync(2)). A data directory is no
-  // use there; a backup, whose bytes are synced, is.
-  if (error == EINVAL && !held) return {};
-  failure failed = detail::disk_failure("sync directory", path, error);
-  if (error == EINVAL)
-    failed.what += "; this kind of file system can't do that, put the directory on a local one";
-  note_loss(name, failed);
-  return failed;
-}
-
-CONFMAN_DECL failure posix_file_system::loss_in(const std::string& directory) const {
-  const std::lock_guard lock(locked_mutex_);
-  const auto found = locked_.find(directory);
-  return found == locked_.end() || found->second.directory.expired() ? failure{} : found->second.lost;
-}
-
-CONFMAN_DECL void posix_file_system::note_loss(const std::string& directory, const failure& why) {
-  const std::lock_guard lock(locked_mutex_);
-  const auto found = locked_.find(directory);
-  if (found == locked_.end() || found->second.lost) return;
-  found->second.lost = why;
-  any_lost_ = true;
-}
-
-CONFMAN_DECL std::shared_ptr<const posix_file_system::file> posix_file_system::locked_directory(
-    const std::string& path) const {
-  const std::lock_guard lock(locked_mutex_);
-  const auto found = locked_.find(path);
-  return found == locked_.end() ? nullptr : found->second.directory.lock();
+  return locked_.sync_directory(path, [&path](const file* held) -> decltype(locked_)::directory_sync {
+    file opened;
+    if (held == nullptr) {
+      const int descriptor =
+          detail::open_patiently("open directory", path, AT_FDCWD, path, O_RDONLY | O_DIRECTORY);
+      if (descriptor < 0) return {detail::disk_failure("open directory", path, errno)};
+      opened = file(descriptor, path);
+    }
+    const int error = detail::posix_files::sync_names((held ? *held : opened).descriptor());
+    if (error == 0) return {};
+    return {detail::disk_failure("sync directory", path, error),
+            detail::posix_files::cannot_sync_names(error)};
+  });
 }
 
 CONFMAN_DECL posix_file_system::place posix_file_system::place_of(const std::string& path) const {
-  std::shared_ptr<const file> directory = locked_directory(detail::parent_directory(path));
+  std::shared_ptr<const file> directory = locked_.find(detail::parent_directory(path));
   if (!directory) return {nullptr, AT_FDCWD, path};
   const int descriptor = directory->descriptor();
-  return {std::move(directory), descriptor, detail::file_name(path)};
+  return {std::move(directory), descriptor, detail::split_path(path).second};
 }
 
 CONFMAN_DECL result<posix_file_system::file> posix_file_system::open_file(const std::string& path,
@@ -279,7 +232,7 @@ CONFMAN_DECL failure posix_file_system::remove(const std::string& path) {
 }
 
 CONFMAN_DECL result<posix_file_system::file> posix_file_system::lock(const std::string& path) {
-  const std::string parent = detail::parent_directory(path), name = detail::file_name(path);
+  const std::string parent = detail::parent_directory(path), name = detail::split_path(path).second;
   const int held = detail::open_patiently("open directory", parent, AT_FDCWD, parent, O_RDONLY | O_DIRECTORY);
   if (held < 0) return detail::disk_failure("open directory", parent, errno);
   const auto directory = std::make_shared<file>(held, parent);
@@ -290,24 +243,22 @@ CONFMAN_DECL result<posix_file_system::file> posix_file_system::lock(const std::
   if (descriptor < 0) return detail::disk_failure("open", path, errno);
   file opened(descriptor, path);
   if (::flock(descriptor, LOCK_EX | LOCK_NB) != 0)
-    return errno == EWOULDBLOCK ? detail::in_use(path) : detail::disk_failure("lock", path, errno);
+    return errno == EWOULDBLOCK ? detail::directory_in_use(path) : detail::disk_failure("lock", path, errno);
   // The directory itself, too: somebody may have removed the file as a leftover, and its process still runs.
   // Not every file system can do that; and on an empty directory the lock is the host's own.
   if (::flock(held, LOCK_EX | LOCK_NB) == 0) {
     directory->locked_by_ = ::getpid();
   } else if (errno == EWOULDBLOCK && made && detail::holds_more_than(parent, name)) {
     (void)::unlinkat(held, name.c_str(), 0);
-    return detail::in_use(parent);
+    return detail::directory_in_use(parent);
   }
   // The host may change its working directory.
-  std::error_code stays;
-  if (const auto absolute = std::filesystem::absolute(path, stays); !stays) opened.path_ = absolute.string();
+  opened.path_ = detail::absolute_path(path);
   // Or get another root (chroot(2)): the path goes on from this one.
   if (const int root = detail::open_patiently("open directory", "/", AT_FDCWD, "/", O_RDONLY | O_DIRECTORY);
       root >= 0)
     opened.root_ = std::make_shared<file>(root, "/");
-  const std::lock_guard lock(locked_mutex_);
-  locked_[parent] = {directory, {}};  // without a loss: whoever begins anew looks at what is there
+  locked_.hold(parent, directory);
   opened.directory_ = directory;
   opened.locked_by_ = ::getpid();
   return opened;
@@ -326,11 +277,7 @@ CONFMAN_DECL failure posix_file_system::check_place(const file& lock, const std:
   if (same && ::fstatat(directory, name.c_str(), &there, 0) == 0) return {};
   // A disk that can't tell will show in other ways.
   if ((!found || same) && errno != ENOENT && errno != ENOTDIR && errno != ESTALE) return {};
-  return {errc::directory_lost,
-          "the data directory " + detail::parent_directory(lock.path()) +
-              " was removed, renamed or replaced while this process used it, so that nothing written since "
-              "would be found again. Put the same directory back and start the node again; if it is gone for "
-              "good, remove this member and let it join again with an empty one"};
+  return detail::directory_lost(path);
 }
 
 CONFMAN_DECL result<std::uint64_t> posix_file_system::size(file& f) {
@@ -343,8 +290,8 @@ CONFMAN_DECL result<std::size_t> posix_file_system::read(file& f, std::uint64_t 
                                                          std::span<char> into) {
   std::size_t done = 0;
   while (done != into.size()) {
-    const ssize_t got =
-        ::pread(f.descriptor(), into.data() + done, into.size() - done, static_cast<off_t>(offset + done));
+    const std::size_t part = std::min(into.size() - done, detail::posix_files::most_bytes_at_once);
+    const ssize_t got = ::pread(f.descriptor(), into.data() + done, part, static_cast<off_t>(offset + done));
     if (got < 0 && errno == EINTR) continue;
     if (got < 0) return detail::disk_failure("read", f.path(), offset + done, errno);
     if (got == 0) break;
@@ -393,22 +340,16 @@ CONFMAN_DECL failure posix_file_system::resize(file& f, std::uint64_t bytes) {
 
 CONFMAN_DECL failure posix_file_system::sync(file& f) {
   // No retry, not even on EINTR: after a failure the kernel may have dropped the dirty pages.
-  const int error = ::fdatasync(f.descriptor()) == 0 ? 0 : errno;
-  if (error == 0) return any_lost_ ? loss_in(detail::parent_directory(f.path())) : failure{};
-  failure failed = detail::disk_failure("sync", f.path(), error);
-  // A disk that fails to empty its cache has lost sectors of whichever file, and says so to one sync only.
-  if (!detail::no_space(error))
-    note_loss(detail::parent_directory(f.path()),
-              {failed.code, failed.what + ". Other files there may have lost something with it"});
-  return failed;
+  const int error = detail::posix_files::sync_data(f.descriptor());
+  if (error == 0) return locked_.file_synced(f.path());
+  return locked_.file_not_synced(f.path(), detail::disk_failure("sync", f.path(), error),
+                                 detail::no_space(error));
 }
 
 CONFMAN_DECL failure posix_file_system::sync_gently(file& f) {
-  using clock = std::chrono::steady_clock;
-  const clock::time_point began = clock::now();
-  if (failure error = sync(f)) return error;
-  std::this_thread::sleep_for(std::min<clock::duration>(clock::now() - began, std::chrono::milliseconds(50)));
-  return {};
+  return detail::sync_and_rest(*this, f);
 }
 
 }  // namespace confman
+
+#endif

@@ -1,0 +1,41 @@
+// What the file systems of POSIX and of Windows have in common.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <string>
+#include <thread>
+
+#include "confman/error.hpp"
+
+namespace confman::detail {
+
+inline std::string at_offset(const std::string& path, std::uint64_t offset) {
+  return path + " at offset " + std::to_string(offset);
+}
+
+inline failure directory_in_use(const std::string& lock) {
+  return {errc::directory_in_use, lock +
+                                      " is locked: another process (or another log in this one) uses this "
+                                      "directory; stop it, or give this node a directory of its own"};
+}
+
+inline failure directory_lost(const std::string& directory) {
+  return {errc::directory_lost,
+          "the data directory " + directory +
+              " was removed, renamed or replaced while this process used it, so that nothing written since "
+              "would be found again. Put the same directory back and start the node again; if it is gone for "
+              "good, remove this member and let it join again with an empty one"};
+}
+
+template <class FileSystem>
+failure sync_and_rest(FileSystem& fs, typename FileSystem::file& f) {
+  using clock = std::chrono::steady_clock;
+  const clock::time_point began = clock::now();
+  if (failure error = fs.sync(f)) return error;
+  std::this_thread::sleep_for(std::min<clock::duration>(clock::now() - began, std::chrono::milliseconds(50)));
+  return {};
+}
+
+}  // namespace confman::detail
