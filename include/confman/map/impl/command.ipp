@@ -312,7 +312,8 @@ CONFMAN_DECL result<apply_result> decode_apply_result(const shared_bytes& bytes,
   if (why) {
     *why = bytes.view().substr(codec::answer_bytes);
     std::replace_if(
-        why->begin(), why->end(), [](char c) { return (c >= 0 && c < ' ') || c == '\x7f'; }, '?');
+        why->begin(), why->end(), [](char c) { return static_cast<unsigned char>(c) < ' ' || c == '\x7f'; },
+        '?');
   }
   apply_result answer;
   if (const auto code = codec::load<std::uint16_t>(at + 2); code != 0)
