@@ -15,31 +15,8 @@ cd "$(dirname "$0")/.."
 source tests/lib/packages.sh
 source tests/lib/stages.sh
 
-jobs=${JOBS:-$(nproc)}
 seeds=1000
 prefix=$PWD/$build/prefix
-
-configure() {  # preset [cmake options]
-  local preset=$1
-  shift
-  cmake --preset "$preset" "$@"
-}
-
-build_targets() {  # preset target...
-  local preset=$1
-  shift
-  cmake --build "$build/$preset" --parallel "$jobs" --target "$@" -- -k 0  # show every error, not the first
-}
-
-# Stages that run side by side share this build, so they take turns. demo.sh knows the lock, too.
-build_release() {  # target...
-  mkdir -p "$build/release"
-  (
-    flock 9
-    configure release
-    build_targets release "$@"
-  ) 9>"$build/release/demo.lock"
-}
 
 clang_compiler() {
   command -v clang++-14 || command -v clang++
@@ -176,13 +153,9 @@ stage_readme() {
 # Programs written against released versions, and data that those stored.
 stage_promises() {
   install_release
-  local output=$build/logs/promises_check.log status=0
   # As many at once as there are processors: some of them give a member three seconds.
   PROMISES_PREFIX=$prefix PROMISES_WORK=$PWD/$build/promises PROMISES_JOBS=$(nproc) \
-    ./tests/promises/check.sh . >"$output" 2>&1 || status=1
-  cat "$output"
-  sed -nE '$s/^([0-9]+) passed, ([0-9]+) failed$/\1 \2/p' "$output" >>"$build/logs/$current_stage.cases"
-  return "$status"
+    run_counted check ./tests/promises/check.sh .
 }
 
 # clang builds everything here, warnings are errors; what g++ takes for the same is several times as long.
@@ -229,11 +202,8 @@ stage_scripts() {
   build_release confman_scripts
   local script status=0
   for script in self_test run; do
-    local output=$build/logs/scripts_$script.log
-    CONFMAN_SCRIPTS=$build/release/tests/confman_scripts "./tests/scripts/$script.sh" >"$output" 2>&1 ||
+    CONFMAN_SCRIPTS=$build/release/tests/confman_scripts run_counted "$script" "./tests/scripts/$script.sh" ||
       status=1
-    cat "$output"
-    sed -nE '$s/^([0-9]+) passed, ([0-9]+) failed$/\1 \2/p' "$output" >>"$build/logs/$current_stage.cases"
   done
   return "$status"
 }
@@ -267,6 +237,11 @@ stage_rolling() {
     "$build/release/examples/cluster/confmand"
 }
 
+# ARM64, Windows, macOS and musl; all of their tests: tests/platforms.sh.
+stage_platforms() {
+  run_counted quick ./tests/platforms.sh --quick
+}
+
 # Standards, libraries and flags other than the build's.
 stage_surroundings() {
   ./tests/surroundings.sh
@@ -296,7 +271,7 @@ stage_reference() {
 }
 
 usual_stages=(tidy shell reference release processes suites scripts sim exhaustive install pkg_config readme
-  promises)
+  promises platforms)
 # The runbooks among the processes upgrade from the release that `rolling` has built, so that comes first.
 all_stages=(rolling "${usual_stages[@]}" header_only subdirectory deb surroundings benchmarks fuzz mutants
   asan tsan headers clang_tidy)
@@ -368,8 +343,17 @@ companions_of() {  # stage
 companions=$(for stage in "${chosen[@]}"; do companions_of "$stage"; done)
 
 mkdir -p "$build/logs"
+# The other platforms are compiled from the start, in the time that all else leaves. Their stage tells the
+# errors.
+compiling=
+if [[ " ${chosen[*]} " == *" platforms "* ]]; then
+  env --default-signal=INT nice -n 19 ./tests/platforms.sh --quick --build \
+    >"$build/logs/platforms_build.log" 2>&1 </dev/null &
+  compiling=$!
+fi
 for stage in "${chosen[@]}"; do
   if grep -qx "$stage" <<<"$companions"; then continue; fi
+  if [ "$stage" = platforms ]; then wait "$compiling" || true; fi
   mapfile -t others < <(companions_of "$stage")
   run_stage "$stage" "${others[@]}"
 done

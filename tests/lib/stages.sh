@@ -3,10 +3,35 @@
 # A stage is a function stage_NAME.
 
 build=build
+jobs=${JOBS:-$(nproc)}
+emulator=()  # these two for suites of another platform: platforms.sh
+suffix=
 
 passed=0
 failed=0
 failed_stages=()
+
+configure() {  # preset [cmake options]
+  local preset=$1
+  shift
+  cmake --preset "$preset" "$@"
+}
+
+build_targets() {  # preset target...
+  local preset=$1
+  shift
+  cmake --build "build/$preset" --parallel "$jobs" --target "$@" -- -k 0  # show every error, not the first
+}
+
+# Stages that run side by side share this build, so they take turns. demo.sh knows the lock, too.
+build_release() {  # target...
+  mkdir -p build/release
+  (
+    flock 9
+    configure release
+    build_targets release "$@"
+  ) 9>build/release/demo.lock
+}
 
 # run_stage NAME [COMPANION...]: runs stage_NAME and reports it. The companions run beside it, one after the
 # other, and are reported after it.
@@ -81,6 +106,15 @@ report_stage() {
   fi
 }
 
+# run_counted NAME COMMAND...: for a command whose last line is "N passed, N failed". Called within a stage.
+run_counted() {
+  local output=$build/logs/${current_stage}_$1.log status=0
+  "${@:2}" >"$output" 2>&1 || status=1
+  cat "$output"
+  sed -nE '$s/^([0-9]+) passed, ([0-9]+) failed$/\1 \2/p' "$output" >>"$build/logs/$current_stage.cases"
+  return "$status"
+}
+
 # run_suites PRESET "SUITE...": runs every suite, even after one failed; fails if one did. Called within a
 # stage. SUITE:4 runs it as four processes with a quarter of its test cases each (at least one), for suites
 # that mostly wait; therefore one more runs at once than there are processors.
@@ -109,11 +143,11 @@ suite_log() {  # suite[:part/parts]
 
 # Leaves its output and its status beside the logs.
 run_suite() {  # preset suite[:part/parts]
-  local output program=$build/$1/tests/${2%:*} status=0
+  local output program=$build/$1/tests/${2%:*}$suffix status=0
   output=$(suite_log "$2")
   local -a range=()
   if [[ "$2" == *:* ]]; then mapfile -t range < <(range_of "$program" "${2#*:}"); fi
-  timeout --kill-after=10 1500 "$program" "${range[@]}" >"$output" 2>&1 || status=$?
+  timeout --kill-after=10 1500 "${emulator[@]}" "$program" "${range[@]}" >"$output" 2>&1 || status=$?
   echo "$status" >"$output.status"
 }
 
@@ -121,7 +155,7 @@ run_suite() {  # preset suite[:part/parts]
 # side by side in the files.
 range_of() {  # program part/parts
   local cases part=${2%/*} parts=${2#*/}
-  cases=$("$1" --count | sed -n 's/.*filters: //p')
+  cases=$("${emulator[@]}" "$1" --count | sed -nE 's/.*filters: ([0-9]+).*/\1/p')
   printf '%s\n' --order-by=rand --rand-seed=1 "--first=$((cases * (part - 1) / parts + 1))" \
     "--last=$((cases * part / parts))"
 }

@@ -1,0 +1,143 @@
+#!/usr/bin/env bash
+# Tests confman for other platforms, on x86-64 Debian 12: arm64 (under qemu), windows (under Wine), musl, and
+# macos (compiled and linked only). Installs the compilers and emulators that are missing.
+#
+#   tests/platforms.sh [PLATFORM...]   all four, or these: optimised, their suites, the same seeds as on this
+#                                      machine, mixed clusters and each other's data; an hour on two cores
+#     --quick    what CI runs: unoptimised, the library for each, a few suites and mixed clusters
+#     --build    builds, and runs nothing
+#
+# With micromamba on the PATH, TLS, files, zstd and the command line are built, too. Builds and logs are in
+# build/platforms. JOBS sets the number of compiler processes. Ends with "N passed, N failed".
+set -euo pipefail
+cd "$(dirname "$0")/.."
+source tests/lib/packages.sh
+source tests/lib/platforms.sh
+source tests/lib/stages.sh
+
+extent=whole
+runs=true
+platforms=()
+for argument in "$@"; do
+  case "$argument" in
+    --quick) extent=quick ;;
+    --build) runs=false ;;
+    arm64 | windows | macos | musl) platforms+=("$argument") ;;
+    *)
+      sed -n '2,11s/^# \{0,1\}//p' "$0" >&2
+      exit 2
+      ;;
+  esac
+done
+if [ "${#platforms[@]}" -eq 0 ]; then platforms=(windows arm64 musl macos); fi
+build=build/platforms/$extent
+
+# Those that take longest come first.
+declare -A suites=(
+  [whole_windows]="confman_sim confman_net:4 confman_unit confman_storage confman_paper confman_check_tests
+    confman_fuzz confman_formats confman_client_tests confman_service_tests confman_metrics_tests
+    confman_scale_sim confman_reader_net confman_partition_net confman_reader_tests confman_partition_tests"
+  [whole_arm64]="confman_sim confman_unit confman_storage confman_paper"
+  [whole_musl]="confman_net:4 confman_unit confman_storage"
+  [quick_windows]="confman_storage")
+
+has_parts() {  # platform
+  [ "$1" != musl ] && [ -e "$cross/$1/installed" ]
+}
+
+suites_of() {  # platform
+  echo "${suites[${extent}_$1]:-}"
+  if [ "${extent}_$1" = whole_windows ] && has_parts windows; then
+    echo confman_files_tests confman_cli_tests confman_tls_tests
+  fi
+}
+
+# Zig compiles libc++ for its first link, which takes minutes: so the quick run links nothing with it.
+has_member() {  # platform
+  case "${extent}_$1" in
+    *_macos | quick_musl) return 1 ;;
+  esac
+}
+
+targets_of() {  # platform
+  echo confman
+  suites_of "$1" | sed 's/:[0-9]*//g'
+  if has_member "$1"; then echo confman_platform_member; fi
+  case "${extent}_$1" in
+    whole_macos) echo all ;;
+    whole_*) echo confman_platform_open_data confman_simulator confman_checker ;;
+  esac
+  if has_parts "$1" && [[ $extent == whole || $1 == windows ]]; then echo confman_cli; fi
+}
+
+build_platform() {  # platform
+  local status=0 parts=OFF
+  install_platform "$1"
+  if [[ $1 != musl && ($extent == whole || $1 == windows) ]]; then
+    tests/platforms/libraries.sh "$1" "$cross/$1" || status=$?
+    if [[ $status != 0 && $status != 3 ]]; then return "$status"; fi
+  fi
+  if has_parts "$1"; then parts=ON; fi
+  local -a options=(-DCMAKE_BUILD_TYPE=Debug -DCMAKE_CXX_FLAGS_DEBUG=-O0)
+  if [[ $extent == whole && $1 != macos ]]; then
+    options=(-DCMAKE_BUILD_TYPE=Release "-DCMAKE_CXX_FLAGS_RELEASE=-O2 -DNDEBUG")
+  fi
+  cmake -S . -B "$build/$1" -G Ninja --toolchain "$PWD/tests/platforms/toolchains/$1.cmake" "${options[@]}" \
+    -DCONFMAN_CROSS="$cross" -DCONFMAN_CCACHE=ON -DCONFMAN_LIBRARY_BATCHES=ON -DCONFMAN_BUILD_BENCHMARKS=OFF \
+    -DCONFMAN_{TLS,FILES,CLI}="$parts"
+  # shellcheck disable=SC2046  # a word for each target
+  cmake --build "$build/$1" --parallel "$jobs" --target $(targets_of "$1") -- -k 0
+}
+
+test_platform() {  # platform
+  build_platform "$1"
+  if $runs && [ -n "$(suites_of "$1")" ]; then
+    use_platform "$1"
+    run_suites "$1" "$(suites_of "$1")"
+  fi
+}
+
+stage_arm64() { test_platform arm64; }
+stage_windows() { test_platform windows; }
+stage_macos() { test_platform macos; }
+stage_musl() { test_platform musl; }
+
+# A failure that one platform finds has to replay on another.
+stage_seeds() {
+  local platform seeds=${CONFMAN_SEEDS:-20}
+  build_release confman_sim
+  build/release/tests/confman_sim --digest --seeds "$seeds" >"$build/logs/digests"
+  for platform in "${platforms[@]}"; do
+    if [[ " $(suites_of "$platform") " != *" confman_sim "* ]]; then continue; fi
+    use_platform "$platform"
+    "${emulator[@]}" "$build/$platform/tests/confman_sim$suffix" --digest --seeds "$seeds" | tr -d '\r' |
+      diff "$build/logs/digests" -
+    echo "$platform: $seeds seeds have run as on this machine"
+  done
+}
+
+stage_mixed() {
+  local platform member=tests/platforms/confman_platform_member
+  local -a options=(--member "linux=build/release/$member")
+  build_release confman_platform_member
+  if [ "$extent" = quick ]; then options+=(--quick); else build_release confman_platform_open_data; fi
+  for platform in "${platforms[@]}"; do
+    if ! has_member "$platform"; then continue; fi
+    use_platform "$platform"
+    options+=(--member "$platform=${emulator[*]@Q} $build/$platform/$member$suffix")
+  done
+  run_counted mixed python3 tests/platforms/mixed.py "${options[@]}"
+}
+
+install_build_packages python3=python3
+gather_headers
+mkdir -p "$build/logs"
+for platform in "${platforms[@]}"; do run_stage "$platform"; done
+if $runs; then
+  if [ "$extent" = whole ]; then run_stage seeds; fi
+  run_stage mixed
+fi
+if ! command -v micromamba >/dev/null; then
+  echo "left out, since micromamba is missing: TLS, files, zstd and the command line"
+fi
+finish
