@@ -14,6 +14,16 @@ inline constexpr const char* address_in_use_text =
     "the listen address is in use: stop what listens there, or choose another port";
 #endif
 
+#if defined(_WIN32)
+inline constexpr const char* process_forked_text =
+    "the process is exiting, and Windows has ended the threads of the map or the client: destroy it before "
+    "main() returns";
+#else
+inline constexpr const char* process_forked_text =
+    "the map was started, or the client was used, before a fork(), and its threads stayed in the other "
+    "process: make it after the fork";
+#endif
+
 class category_t final : public std::error_category {
  public:
   const char* name() const noexcept override { return "confman"; }
@@ -134,8 +144,7 @@ class category_t final : public std::error_category {
         return "too few voters would answer after this change of members: start those that don't, or force "
                "it";
       case errc::process_forked:
-        return "the map was started, or the client was used, before a fork(), and its threads stayed in the "
-               "other process: make it after the fork";
+        return process_forked_text;
       case errc::history_lost:
         return "this member and its leader know different committed entries: a data directory was put back "
                "to an earlier state; keep all of them, last_failure() says how to go on";

@@ -3,45 +3,49 @@
 
 namespace confman::detail {
 
+// As Linux has them.
 struct remedies {
-  const char* port_tool;      // shows which process listens at a port
-  const char* port_aside;     // follows the advice to choose another port
-  const char* files_tool;     // shows the limit of open files
-  const char* files_setting;  // sets it for a service
-  const char* more_files;     // what to do when no socket can be opened
-  const char* hosts_file;
-  const char* name_servers;  // lists them
+  const char* port_tool = "ss -ltnp";  // shows which process listens at a port
+  const char* port_aside = "";         // follows the advice to choose another port
+  // Where limits are set: of open files, of those of a service, of threads, of memory, of files and memory.
+  const char* files_tool = "ulimit -n";
+  const char* files_setting = "LimitNOFILE";
+  const char* thread_limit = "ulimit -u, the container's";
+  const char* memory_limit = "ulimit -v, the container's";
+  const char* process_limits = "ulimit -v, -n";
+  // What to do when no socket can be opened.
+  const char* more_files =
+      "this process needs more files at a time than it may have: raise the limit (ulimit -n, or LimitNOFILE "
+      "of systemd)";
+  const char* hosts_file = "/etc/hosts";
+  const char* name_servers = "/etc/resolv.conf";  // lists them
 };
 
 #if defined(_WIN32)
 inline constexpr remedies remedy{
-    "netstat -ano",
-    " (Windows reserves some: netsh int ipv4 show excludedportrange tcp)",
-    "Task Manager shows its handles",
-    "",  // there is no such limit
-    "Windows is out of sockets, or of ports to call from: find the process that has them (netstat -anoq)",
-    "%SystemRoot%\\System32\\drivers\\etc\\hosts",
-    "ipconfig /all"};
+    .port_tool = "netstat -ano",
+    .port_aside = " (Windows reserves some: netsh int ipv4 show excludedportrange tcp)",
+    .files_tool = "Task Manager shows its handles",
+    .thread_limit = "of memory: its job's, the paging file",
+    .memory_limit = "its job's, the paging file",
+    .process_limits = "its job's, the paging file",
+    .more_files =
+        "Windows is out of sockets, or of ports to call from: find the process that has them (netstat -anoq)",
+    .hosts_file = "%SystemRoot%\\System32\\drivers\\etc\\hosts",
+    .name_servers = "ipconfig /all"};
 #elif defined(__APPLE__)
 inline constexpr remedies remedy{
-    "lsof -nP -iTCP -sTCP:LISTEN",
-    "",
-    "ulimit -n",
-    "NumberOfFiles",
-    "this process needs more files at a time than it may have: raise the limit (ulimit -n, or NumberOfFiles "
-    "of launchd)",
-    "/etc/hosts",
-    "scutil --dns"};
+    .port_tool = "lsof -nP -iTCP -sTCP:LISTEN",
+    .files_setting = "NumberOfFiles",
+    .thread_limit = "sysctl kern.num_taskthreads shows it",
+    .memory_limit = "ulimit -a shows them",
+    .process_limits = "ulimit -a shows them",
+    .more_files =
+        "this process needs more files at a time than it may have: raise the limit (ulimit -n, or "
+        "NumberOfFiles of launchd)",
+    .name_servers = "scutil --dns"};
 #else
-inline constexpr remedies remedy{
-    "ss -ltnp",
-    "",
-    "ulimit -n",
-    "LimitNOFILE",
-    "this process needs more files at a time than it may have: raise the limit (ulimit -n, or LimitNOFILE of "
-    "systemd)",
-    "/etc/hosts",
-    "/etc/resolv.conf"};
+inline constexpr remedies remedy{};
 #endif
 
 }  // namespace confman::detail

@@ -9,12 +9,14 @@
 
 #include "confman/core/ids.hpp"
 #include "confman/error.hpp"
+#include "confman/platform/remedies.hpp"
 
 namespace confman {
 
 [[nodiscard]] inline failure no_more_threads() {
   return {std::make_error_code(std::errc::resource_unavailable_try_again),
-          "this process gets no more threads; raise its limits (ulimit -u, the container's)"};
+          std::string("this process gets no more threads; raise its limits (") + detail::remedy.thread_limit +
+              ")"};
 }
 
 // Returns work(), or what it threw as a failure: `task` says what was tried, as "to write to the log". A lack
@@ -24,10 +26,10 @@ template <class Work>
   try {
     return std::forward<Work>(work)();
   } catch (const std::bad_alloc&) {
-    return failure(
-        std::make_error_code(std::errc::not_enough_memory),
-        std::string("there was not enough memory ") + task +
-            "; give the process more (its limits: ulimit -v, the container's), then start it again");
+    return failure(std::make_error_code(std::errc::not_enough_memory),
+                   std::string("there was not enough memory ") + task +
+                       "; give the process more (its limits: " + detail::remedy.memory_limit +
+                       "), then start it again");
   } catch (const std::exception& e) {
     return failure(errc::storage_failed, std::string("it was not possible ") + task + ": " + e.what());
   }

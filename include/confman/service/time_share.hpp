@@ -14,8 +14,13 @@ class time_share {
  public:
   using duration = std::chrono::nanoseconds;
 
-  time_share(unsigned percent, unsigned busy_percent, std::uint64_t revision) noexcept
-      : percent_(percent), busy_percent_(std::min(percent, busy_percent)), revision_(revision) {}
+  // `step`: in which the processor time is counted. The bucket holds two more, or a service that does next to
+  // nothing would have to rest whenever a step falls to it.
+  time_share(unsigned percent, unsigned busy_percent, std::uint64_t revision, duration step = {}) noexcept
+      : percent_(percent),
+        busy_percent_(std::min(percent, busy_percent)),
+        burst_(least_burst + 2 * step),
+        revision_(revision) {}
 
   // A client's write is on its way, and takes so many entries of the log.
   void begin_write(std::uint64_t entries) noexcept {
@@ -36,7 +41,7 @@ class time_share {
     observe(passed, revision);
     const std::int64_t percent = busy() ? busy_percent_ : percent_;
     const duration earned = std::min<duration>(passed, std::chrono::hours(1)) * percent / 100;
-    credit_ = std::clamp(credit_ + earned - used, -most_debt, burst);
+    credit_ = std::clamp(credit_ + earned - used, -most_debt, burst_);
     if (percent >= 100) credit_ = std::max(credit_, duration());
     return credit_ >= duration() ? duration() : std::min(-credit_ * 100 / percent, longest_rest);
   }
@@ -44,7 +49,7 @@ class time_share {
   [[nodiscard]] bool busy() const noexcept { return busy_for_ > duration(); }
 
  private:
-  static constexpr duration burst = std::chrono::milliseconds(10);
+  static constexpr duration least_burst = std::chrono::milliseconds(10);
   static constexpr duration most_debt = std::chrono::milliseconds(250);
   static constexpr duration longest_rest = std::chrono::seconds(2);  // leases and timeouts are looked after
   static constexpr duration window = std::chrono::milliseconds(100);
@@ -64,7 +69,8 @@ class time_share {
 
   const unsigned percent_;
   const unsigned busy_percent_;
-  duration credit_ = burst;
+  const duration burst_;
+  duration credit_ = burst_;
   duration observed_{};  // since revision_
   duration busy_for_{};
   std::uint64_t revision_;

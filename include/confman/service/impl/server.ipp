@@ -1,15 +1,21 @@
 #pragma once
 
 #include <algorithm>
-#include <filesystem>
 
-#include "confman/platform/path.hpp"
 #include "confman/platform/this_thread.hpp"
 #include "confman/service/connection.hpp"
 #include "confman/service/reader_desk.hpp"
 #include "confman/service/server.hpp"
+#include "confman/storage/file_paths.hpp"
 
 namespace confman::service {
+
+// Windows charges a whole tick of its clock to the thread that runs just then.
+#if defined(_WIN32)
+inline constexpr std::chrono::microseconds processor_time_step{15625};
+#else
+inline constexpr std::chrono::microseconds processor_time_step{0};
+#endif
 
 CONFMAN_DECL server::server(const executor_type& on, served_source& of, std::shared_ptr<reader_desk> desk,
                             const options& given, connection_counters& counts)
@@ -18,7 +24,8 @@ CONFMAN_DECL server::server(const executor_type& on, served_source& of, std::sha
       settings(given),
       counters(counts),
       readers(std::move(desk)),
-      share(given.clients.time_percent, given.clients.busy_time_percent, of.state().revision()),
+      share(given.clients.time_percent, given.clients.busy_time_percent, of.state().revision(),
+            processor_time_step),
       scratch_(std::size_t{256} << 10),
       timer_(on),
       settled_at_(clock::now()),
@@ -29,9 +36,7 @@ CONFMAN_DECL server::server(const executor_type& on, served_map& of, const optio
     : server(on, of, nullptr, given, counts) {
   map_ = &of;
   backup_folder = directory + "/client-backup";
-  std::error_code ignored;
-  // Of a process that died during a backup.
-  if (const auto folder = detail::to_path(backup_folder)) std::filesystem::remove_all(*folder, ignored);
+  detail::remove_tree(backup_folder);  // of a process that died during a backup
 }
 
 CONFMAN_DECL server::~server() = default;

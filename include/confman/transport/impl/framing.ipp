@@ -35,7 +35,7 @@ void append_frame(frame_kind kind, gather_buffer& out, F write_body) {
   std::uint32_t crc = crc32c(std::string_view(head, 5));
   out.for_each_piece(body, [&crc](std::string_view piece) { crc = crc32c(piece, crc); });
   store_integer(head + 5, crc);
-  out.overwrite(start.small, std::string_view(head, sizeof head));
+  out.overwrite(start, std::string_view(head, sizeof head));
 }
 
 [[nodiscard]] inline std::string to_text(node_id id) {
