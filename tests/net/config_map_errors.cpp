@@ -2,10 +2,6 @@
 // the process able to run another map.
 #include <doctest/doctest.h>
 
-#include <sys/stat.h>
-#include <sys/wait.h>
-#include <unistd.h>
-
 #include <algorithm>
 #include <csignal>
 #include <filesystem>
@@ -215,6 +211,7 @@ TEST_CASE("a directory in use by another map of this process is refused, and tha
   CHECK(first.put("/first", "2").existed);
 }
 
+#if CONFMAN_HAS_FORK  // tests/storage has the lock between processes of Windows
 TEST_CASE("a directory in use by another process is refused, and free once that process was killed") {
   prepared p;
   int ready[2];
@@ -242,6 +239,7 @@ TEST_CASE("a directory in use by another process is refused, and free once that 
   ::close(ready[1]);
   p.still_works();
 }
+#endif
 
 TEST_CASE("a flipped byte in an acknowledged part of the log is refused with file and offset") {
   prepared p;
@@ -322,16 +320,18 @@ TEST_CASE("a directory that can't be read or made is named with the system's rea
   o.directory = p.directory / "file";
   f = p.refused(o);
   CHECK(f.code == errc::storage_failed);
+#if !defined(_WIN32)  // which has lists of rights instead
   if (::geteuid() == 0) {
     MESSAGE("skipped: root may read and write everything, so permissions can't be tested");
   } else {
-    ::chmod(p.o.directory.c_str(), 0);
+    std::filesystem::permissions(p.o.directory, std::filesystem::perms::none);
     config_map map(p.o);
     f = map.start();
     CHECK(f.code == errc::storage_failed);
     CHECK(contains(f.what, p.o.directory));
-    ::chmod(p.o.directory.c_str(), 0700);
+    std::filesystem::permissions(p.o.directory, std::filesystem::perms::owner_all);
   }
+#endif
   p.still_works();
 }
 

@@ -1,9 +1,6 @@
 // A member looks back: as it was, what differs, what happened to a key; and what it says when it can't.
 #include <doctest/doctest.h>
 
-#include <sys/wait.h>
-#include <unistd.h>
-
 #include <mutex>
 #include <string>
 #include <system_error>
@@ -176,7 +173,7 @@ TEST_CASE("without a history a member gives its current version only") {
         std::string::npos);
 }
 
-#if !CONFMAN_THREAD_SANITIZER
+#if CONFMAN_THREADS_AFTER_FORK
 TEST_CASE("a child after a fork is refused the past at once, since a thread may have held a lock") {
   tcp_cluster c(1, [](options& o) { o.history_bytes = 16 << 20; });
   REQUIRE_FALSE(c.start_all());

@@ -2,8 +2,9 @@
 // and destroy it in any callback.
 #include <doctest/doctest.h>
 
-#include <sys/wait.h>
-#include <unistd.h>
+#if defined(_WIN32)
+#include <process.h>
+#endif
 
 #include <asio/bind_executor.hpp>
 #include <asio/detached.hpp>
@@ -39,7 +40,7 @@ options options_of_two(const temporary_directory& directory) {
       directory / "data");
 }
 
-#if !CONFMAN_THREAD_SANITIZER
+#if CONFMAN_THREADS_AFTER_FORK
 // What `child` returns in a child process; -1 if it hangs.
 int in_child(const std::function<int()>& child) {
   const pid_t pid = fork_when_quiet();
@@ -55,6 +56,7 @@ int in_child(const std::function<int()>& child) {
 }
 #endif
 
+#if defined(__linux__)
 std::set<std::string> threads_of_this_process() {
   std::set<std::string> all;
   for (const auto& task : std::filesystem::directory_iterator("/proc/self/task"))
@@ -67,6 +69,7 @@ bool blocks(const std::string& thread, int signal) {
     if (line.rfind("SigBlk:", 0) == 0) return (std::stoull(line.substr(7), nullptr, 16) >> (signal - 1)) & 1;
   return true;  // it has ended
 }
+#endif
 
 }  // namespace
 
@@ -146,7 +149,7 @@ TEST_CASE("the map may be destroyed within an event, and none comes afterwards")
   }
 }
 
-#if !CONFMAN_THREAD_SANITIZER
+#if CONFMAN_THREADS_AFTER_FORK
 TEST_CASE("a map made before a fork starts in the child") {
   temporary_directory directory;
   const options o = options_alone(directory);
@@ -196,6 +199,7 @@ TEST_CASE("a server may become a daemon between async_run() and the run of its c
   CHECK(map.get("/a", linearizable, error).has_value());  // the parent may as well; here without its loop
 }
 
+#if !defined(__APPLE__)  // where shutdown() ends no listening
 TEST_CASE("address and directory are free after the destructor, though a child that was forked lives on") {
   temporary_directory directory;
   const options o = options_alone(directory);
@@ -218,22 +222,7 @@ TEST_CASE("address and directory are free after the destructor, though a child t
   int status = 0;
   CHECK(::waitpid(child, &status, 0) == child);
 }
-
-// The program of the next test case.
-TEST_CASE("child: an event ends the process" * doctest::skip()) {
-  options o;  // bad: an event
-  o.on_event = [](const failure&) { std::exit(3); };
-  static config_map map(o);
-  if (map.start()) (void)map.wait();
-  std::this_thread::sleep_for(10s);
-}
-
-TEST_CASE("an event may end the process") {
-  CHECK(in_child([] {
-          return ::execl("/proc/self/exe", "confman_net", "--no-skip", "--test-case=child: an event ends*",
-                         static_cast<char*>(nullptr));
-        }) == 3);
-}
+#endif
 
 TEST_CASE("a map that runs is of no use in a child, says so at once, and isn't harmed by it") {
   temporary_directory directory;
@@ -269,6 +258,27 @@ TEST_CASE("a map that runs is of no use in a child, says so at once, and isn't h
 }
 #endif
 
+#if !CONFMAN_THREAD_SANITIZER
+// The program of the next test case.
+TEST_CASE("child: an event ends the process" * doctest::skip()) {
+  options o;  // bad: an event
+  o.on_event = [](const failure&) { std::exit(3); };
+  static config_map map(o);
+  if (map.start()) (void)map.wait();
+  std::this_thread::sleep_for(10s);
+}
+
+TEST_CASE("an event may end the process") {
+  const char* const program = doctest::getContextOptions()->binary_name.c_str();
+  const char* const only = "--test-case=child:?an?event?ends*";
+#if defined(_WIN32)
+  CHECK(::_spawnl(_P_WAIT, program, "confman_net", "--no-skip", only, nullptr) == 3);
+#else
+  CHECK(in_child([&] { return ::execlp(program, "confman_net", "--no-skip", only, nullptr); }) == 3);
+#endif
+}
+#endif
+
 TEST_CASE("a relative directory is the one where the map was made") {
   temporary_directory directory;
   const std::filesystem::path before = std::filesystem::current_path();
@@ -289,6 +299,7 @@ TEST_CASE("a relative directory is the one where the map was made") {
   CHECK_FALSE(std::filesystem::exists(directory / "elsewhere/data"));
 }
 
+#if defined(__linux__)  // /proc tells
 TEST_CASE("no thread of the map's own takes the host's signals") {
   temporary_directory directory;
   const std::set<std::string> before = threads_of_this_process();
@@ -307,6 +318,7 @@ TEST_CASE("no thread of the map's own takes the host's signals") {
   }
   CHECK(own >= 3);
 }
+#endif
 
 TEST_CASE("blocking calls end although the host's executor has stopped") {
   temporary_directory directory;

@@ -232,6 +232,7 @@ TEST_CASE("a map with a thread of its own starts, stops and says why it ended") 
   CHECK(again.get("/a", linearizable, error)->value() == "1");
 }
 
+#if defined(CONFMAN_TESTS_LIMIT_THREADS)  // only glibc can be made to refuse threads
 TEST_CASE("a start without a thread for callbacks is an error, and may be tried again") {
   tcp_cluster c(1);
   config_map map(c.options_of(1));
@@ -244,6 +245,7 @@ TEST_CASE("a start without a thread for callbacks is an error, and may be tried 
   REQUIRE_FALSE(map.start());
   CHECK(map.put("/a", "1").revision > 0);
 }
+#endif
 
 TEST_CASE("several threads may wait for the end") {
   tcp_cluster c(1);

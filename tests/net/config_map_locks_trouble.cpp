@@ -1,6 +1,5 @@
 // Locks, elections and announcements when answers are late, members are cut off or fail, and processes fork.
 #include <doctest/doctest.h>
-#include <sys/wait.h>
 
 #include <atomic>
 #include <filesystem>
@@ -312,7 +311,7 @@ TEST_CASE("a map that is destroyed before its context has run answers who waits 
   CHECK(waiter.error == errc::stopped);
 }
 
-#if !CONFMAN_THREAD_SANITIZER
+#if CONFMAN_THREADS_AFTER_FORK
 TEST_CASE("a daemon has the announcement, the lock and the office that it asked for before its fork") {
   awaited_lock waiter;
   asio::io_context io;

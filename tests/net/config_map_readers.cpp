@@ -1,8 +1,6 @@
 // How the wait of a watch_reader ends when something else has ended first: the reader, an executor, a
 // process.
 #include <doctest/doctest.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
 #include <asio/bind_cancellation_slot.hpp>
 #include <asio/bind_executor.hpp>
@@ -138,7 +136,7 @@ TEST_CASE("a wait that begins when its reader is gone ends at once") {
 }
 #endif
 
-#if !CONFMAN_THREAD_SANITIZER
+#if CONFMAN_THREADS_AFTER_FORK
 TEST_CASE("a reader starts no thread before somebody waits: its map may run in a child process") {
   temporary_directory directory;
   config_map map(

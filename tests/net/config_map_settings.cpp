@@ -1,7 +1,5 @@
 // Settings that follow a map.
 #include <doctest/doctest.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
 #include <asio/use_future.hpp>
 #include <atomic>
@@ -147,7 +145,7 @@ TEST_CASE("a further wait_until_ready() gives settings what this member has writ
   CHECK(told == std::vector{0, 5, 6});
 }
 
-#if !CONFMAN_THREAD_SANITIZER
+#if CONFMAN_THREADS_AFTER_FORK
 TEST_CASE("in a child process settings may follow a map of its own") {
   tcp_cluster c(1);
   auto map = std::make_unique<config_map>(c.options_of(1));

@@ -2,7 +2,6 @@
 #include "confman/runtime/disk_queue.hpp"
 
 #include <doctest/doctest.h>
-#include <stdlib.h>
 
 #include <asio/executor_work_guard.hpp>
 #include <asio/io_context.hpp>
@@ -12,30 +11,24 @@
 #include <string>
 
 #include "confman/runtime/log_traits.hpp"
+#include "temporary_directory.hpp"
 
 namespace {
 
 using confman::errc;
 using confman::failure;
-using file_log = confman::log<confman::posix_file_system>;
+using file_log = confman::log<confman::native_file_system>;
 using queue = confman::disk_queue<file_log>;
 using traits = confman::storage_traits<file_log>;
 
 struct fixture {
   fixture() {
-    std::string pattern = (std::filesystem::temp_directory_path() / "confman-queue-XXXXXX").string();
-    REQUIRE(::mkdtemp(pattern.data()) != nullptr);
-    top = pattern;
     options.cluster = confman::cluster_id(1);
     options.node = confman::node_id(1);
     options.fresh_incarnation = confman::incarnation_id(9);
     options.segment_bytes = 1 << 16;
   }
-  ~fixture() {
-    disk.close();
-    std::error_code ignored;
-    std::filesystem::remove_all(top, ignored);
-  }
+  ~fixture() { disk.close(); }
   void open() {
     bool opened = false;
     disk.open(
@@ -54,7 +47,8 @@ struct fixture {
 
   asio::io_context io;
   asio::executor_work_guard<asio::io_context::executor_type> work{io.get_executor()};
-  std::string top;
+  const confman::testing::temporary_directory directory;
+  const std::string top = directory.path();
   confman::log_options options;
   confman::recovered_log found;
   queue disk;

@@ -25,7 +25,6 @@
 #include <map>
 #include <memory>
 #include <mutex>
-#include <random>
 #include <string>
 #include <thread>
 #include <utility>
@@ -36,6 +35,7 @@
 #include "confman/storage/memory_storage.hpp"
 #include "confman/transport/detail/socket_kinds.hpp"
 #include "confman/transport/loopback_transport.hpp"
+#include "temporary_directory.hpp"
 
 // What the thread sanitizer can't follow is left out there: exceptions that go from one thread to another
 // (the reference count of exception_ptr is inside libstdc++.so), threads after a fork.
@@ -62,6 +62,14 @@
 #if !defined(CONFMAN_SLOWED_DOWN)
 #define CONFMAN_SLOWED_DOWN 0
 #endif
+
+// Whether a test may fork, and whether its child may go on to start threads.
+#if defined(_WIN32)
+#define CONFMAN_HAS_FORK 0
+#else
+#define CONFMAN_HAS_FORK 1
+#endif
+#define CONFMAN_THREADS_AFTER_FORK (CONFMAN_HAS_FORK && !CONFMAN_THREAD_SANITIZER)
 
 namespace confman::testing {
 
@@ -141,28 +149,6 @@ inline native_socket accept_untied(asio::ip::tcp::acceptor& place) {
   if (error) throw std::system_error(error);
   return descriptor;
 }
-
-// A directory that is removed with this object.
-class temporary_directory {
- public:
-  temporary_directory() {
-    std::random_device random;
-    do path_ = std::filesystem::temp_directory_path() / ("confman-test-" + std::to_string(random()));
-    while (!std::filesystem::create_directory(path_));
-    std::filesystem::permissions(path_, std::filesystem::perms::owner_all);
-  }
-  temporary_directory(const temporary_directory&) = delete;
-  temporary_directory& operator=(const temporary_directory&) = delete;
-  ~temporary_directory() {
-    std::error_code ignored;
-    std::filesystem::remove_all(path_, ignored);
-  }
-  [[nodiscard]] std::string path() const { return detail::from_path(path_); }
-  [[nodiscard]] std::string operator/(const std::string& name) const { return path() + "/" + name; }
-
- private:
-  std::filesystem::path path_;
-};
 
 // Every file below a directory with its content: equal before and after means that nothing was changed.
 inline std::map<std::string, std::string> image_of(const std::string& directory) {
@@ -354,7 +340,7 @@ class tcp_cluster {
   std::vector<std::unique_ptr<config_map>> maps_;
 };
 
-#if !defined(_WIN32)
+#if CONFMAN_HAS_FORK
 // fork(), when all other threads sleep. The address sanitizer's allocator, unlike the C library's, stays
 // locked for ever in a child if another thread was inside it.
 inline pid_t fork_when_quiet() {

@@ -2,9 +2,11 @@
 // memory.
 #include <doctest/doctest.h>
 
+#if !defined(_WIN32)
 #include <fcntl.h>
 #include <sys/resource.h>
 #include <unistd.h>
+#endif
 
 #include <algorithm>
 #include <asio/ip/tcp.hpp>
@@ -15,6 +17,7 @@
 #include <vector>
 
 #include "confman/transport/detail/name_lookup.hpp"
+#include "confman/transport/detail/socket_calls.hpp"
 #include "transport_harness.hpp"
 
 using namespace confman_test;
@@ -45,7 +48,7 @@ TEST_CASE("connections that say nothing can't keep a member out") {
 #define CONFMAN_NEEDS_DESCRIPTORS
 #endif
 #endif
-#if !defined(CONFMAN_NEEDS_DESCRIPTORS)
+#if !defined(CONFMAN_NEEDS_DESCRIPTORS) && !defined(_WIN32)  // which has no limit to lower
 TEST_CASE("without a free descriptor nothing is accepted for a while, a person is told, and it goes on") {
   asio::io_context io;
   tcp_node a(io, 1), b(io, 2);
@@ -86,12 +89,35 @@ TEST_CASE("without a free descriptor nothing is accepted for a while, a person i
 
 namespace {
 
-std::set<int> open_sockets() {
-  std::set<int> all;
-  for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd"))
+#if defined(_WIN32)
+// Handles are small multiples of 4.
+std::set<native_socket> open_sockets() {
+  std::set<native_socket> all;
+  for (SOCKET handle = 4; handle < 8192; handle += 4) {
+    DWORD flags = 0;
+    int type = 0, size = sizeof type;
+    if (::GetHandleInformation(reinterpret_cast<HANDLE>(handle), &flags) &&
+        ::getsockopt(handle, SOL_SOCKET, SO_TYPE, reinterpret_cast<char*>(&type), &size) == 0)
+      all.insert(handle);
+  }
+  return all;
+}
+bool is_inherited(native_socket socket) {
+  DWORD flags = 0;
+  return ::GetHandleInformation(reinterpret_cast<HANDLE>(socket), &flags) &&
+         (flags & HANDLE_FLAG_INHERIT) != 0;
+}
+#else
+std::set<native_socket> open_sockets() {
+  std::set<native_socket> all;
+  for (const auto& entry : std::filesystem::directory_iterator("/dev/fd"))
     if (std::error_code gone; entry.is_socket(gone)) all.insert(std::stoi(entry.path().filename().string()));
   return all;
 }
+bool is_inherited(native_socket socket) {
+  return (::fcntl(socket, F_GETFD) & FD_CLOEXEC) == 0;
+}
+#endif
 
 asio::ip::tcp::socket caller_saying(asio::io_context& io, const tcp_node& to, std::string_view first) {
   asio::ip::tcp::socket caller(io);
@@ -106,7 +132,7 @@ asio::ip::tcp::socket caller_saying(asio::io_context& io, const tcp_node& to, st
 
 TEST_CASE("between any two handlers, a program that the host starts would inherit no socket") {
   asio::io_context io;
-  std::set<int> others = open_sockets();
+  std::set<native_socket> others = open_sockets();
   tcp_node a(io, 1), b(io, 2);
   for (tcp_node* n : {&a, &b}) REQUIRE_FALSE(n->transport.listen());
   std::vector<asio::ip::tcp::socket> callers;
@@ -114,12 +140,13 @@ TEST_CASE("between any two handlers, a program that the host starts would inheri
   connect(a, b);
   a.start();
   b.start();
-  std::set<int> inherited;
+  std::set<native_socket> inherited;
   CHECK(run_until(io, [&] {
-    for (const int socket : open_sockets())
-      if (!others.contains(socket) && (::fcntl(socket, F_GETFD) & FD_CLOEXEC) == 0) inherited.insert(socket);
+    for (const native_socket socket : open_sockets())
+      if (!others.contains(socket) && is_inherited(socket)) inherited.insert(socket);
     return a.transport.connected(node_id(2)) && b.transport.connected(node_id(1));
   }));
+  CHECK(open_sockets().size() >= others.size() + 6);  // two that listen, and both ends of two connections
   CHECK(inherited.empty());
 }
 
@@ -128,7 +155,7 @@ TEST_CASE("calls out of turn end no process: listen twice, and listen or start a
   tcp_options options;
   SUBCASE("on the executor") {}
   SUBCASE("with a thread for the port") {
-    options.on_client = [](int descriptor) { ::close(descriptor); };
+    options.on_client = [](native_socket descriptor) { detail::close_descriptor(descriptor); };
   }
   tcp_node fresh(io, 1, options), used(io, 2, options);
   REQUIRE_FALSE(used.transport.listen());
@@ -146,6 +173,8 @@ TEST_CASE("calls out of turn end no process: listen twice, and listen or start a
 TEST_CASE("an address that is padded with zeros doesn't lead to another machine") {
   for (const char* padded : {"127.0.0.010", "127.000.020.001", "127.0.0.09"})
     CHECK(detail::look_up_host(padded).error().what.find("octal") != std::string::npos);
+  for (const char* loose : {"127.0.0.010", "127.1", "0x7f.0.0.1", "127.0.0.1:80"})
+    CHECK_FALSE(detail::numeric_address(loose));
   for (const char* same : {"127.000.000.001", "127.1"}) {
     const result<host_addresses> found = detail::look_up_host(same);
     REQUIRE(found);
@@ -191,7 +220,7 @@ void* aligned_alloc(std::size_t alignment, std::size_t size) noexcept {
 TEST_CASE(
     "wherever the thread of the port gets no memory, it goes on when there is some, and loses no socket") {
   constexpr int refusals = 3;  // so that making up for the first one fails, too
-  const std::set<int> before = open_sockets();
+  const std::set<native_socket> before = open_sockets();
   int allowed = 0;
   for (bool was_refused = true; was_refused; ++allowed) {
     CAPTURE(allowed);
@@ -200,9 +229,9 @@ TEST_CASE(
     tcp_options options;
     options.hello_timeout = options.backoff_max = std::chrono::milliseconds(50);
     options.max_handshakes = options.max_incoming = 1;  // so that there are turns, and one lost place shows
-    options.on_client = [&clients](int descriptor) {
+    options.on_client = [&clients](native_socket descriptor) {
       short_of_memory = true;
-      ::close(descriptor);
+      detail::close_descriptor(descriptor);
       ++clients;
     };
     tcp_node a(io.get_executor(), 1, options), b(io, 2, options);  // without a strand, as in a map
@@ -232,7 +261,7 @@ TEST_CASE(
     REQUIRE(run_until(io, [&] { return a.reported(errc::unknown_peer); }));  // its hello has got through
   }
   CHECK(allowed > 10);
-  for (const int socket : open_sockets()) CHECK(before.contains(socket));
+  for (const native_socket socket : open_sockets()) CHECK(before.contains(socket));
 }
 
 TEST_CASE("wherever the thread of a look-up gets no memory, an answer comes") {

@@ -11,6 +11,7 @@
 #include <string>
 #include <thread>
 
+#include "confman/platform/remedies.hpp"
 #include "confman/transport/host_addresses.hpp"
 #include "transport_harness.hpp"
 
@@ -78,6 +79,7 @@ std::string at(const char* host, const tcp_node& n) {
 
 }  // namespace
 
+#if !defined(__APPLE__)  // macOS has no loopback address but 127.0.0.1
 TEST_CASE("of a name's addresses one is silent and one refuses: the peer is reached at the third") {
   asio::io_context io;
   const auto names = std::make_shared<name_server>();
@@ -92,6 +94,7 @@ TEST_CASE("of a name's addresses one is silent and one refuses: the peer is reac
   a.send(2, 1);
   CHECK(run_until(io, [&] { return b.received.size() == 1; }));
 }
+#endif
 
 TEST_CASE("a look-up that hangs holds up neither other peers, nor the host's loop, nor the end") {
   const auto names = std::make_shared<name_server>();
@@ -170,6 +173,7 @@ TEST_CASE("an own name that isn't known yet is listened at when it is") {
   CHECK(run_until(io, [&] { return b.transport.connected(node_id(1)); }));
 }
 
+#if !defined(__APPLE__)  // macOS has no loopback address but 127.0.0.1
 TEST_CASE("an own name that stands for loopback, as Debian writes it, doesn't keep others away") {
   asio::io_context io;
   const auto here = std::make_shared<name_server>(), there = std::make_shared<name_server>();
@@ -191,7 +195,7 @@ TEST_CASE("an own name that stands for loopback, as Debian writes it, doesn't ke
       io, [&] { return b.transport.connected(node_id(1)); }, std::chrono::seconds(20)));
   const std::string told = a.text_of(errc::bad_address);
   CHECK(told.find("127.0.1.1") != std::string::npos);
-  CHECK(told.find("/etc/hosts") != std::string::npos);
+  CHECK(told.find(detail::remedy.hosts_file) != std::string::npos);
   CHECK(b.found.empty());  // that it was found somewhere is no address for the members' list
 }
 
@@ -216,7 +220,7 @@ TEST_CASE("members whose own names all stand for loopback find each other") {
   CHECK(run_until(
       io, [&] { return a.transport.connected(node_id(2)) && b.transport.connected(node_id(1)); },
       std::chrono::seconds(20)));
-  CHECK(a.text_of(errc::bad_address).find("/etc/hosts") != std::string::npos);
+  CHECK(a.text_of(errc::bad_address).find(detail::remedy.hosts_file) != std::string::npos);
 }
 
 TEST_CASE("a member that comes back elsewhere is found by what it says, and its address is told") {
@@ -247,6 +251,7 @@ TEST_CASE("a member that comes back elsewhere is found by what it says, and its 
   CHECK(run_until(io, [&] { return again.received.size() == 1; }));
   CHECK(a.unreachable.empty());
 }
+#endif
 
 TEST_CASE("the options say where a peer is when the members' list is out of date") {
   asio::io_context io;

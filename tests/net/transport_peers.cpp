@@ -44,7 +44,7 @@ struct raw_guest {
     h.from = node_id(id);
     h.to = node_id(member.self);
     h.incarnation = incarnation_id(5);
-    h.address = "192.0.2.1:9";
+    h.address = "127.0.0.1:9";
     h.guest = true;
     gather_buffer out;
     append_hello_frame(frame_kind::hello, h, out);

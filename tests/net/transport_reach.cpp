@@ -29,12 +29,12 @@ using namespace confman_test;
 
 namespace {
 
-asio::ip::tcp::endpoint loopback(int host, std::uint16_t port) {
+[[maybe_unused]] asio::ip::tcp::endpoint loopback(int host, std::uint16_t port) {
   return {asio::ip::make_address("127.0.0." + std::to_string(host)), port};
 }
 
 // Whether a connection to that place is accepted.
-bool open_at(asio::io_context& io, const asio::ip::tcp::endpoint& place) {
+[[maybe_unused]] bool open_at(asio::io_context& io, const asio::ip::tcp::endpoint& place) {
   asio::ip::tcp::socket socket(io);
   std::error_code error;
   socket.connect(place, error);
@@ -42,12 +42,13 @@ bool open_at(asio::io_context& io, const asio::ip::tcp::endpoint& place) {
 }
 
 // A port that is free on every loopback address.
-std::uint16_t free_port(asio::io_context& io) {
-  return asio::ip::tcp::acceptor(io, {asio::ip::tcp::v4(), 0}).local_endpoint().port();
+[[maybe_unused]] std::uint16_t free_port(asio::io_context& io) {
+  return asio::ip::tcp::socket(io, {asio::ip::tcp::v4(), 0}).local_endpoint().port();
 }
 
 }  // namespace
 
+#if !defined(__APPLE__)  // macOS has no loopback address but 127.0.0.1
 TEST_CASE("a peer is reached at its third address, where the others accept connections and say nothing") {
   asio::io_context io;
   tcp_options options;
@@ -67,6 +68,7 @@ TEST_CASE("a peer is reached at its third address, where the others accept conne
   CHECK(run_until(
       io, [&] { return a.transport.connected(node_id(2)); }, std::chrono::seconds(5)));
 }
+#endif
 
 #if defined(__linux__)
 namespace {
@@ -112,11 +114,10 @@ TEST_CASE("an idle connection that a firewall has forgotten is replaced long bef
   }));
   CHECK(std::chrono::steady_clock::now() - begin < tcp_options().dead_peer_timeout / 2);
 }
-#endif
 
 namespace {
 
-// The kernel gives listeners one half of these ports, the odd ones by default, and connections the other: one
+// Linux gives listeners one half of these ports, the odd ones by default, and connections the other: one
 // of some 14,000 refused dials comes upon the port that it calls. True: that has happened, and the peer can
 // listen at its port afterwards.
 bool port_is_free_after_a_dial_met_itself() {
@@ -157,6 +158,7 @@ TEST_CASE("a dial never takes itself for the peer that is down") {
   for (int port = 0; port < 8 && !good; ++port) good = port_is_free_after_a_dial_met_itself();
   CHECK(good);
 }
+#endif
 
 TEST_CASE("a look-up that finds nothing, or throws, is told with the name") {
   asio::io_context io;
@@ -212,6 +214,7 @@ TEST_CASE("where IPv6 is listened at, IPv4 peers are called by their own address
   CHECK(a.text_of(errc::wrong_cluster).find("node 2 at 127.0.0.1 ") != std::string::npos);
 }
 
+#if !defined(__APPLE__)  // macOS has no loopback address but 127.0.0.1
 TEST_CASE("where another process listens at a name's first address, the next one is no way out") {
   asio::io_context io;
   const asio::ip::tcp::acceptor taken(io, loopback(2, 0));
@@ -223,7 +226,9 @@ TEST_CASE("where another process listens at a name's first address, the next one
   tcp_node a(io, 1, options);
   CHECK(a.transport.listen().code == errc::address_in_use);
 }
+#endif
 
+#if !defined(__APPLE__)  // macOS has no loopback address but 127.0.0.1
 TEST_CASE("a node that listens on loopback on purpose is open nowhere else, though nobody reaches it") {
   asio::io_context io;
   const std::string port = std::to_string(free_port(io)), other = std::to_string(free_port(io));
@@ -250,6 +255,7 @@ TEST_CASE("a node that listens on loopback on purpose is open nowhere else, thou
     CHECK_FALSE(open_at(io, loopback(1, n->transport.port())));
   }
 }
+#endif
 
 TEST_CASE("a newcomer asks for its cluster with pauses, also where its connections are refused at once") {
   asio::io_context io;

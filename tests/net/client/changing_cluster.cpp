@@ -232,6 +232,7 @@ TEST_CASE("client: a learner serves it as a voter does") {
   CHECK(!c.transfer_leadership(1));  // to the one that leads already
 }
 
+#if !defined(__APPLE__)  // macOS has no loopback address but 127.0.0.1
 TEST_CASE("client: a name that has moved to another machine is looked up anew") {
   served_cluster cluster(1);
   const std::string port = cluster.address(1).substr(cluster.address(1).find(':'));
@@ -251,6 +252,7 @@ TEST_CASE("client: a name that has moved to another machine is looked up anew") 
   moved = true;
   CHECK(value_of(c.get("/k")) == "1");
 }
+#endif
 
 TEST_CASE("client: its lock outlasts the leader, if another member holds it") {
   served_cluster cluster;

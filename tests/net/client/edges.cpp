@@ -2,7 +2,9 @@
 // limits.
 #include "net/client/harness.hpp"
 
+#if defined(__linux__)
 #include <sys/prctl.h>
+#endif
 
 #include <asio/read.hpp>
 #include <asio/use_future.hpp>
@@ -14,8 +16,8 @@
 #include "confman/setting.hpp"
 #include "confman/transport/stream.hpp"
 
-// The sanitizers have an operator new of their own.
-#if !CONFMAN_SLOWED_DOWN
+// The sanitizers have an operator new of their own. Linux tells the name of a thread without memory.
+#if !CONFMAN_SLOWED_DOWN && defined(__linux__)
 namespace {
 std::atomic<int> allocations_to_fail{0};  // on the thread that does a client's work
 }
@@ -326,7 +328,7 @@ TEST_CASE("client: its end doesn't wait until a backup is verified") {
   CHECK(std::filesystem::is_empty(files.path()));
 }
 
-#if !CONFMAN_SLOWED_DOWN
+#if !CONFMAN_SLOWED_DOWN && defined(__linux__)
 TEST_CASE("client: a lack of memory that lasts ends its calls, and neither the client nor the process") {
   served_cluster cluster(1);
   faulty_relay relay(cluster.address(1));

@@ -1,8 +1,6 @@
 // Tokens, executors, cancellation, bounds, and the end of a client.
 #include "net/client/harness.hpp"
 
-#include <sys/wait.h>
-
 #include <asio/bind_cancellation_slot.hpp>
 #include <asio/bind_executor.hpp>
 #include <asio/cancellation_signal.hpp>
@@ -227,8 +225,8 @@ TEST_CASE("client: the example counts its visits") {
 }
 #endif
 
+#if CONFMAN_THREADS_AFTER_FORK
 TEST_CASE("client: in the child of a fork it says why it can't work") {
-  if (CONFMAN_THREAD_SANITIZER) return;
   client_options o = patient({"127.0.0.1:" + std::to_string(free_ports(1)[0])});
   o.breaker_failures = 1;
   o.backoff_max = 1h;
@@ -244,6 +242,7 @@ TEST_CASE("client: in the child of a fork it says why it can't work") {
   CHECK(::waitpid(child, &status, 0) == child);
   CHECK(status == 0);
 }
+#endif
 
 }  // namespace
 }  // namespace confman::testing

@@ -1,5 +1,7 @@
 // Clients that are broken, slow or greedy: each meets a bound, is told which, and harms nobody else.
+#if !defined(_WIN32)
 #include <sys/resource.h>
+#endif
 
 #include <list>
 
@@ -216,6 +218,7 @@ TEST_CASE("one connection too many is told so") {
   CHECK_FALSE(raw_client(c.address()).greet().error);
 }
 
+#if !defined(_WIN32)  // which has no limit to lower
 TEST_CASE("clients leave the process descriptors of its own") {
   served_cluster c;
   struct lowered {
@@ -235,6 +238,7 @@ TEST_CASE("clients leave the process descriptors of its own") {
   c.map().put("/a", "1");
   CHECK(c.map().take_snapshot());
 }
+#endif
 
 TEST_CASE("a member may serve no clients, or plain ones in part") {
   SUBCASE("none") {

@@ -1,10 +1,11 @@
-// A client of a blocking socket and the codec alone: it can do what confman::client never would.
+// A client of a socket and the codec alone: it can do what confman::client never would.
 #pragma once
 
 #include <doctest/doctest.h>
-#include <netinet/in.h>
+
+#if !defined(_WIN32)
 #include <poll.h>
-#include <sys/socket.h>
+#endif
 
 #include <array>
 #include <optional>
@@ -20,22 +21,15 @@ namespace p = confman::protocol;
 class raw_client {
  public:
   // Connects to a port of loopback, and sends the preamble.
-  explicit raw_client(const std::string& address)
-      : socket_(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)) {
-    sockaddr_in to{};
-    to.sin_family = AF_INET;
-    to.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    to.sin_port = htons(static_cast<std::uint16_t>(std::stoi(address.substr(address.rfind(':') + 1))));
-    const timeval patience{20, 0};
-    ::setsockopt(socket_, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof patience);
-    REQUIRE(::connect(socket_, reinterpret_cast<const sockaddr*>(&to), sizeof to) == 0);
+  explicit raw_client(const std::string& address) {
+    const auto port = static_cast<std::uint16_t>(std::stoi(address.substr(address.rfind(':') + 1)));
+    REQUIRE_FALSE(detail::open_socket(socket_, asio::ip::tcp::v4()));
+    socket_.connect({asio::ip::address_v4::loopback(), port});
+    socket_.non_blocking(true);
     write(detail::client_preamble);
   }
   raw_client(raw_client&&) = delete;
-  ~raw_client() { close(); }
-  void close() {
-    if (socket_ >= 0) ::close(std::exchange(socket_, -1));
-  }
+  void close() { socket_.close(); }
 
   // The member's first answer.
   p::answer greet(security* tls = nullptr, const p::hello& hello = {}) {
@@ -126,20 +120,32 @@ class raw_client {
 
  private:
   [[nodiscard]] static p::answer ended() { return {0, true, failure(errc::unreachable), {}}; }
-  void write(std::string_view bytes) const {
-    while (!bytes.empty()) {
-      const ssize_t sent = ::send(socket_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
-      if (sent <= 0) return;  // the next read tells
-      bytes.remove_prefix(static_cast<std::size_t>(sent));
+  // Never run: the sockets only need one.
+  static asio::io_context& context() {
+    static asio::io_context io;
+    return io;
+  }
+  bool ready(short events, std::chrono::milliseconds limit) {
+    pollfd wanted{socket_.native_handle(), events, 0};
+#if defined(_WIN32)
+    return ::WSAPoll(&wanted, 1, static_cast<int>(limit.count())) > 0;
+#else
+    return ::poll(&wanted, 1, static_cast<int>(limit.count())) > 0;
+#endif
+  }
+  // After an error the next read tells.
+  void write(std::string_view bytes) {
+    for (std::error_code error; !bytes.empty();) {
+      bytes.remove_prefix(socket_.write_some(asio::buffer(bytes), error));
+      if (error && (error != asio::error::would_block || !ready(POLLOUT, 20s))) return;
     }
   }
   bool receive(std::chrono::milliseconds limit) {
-    pollfd wanted{socket_, POLLIN, 0};
-    if (::poll(&wanted, 1, static_cast<int>(limit.count())) <= 0) return false;
+    if (!ready(POLLIN, limit)) return false;
     std::array<char, 65536> bytes;
-    const ssize_t size = ::recv(socket_, bytes.data(), bytes.size(), 0);
-    closed_ = size <= 0;
-    if (!closed_) received_.append(bytes.data(), static_cast<std::size_t>(size));
+    std::error_code error;
+    received_.append(bytes.data(), socket_.read_some(asio::buffer(bytes), error));
+    closed_ = error && error != asio::error::would_block;
     return !closed_;
   }
   std::size_t take(std::span<char> into) {
@@ -153,7 +159,7 @@ class raw_client {
     return size;
   }
 
-  int socket_;
+  asio::ip::tcp::socket socket_{context()};
   std::unique_ptr<secure_channel> channel_;
   std::string received_;
   frame_reader reader_{p::max_answer_bytes, 65536};

@@ -1,5 +1,4 @@
 // What real members answer to each kind of request.
-#include <sys/wait.h>
 
 #include <future>
 
@@ -333,7 +332,7 @@ TEST_CASE("a map ends under its clients, and tells them") {
   CHECK(silent.is_closed());
 }
 
-#if !CONFMAN_THREAD_SANITIZER
+#if CONFMAN_THREADS_AFTER_FORK
 TEST_CASE("a child of a fork drops its map, and the parent's clients go on") {
   served_cluster c;
   greeted_client client(c.address());
