@@ -21,6 +21,14 @@ if(CONFMAN_SANITIZE)
   endif()
 endif()
 
+# For code that isn't worth the time of optimising it. Under mingw-w64 each inline function that is left takes
+# three sections, whose names may have 10 MB in all ("file too big"); -Og leaves a fifth, in half the time.
+set(confman_unoptimised -O0)
+if(MINGW AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+  set(confman_unoptimised -Og)
+  add_compile_options($<$<NOT:$<CONFIG:Release,RelWithDebInfo,MinSizeRel>>:-Og>)
+endif()
+
 # Warnings for a target of this project. In a consumer's build the library compiles with the consumer's own
 # flags.
 function(confman_own_target target)

@@ -85,13 +85,13 @@ function(_confman_add_platform dependencies)
     return()
   endif()
   target_link_libraries(${dependencies} INTERFACE ws2_32 mswsock synchronization advapi32)
+  # Unless it is told, Asio chooses Windows 7 for the whole file.
+  if(NOT CMAKE_CXX_FLAGS MATCHES "_WIN32_WINNT")
+    target_compile_definitions(${dependencies} INTERFACE _WIN32_WINNT=0x0A00)
+  endif()
   # The templates make more sections than a usual object file of Windows can number.
   if(MSVC)
     target_compile_options(${dependencies} INTERFACE $<$<COMPILE_LANGUAGE:CXX>:/bigobj>)
-    # Unless it is told, Asio chooses Windows 7 for the whole file. mingw-w64 chooses Windows 10 by itself.
-    if(NOT CMAKE_CXX_FLAGS MATCHES "_WIN32_WINNT")
-      target_compile_definitions(${dependencies} INTERFACE _WIN32_WINNT=0x0A00)
-    endif()
   else()
     target_compile_options(${dependencies} INTERFACE $<$<COMPILE_LANG_AND_ID:CXX,GNU>:-Wa$<COMMA>-mbig-obj>)
   endif()

@@ -126,8 +126,8 @@ class ConfmanConan(ConanFile):
             library.system_libs = ['pthread']
             return
         library.system_libs = ['ws2_32', 'mswsock', 'synchronization', 'advapi32']
+        library.defines.append('_WIN32_WINNT=0x0A00')
         if is_msvc(self):
-            library.defines.append('_WIN32_WINNT=0x0A00')
             library.cxxflags = ['/bigobj']
         elif self.settings.compiler == 'gcc':
             library.cxxflags = ['-Wa,-mbig-obj']
