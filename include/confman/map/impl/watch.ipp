@@ -160,13 +160,13 @@ inline void begin_anew(watch_entry& w, const map_snapshot& now) {
 template <class Visitor>
 void watch_hub::for_each_group(Visitor&& visit) {
   for (auto& [length, feeds] : by_length_)
-    for (auto& [prefix, group] : feeds) visit(group);
-  for (auto& [key, group] : by_key_) visit(group);
+    for (auto& [prefix, group] : feeds) visit(prefix, group);
+  for (auto& [key, group] : by_key_) visit(key, group);
 }
 
 // Armed watches and their feed own each other.
 CONFMAN_DECL watch_hub::~watch_hub() {
-  for_each_group([](const std::vector<feed_pointer>& group) {
+  for_each_group([](std::string_view, const std::vector<feed_pointer>& group) {
     for (const feed_pointer& f : group) f->armed.clear();
   });
 }
@@ -363,14 +363,16 @@ CONFMAN_DECL void watch_hub::unlink(const feed_pointer& f) {
 
 CONFMAN_DECL void watch_hub::end_all(const std::function<detail::watch_ending(const selection&)>& how,
                                      std::uint64_t spared, std::vector<watch_list>& to_notify) {
-  for_each_group([&](const std::vector<feed_pointer>& group) {
-    for (const feed_pointer& f : group) {
+  std::multimap<std::string_view, const std::vector<feed_pointer>*> in_order;  // as in bridge()
+  for_each_group([&](std::string_view text, const auto& group) { in_order.emplace(text, &group); });
+  for (const auto& [text, group] : in_order) {
+    for (const feed_pointer& f : *group) {
       while (!f->positions.empty())
         detail::end_watches(*f, f->positions.begin()->first, f->changes.end(), how(*f->what));
       to_notify.push_back(std::exchange(f->armed, {}));
       ++f->arming;
     }
-  });
+  }
   by_length_.clear();
   by_key_.clear();
   const auto ends = std::stable_partition(early_.begin(), early_.end(),
@@ -441,7 +443,9 @@ CONFMAN_DECL void watch_hub::dispatch() {
 CONFMAN_DECL watch_hub::watch_list watch_hub::bridge(const map_snapshot& before, const map_snapshot& after,
                                                      watch_list& to_notify) {
   watch_list all;
-  for (const auto& [id, w] : watches_) {
+  // Each standard library has its own order in a hash table, and a simulated seed must run alike with all.
+  const std::map<watch_id, watch_pointer> in_order(watches_.begin(), watches_.end());
+  for (const auto& [id, w] : in_order) {
     if (!w->past_snapshots) continue;
     detail::notice_ending(*w);
     if (w->ended || (!w->full && w->gap && w->gap->begun())) continue;
