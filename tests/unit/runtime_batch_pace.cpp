@@ -49,7 +49,7 @@ struct paced_member {
 
   microseconds round = 400us;
   bool callers_return = true;
-  batch_pace pace;
+  batch_pace pace{0us};
   moment now;
   std::multiset<moment> coming;
   std::vector<moment> queued;
@@ -67,6 +67,15 @@ TEST_CASE("callers that write again at once come to share one round") {
     CHECK(m.batches > 70);
     CHECK(m.writes == m.batches * callers);
   }
+}
+
+TEST_CASE("no write waits where timers are as coarse as those of Windows") {
+  paced_member m;
+  m.pace = batch_pace(15'625us);
+  m.add_callers(8);
+  m.run(100ms);
+  CHECK(m.writes > 1000);
+  CHECK(m.delayed == 0);
 }
 
 TEST_CASE("a single caller never waits") {
@@ -123,7 +132,7 @@ TEST_CASE("on long links a write doesn't wait for the round before it") {
 }
 
 TEST_CASE("a writer isn't tied to a reader's pace where the rounds of other members never end") {
-  batch_pace pace;
+  batch_pace pace{0us};
   moment now;
   int held = 0;
   for (int write = 0; write < 3000; ++write) {
@@ -149,6 +158,7 @@ struct letter final : confman::mail {
 
 TEST_CASE("while writes are gathered the queue wakes up once") {
   intake box(8);
+  box.pace() = batch_pace(0us);
   const moment now;
   for (int i = 0; i < 20; ++i) box.pace().took(now, 3, false);
   box.pace().observe(now, 0, 0);

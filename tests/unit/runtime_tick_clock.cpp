@@ -33,6 +33,18 @@ TEST_CASE("after a pause only the time counts that the node meant to sleep") {
   CHECK(clock.passed(clock_start + 10s + 70ms) == 7);  // a scheduler that is late is no pause
 }
 
+TEST_CASE("a timer that is coarser than the ticks loses none of them") {
+  constexpr auto step = 15'625us;
+  tick_clock clock(1ms, clock_start, step);
+  tick_count all = 0;
+  for (int i = 1; i <= 64; ++i) {
+    CHECK(clock.plan(1));
+    clock.woke();
+    all += clock.passed(clock_start + i * step);
+  }
+  CHECK(all == 1000);
+}
+
 TEST_CASE("a wake-up is planned anew only where something is due sooner") {
   tick_clock clock(10ms, clock_start);
   CHECK(clock.plan(30));

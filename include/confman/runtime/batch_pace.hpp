@@ -5,6 +5,8 @@
 #include <chrono>
 #include <cstddef>
 
+#include "confman/platform/timer_step.hpp"
+
 namespace confman::detail {
 
 // A *round* lasts from when a member takes writes until it has answered all. Callers that send their next
@@ -24,6 +26,10 @@ class batch_pace {
   static constexpr std::size_t full_batch = 128;
   static constexpr std::chrono::microseconds longest_round{2000};
 
+  // `lateness`: of the timer that ends a wait. Where it exceeds a round nothing waits, since one wait in vain
+  // would cost more than many others save.
+  explicit batch_pace(duration lateness = timer_step) noexcept : gathers_(lateness <= longest_round) {}
+
   // Call it before and after writes are answered.
   void observe(time_point now, std::size_t open, std::size_t queued) noexcept {
     callers_ = std::max(callers_, open + queued);
@@ -35,7 +41,7 @@ class batch_pace {
 
   // How many writes make a batch now. Fewer wait, until deadline() at the latest.
   [[nodiscard]] std::size_t wanted(time_point now) const noexcept {
-    if (rest_ != 0 || now >= deadline_) return 0;
+    if (!gathers_ || rest_ != 0 || now >= deadline_) return 0;
     return in_round_ ? full_batch : std::min(callers_, full_batch);
   }
   [[nodiscard]] time_point deadline() const noexcept { return deadline_; }
@@ -73,6 +79,7 @@ class batch_pace {
     if (doubt_ > tolerance) rest_ = 1 << (doubt_ - tolerance);
   }
 
+  bool gathers_;
   duration round_ = longest_round / 4;  // a moving average
   time_point began_, deadline_;
   std::size_t callers_ = 0;  // the most writes at a time since the round began

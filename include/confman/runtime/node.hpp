@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "confman/map/map_state.hpp"
+#include "confman/platform/timer_step.hpp"
 #include "confman/runtime/any_node.hpp"
 #include "confman/runtime/background_thread.hpp"
 #include "confman/runtime/boot_clock.hpp"
@@ -282,7 +283,7 @@ class node final : public any_node, private node_storage<node<Transport, Storage
     monitor_.started(*group_, options_.directory, found_.snapshot_time);
     detail::start(*transport_, g.raft.cluster, g.raft.incarnation, std::move(handlers));
     state_ = state::running;
-    clock_.emplace(options_.tick, std::chrono::steady_clock::now());
+    clock_.emplace(options_.tick, std::chrono::steady_clock::now(), detail::timer_step);
     disk_.on_notice(queue_.get_executor(), [this](const failure& what, bool ends) {
       if (!ends) return reports_.failed(source::disk, what);
       group_->storage_failed(what);

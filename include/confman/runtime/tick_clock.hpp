@@ -13,13 +13,15 @@ class tick_clock {
  public:
   using time_point = std::chrono::steady_clock::time_point;
 
-  tick_clock(std::chrono::nanoseconds tick, time_point now) : tick_(tick), last_(now), wake_(now) {}
+  // `lateness`: how late the system's timers are at all times; see timer_step.
+  tick_clock(std::chrono::nanoseconds tick, time_point now, std::chrono::nanoseconds lateness = {})
+      : tick_(tick), tolerated_(tolerated_ticks * tick + lateness), last_(now), wake_(now) {}
 
   // How many ticks have passed since the last call. After a pause of the process, or of its machine, only
   // those that it meant to sleep: a burst would depose a leader that is there.
   [[nodiscard]] tick_count passed(time_point now) {
     if (now < last_ + tick_) return 0;
-    if (now > wake_ + tolerated_ticks * tick_) {
+    if (now > wake_ + tolerated_) {
       const auto planned = static_cast<tick_count>(std::max<std::int64_t>((wake_ - last_) / tick_, 1));
       last_ = wake_ = now;
       return planned;
@@ -48,6 +50,7 @@ class tick_clock {
   static constexpr tick_count max_sleep = 1000;
 
   std::chrono::nanoseconds tick_;
+  std::chrono::nanoseconds tolerated_;
   time_point last_;  // the last whole tick that was counted
   time_point wake_;  // the planned wake-up
   bool planned_ = false;
