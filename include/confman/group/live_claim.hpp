@@ -40,9 +40,16 @@ class live_claim {
 
   // While work runs that nobody else may begin, the session isn't given up by an orderly end of the map: it
   // runs out, so that the work has that time to notice.
-  void begin_work() noexcept { works_.fetch_add(1, std::memory_order_acq_rel); }
+  // The caller asks holds() afterwards.
+  void begin_work() noexcept {
+    if ((works_.fetch_add(1, std::memory_order_acq_rel) & takes_no_work) != 0) give_up();
+  }
   void end_work() noexcept { works_.fetch_sub(1, std::memory_order_acq_rel); }
-  [[nodiscard]] bool works() const noexcept { return works_.load(std::memory_order_acquire) != 0; }
+  // One word decides between this and begin_work(), so no work begins under a claim that is being given up.
+  void give_up_unless_working() noexcept {
+    unsigned none = 0;
+    if (works_.compare_exchange_strong(none, takes_no_work, std::memory_order_acq_rel)) give_up();
+  }
 
   // --- once it is open ---
   [[nodiscard]] std::uint64_t id() const noexcept { return id_.load(std::memory_order_acquire); }
@@ -73,9 +80,11 @@ class live_claim {
 
  private:
   static constexpr std::int64_t lost = -1;
+  static constexpr unsigned takes_no_work = 1u << 31;  // a bit of works_
 
   void tell() const noexcept {
-    if (news_) news_->store(true, std::memory_order_release);
+    // Not a store: the queue must see the losses of all threads that have set it, not only of the last.
+    if (news_) (void)news_->exchange(true, std::memory_order_release);
   }
 
   const boot_time time_to_live_;

@@ -23,10 +23,9 @@ CONFMAN_DECL void keep_alive::add(std::shared_ptr<detail::live_claim> claim) {
 
 CONFMAN_DECL void keep_alive::give_up_all() {
   for (const begun& b : opening_) b.claim->give_up();
-  for (const auto& [id, claim] : open_)
-    if (!claim->works()) claim->give_up();
+  for (const auto& [id, claim] : open_) claim->give_up_unless_working();
   settle();
-  news_->store(true, std::memory_order_release);
+  (void)news_->exchange(true, std::memory_order_release);
 }
 
 CONFMAN_DECL bool keep_alive::any_given_up() const {
@@ -48,7 +47,7 @@ CONFMAN_DECL tick_count keep_alive::settle() {
       slowest = std::max(slowest, owner_.boot_time() - (until - claim->time_to_live()));
       for (auto& asked : asked_) asked.second.for_all = false;
     }
-    news_->store(true, std::memory_order_release);
+    (void)news_->exchange(true, std::memory_order_release);
     return true;
   });
   std::erase_if(open_, [](const auto& known) {
