@@ -10,6 +10,7 @@
 #include "confman/map/content_hash.hpp"
 #include "confman/map/record.hpp"
 #include "confman/map/trie.hpp"
+#include "confman/platform/atomic_access.hpp"
 
 namespace confman::detail {
 
@@ -25,7 +26,7 @@ namespace confman::detail {
 // This class refers to the table; index_keeper owns it.
 class record_index {
  public:
-  // One cache line. The fields are plain and accessed by atomic builtins, so that zeroed memory is an empty
+  // One cache line. The fields are plain and accessed atomically, so that zeroed memory is an empty
   // table: the writer would stall if it had to construct a large one.
   struct alignas(64) bucket {
     static constexpr unsigned places = 7;
@@ -54,7 +55,7 @@ class record_index {
   [[nodiscard]] const record* find(std::string_view key, std::uint64_t revision) const noexcept {
     const auto [in, tag] = position_of(key);
     for (std::uint64_t hits = places_with(*in, tag); hits != 0; hits &= hits - 1) {
-      const record* const found = __atomic_load_n(&in->records[first_of(hits)], __ATOMIC_ACQUIRE);
+      const record* const found = load_atomically<std::memory_order_acquire>(in->records[first_of(hits)]);
       if (found != nullptr && same_key(found->key(), key))
         return found->modify_revision() <= revision ? found : nullptr;
     }
@@ -75,7 +76,7 @@ class record_index {
   // The highest bit of each byte of `tags` that equals `tag`.
   [[nodiscard]] static std::uint64_t places_with(const bucket& in, std::uint64_t tag) noexcept {
     constexpr std::uint64_t each_place = 0x0001010101010101u, low_bits = each_place * 0x7f;
-    const std::uint64_t differs = __atomic_load_n(&in.tags, __ATOMIC_RELAXED) ^ (tag * each_place);
+    const std::uint64_t differs = load_atomically<std::memory_order_relaxed>(in.tags) ^ (tag * each_place);
     return ~(((differs & low_bits) + low_bits) | differs) & (each_place << 7);
   }
   [[nodiscard]] static unsigned first_of(std::uint64_t places) noexcept {
@@ -85,8 +86,8 @@ class record_index {
   // A reader may see one of the two stores without the other. That does no harm, since it compares the key.
   static void store(position at, unsigned place, const record* what) noexcept {
     const std::uint64_t others = at.in->tags & ~(std::uint64_t{0xff} << (8 * place));
-    __atomic_store_n(&at.in->records[place], what, __ATOMIC_RELEASE);
-    __atomic_store_n(&at.in->tags, what ? others | at.tag << (8 * place) : others, __ATOMIC_RELAXED);
+    store_atomically<std::memory_order_release>(at.in->records[place], what);
+    store_atomically<std::memory_order_relaxed>(at.in->tags, what ? others | at.tag << (8 * place) : others);
   }
 
   bucket* table_ = nullptr;

@@ -27,9 +27,10 @@ inline void keep_for_ever(std::shared_ptr<void> object) {
 class fork_mark {
  public:
   fork_mark() noexcept : made_at_(forks().load(std::memory_order_relaxed)) {}
-  // Whether this is a child of that process. Costs a load, not a getpid().
+  // Whether this is a child of that process. Costs a load, not a getpid(). Also true while Windows destroys
+  // the static objects of DLLs at the process's exit: the threads are gone then, too.
   [[nodiscard]] bool forked_since() const noexcept {
-    return forks().load(std::memory_order_relaxed) != made_at_;
+    return forks().load(std::memory_order_relaxed) != made_at_ || exit_has_ended_threads();
   }
 
  private:

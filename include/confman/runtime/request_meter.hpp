@@ -123,8 +123,9 @@ class request_meter {
     return now_;
   }
 
-  // Keeps what the queue writes out of the cache lines of the node's fields that callers read.
-  static constexpr std::size_t cache_line = 64;
+  // Keeps what the queue writes out of the cache lines of the node's fields that callers read. Apple's
+  // processors have lines of this size, and others fetch theirs in pairs.
+  static constexpr std::size_t cache_line = 128;
 
   alignas(cache_line) clock_function clock_;
   bool knows_time_ = false;

@@ -98,7 +98,10 @@ class thread_slots {
 
 [[nodiscard]] inline std::uint64_t next_domain_id() noexcept {
   static std::atomic<std::uint64_t> last{0};
-  return last.fetch_add(1, std::memory_order_relaxed) + 1;
+  // Each DLL that contains the library counts for itself, and may be handed another's map. The counter's page
+  // keeps their numbers apart.
+  const std::uint64_t first = std::uint64_t{reinterpret_cast<std::uintptr_t>(&last)} >> 12 << 28;
+  return first + last.fetch_add(1, std::memory_order_relaxed) + 1;
 }
 
 CONFMAN_DECL epoch_domain::epoch_domain()
