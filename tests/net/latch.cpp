@@ -7,6 +7,7 @@
 #include <chrono>
 #include <cstddef>
 #include <deque>
+#include <memory>
 #include <thread>
 #include <vector>
 
@@ -42,6 +43,39 @@ TEST_CASE("a latch that opens while its thread falls asleep wakes it") {
   }
   other.join();
   CHECK(count == 2000);
+}
+
+TEST_CASE("a thread may destroy its latch as soon as it is open") {
+  constexpr int rounds = 2000;
+  std::deque<rendezvous<rendezvous<int>*>> questions(rounds);
+  std::thread other([&] {
+    for (const auto& question : questions) {
+      const wake_batch later;
+      question.wait()->set(1);
+    }
+  });
+  int count = 0;
+  for (auto& question : questions) {
+    const auto answer = std::make_unique<rendezvous<int>>();
+    question.set(answer.get());
+    count += answer->wait();
+  }
+  other.join();
+  CHECK(count == rounds);
+}
+
+TEST_CASE("a futex doesn't let a thread sleep that was woken since it looked") {
+  futex& place = futex::numbered(futex::count - 1);
+  const auto soon = [] { return std::chrono::steady_clock::now() + 20ms; };
+  const std::uint32_t seen = place.look(4);
+  place.wake(4 | 1u << 31);
+  CHECK(place.look(4) != seen);
+  const auto begin = std::chrono::steady_clock::now();
+  CHECK(place.sleep(4, seen, begin + 20s));
+  CHECK(std::chrono::steady_clock::now() - begin < 10s);
+  int early = 0;
+  for (const auto end = soon(); place.sleep(4, place.look(4), end);) ++early;
+  CHECK(early < 10);  // it sleeps, and doesn't spin
 }
 
 TEST_CASE("a wait for a latch lasts as long as its limit") {

@@ -49,6 +49,19 @@ TEST_CASE("the chain hash depends on the log before, the term, the type and ever
   }
 }
 
+TEST_CASE("a compiler without integers of 128 bits gets the same chain hash") {
+  constexpr std::uint64_t all = ~std::uint64_t{0};
+  CHECK(detail::fold_multiply_by_halves(all, all) == all);  // the product is 2^128 - 2^65 + 1
+  std::uint64_t a = 1, b = all;
+  int different = 0;
+  for (int i = 0; i < 10'000; ++i) {
+    different += detail::fold_multiply_by_halves(a, b) != detail::fold_multiply(a, b);
+    a = a * 6364136223846793005u + 1442695040888963407u;
+    b = ~(a >> i % 64) * (i % 2 == 0 ? 1 : b | 1);
+  }
+  CHECK(different == 0);
+}
+
 TEST_CASE("the chain hash is a fixed function: logs written by one build are read by the next") {
   CHECK(extend_chain({}, term_t(1), 0, "") != chain_hash{});
   const chain_hash first = extend_chain({}, term_t(1), 0, "");

@@ -8,6 +8,7 @@
 #include <thread>
 #include <vector>
 
+#include "confman/platform/thread_object.hpp"
 #include "map_entries.hpp"
 
 using namespace map_test;
@@ -270,7 +271,8 @@ TEST_CASE("a thread may read the map as late as in the destructors of its thread
   map.publish();
   std::string seen;
   std::thread([&] {
-    static thread_local reads_at_thread_exit late;  // made before the first read: destroyed after the slots
+    // Made before the first read, so it is destroyed after the slots.
+    reads_at_thread_exit& late = *confman::detail::object_of_this_thread<reads_at_thread_exit>();
     late.map = &map;
     late.seen = &seen;
     CHECK(map.read().size() == 1);

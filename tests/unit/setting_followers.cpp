@@ -1,7 +1,9 @@
 // Functions that are called with each new value.
 #include <doctest/doctest.h>
+#if !defined(_WIN32)
 #include <sys/wait.h>
 #include <unistd.h>
+#endif
 
 #include <atomic>
 #include <csignal>
@@ -113,7 +115,8 @@ TEST_CASE("no call runs when the owner is gone: 2,000 owners under changes") {
   writer.join();
 }
 
-#if !defined(CONFMAN_THREAD_SANITIZER)  // the thread sanitizer knows no child of several threads
+// Windows has no fork, and the thread sanitizer knows no child of several threads.
+#if !defined(_WIN32) && !defined(CONFMAN_THREAD_SANITIZER)
 TEST_CASE("a child process waits for no call that runs in its parent") {
   settings s;
   const setting<int> n{s, "/n", 0};

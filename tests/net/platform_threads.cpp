@@ -1,0 +1,263 @@
+// What threads need of the system, and the two protocols that count on its barrier.
+#include <doctest/doctest.h>
+
+#include <array>
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include "confman/group/live_claim.hpp"
+#include "confman/map/epoch.hpp"
+#include "confman/platform/process_barrier.hpp"
+#include "confman/platform/this_thread.hpp"
+#include "confman/platform/thread_object.hpp"
+#include "confman/platform/time_since_boot.hpp"
+#include "confman/platform/windows.hpp"
+#include "confman/runtime/fork_mark.hpp"
+#include "confman/runtime/latch.hpp"
+#include "confman/settings/pins.hpp"
+
+#if !defined(_WIN32)
+#include <pthread.h>
+#include <sys/resource.h>
+#include <sys/wait.h>
+#include <unistd.h>
+#endif
+
+namespace platform_threads_test {
+
+using namespace confman::detail;
+using namespace std::chrono_literals;
+using steady = std::chrono::steady_clock;
+
+// Calls read() on another thread and write() on this one, both without a pause, so that the processor has a
+// chance to reorder their accesses. Returns how many reads said false.
+template <class Read, class Write>
+int race(Read read, Write write) {
+  std::atomic<bool> began{false}, done{false};
+  int wrong = 0;
+  std::thread reader([&] {
+    began = true;
+    do wrong += read() ? 0 : 1;
+    while (!done.load(std::memory_order_relaxed));
+  });
+  while (!began) std::this_thread::yield();
+  for (const auto end = steady::now() + 300ms; steady::now() < end;)
+    for (int i = 0; i < 100; ++i) write();
+  done = true;
+  reader.join();
+  return wrong;
+}
+
+// Looks several times, since the writer needs a moment to free what it has missed.
+bool stays(const std::atomic<bool>& freed) {
+  for (int i = 0; i < 20; ++i)
+    if (freed.load(std::memory_order_relaxed)) return false;
+  return true;
+}
+
+TEST_CASE("the writer of an epoch frees nothing that a reader has") {
+  std::array<std::atomic<bool>, 1024> freed{};  // by epoch
+  epoch_domain epochs;
+  epochs.publish(&freed[1], 1);
+  std::uint64_t oldest = 1;
+  const auto collect = [&] {
+    for (const std::uint64_t read = epochs.oldest_reader(); oldest < read; ++oldest)
+      freed[oldest % freed.size()].store(true, std::memory_order_relaxed);
+  };
+  const auto read = [&] {
+    reader_slot* const slot = epochs.enter();
+    const bool good = stays(*static_cast<const std::atomic<bool>*>(epochs.load_published()));
+    epoch_domain::leave(slot);
+    return good;
+  };
+  CHECK(race(read, [&] {
+          if (const std::uint64_t next = epochs.current() + 1; next - oldest < freed.size()) {
+            freed[next % freed.size()].store(false, std::memory_order_relaxed);
+            epochs.publish(&freed[next % freed.size()], next);
+          }
+          collect();
+        }) == 0);
+  collect();
+  CHECK(oldest == epochs.current());
+}
+
+struct marked_value : pinnable {
+  std::atomic<bool> freed{true};
+};
+
+TEST_CASE("a setting's value isn't freed while it is pinned") {
+  static std::array<marked_value, 16> values;  // the last ones wait for whoever retires a value next
+  const auto fresh = [&]() -> std::shared_ptr<marked_value> {
+    for (marked_value& value : values)
+      if (value.freed.exchange(false)) return {&value, [](marked_value* v) { v->freed = true; }};
+    return nullptr;
+  };
+  std::shared_ptr<marked_value> current = fresh();
+  pin_slot place{current.get()};
+  const auto read = [&] {
+    const pin held(place);
+    return stays(static_cast<const marked_value*>(held.get())->freed);
+  };
+  int lacking = 0;
+  CHECK(race(read, [&] {
+          std::shared_ptr<marked_value> next = fresh();
+          if (!next) return void(++lacking);
+          place.store(next.get());
+          retire(std::exchange(current, std::move(next)));
+        }) == 0);
+  CHECK(lacking == 0);
+}
+
+TEST_CASE("readers of settings stay on their short path where the system has no barrier") {
+  if (system_has_barrier && !has_process_barrier()) return;  // refused: each read needs the long one
+  const marked_value value;
+  const pin_slot place{&value};
+  const pin first(place);
+  CHECK(pins_of_this_thread != nullptr);
+  CHECK(has_process_barrier() == uses_barrier);
+}
+
+TEST_CASE("work that begins as the map ends finds the claim lost, or keeps it") {
+  std::deque<live_claim> claims;
+  for (int i = 0; i < 50'000; ++i) claims.emplace_back(1s).opened(1, 0);
+  std::vector<live_claim*> kept{&claims.front()};
+  claims.front().begin_work();
+  std::atomic<live_claim*> next{kept.back()};
+  std::atomic<bool> began{false};
+  std::thread worker([&] {
+    began = true;
+    for (live_claim *last = nullptr, *claim = next; claim != nullptr; last = std::exchange(claim, next)) {
+      if (claim == last) continue;
+      claim->begin_work();
+      if (claim->holds(1ms)) kept.push_back(claim);
+    }
+  });
+  while (!began) std::this_thread::yield();
+  std::size_t delay = 0;
+  for (live_claim& claim : claims) {
+    next = &claim;
+    for (std::size_t i = ++delay % 200; i != 0; --i) (void)began.load();
+    claim.give_up_unless_working();
+  }
+  next = nullptr;
+  worker.join();
+  std::size_t holding = 0;
+  for (live_claim& claim : claims) holding += claim.holds(1ms);
+  std::erase(kept, &claims.front());
+  CHECK(holding == kept.size() + 1);
+}
+
+struct counted_at_end {
+  static inline std::atomic<int> whole{0};
+  std::array<int, 64> marks{};
+  ~counted_at_end() {
+    const std::vector<int> other(marks.size() + 2, -1);  // takes this object's memory, if that was freed
+    whole += marks.front() == 1 && marks.back() == 1 && other.front() == -1;
+  }
+};
+
+TEST_CASE("a thread's own object is whole when the thread destroys it") {
+  for (int i = 0; i < 20; ++i)
+    std::thread([] {
+      ++object_of_this_thread<counted_at_end>()->marks.front();
+      ++object_of_this_thread<counted_at_end>()->marks.back();
+    }).join();
+  CHECK(counted_at_end::whole == 20);
+}
+
+TEST_CASE("the time since boot passes as fast as that of the steady clock") {
+  const auto outer = steady::now();
+  const auto begin = time_since_boot();
+  const auto inner = steady::now();
+  std::this_thread::sleep_for(50ms);
+  const auto least = steady::now() - inner;
+  const auto passed = time_since_boot() - begin;
+  const auto most = steady::now() - outer;
+  CHECK(passed >= least - 1ms);
+  CHECK(passed <= most + 1ms);
+}
+
+TEST_CASE("a thread's processor time grows while it computes, and not while another does") {
+  const auto own = processor_time_of_this_thread();
+  const auto begin = steady::now();
+  std::chrono::nanoseconds other{};
+  std::thread([&] {
+    while (other < 100ms && steady::now() - begin < 60s) other = processor_time_of_this_thread();
+  }).join();
+  CHECK(other >= 100ms);
+  CHECK(other <= steady::now() - begin + 32ms);
+  CHECK(processor_time_of_this_thread() - own < 50ms);
+}
+
+std::string name_of_this_thread() {
+#if defined(_WIN32)
+  const auto get = system_function<HRESULT WINAPI(HANDLE, PWSTR*)>(L"kernelbase.dll", "GetThreadDescription");
+  PWSTR wide = nullptr;
+  if (get == nullptr || FAILED(get(::GetCurrentThread(), &wide))) return {};
+  std::string name;
+  for (const wchar_t* at = wide; *at != 0; ++at) name += static_cast<char>(*at);
+  ::LocalFree(wide);
+  return name;
+#else
+  char name[64] = {};
+  (void)::pthread_getname_np(::pthread_self(), name, sizeof name);
+  return name;
+#endif
+}
+
+TEST_CASE("a thread has the name that it gives itself") {
+  std::string name;
+  std::thread([&] {
+    name_this_thread("confman clients");
+    name = name_of_this_thread();
+  }).join();
+  CHECK(name == "confman clients");
+}
+
+#if defined(__linux__)  // elsewhere getpriority() knows whole processes only
+TEST_CASE("a thread lowers its own priority and no other") {
+  const int before = ::getpriority(PRIO_PROCESS, 0);
+  int lowered = 0;
+  std::thread([&] {
+    lower_priority_of_this_thread();
+    lowered = ::getpriority(PRIO_PROCESS, 0);
+  }).join();
+  CHECK(lowered == (before < 14 ? before + 5 : 19));
+  CHECK(::getpriority(PRIO_PROCESS, 0) == before);
+}
+#endif
+
+// Windows has no fork, and the thread sanitizer knows no child of several threads.
+#if !defined(_WIN32) && !defined(CONFMAN_THREAD_SANITIZER)
+TEST_CASE("a child knows that it is one, and can use the futex that its parent was using") {
+  const fork_mark mark;
+  futex& place = futex::numbered(futex::count - 2);
+  std::atomic<bool> done{false};
+  std::thread waker([&] {
+    while (!done) place.wake(1);
+  });
+  for (int i = 0; i < 20; ++i) {
+    const pid_t child = ::fork();
+    if (child == 0) {
+      ::alarm(10);  // if it hangs
+      place.wake(1);
+      ::_exit(mark.forked_since() ? 0 : 1);
+    }
+    int status = -1;
+    CHECK(::waitpid(child, &status, 0) == child);
+    CHECK(status == 0);
+    if (status != 0) break;
+  }
+  done = true;
+  waker.join();
+  CHECK_FALSE(mark.forked_since());
+}
+#endif
+
+}  // namespace platform_threads_test
