@@ -1,7 +1,5 @@
 #include "certificate.hpp"
 
-#include <strings.h>
-
 #include <algorithm>
 #include <array>
 #include <charconv>
@@ -9,6 +7,8 @@
 #include <optional>
 #include <string_view>
 #include <vector>
+
+#include "confman/platform/utc.hpp"
 
 namespace confman::detail::tls {
 namespace {
@@ -18,6 +18,12 @@ constexpr std::size_t max_part_bytes = 128;
 constexpr const char* wanted_names =
     "URI:confman://CLUSTER/member/ID or URI:confman://CLUSTER/client/ROLE[/NAME] as its subject alternative "
     "name";
+
+// In small letters or capitals.
+bool has_scheme(std::string_view uri) {
+  const auto same = [](char ours, char c) { return ours == (c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c); };
+  return uri.size() >= scheme.size() && std::equal(scheme.begin(), scheme.end(), uri.begin(), same);
+}
 
 // A stranger's text, fit for a log line.
 std::string shown(std::string_view text) {
@@ -81,8 +87,7 @@ result<tls_identity> name_in(X509* certificate) {
     const ASN1_STRING* uri = name->d.uniformResourceIdentifier;
     const std::string_view text(reinterpret_cast<const char*>(ASN1_STRING_get0_data(uri)),
                                 static_cast<std::size_t>(ASN1_STRING_length(uri)));
-    if (text.size() >= scheme.size() && ::strncasecmp(text.data(), scheme.data(), scheme.size()) == 0)
-      ours.push_back(text);
+    if (has_scheme(text)) ours.push_back(text);
   }
   if (ours.empty())
     return failure(errc::bad_certificate,
@@ -98,7 +103,7 @@ result<tls_identity> name_in(X509* certificate) {
 
 std::int64_t seconds_of(const ASN1_TIME* time) {
   std::tm parts{};
-  return ASN1_TIME_to_tm(time, &parts) == 1 ? ::timegm(&parts) : 0;
+  return ASN1_TIME_to_tm(time, &parts) == 1 ? utc_seconds(parts) : 0;
 }
 
 validity validity_of(const X509* certificate) {
@@ -177,11 +182,7 @@ result<verified> verify(SSL_CTX* context, X509* certificate, STACK_OF(X509) * ch
 }
 
 std::string date_text(std::int64_t seconds) {
-  const std::time_t time = seconds;
-  std::tm parts{};
-  std::array<char, 64> text{};
-  if (!::gmtime_r(&time, &parts)) return "an impossible date";
-  return {text.data(), std::strftime(text.data(), text.size(), "%Y-%m-%d %H:%M:%S UTC", &parts)};
+  return utc_text(seconds, "%Y-%m-%d %H:%M:%S UTC").value_or("an impossible date");
 }
 
 }  // namespace confman::detail::tls

@@ -1,23 +1,23 @@
 #include "credentials.hpp"
 
-#include <fcntl.h>
 #include <openssl/pem.h>
-#include <sys/stat.h>
+#if !defined(_WIN32)
 #include <unistd.h>
+#endif
 
 #include <algorithm>
 #include <array>
-#include <cerrno>
 #include <string_view>
 #include <system_error>
 #include <vector>
 
 #include "channel.hpp"
+#include "confman/platform/regular_file.hpp"
 
 namespace confman::detail::tls {
 namespace {
 
-constexpr off_t max_file_bytes = 1 << 20;
+constexpr std::size_t max_file_bytes = 1 << 20;
 constexpr long max_chain_bytes = 32L << 10;
 
 // One of the three, for messages.
@@ -30,10 +30,12 @@ struct file_name {
   }
 };
 
-failure unreadable(const file_name& file, int error) {
-  return file.fault(
-      "can't be read: " + std::generic_category().message(error) +
-      (error == EACCES ? "; let user " + std::to_string(::geteuid()) + " read it" : "; check the path"));
+std::string this_user() {
+#if defined(_WIN32)
+  return "the account of this process";
+#else
+  return "user " + std::to_string(::geteuid());
+#endif
 }
 
 // Each of the files that were joined may have begun with one, and OpenSSL passes over the first alone.
@@ -50,30 +52,17 @@ void drop_byte_order_marks(std::string& text) {
   text.resize(kept);
 }
 
-failure read_open_file(int descriptor, const file_name& file, std::string& text) {
-  struct stat status {};
-  if (::fstat(descriptor, &status) != 0) return unreadable(file, errno);
-  if (!S_ISREG(status.st_mode)) return file.fault("is a directory, a pipe or a device: name a PEM file");
-  if (status.st_size > max_file_bytes) return file.fault("is larger than 1 MiB: name a PEM file");
-  text.resize(static_cast<std::size_t>(status.st_size));
-  std::size_t size = 0;
-  while (size < text.size()) {
-    const ssize_t got = ::read(descriptor, text.data() + size, text.size() - size);
-    if (got == 0) break;
-    if (got < 0 && errno != EINTR) return unreadable(file, errno);
-    if (got > 0) size += static_cast<std::size_t>(got);
-  }
-  text.resize(size);
+failure read_file(const file_name& file, std::string& text) {
+  const std::error_code error = read_regular_file(file.path, max_file_bytes, text);
+  if (error == std::errc::is_a_directory)
+    return file.fault("is a directory, a pipe or a device: name a PEM file");
+  if (error == std::errc::file_too_large) return file.fault("is larger than 1 MiB: name a PEM file");
+  if (error)
+    return file.fault(
+        "can't be read: " + reason_of(error) +
+        (error == std::errc::permission_denied ? "; let " + this_user() + " read it" : "; check the path"));
   drop_byte_order_marks(text);
   return text.empty() ? file.fault("is empty: copy it again") : failure();
-}
-
-failure read_file(const file_name& file, std::string& text) {
-  const int descriptor = ::open(file.path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);  // a pipe would block
-  if (descriptor < 0) return unreadable(file, errno);
-  failure error = read_open_file(descriptor, file, text);
-  ::close(descriptor);
-  return error;
 }
 
 bool has(std::string_view text, std::string_view part) {
@@ -250,8 +239,9 @@ result<std::shared_ptr<const credentials>> make_credentials(const file_contents&
   if (!authorities) return authorities.error();
 
   // The key says which is the own one: people join the files in either order.
-  const auto own = std::ranges::find_if(
-      *chain, [&](const owned<X509>& one) { return X509_check_private_key(one.get(), key->get()) == 1; });
+  const auto own = std::find_if(chain->begin(), chain->end(), [&](const owned<X509>& one) {
+    return X509_check_private_key(one.get(), key->get()) == 1;
+  });
   ERR_clear_error();
   if (own == chain->end())
     return key_file.fault("is not the key of the certificate in '" + paths.certificate +

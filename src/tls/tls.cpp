@@ -1,12 +1,9 @@
 // The security that load_tls() makes: renews its credentials, and tells of them.
 #include "confman/tls.hpp"
 
-#include <unistd.h>
-
 #include <algorithm>
 #include <condition_variable>
 #include <ctime>
-#include <filesystem>
 #include <list>
 #include <mutex>
 #include <optional>
@@ -14,6 +11,8 @@
 #include <utility>
 
 #include "channel.hpp"
+#include "confman/platform/path.hpp"
+#include "confman/runtime/fork_mark.hpp"
 #include "confman/transport/detail/quiet_thread.hpp"
 #include "credentials.hpp"
 
@@ -45,8 +44,8 @@ class repeating_thread {
     wake_.notify_one();
     thread_.join();
   }
-  // This is a child of the process that has the thread.
-  [[nodiscard]] bool forked() const noexcept { return ::getpid() != process_; }
+  // This is a child of the process that has the thread, or Windows has ended it.
+  [[nodiscard]] bool is_lost() const noexcept { return process_.forked_since(); }
 
  private:
   void run(std::chrono::milliseconds pause) {
@@ -62,7 +61,7 @@ class repeating_thread {
     }
   }
 
-  const pid_t process_ = ::getpid();
+  const fork_mark process_;
   std::function<std::chrono::milliseconds()> work_;
   std::mutex mutex_;
   std::condition_variable wake_;
@@ -74,7 +73,7 @@ class file_security final : public security {
  public:
   file_security(tls_options options, std::shared_ptr<const credentials> first)
       : options_(std::move(options)), current_(std::make_shared<current_credentials>(std::move(first))) {}
-  ~file_security() override { leave_parents_thread(); }
+  ~file_security() override { leave_lost_thread(); }
 
   std::unique_ptr<secure_channel> make_channel(side which) override {
     watch_files();
@@ -117,7 +116,7 @@ class file_security final : public security {
   void watch_files() {
     if (options_.check_interval.count() == 0) return;
     const std::lock_guard lock(starting_);
-    leave_parents_thread();
+    leave_lost_thread();
     if (watcher_) return;
     try {
       watcher_ = std::make_unique<repeating_thread>(options_.check_interval, [this] { return look(); });
@@ -125,9 +124,9 @@ class file_security final : public security {
     }
   }
 
-  // A child can neither join the thread nor destroy what it waits on.
-  void leave_parents_thread() noexcept {
-    if (watcher_ && watcher_->forked()) (void)watcher_.release();  // NOLINT(bugprone-unused-return-value)
+  // Nobody can join it, or destroy what it waits on.
+  void leave_lost_thread() noexcept {
+    if (watcher_ && watcher_->is_lost()) (void)watcher_.release();  // NOLINT(bugprone-unused-return-value)
   }
 
   std::chrono::milliseconds look() {
@@ -230,8 +229,7 @@ result<std::shared_ptr<security>> load_tls(tls_options options) {
       return failure(errc::bad_option, std::string("TLS needs a certificate, its key and the authority's "
                                                    "certificate, but no ") +
                                            name + " file is named");
-    std::error_code stays;
-    if (const auto absolute = std::filesystem::absolute(*path, stays); !stays) *path = absolute.string();
+    *path = detail::absolute_path(*path);
   }
   if (options.check_interval.count() < 0 || options.check_interval > std::chrono::hours(24) ||
       options.warn_before.count() < 0)

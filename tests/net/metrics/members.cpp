@@ -3,8 +3,6 @@
 
 #include "net/net_harness.hpp"
 
-#include <sys/wait.h>
-
 #include <asio/use_future.hpp>
 #include <future>
 
@@ -176,7 +174,7 @@ TEST_CASE("there are metrics before the start, after the end, after a restart an
   CHECK(before.snapshot_bytes > 0);
   CHECK(std::chrono::abs(std::chrono::system_clock::now().time_since_epoch() - before.snapshot_time) < 5min);
   CHECK(book.gets(severity::info, event_kind::snapshot));
-#if !CONFMAN_THREAD_SANITIZER
+#if !CONFMAN_THREAD_SANITIZER && !defined(_WIN32)
   const pid_t child = fork_when_quiet();
   if (child == 0) {
     ::alarm(30);

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "confman/tls.hpp"
+#include "lib/shell.hpp"
 #include "net/net_harness.hpp"
 
 namespace confman::testing {
@@ -49,10 +50,15 @@ class authority {
   }
   // In the directory of the files.
   void run(const std::string& command) const {
-    const std::string line = "cd '" + directory_.path() + "' && (" + command + ") >said 2>&1";
-    REQUIRE_MESSAGE(std::system(line.c_str()) == 0, text_in(*this / "said"));
+    REQUIRE_MESSAGE(run_in_shell(directory_.path(), command), text_in(*this / "said"));
   }
   [[nodiscard]] std::string operator/(const std::string& name) const { return directory_ / name; }
+
+  // For run() of another authority. The shell doesn't know the paths of Windows.
+  [[nodiscard]] std::string beside(const std::string& name) const {
+    const std::string own = directory_.path();
+    return "../" + own.substr(own.find_last_of("/\\") + 1) + '/' + name;
+  }
 
   // `stem`: "member-1", "client-admin". No thread looks at the files.
   [[nodiscard]] tls_options files(const std::string& stem) const {
@@ -77,6 +83,9 @@ class authority {
       X509_gmtime_adj(X509_getm_notBefore(c), from);
       X509_gmtime_adj(X509_getm_notAfter(c), until);
     });
+  }
+  void set_end(const std::string& stem, const char* date) const {
+    alter(stem, [=](X509* c) { REQUIRE(ASN1_TIME_set_string(X509_getm_notAfter(c), date) == 1); });
   }
   // `value`: as in openssl.cnf.
   void set_extension(const std::string& stem, int nid, const char* value) const {

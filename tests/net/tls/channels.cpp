@@ -150,7 +150,7 @@ TEST_CASE("a long connection changes its keys on the way") {
 TEST_CASE("a certificate of another authority or cluster, or a client's that answers, fails at both ends") {
   const authority ca("1 2 admin"), other("1");
   check_refused({other.member(1), ca.member(2)}, "which is not trusted here", "it doesn't trust");
-  other.run("cat '" + ca / "ca.crt" + "' >>ca.crt");
+  other.run("cat '" + ca.beside("ca.crt") + "' >>ca.crt");
   check_refused({other.member(1), ca.member(2)}, "it doesn't trust", "which is not trusted here");
   ca.issue("3", "staging");
   check_refused({ca.member(3), ca.member(2)}, "of cluster 'test', and this side's of cluster 'staging'",
@@ -246,7 +246,7 @@ TEST_CASE("open connections outlive a renewal and a new authority, but not the w
   const authority old("1 2"), fresh("1 2");
   const auto one = old.member(1), two = old.member(2);
   channel_pair first(one, two), reverse(two, one);
-  old.run("cat '" + fresh / "ca.crt" + "' >>ca.crt && cp '" + fresh / "member-2." + "'* .");
+  old.run("cat '" + fresh.beside("ca.crt") + "' >>ca.crt && cp '" + fresh.beside("member-2.") + "'* .");
   REQUIRE_FALSE(one->reload());
   REQUIRE_FALSE(two->reload());
   CHECK(first.talk());
@@ -254,7 +254,7 @@ TEST_CASE("open connections outlive a renewal and a new authority, but not the w
   channel_pair mixed(one, two);
   CHECK(mixed.talk());
 
-  old.run("cp '" + fresh / "ca.crt" + "' '" + fresh / "member-1." + "'* .");
+  old.run("cp '" + fresh.beside("ca.crt") + "' '" + fresh.beside("member-1.") + "'* .");
   REQUIRE_FALSE(two->reload());
   for (channel_pair* ends : {&first, &reverse, &mixed}) CHECK_FALSE(ends->talk());
   CHECK_SAYS(mixed.called.error.what, "not trusted here");
@@ -267,7 +267,8 @@ TEST_CASE("certificates of an intermediate authority, trusted by its root or by 
   const authority root("9"), middle("");
   root.set_extension("member-9", NID_basic_constraints, "critical,CA:TRUE");
   root.set_extension("member-9", NID_key_usage, "keyCertSign");
-  middle.run("cp '" + root / "member-9.crt" + "' ca.crt && cp '" + root / "member-9.key" + "' ca.key");
+  middle.run("cp '" + root.beside("member-9.crt") + "' ca.crt && cp '" + root.beside("member-9.key") +
+             "' ca.key");
   middle.issue("1 2");
   middle.run("cat ca.crt >>member-1.crt && cat ca.crt >>member-2.crt");
   tls_options by_root = middle.files("member-2");

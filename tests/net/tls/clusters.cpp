@@ -189,7 +189,7 @@ TEST_CASE("a cluster changes its certificates and its authority under writes, wi
   on_each([&](const std::string& id) {
     replace_file(ca / ("trusted-" + id), text_in(ca / "ca.crt") + text_in(next / "ca.crt"));
   });
-  on_each([&](const std::string& id) { ca.run("cp '" + next / ("member-" + id) + "'.* ."); });
+  on_each([&](const std::string& id) { ca.run("cp '" + next.beside("member-" + id) + "'.* ."); });
   CHECK(log.with("connect anew").empty());
   on_each([&](const std::string& id) { replace_file(ca / ("trusted-" + id), text_in(next / "ca.crt")); });
   writer.check_nothing_lost();

@@ -23,7 +23,7 @@ struct stream_pair {
   stream_pair(const std::shared_ptr<security>& dials, const std::shared_ptr<security>& accepts) {
     tcp::acceptor place(io, {asio::ip::address_v4::loopback(), 0});
     caller.socket().connect(place.local_endpoint());
-    REQUIRE_FALSE(called.adopt(place.accept().release()));
+    REQUIRE_FALSE(called.adopt(accept_untied(place)));
     std::optional<failure> opened, accepted;
     caller.async_open(dials, dials ? "" : "plain", [&](const failure& f) { opened = f; });
     called.async_accept(accepts, [&](const failure& f) { accepted = f; });
@@ -163,7 +163,7 @@ TEST_CASE("a stream that was cut has not ended") {
 
 TEST_CASE("a caller whose handshake seemed to succeed learns why it was refused, from a write too") {
   const authority ca("2"), other("1");
-  other.run("cat '" + ca / "ca.crt" + "' >>ca.crt");
+  other.run("cat '" + ca.beside("ca.crt") + "' >>ca.crt");
   for (const bool by_write : {false, true}) {
     stream_pair ends(other.member(1), ca.member(2));
     CHECK(ends.refusal.code == errc::bad_certificate);
@@ -298,18 +298,25 @@ TEST_CASE("members of different authorities both say so") {
 }
 
 TEST_CASE("a client is handed over behind its preamble, or told that none is served") {
-  std::atomic<int> handed{-1};
+  constexpr auto none = static_cast<native_socket>(-1);
+  std::atomic<native_socket> handed{none};
   tcp_options serving = with_tls(nullptr);
-  serving.on_client = [&](int descriptor) { handed = descriptor; };
+  serving.on_client = [&](native_socket descriptor) { handed = descriptor; };
   two_nodes nodes(serving, {});
   nodes.start();
   tcp::socket client = nodes.call_a("CF");
   std::this_thread::sleep_for(20ms);
   asio::write(client, asio::buffer(std::string("MCrest")));
-  REQUIRE(eventually([&] { return handed >= 0; }));  // while the transport's executor stands still
+  REQUIRE(eventually([&] { return handed != none; }));  // while the transport's executor stands still
+#if defined(_WIN32)
+  DWORD flags = HANDLE_FLAG_INHERIT;
+  ::GetHandleInformation(reinterpret_cast<HANDLE>(handed.load()), &flags);
+  CHECK((flags & HANDLE_FLAG_INHERIT) == 0);
+#else
   CHECK(::fcntl(handed, F_GETFD) == FD_CLOEXEC);
+#endif
   std::string rest(4, '\0');
-  tcp::socket served(nodes.callers, tcp::v4(), handed);
+  tcp::socket served(nodes.callers, tcp::v4(), handed.load());
   asio::read(served, asio::buffer(rest));
   CHECK(rest == "rest");
 
@@ -327,8 +334,8 @@ TEST_CASE("10,000 clients, and a crowd that is silent or talks nonsense, are no 
   std::atomic<int> clients{0};
   tcp_options serving = with_tls(nullptr);
   serving.max_silent = 150;
-  serving.on_client = [&](int descriptor) {
-    ::close(descriptor);
+  serving.on_client = [&](native_socket descriptor) {
+    confman::detail::close_descriptor(descriptor);
     ++clients;
   };
   two_nodes nodes(serving, {});
@@ -352,8 +359,8 @@ TEST_CASE("a storm of connections is slowed down, but not while a member is miss
   tcp_options serving = with_tls(nullptr);
   serving.accepts_at_once = 10;
   serving.accepts_per_second = 1;  // so each connection is followed by the least pause, 10 ms
-  serving.on_client = [&](int descriptor) {
-    ::close(descriptor);
+  serving.on_client = [&](native_socket descriptor) {
+    confman::detail::close_descriptor(descriptor);
     ++clients;
   };
   two_nodes nodes(serving, {});

@@ -28,8 +28,7 @@ TEST_CASE("the script's certificates name members, roles and people") {
   const security::expiry_times ends = ca.member(7)->expiry();
   CHECK((ends.certificate - std::time(nullptr) + 3600) / 86400 == 30);
   CHECK((ends.authority - std::time(nullptr) + 3600) / 86400 == 3650);
-  using std::filesystem::perms;
-  CHECK(std::filesystem::status(ca / "ca.key").permissions() == (perms::owner_read | perms::owner_write));
+  ca.run("ls -l ca.key | grep -q '^-rw-------'");
   const std::string first = text_in(ca / "ca.crt");
   ca.issue("8");
   CHECK(text_in(ca / "ca.crt") == first);
@@ -101,6 +100,12 @@ TEST_CASE("a certificate that no peer would take is refused when it is loaded") 
   CHECK(ca.member(4)->self().member == node_id(4));
   ca.set_validity("ca", -7200, -3600);
   CHECK_SAYS(complaint(ca.files("member-4")), "', which expired on");
+}
+
+TEST_CASE("a certificate that is meant never to expire has its date") {
+  const authority ca("1");
+  ca.set_end("member-1", "99991231235959Z");
+  CHECK(ca.member(1)->expiry().certificate == 253'402'300'799);
 }
 
 TEST_CASE("files as people have them: all in one, in any order, with remarks and line ends of Windows") {

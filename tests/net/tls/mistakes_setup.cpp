@@ -200,7 +200,7 @@ TEST_CASE_FIXTURE(lone_member,
 
 TEST_CASE("mistake: a file is looked for in another working directory") {
   says(files::read_file("conf/none.yaml").error(), make_error_code(std::errc::no_such_file_or_directory),
-       {"conf/none.yaml", "working directory", std::filesystem::current_path().c_str()});
+       {"conf/none.yaml", "working directory", detail::from_path(std::filesystem::current_path()).c_str()});
 }
 
 TEST_CASE("mistake: from_text() gets the name of a file") {
