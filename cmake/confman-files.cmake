@@ -1,5 +1,6 @@
 # confman::files, which reads and writes configuration files (CONFMAN_FILES). It needs RapidJSON, toml++ and
-# libyaml. Only the last is a library to link: whoever uses the installed confman::files needs that one.
+# libyaml. Only the last is a library to link: whoever uses the installed confman::files needs that one, and on
+# macOS the system's libiconv.
 
 include_guard(GLOBAL)
 
@@ -26,11 +27,20 @@ function(confman_add_files directory)
   endif()
 
   file(GLOB sources CONFIGURE_DEPENDS "${directory}/*.cpp")
+  if(WIN32)
+    list(FILTER sources EXCLUDE REGEX "_posix\\.cpp$")
+  else()
+    list(FILTER sources EXCLUDE REGEX "_windows\\.cpp$")
+  endif()
   add_library(confman_files STATIC ${sources})
   add_library(confman::files ALIAS confman_files)
   target_link_libraries(confman_files PUBLIC confman::confman
                                       PRIVATE $<BUILD_INTERFACE:${YAML_LIBRARY}>
                                               $<INSTALL_INTERFACE:confman::libyaml>)
+  if(APPLE)
+    find_package(Iconv REQUIRED)
+    target_link_libraries(confman_files PRIVATE $<BUILD_INTERFACE:Iconv::Iconv> $<INSTALL_INTERFACE:iconv>)
+  endif()
   target_include_directories(confman_files SYSTEM PRIVATE
                              "${RAPIDJSON_INCLUDE_DIR}" "${TOMLPLUSPLUS_INCLUDE_DIR}" "${YAML_INCLUDE_DIR}")
   set_target_properties(confman_files PROPERTIES EXPORT_NAME files POSITION_INDEPENDENT_CODE ON)

@@ -1,56 +1,12 @@
 #include <fmt/core.h>
-#include <iconv.h>
 
 #include <algorithm>
-#include <array>
-#include <cerrno>
 
+#include "converter.hpp"
 #include "text.hpp"
 
 namespace confman::files::detail {
 namespace {
-
-// Bytes in `encoding` as UTF-8, up to the first that are none.
-struct converted {
-  std::string text;
-  std::size_t read = 0;  // how many of the bytes
-};
-
-class converter {
- public:
-  explicit converter(const std::string& encoding) : handle_(::iconv_open("UTF-8", encoding.c_str())) {}
-  converter(const converter&) = delete;
-  converter& operator=(const converter&) = delete;
-  ~converter() {
-    if (*this) ::iconv_close(handle_);
-  }
-  explicit operator bool() const noexcept {
-    return handle_ != reinterpret_cast<iconv_t>(-1);  // NOLINT(performance-no-int-to-ptr): what iconv says
-  }
-
-  [[nodiscard]] converted convert(std::string_view bytes) {
-    converted all;
-    std::array<char, 16384> part;
-    char* in = const_cast<char*>(bytes.data());  // iconv doesn't change it
-    std::size_t left = bytes.size();
-    for (bool more = true; more;) {
-      char* out = part.data();
-      std::size_t room = part.size();
-      more = ::iconv(handle_, &in, &left, &out, &room) == static_cast<std::size_t>(-1) && errno == E2BIG;
-      all.text.append(part.data(), part.size() - room);
-    }
-    // Some encodings write an accent behind its letter, so that iconv holds the last letter back.
-    char* out = part.data();
-    std::size_t room = part.size();
-    ::iconv(handle_, nullptr, nullptr, &out, &room);
-    all.text.append(part.data(), part.size() - room);
-    all.read = bytes.size() - left;
-    return all;
-  }
-
- private:
-  iconv_t handle_;
-};
 
 std::string with_line_feeds(std::string text) {
   if (text.find('\r') == std::string::npos) return text;
@@ -73,10 +29,8 @@ std::string with_line_feeds(std::string text) {
     so_far.refuse(so_far.text().size(), fmt::format("{} is no character of {}", what, encoding),
                   std::errc::illegal_byte_sequence);
   std::string hint;
-  if (converter western("windows-1252"); western) {
-    const converted character = western.convert(byte);
-    if (character.read == 1) hint = fmt::format(", in which it is \"{}\"", character.text);
-  }
+  if (const std::optional<converted> western = to_utf8(byte, "windows-1252"); western && western->read == 1)
+    hint = fmt::format(", in which it is \"{}\"", western->text);
   so_far.refuse(
       so_far.text().size(),
       fmt::format("{} isn't UTF-8. Save the file as UTF-8, or name its encoding: the option `encoding`, "
@@ -86,15 +40,11 @@ std::string with_line_feeds(std::string text) {
 }
 
 std::string convert(std::string_view bytes, const std::string& encoding, const std::string& name) {
-  converter from(encoding);
-  if (!from) {
-    throw refusal(failure(errc::bad_option,
-                          fmt::format("{}{}the C library knows no encoding \"{}\": `iconv --list` names them",
-                                      name, name.empty() ? "" : ": ", encoding)));
-  }
-  converted all = from.convert(bytes);
-  if (all.read < bytes.size()) refuse_byte(bytes.substr(all.read, 1), std::move(all.text), name, encoding);
-  return std::move(all.text);
+  std::optional<converted> all = to_utf8(bytes, encoding);
+  if (!all)
+    throw refusal(failure(errc::bad_option, name + (name.empty() ? "" : ": ") + unknown_encoding(encoding)));
+  if (all->read < bytes.size()) refuse_byte(bytes.substr(all->read, 1), std::move(all->text), name, encoding);
+  return std::move(all->text);
 }
 
 std::string checked(std::string_view bytes, const std::string& name) {

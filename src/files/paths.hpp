@@ -1,14 +1,20 @@
 // Names of files and what they say; the text of a value that has a file of its own.
 #pragma once
 
+#include <filesystem>
 #include <optional>
 #include <string>
 #include <string_view>
 
 #include "confman/files/file_tree.hpp"
 #include "confman/files/read_file.hpp"
+#include "confman/platform/path.hpp"
 
 namespace confman::files::detail {
+
+using confman::detail::from_path;
+// Refuses what the system can't take for a path.
+[[nodiscard]] std::filesystem::path path_of(std::string_view text);
 
 // The format that the file's name tells, or `said`. Refuses a name that doesn't tell.
 [[nodiscard]] file_format format_of(const std::string& path, const std::optional<file_format>& said);

@@ -3,23 +3,27 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <array>
-#include <cerrno>
-#include <cstdio>
 #include <filesystem>
-#include <memory>
 
 #include "confman/map/limits.hpp"
+#include "confman/platform/regular_file.hpp"
 #include "document.hpp"
 #include "paths.hpp"
+#include "whole_file.hpp"
 
 namespace confman::files {
 namespace detail {
 namespace fs = std::filesystem;
 
+fs::path path_of(std::string_view text) {
+  result<fs::path> path = confman::detail::to_path(text);
+  if (!path) throw refusal(path.error());
+  return *std::move(path);
+}
+
 file_format format_of(const std::string& path, const std::optional<file_format>& said) {
   if (said) return *said;
-  const std::string name = lower(fs::path(path).filename().string());
+  const std::string name = lower(from_path(path_of(path).filename()));
   struct ending {
     std::string_view text;
     file_format format;
@@ -45,20 +49,19 @@ std::string value_of_file(std::string_view bytes, const std::string& encoding, c
 
 namespace {
 
-[[noreturn]] void refuse_errno(const std::string& path, int error) {
-  const std::error_code code(error, std::generic_category());
-  throw refusal(failure(code, fmt::format("{}: {}", path, code.message())));
+[[noreturn]] void refuse_code(const std::string& path, std::error_code code) {
+  throw refusal(failure(code, fmt::format("{}: {}", path, confman::detail::reason_of(code))));
 }
 
 // A service seldom runs in the directory that its author thinks of.
 [[noreturn]] void refuse_path(const std::string& path, std::error_code why) {
   std::error_code unknown;
   const fs::path here = fs::current_path(unknown);
-  if (unknown || fs::path(path).is_absolute()) refuse_errno(path, why.value());
+  if (unknown || path_of(path).is_absolute()) refuse_code(path, why);
   throw refusal(failure(
       why,
       fmt::format("{}: {}; the path is relative to the working directory, {}: correct it, or write it whole",
-                  path, why.message(), here.string())));
+                  path, confman::detail::reason_of(why), from_path(here))));
 }
 
 // An empty one, perhaps of a variable that isn't set, must not let an import erase all of the map.
@@ -80,16 +83,11 @@ void check_prefix(const read_options& options) {
 
 // `left`: how many bytes may still be read.
 std::string read_bytes(const std::string& path, std::size_t& left, std::size_t limit) {
-  const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(std::fopen(path.c_str(), "rbe"), &std::fclose);
-  if (!file) refuse_errno(path, errno);
   std::string bytes;
-  std::array<char, 65536> part;
-  while (const std::size_t count = std::fread(part.data(), 1, part.size(), file.get())) {
-    if (count > left) refuse_size(path, limit);
-    left -= count;
-    bytes.append(part.data(), count);
-  }
-  if (std::ferror(file.get())) refuse_errno(path, errno);
+  const std::error_code failed = confman::detail::read_regular_file(path, left, bytes);
+  if (failed == std::errc::file_too_large) refuse_size(path, limit);
+  if (failed) refuse_code(path, failed);
+  left -= bytes.size();
   return bytes;
 }
 
@@ -102,7 +100,7 @@ class directory_reader {
     read(directory, tree_.prefix, 1);
     if (tree_.entries.empty())
       throw refusal(std::errc::bad_message,
-                    directory.string() +
+                    from_path(directory) +
                         ": there is no file in this directory: was it meant to be another, or is "
                         "something not mounted?");
     std::sort(tree_.entries.begin(), tree_.entries.end(),
@@ -113,14 +111,15 @@ class directory_reader {
  private:
   // `key`: what the directory stands for, with a '/' at its end.
   void read(const fs::path& directory, const std::string& key, std::size_t depth) {
-    std::error_code failed;
-    fs::directory_iterator each(directory, failed);
-    for (; !failed && each != fs::directory_iterator(); each.increment(failed)) {
-      const std::string name = each->path().filename().string();
+    const std::error_code failed = for_each_in(directory, [&](const fs::path& path) {
+      const std::string name = from_path(path.filename());
       // Editors, desktops and Kubernetes keep their own files there under such names.
-      if (!name.starts_with('.')) read_entry(each->path(), key + name, depth);
-    }
-    if (failed) refuse_errno(directory.string(), failed.value());
+      if (name.starts_with('.')) return;
+      if (const std::string_view problem = problem_of_file_name(name); !problem.empty())
+        throw refusal(std::errc::bad_message, fmt::format("{}: {}: rename it", from_path(path), problem));
+      read_entry(path, key + name, depth);
+    });
+    if (failed) refuse_code(from_path(directory), failed);
   }
 
   void read_entry(const fs::path& path, const std::string& key, std::size_t depth) {
@@ -128,27 +127,27 @@ class directory_reader {
       throw refusal(std::errc::value_too_large,
                     fmt::format("{}: there are more than {} files: read the directories below "
                                 "one by one, or raise the option `max_keys`",
-                                path.string(), options_.max_keys));
+                                from_path(path), options_.max_keys));
     std::error_code failed;
-    const fs::file_status status = fs::status(path, failed);
-    if (failed) refuse_errno(path.string(), failed.value());
-    if (fs::is_directory(status)) {
+    const fs::file_type type = type_of(path, failed);
+    if (failed) refuse_code(from_path(path), failed);
+    if (type == fs::file_type::directory) {
       if (depth == max_file_depth)
         throw refusal(std::errc::value_too_large,
-                      fmt::format("{}: nested more than {} deep", path.string(), max_file_depth));
+                      fmt::format("{}: nested more than {} deep", from_path(path), max_file_depth));
       return read(path, key + '/', depth + 1);
     }
-    if (!fs::is_regular_file(status))
+    if (type != fs::file_type::regular)
       throw refusal(std::errc::bad_message,
-                    fmt::format("{}: neither a file nor a directory: remove it", path.string()));
+                    fmt::format("{}: neither a file nor a directory: remove it", from_path(path)));
     if (const failure bad = validate_key(key))
-      throw refusal(failure(bad.code, path.string() + ": " + bad.what));
+      throw refusal(failure(bad.code, from_path(path) + ": " + bad.what));
     if (!is_plain_text(key))
       throw refusal(
           std::errc::illegal_byte_sequence,
           fmt::format("{}: the file's name isn't text in UTF-8: rename it", confman::detail::quoted(key)));
-    const std::string bytes = read_bytes(path.string(), left_, options_.max_bytes);
-    tree_.entries.push_back({key, value_of_file(bytes, options_.encoding, path.string())});
+    const std::string bytes = read_bytes(from_path(path), left_, options_.max_bytes);
+    tree_.entries.push_back({key, value_of_file(bytes, options_.encoding, from_path(path))});
   }
 
   const read_options& options_;
@@ -187,7 +186,7 @@ file_tree read_text(std::string_view bytes, file_format format, const read_optio
 }  // namespace
 
 file_tree read_directory(const std::string& path, const read_options& options) {
-  return directory_reader(options).read(path);
+  return directory_reader(options).read(path_of(path));
 }
 
 }  // namespace detail
@@ -196,16 +195,16 @@ result<file_tree> read_file(const std::string& path, const read_options& options
   return detail::result_of<file_tree>([&] {
     detail::check_prefix(options);
     std::error_code failed;
-    const detail::fs::file_status status = detail::fs::status(path, failed);
+    const detail::fs::file_type type = detail::type_of(detail::path_of(path), failed);
     if (failed) detail::refuse_path(path, failed);
-    if (detail::fs::is_directory(status)) {
+    if (type == detail::fs::file_type::directory) {
       if (options.format && *options.format != file_format::directory)
         throw detail::refusal(
             failure(errc::bad_option, path + ": a directory, and the option `format` says a file"));
       return detail::read_directory(path, options);
     }
     // Opening anything else, such as a pipe, could wait for ever.
-    if (!detail::fs::is_regular_file(status))
+    if (type != detail::fs::file_type::regular)
       throw detail::refusal(
           std::errc::invalid_argument,
           path + ": no file: read what comes from a pipe yourself, and pass it to from_text()");

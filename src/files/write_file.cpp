@@ -8,6 +8,7 @@
 
 #include "confman/files/read_file.hpp"
 #include "confman/map/limits.hpp"
+#include "confman/platform/regular_file.hpp"
 #include "document.hpp"
 #include "paths.hpp"
 #include "whole_file.hpp"
@@ -124,19 +125,39 @@ void refuse_what_changes(const std::string& text, const written_tree& tree, file
   refuse_key(*tree.front().from, why);
 }
 
+void refuse_file_names(const written_entry& entry) {
+  for (std::size_t at = 0; at < entry.path.size();) {
+    const std::string_view name = entry.path.substr(at, entry.path.find('/', at) - at);
+    at += name.size() + 1;
+    if (name.starts_with('.')) refuse_key(*entry.from, "files whose names begin with a dot aren't read");
+    if (const std::string_view why = problem_of_file_name(name); !why.empty()) refuse_key(*entry.from, why);
+  }
+}
+
+void refuse_unless_empty(const fs::path& path) {
+  const auto refuse = [&](const fs::path& /*found*/) {
+    throw refusal(
+        std::errc::directory_not_empty,
+        from_path(path) + ": not an empty directory: what is in it would be read with the new keys");
+  };
+  std::error_code missing;
+  const fs::file_type type = type_of(path, missing);
+  if (missing) return;
+  if (type != fs::file_type::directory) refuse(path);
+  if (const std::error_code failed = for_each_in(path, refuse))
+    throw refusal(failure(failed, from_path(path) + ": " + confman::detail::reason_of(failed)));
+}
+
 void write_directory(const fs::path& path, const written_tree& tree) {
   refuse_values_with_names(tree);
-  if (fs::exists(path) && !(fs::is_directory(path) && fs::is_empty(path)))
-    throw refusal(std::errc::directory_not_empty,
-                  path.string() + ": not an empty directory: what is in it would be read with the new keys");
+  refuse_unless_empty(path);
   if (tree.empty())
-    throw refusal(std::errc::not_supported, path.string() + ": an empty tree can't be a directory");
+    throw refusal(std::errc::not_supported, from_path(path) + ": an empty tree can't be a directory");
   for (const written_entry& entry : tree) {
-    if (entry.path.front() == '.' || entry.path.find("/.") != std::string_view::npos)
-      refuse_key(*entry.from, "files whose names begin with a dot aren't read");
+    refuse_file_names(entry);
     if (!is_plain_text(entry.path)) refuse_key(*entry.from, "it has control characters");
     if (!is_plain_text(entry.from->value)) refuse_key(*entry.from, "its value has control characters");
-    if (entry.from->value.starts_with("\ufeff"))
+    if (entry.from->value.starts_with("\xef\xbb\xbf"))
       refuse_key(*entry.from, "its value begins with a byte-order mark");
   }
   replace_directory(path, tree);
@@ -169,8 +190,12 @@ failure at_place_of(const std::string& path, Write write) {
   }
 }
 
+bool ends_with_slash(const std::string& path) {
+  return !path.empty() && confman::detail::path_separators.find(path.back()) != std::string_view::npos;
+}
+
 void refuse_slash(const std::string& path) {
-  if (path.ends_with('/'))
+  if (ends_with_slash(path))
     throw detail::refusal(std::errc::is_a_directory, path + ": the name of a file has no '/' at its end");
 }
 
@@ -178,7 +203,9 @@ void refuse_slash(const std::string& path) {
 
 failure write_file(const std::string& path, const file_tree& tree, const write_options& options) {
   return at_place_of(path, [&](const detail::fs::path& target) {
-    const bool directory = !options.format && (path.ends_with('/') || detail::fs::is_directory(target));
+    std::error_code missing;
+    const bool directory = !options.format && (ends_with_slash(path) || detail::type_of(target, missing) ==
+                                                                            detail::fs::file_type::directory);
     const file_format format = directory ? file_format::directory : detail::format_of(path, options.format);
     if (format == file_format::directory) return detail::write_directory(target, detail::written(tree));
     refuse_slash(path);

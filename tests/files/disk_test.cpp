@@ -1,51 +1,27 @@
 // Files and directories on disk.
+#if !defined(_WIN32)
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <unistd.h>
+#endif
+#if defined(__linux__)
+#include <sys/syscall.h>
+#endif
 
 #include <filesystem>
-#include <fstream>
-#include <iterator>
 #include <map>
 #include <set>
 #include <string>
 
 #include "files/drawn_trees.hpp"
+#include "files/scratch.hpp"
 #include "files/shown.hpp"
 #include "lib/effort.hpp"
 
 using namespace files_test;
 namespace fs = std::filesystem;
 
+#if defined(__linux__)
 namespace {
-
-class scratch {
- public:
-  scratch() {
-    std::string name = (fs::temp_directory_path() / "confman-files-XXXXXX").string();
-    REQUIRE(::mkdtemp(name.data()));
-    path_ = name;
-  }
-  scratch(const scratch&) = delete;
-  scratch& operator=(const scratch&) = delete;
-  ~scratch() { fs::remove_all(path_); }
-
-  [[nodiscard]] std::string operator/(const std::string& name) const { return (path_ / name).string(); }
-  void put(const std::string& name, std::string_view text) const {
-    fs::create_directories((path_ / name).parent_path());
-    std::ofstream(path_ / name, std::ios::binary) << text;
-  }
-  [[nodiscard]] std::string get(const std::string& name) const {
-    std::ifstream in(path_ / name, std::ios::binary);
-    return {std::istreambuf_iterator<char>(in), {}};
-  }
-  [[nodiscard]] std::size_t count() const {
-    return static_cast<std::size_t>(std::distance(fs::directory_iterator(path_), fs::directory_iterator()));
-  }
-
- private:
-  fs::path path_;
-};
 
 std::set<ino_t> synced_directories;
 std::map<ino_t, off_t> synced_files;  // and their sizes then
@@ -59,6 +35,7 @@ extern "C" int fsync(int file) {
   if (S_ISREG(of.st_mode)) synced_files[of.st_ino] = of.st_size;
   return static_cast<int>(::syscall(SYS_fsync, file));
 }
+#endif
 
 TEST_CASE("the name tells the format, or an option does") {
   const scratch dir;
@@ -72,8 +49,10 @@ TEST_CASE("the name tells the format, or an option does") {
   options.format = file_format::ini;
   CHECK(shown(read_file(dir / "app.conf", options)).starts_with(dir / "app.conf:1:5: "));
   CHECK(read_file(dir / "none.json").error().code == std::errc::no_such_file_or_directory);
+#if !defined(_WIN32)  // where pipes are in no directory
   REQUIRE(::mkfifo((dir / "pipe.json").c_str(), 0600) == 0);
   CHECK(shown(read_file(dir / "pipe.json")).find("from_text") != std::string::npos);  // doesn't wait
+#endif
   options.max_bytes = 3;
   CHECK(read_file(dir / "app.conf", options).error().code == std::errc::file_too_large);
 }
@@ -84,17 +63,23 @@ TEST_CASE("a directory has a file for each key") {
   dir.put("d/a", "250\r\n");
   dir.put("d/.hidden", "x");
   dir.put("d/..data/x", "x");
+#if defined(_WIN32)  // where links need a privilege
+  dir.put("d/link", "250");
+#else
   fs::create_symlink("a", dir / "d/link");
+#endif
   read_options options;
   options.prefix = "/p";
   CHECK(shown(read_file(dir / "d", options)) == "p/a=250 p/b/c=two\nlines p/link=250");
   dir.put("d/bad", "\xfc");
   CHECK(shown(read_file(dir / "d")).starts_with(dir / "d/bad:1:1: "));
-  fs::remove(dir / "d/bad");
+  fs::remove(dir.at("d/bad"));
+#if !defined(_WIN32)
   fs::create_directory_symlink(".", dir / "d/loop");
   CHECK_FALSE(read_file(dir / "d"));
   fs::remove(dir / "d/loop");
-  fs::create_directory(dir / "e");
+#endif
+  fs::create_directory(dir.at("e"));
   CHECK(shown(read_file(dir / "e")).find("not mounted") != std::string::npos);
   options.max_keys = 2;
   CHECK(shown(read_file(dir / "d", options)).find("max_keys") != std::string::npos);
@@ -105,6 +90,7 @@ TEST_CASE("a directory is refused as a whole for one file that can't be a key, o
   const scratch dir;
   dir.put("d/a", "12345");
   dir.put("d/b", "12345");
+#if !defined(_WIN32)  // which has none of these three
   const auto refused_for = [&](const std::string& name, const char* cause) {
     const std::string said = shown(read_file(dir / "d"));
     CHECK_MESSAGE(said.find(cause) != std::string::npos, said);
@@ -114,8 +100,11 @@ TEST_CASE("a directory is refused as a whole for one file that can't be a key, o
   refused_for("link", "d/link: No such file");
   REQUIRE(::mkfifo((dir / "d/pipe").c_str(), 0600) == 0);
   refused_for("pipe", "d/pipe: neither a file nor a directory");
+#endif
+#if defined(__linux__)  // macOS makes no such file
   dir.put("d/gr\xfcn", "1");
   refused_for("gr\xfcn", "UTF-8");
+#endif
   read_options options;
   options.max_bytes = 10;
   CHECK(read_file(dir / "d", options));
@@ -123,6 +112,39 @@ TEST_CASE("a directory is refused as a whole for one file that can't be a key, o
   CHECK(read_file(dir / "d", options).error().code == std::errc::file_too_large);
 }
 
+TEST_CASE("a file is replaced by the very bytes, or not at all") {
+  const scratch dir;
+  dir.put("ü.env", "A=old\n");
+  CHECK_FALSE(replace_file(dir / "ü.env", "A=1\r\nB=2\n\x1a"));
+  CHECK(write_file(dir / "ü.env", {{{"/A/B", "x"}}}).code == std::errc::not_supported);
+  CHECK(dir.get("ü.env") == "A=1\r\nB=2\n\x1a");
+  CHECK(shown(read_file(dir / "ü.env")).find("0x1A") != std::string::npos);
+  CHECK(write_file(dir / "no/a.env", {{{"/A", "x"}}}).code == std::errc::no_such_file_or_directory);
+  CHECK(replace_file(dir / "b/", "x").code == std::errc::is_a_directory);
+  CHECK(replace_file(dir / ".", "x").code == std::errc::invalid_argument);
+  CHECK(dir.count() == 1);
+}
+
+TEST_CASE("keys that differ in capitals alone get a file each, or are refused") {
+  const scratch dir;
+  dir.put("probe", "");
+  const bool one_name = fs::exists(dir.at("PROBE"));
+  for (const file_tree& tree :
+       {file_tree{{{"/A", "1"}, {"/a", "2"}}}, file_tree{{{"/A/x", "1"}, {"/a/y", "2"}}},
+        file_tree{{{"/A", "1"}, {"/a/y", "2"}}}, file_tree{{{"/Ä/x", "1"}, {"/ä", "2"}}}}) {
+    const confman::failure refused = write_file(dir / "new/", tree);
+    if (one_name) {
+      CHECK_MESSAGE(refused.what.find("capitals") != std::string::npos, refused.what);
+      CHECK(dir.count() == 1);
+    } else {
+      REQUIRE_FALSE(refused);
+      CHECK(*read_file(dir / "new") == tree);
+      fs::remove_all(dir.at("new"));
+    }
+  }
+}
+
+#if !defined(_WIN32)  // modes, owners and links: windows_test.cpp has what stands for them
 TEST_CASE("a file is replaced as a whole, and keeps its permissions and links") {
   const scratch dir;
   dir.put("a.env", "A=old\n");
@@ -172,7 +194,9 @@ TEST_CASE("what other processes are writing stays") {
   CHECK_FALSE(write_file(dir / "a.env", {{{"/A", "x"}}}));
   CHECK(dir.count() == 2001);
 }
+#endif
 
+#if defined(__linux__)  // where the test can stand in for fsync()
 TEST_CASE("the disk has the file and its name when writing ends") {
   const scratch dir;
   synced_directories.clear();
@@ -194,7 +218,9 @@ TEST_CASE("the disk has all bytes of each file when writing ends") {
     CHECK(synced_files[now.st_ino] == now.st_size);
   }
 }
+#endif
 
+#if !defined(_WIN32)
 TEST_CASE("what is written into a private directory stays private") {
   const scratch dir;
   const auto mode = [&](const std::string& name) { return fs::status(dir / name).permissions(); };
@@ -210,6 +236,7 @@ TEST_CASE("what is written into a private directory stays private") {
   REQUIRE(::stat((dir / "d/b/c").c_str(), &now) == 0);
   CHECK(now.st_uid == (::geteuid() == 0 ? 12 : ::geteuid()));  // who could use the directory can read it
 }
+#endif
 
 TEST_CASE("a tree goes into a new directory and comes back") {
   const scratch dir;
@@ -220,7 +247,7 @@ TEST_CASE("a tree goes into a new directory and comes back") {
   CHECK(dir.get("new/a/b") == "x\n\n");
   CHECK(*read_file(dir / "new") == tree);
   CHECK(write_file(dir / "new", tree).code == std::errc::directory_not_empty);
-  fs::create_directory(dir / "empty");
+  fs::create_directory(dir.at("empty"));
   CHECK_FALSE(write_file(dir / "empty", tree));
   CHECK(*read_file(dir / "empty") == tree);
   for (const file_tree& bad : {file_tree{{{"/.a", "x"}}}, file_tree{{{"/a/.b", "x"}}},

@@ -106,5 +106,29 @@ TEST_CASE("text as Windows, Mac and old programs save it") {
   options.encoding = "CP1258";  // iconv waits for an accent behind the last letter
   CHECK(read(file_format::env, "name=Hoa", options) == "name=Hoa");
   options.encoding = "klingon";
+#if defined(_WIN32)
+  CHECK(read(file_format::env, "A=1", options).find("name a code page") != std::string::npos);
+#else
   CHECK(read(file_format::env, "A=1", options).find("iconv --list") != std::string::npos);
+#endif
+}
+
+TEST_CASE("an encoding has the same name, and reads the same, on every system") {
+  using namespace std::string_view_literals;
+  const auto as = [](const char* encoding, std::string_view bytes) {
+    return read(file_format::env, bytes, {.encoding = encoding});
+  };
+  CHECK(as("ISO-8859-15", "A=\xa4") == "A=€");
+  CHECK(as("latin1", "A=\xa4") == "A=¤");
+  CHECK(as("CP850", "A=\x81") == "A=ü");
+  CHECK(as("KOI8-R", "A=\xd6") == "A=ж");
+  CHECK(as("Shift_JIS", "A=\x95\x5c\xb1") == "A=表ｱ");
+  CHECK(as("UTF-8", "A=😀") == "A=😀");
+  CHECK(as("UTF-16BE", "\0A\0=\xd8\x3d\xde\x00"sv) == "A=😀");
+  CHECK(as("", "\xff\xfe\0\0\x41\0\0\0=\0\0\0\0\xf6\x01\0"sv) == "A=😀");
+  CHECK(as("Shift_JIS", "A=\x95").starts_with("line 1, column 3: the byte 0x95 is no character"));
+  CHECK(as("ASCII", "A=\xc1").starts_with("line 1, column 3: the byte 0xC1 is no character"));
+  CHECK(as("UTF-16BE", "\0A\0=\xd8\x3d\0x"sv).starts_with("line 1, column 3: the byte 0xD8 is no character"));
+  CHECK(as("UTF-16BE", "\0A\0=\0"sv).starts_with("line 1, column 3: the byte 0x00 is no character"));
+  CHECK(from_text("A=1", file_format::env, {.encoding = "cp1"}).error().code == confman::errc::bad_option);
 }

@@ -1,7 +1,9 @@
 // What is written is read again as the same tree, or refused with the key that the format can't hold.
+#if defined(__linux__)
 #include <sys/stat.h>
 #include <sys/xattr.h>
 #include <unistd.h>
+#endif
 
 #include <algorithm>
 #include <array>
@@ -140,6 +142,7 @@ TEST_CASE("damaged text ends in a tree or a message") {
   }
 }
 
+#if defined(__linux__)  // the list is written as its kernel keeps it
 TEST_CASE("a file that is replaced keeps its access control list, and gets no other") {
   std::string directory = (std::filesystem::temp_directory_path() / "confman-lists-XXXXXX").string();
   REQUIRE(::mkdtemp(directory.data()));
@@ -169,3 +172,4 @@ TEST_CASE("a file that is replaced keeps its access control list, and gets no ot
   }
   std::filesystem::remove_all(directory);
 }
+#endif

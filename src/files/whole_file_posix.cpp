@@ -1,19 +1,22 @@
-#include "whole_file.hpp"
-
 #include <fcntl.h>
 #include <fmt/core.h>
-#include <linux/limits.h>
 #include <sys/random.h>
 #include <sys/stat.h>
-#include <sys/xattr.h>
 #include <unistd.h>
+#if defined(__APPLE__)
+#include <sys/acl.h>
+#else
+#include <sys/xattr.h>
+#endif
 
 #include <cerrno>
 #include <cstdint>
 #include <optional>
 #include <set>
 
+#include "confman/platform/posix_files.hpp"
 #include "text.hpp"
+#include "whole_file.hpp"
 
 namespace confman::files::detail {
 namespace fs = std::filesystem;
@@ -27,9 +30,7 @@ namespace {
 
 // The system's words would seem to be about `path`, which the caller may well be allowed to write.
 [[noreturn]] void refuse_beside(const fs::path& path) {
-  refuse_errno(path, errno == EACCES || errno == EROFS
-                         ? ": it is made under another name first, so its directory has to be writable"
-                         : "");
+  refuse_errno(path, errno == EACCES || errno == EROFS ? needs_its_directory : "");
 }
 
 class descriptor {
@@ -52,8 +53,10 @@ class descriptor {
 }
 
 void sync(const descriptor& file, const fs::path& path) {
+  namespace calls = confman::detail::posix_files;
   // Some file systems have nothing to sync for a directory, and say so.
-  if (::fsync(file.get()) != 0 && errno != EINVAL) refuse_errno(path);
+  errno = calls::sync_names(file.get());
+  if (errno != 0 && !calls::cannot_sync_names(errno)) refuse_errno(path);
 }
 
 // What was begun and can't be finished is removed. Made when the file or directory is there: what another
@@ -105,11 +108,25 @@ void take_owner(const descriptor& file, const struct stat& like, const fs::path&
                         path.string(), like.st_uid, like.st_gid, code.message())));
 }
 
+#if defined(__APPLE__)
+// A file that had no list doesn't keep the one that its directory hands down.
+void take_lists(const descriptor& file, const struct stat& /*like*/, const fs::path& path) {
+  acl_t list = ::acl_get_file(path.c_str(), ACL_TYPE_EXTENDED);
+  const bool had_none = !list;
+  if (had_none && errno != ENOENT && errno != ENOTSUP && errno != EOPNOTSUPP) refuse_errno(path);
+  if (had_none) list = ::acl_init(0);
+  const int error = list && ::acl_set_fd_np(file.get(), list, ACL_TYPE_EXTENDED) == 0 ? 0 : errno;
+  if (list) ::acl_free(list);
+  if (error == 0 || (had_none && (error == ENOTSUP || error == EOPNOTSUPP))) return;
+  errno = error;
+  refuse_errno(path, ": its access control list can't be kept");
+}
+#else
 // With an access control list the group's bits of the mode are the most that anybody on the list may do
 // (acl(5)). The mode alone would give that to the group, and shut out those on the list. A file that had no
 // list doesn't keep the one that its directory hands down.
 void take_list(const descriptor& file, const char* name, const fs::path& path) {
-  std::string list(XATTR_SIZE_MAX, '\0');
+  std::string list(65536, '\0');  // XATTR_SIZE_MAX, which only the kernel's headers have
   const ssize_t size = ::getxattr(path.c_str(), name, list.data(), list.size());
   if (size < 0 && errno == ENOTSUP) return;
   if (size < 0 && errno != ENODATA) refuse_errno(path);
@@ -120,11 +137,16 @@ void take_list(const descriptor& file, const char* name, const fs::path& path) {
     refuse_errno(path, ": its access control list can't be kept");
 }
 
+void take_lists(const descriptor& file, const struct stat& like, const fs::path& path) {
+  take_list(file, "system.posix_acl_access", path);
+  if (S_ISDIR(like.st_mode)) take_list(file, "system.posix_acl_default", path);
+}
+#endif
+
 // The mode comes last: changing the owner takes some of its bits away.
 void take_access(const descriptor& file, const struct stat& like, const fs::path& path) {
   take_owner(file, like, path);
-  take_list(file, "system.posix_acl_access", path);
-  if (S_ISDIR(like.st_mode)) take_list(file, "system.posix_acl_default", path);
+  take_lists(file, like, path);
   if (::fchmod(file.get(), like.st_mode & 07777) != 0) refuse_errno(path);
 }
 
@@ -134,7 +156,6 @@ void write_bytes(const descriptor& file, std::string_view bytes, const fs::path&
     if (count < 0 && errno != EINTR) refuse_errno(path);
     if (count > 0) bytes.remove_prefix(static_cast<std::size_t>(count));
   }
-  sync(file, path);
 }
 
 [[nodiscard]] int create(const fs::path& path, mode_t mode) {
@@ -142,6 +163,21 @@ void write_bytes(const descriptor& file, std::string_view bytes, const fs::path&
 }
 
 }  // namespace
+
+fs::file_type type_of(const fs::path& path, std::error_code& failed) {
+  return fs::status(path, failed).type();
+}
+
+std::error_code for_each_in(const fs::path& directory, const std::function<void(const fs::path&)>& visit) {
+  std::error_code failed;
+  for (fs::directory_iterator each(directory, failed), end; !failed && each != end; each.increment(failed))
+    visit(each->path());
+  return failed;
+}
+
+std::string_view problem_of_file_name(std::string_view /*name*/) {
+  return {};
+}
 
 fs::path place_of(const std::string& path) {
   if (fs::exists(path)) return fs::canonical(path);
@@ -156,12 +192,8 @@ fs::path place_of(const std::string& path) {
 
 void replace_file(const fs::path& path, std::string_view bytes) {
   const std::optional<struct stat> old = status_of(path);
-  if (old && !S_ISREG(old->st_mode)) {
-    throw refusal(std::errc::invalid_argument,
-                  path.string() +
-                      ": no regular file, which alone can be replaced: write what to_text() returns to a "
-                      "pipe or device yourself");
-  }
+  if (old && !S_ISREG(old->st_mode))
+    throw refusal(std::errc::invalid_argument, path.string() + std::string(no_regular_file));
   const descriptor directory(open_directory(path.parent_path()), path.parent_path());
   const fs::path temporary = temporary_name(path);
   // Nobody else may open it before it has the old one's mode.
@@ -171,6 +203,7 @@ void replace_file(const fs::path& path, std::string_view bytes) {
   unfinished whole(temporary);
   if (old) take_access(file, *old, path);
   write_bytes(file, bytes, path);
+  sync(file, path);
   whole.finish(path);
   sync(directory, path);
 }
@@ -186,16 +219,23 @@ void replace_directory(const fs::path& path, const written_tree& tree) {
   std::set<fs::path> directories{temporary};
   for (const written_entry& entry : tree) {
     const fs::path name(entry.path);
+    const auto made = [&](int outcome) {
+      if (outcome < 0 && errno == EEXIST) refuse_key(*entry.from, same_file_name);
+      if (outcome < 0) refuse_errno(path / name);
+      return outcome;
+    };
     fs::path directory = temporary;
     for (const fs::path& part : name.parent_path()) {
       directory /= part;
       if (!directories.insert(directory).second) continue;
-      if (::mkdir(directory.c_str(), mode) != 0) refuse_errno(path / name);
+      made(::mkdir(directory.c_str(), mode));
       if (old) take_owner(descriptor(open_directory(directory), path / name), *old, path);
     }
-    const descriptor file(create(temporary / name, mode & 0666), path / name);
+    const descriptor file(made(create(temporary / name, mode & 0666)), path / name);
     if (old) take_owner(file, *old, path);
     write_bytes(file, entry.from->value + '\n', path / name);
+    // On macOS this ends at the drive's cache, which the directories' syncs then empty once for all files.
+    if (::fsync(file.get()) != 0 && errno != EINVAL) refuse_errno(path / name);
   }
   for (const fs::path& directory : directories) sync(descriptor(open_directory(directory), path), path);
   whole.finish(path);
