@@ -16,9 +16,9 @@ endforeach()
 configure_file(completion_scripts.hpp.in completion_scripts.hpp @ONLY)
 
 # What does no I/O, for the tests, too.
-add_library(confman_cli_parts STATIC amounts.cpp arguments.cpp completion.cpp dump.cpp exit_code.cpp
-            health.cpp invocation.cpp json.cpp key_views.cpp member_views.cpp plan.cpp text.cpp txn_text.cpp
-            usage.cpp)
+add_library(confman_cli_parts STATIC amounts.cpp arguments.cpp command_text.cpp completion.cpp dump.cpp
+            exit_code.cpp health.cpp invocation.cpp json.cpp key_views.cpp member_views.cpp plan.cpp text.cpp
+            txn_text.cpp usage.cpp)
 target_link_libraries(confman_cli_parts PUBLIC confman::confman)
 target_include_directories(confman_cli_parts PUBLIC . PRIVATE "${CMAKE_CURRENT_BINARY_DIR}")
 target_include_directories(confman_cli_parts SYSTEM PRIVATE "${CLI11_INCLUDE_DIR}" "${RAPIDJSON_INCLUDE_DIR}")
@@ -27,8 +27,16 @@ if(CONFMAN_SANITIZE MATCHES "undefined")
   target_compile_options(confman_cli_parts PRIVATE -fno-sanitize=pointer-overflow)
 endif()
 
-add_executable(confman_cli backup_file.cpp change_commands.cpp child.cpp cluster.cpp file_commands.cpp
+add_executable(confman_cli backup_file.cpp change_commands.cpp cluster.cpp file_commands.cpp
                key_commands.cpp lock_command.cpp main.cpp member_commands.cpp terminal.cpp writer.cpp)
+if(WIN32)
+  target_sources(confman_cli PRIVATE child_windows.cpp system_windows.cpp)
+  target_link_libraries(confman_cli PRIVATE shell32)
+elseif(APPLE)
+  target_sources(confman_cli PRIVATE child_posix.cpp processes_macos.cpp system_posix.cpp)
+else()
+  target_sources(confman_cli PRIVATE child_posix.cpp processes_linux.cpp system_posix.cpp)
+endif()
 set_target_properties(confman_cli PROPERTIES OUTPUT_NAME confman)
 target_link_libraries(confman_cli PRIVATE confman_cli_parts confman::files)
 if(TARGET confman::tls)
@@ -43,7 +51,8 @@ foreach(target confman_cli_parts confman_cli)
 endforeach()
 set_source_files_properties(arguments.cpp cluster.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 # It runs once, on a few words; optimising CLI11 takes long.
-set_source_files_properties(arguments.cpp PROPERTIES COMPILE_OPTIONS $<$<CXX_COMPILER_ID:GNU,Clang>:-O0>)
+set_source_files_properties(arguments.cpp PROPERTIES
+                            COMPILE_OPTIONS $<$<CXX_COMPILER_ID:GNU,Clang>:${confman_unoptimised}>)
 
 # A component of its own: cmake --install BUILD --component cli
 if(CONFMAN_INSTALL)

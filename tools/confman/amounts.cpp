@@ -5,8 +5,10 @@
 #include <algorithm>
 #include <charconv>
 #include <cmath>
-#include <ctime>
 #include <utility>
+
+#include "confman/platform/utc.hpp"
+#include "confman/wire/number_text.hpp"
 
 namespace confman::cli {
 
@@ -44,11 +46,8 @@ std::string without_spaces(std::string text) {
 }
 
 std::string utc_time(std::int64_t microseconds) {
-  const std::time_t seconds = microseconds / 1'000'000;
-  std::tm parts{};
-  char text[40];
-  if (microseconds == 0 || !::gmtime_r(&seconds, &parts)) return {};
-  return {text, std::strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &parts)};
+  if (microseconds == 0) return {};
+  return detail::utc_text(microseconds / 1'000'000, "%Y-%m-%dT%H:%M:%SZ").value_or("");
 }
 
 std::optional<std::uint64_t> parse_number(std::string_view text) {
@@ -65,8 +64,8 @@ std::optional<std::chrono::milliseconds> parse_time(std::string_view text) {
   double total = 0;
   do {
     double number = 0;
-    const auto [end, error] =
-        std::from_chars(text.data(), text.data() + text.size(), number, std::chars_format::fixed);
+    const std::string_view digits = text.substr(0, text.find_first_of("eE"));  // there are no exponents
+    const auto [end, error] = detail::number_from_chars(digits.data(), digits.data() + digits.size(), number);
     if (error != std::errc() || !(number >= 0)) return std::nullopt;
     text.remove_prefix(static_cast<std::size_t>(end - text.data()));
     if (text.starts_with(' ')) text.remove_prefix(1);

@@ -55,6 +55,7 @@ void read_flags(const command_usage& command, std::vector<std::string> words, in
   CLI::App app;
   app.set_help_flag();
   app.allow_extras();
+  app.allow_windows_style_options(false);  // /json is a key
   std::vector<std::pair<const flag_usage*, CLI::Option*>> options;
   for (const flag_usage* f : command.all_flags()) {
     const std::string names =

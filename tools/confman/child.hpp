@@ -17,7 +17,7 @@ void throw_if_interrupted();
 
 enum class permission {
   granted,
-  ending,  // the command gets SIGTERM
+  ending,  // the command gets SIGTERM; Windows has nothing like it
   gone,    // SIGKILL
 };
 

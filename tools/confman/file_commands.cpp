@@ -1,10 +1,6 @@
 // import, export and backup.
 #include <fmt/core.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
-#include <cerrno>
-#include <cstring>
 #include <filesystem>
 #include <thread>
 
@@ -14,9 +10,13 @@
 #include "commands.hpp"
 #include "confman/files/read_file.hpp"
 #include "confman/files/write_file.hpp"
+#include "confman/platform/path.hpp"
+#include "confman/storage/file_paths.hpp"
+#include "confman/storage/file_system.hpp"
 #include "dump.hpp"
 #include "exit_code.hpp"
 #include "json.hpp"
+#include "system.hpp"
 #include "terminal.hpp"
 #include "text.hpp"
 #include "writer.hpp"
@@ -28,6 +28,10 @@ using files::file_format;
 
 constexpr std::size_t most_file_bytes = std::size_t{2} << 30;
 constexpr std::size_t most_file_keys = 5'000'000;
+
+std::filesystem::path path_of(const std::string& text) {
+  return value_of(detail::to_path(text));
+}
 
 // Nothing: --format isn't there, or says dump.
 std::optional<file_format> format_of(const invocation& asked) {
@@ -59,9 +63,9 @@ files::file_tree read_tree(const invocation& asked) {
   const std::string& path = asked.arguments[0];
   const files::read_options how{asked.directory(1), format_of(asked), asked.text("encoding"),
                                 input_name(path),   most_file_bytes,  most_file_keys};
-  std::error_code ignored;
-  const bool folder = path != "-" && std::filesystem::is_directory(path, ignored);
-  const bool stream = path == "-" || !(folder || std::filesystem::is_regular_file(path, ignored));
+  const detail::file_kind kind = path == "-" ? detail::file_kind::other : detail::kind_of_file(path);
+  const bool folder = kind == detail::file_kind::directory;
+  const bool stream = !folder && kind != detail::file_kind::regular;
   const std::string text = folder ? "" : read_input(path, most_file_bytes);
   if (text.empty() && path.ends_with(".dump")) wrong_usage(how.name + " is empty: its export has failed");
   if (is_dump(text) || asked.text("format") == "dump") {
@@ -132,7 +136,7 @@ backup_source up_to_date_member(const invocation& asked) {
 void run_import(const invocation& asked) {
   cluster in(asked);
   invocation explained = asked;
-  const std::string file = std::filesystem::path(input_name(asked.arguments[0])).filename().string();
+  const std::string file = detail::from_path(path_of(input_name(asked.arguments[0])).filename());
   explained.flags.emplace("comment", file.empty() ? "import" : "import of " + excerpt(file));
   writer out(in, explained);
   files::file_tree wanted = read_tree(asked);
@@ -147,7 +151,7 @@ void run_export(const invocation& asked) {
       asked.has("format") ? !format : path.empty() || path.ends_with(".dump") || path.ends_with(".jsonl");
   if (format == file_format::directory && path.empty())
     wrong_usage("--format directory needs --output FOLDER");
-  if (std::error_code unknown; std::filesystem::is_other(path, unknown))
+  if (!path.empty() && detail::kind_of_file(path) == detail::file_kind::other)
     wrong_usage(path + " is no file: without --output, use > or |");
   files::file_tree tree{{}, asked.directory(0)};
   cluster in(asked);
@@ -180,9 +184,9 @@ void run_export(const invocation& asked) {
 void run_backup(const invocation& asked) {
   const std::string& path = asked.arguments[0];
   if (path == "-") wrong_usage("a backup is verified before it gets its name, so it needs a file");
-  const std::string folder = (std::filesystem::path(path).parent_path() / ".").string();
-  if (::access(folder.c_str(), W_OK) != 0)
-    wrong_usage(fmt::format("can't write {}: {}", path, std::strerror(errno)));
+  if (const std::string why = detail::why_not_writable(detail::from_path(path_of(path).parent_path() / "."));
+      !why.empty())
+    wrong_usage(fmt::format("can't write {}: {}", path, why));
   invocation from = asked;
   backup_source source;
   if (!asked.has("stale")) {
@@ -190,16 +194,15 @@ void run_backup(const invocation& asked) {
     from.flags["address"] = source.address;
   }
   hold_signals();
-  ::umask(077);  // it holds every value
-  {
+  write_private_file(path, [&](const std::string& where) {  // it holds every value
     progress_bar bar("backup", progress_bar::unit::bytes);
     cluster(from).backup(
-        path, [&](std::uint64_t done, std::uint64_t total) { bar.show(done, total); }, throw_if_interrupted);
-  }
+        where, [&](std::uint64_t done, std::uint64_t total) { bar.show(done, total); }, throw_if_interrupted);
+  });
   const backup_contents made = value_of(read_backup(path, nullptr));
   const std::uint64_t revision = made.meta.at.index.value();
   if (revision < source.revision) {  // the client has gone on to another member
-    ::unlink(path.c_str());
+    (void)native_file_system().remove(path);
     throw command_error(exit_code::not_done,
                         fmt::format("the backup came from a member that is behind, at revision {} of {}, and "
                                     "was not kept: try again",

@@ -1,12 +1,12 @@
 // lock: runs a command while this process has the lock, or says who has it.
 #include <fmt/core.h>
-#include <unistd.h>
 
 #include "amounts.hpp"
 #include "child.hpp"
 #include "commands.hpp"
 #include "exit_code.hpp"
 #include "json.hpp"
+#include "system.hpp"
 #include "terminal.hpp"
 #include "text.hpp"
 #include "writer.hpp"
@@ -31,7 +31,7 @@ void show_holder(const invocation& asked, const std::string& key) {
 }
 
 granted_lock acquire(cluster& in, const invocation& asked, const std::string& key) {
-  const std::string who = fmt::format("{} (process {})", actor_of(asked), ::getpid());
+  const std::string who = fmt::format("{} (process {})", actor_of(asked), process_id());
   int turns = 0;
   const auto go_on = [&] {
     throw_if_interrupted();  // the client's end gives up the place in the queue

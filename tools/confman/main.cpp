@@ -1,18 +1,12 @@
 // confman, the command line: docs/guide/command-line.md.
-#include <fcntl.h>
 #include <fmt/core.h>
-#include <sys/time.h>
-#include <unistd.h>
-
-#include <clocale>
-#include <csignal>
-#include <cstdlib>
 
 #include "child.hpp"
 #include "cluster.hpp"
 #include "commands.hpp"
 #include "completion.hpp"
 #include "exit_code.hpp"
+#include "system.hpp"
 #include "terminal.hpp"
 #include "text.hpp"
 
@@ -26,7 +20,7 @@ constexpr std::string_view tls_support = "without TLS";
 #endif
 
 invocation parse(const std::vector<std::string>& words) {
-  return parse_arguments(words, [](const char* name) { return std::getenv(name); });
+  return parse_arguments(words, environment_variable);
 }
 
 void run_completion(const invocation& asked) {
@@ -39,9 +33,7 @@ void run_completion(const invocation& asked) {
 // What the shells' scripts call.
 void offer_completions(const std::vector<std::string>& words) {
   // Whatever hangs, be it a name server, the person at the prompt waits less than a second.
-  std::signal(SIGALRM, [](int) { ::_exit(0); });
-  const itimerval limit{{}, {0, 900'000}};
-  ::setitimer(ITIMER_REAL, &limit, nullptr);
+  exit_after(std::chrono::milliseconds(900));
   const auto asking = [](std::vector<std::string> flags) {
     flags.insert(flags.end(), {"ls", "--stale"});
     return parse(flags);
@@ -114,14 +106,7 @@ int report(const command_error& error, const invocation& asked) {
 
 int main(int argc, char** argv) {
   using namespace confman::cli;
-  // A standard descriptor that is closed would go to the first socket, and the output with it. Opened the
-  // wrong way round, it fails like a closed one.
-  for (const int standard : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO})
-    if (::fcntl(standard, F_GETFD) < 0)
-      ::open("/dev/null", (standard == STDIN_FILENO ? O_WRONLY : O_RDONLY) | O_CLOEXEC);
-  std::setlocale(LC_CTYPE, "C.UTF-8");  // for the widths of characters
-  std::signal(SIGPIPE, SIG_DFL);        // a closed pipe ends the program quietly, whatever started it
-  const std::vector<std::string> words(argv + std::min(argc, 1), argv + argc);
+  const std::vector<std::string> words = prepare_process(argc, argv);
   invocation asked;
   try {
     if (!words.empty() && words[0] == "__complete")

@@ -9,6 +9,7 @@
 #include "backup_file.hpp"
 #include "cluster.hpp"
 #include "commands.hpp"
+#include "confman/platform/path.hpp"
 #include "dump.hpp"
 #include "exit_code.hpp"
 #include "json.hpp"
@@ -48,7 +49,7 @@ const member& member_of(const configuration& members, node_id id) {
 void refuse_other_kinds(const std::string& path) {
   using namespace std::string_view_literals;
   std::string head(64, '\0');
-  std::ifstream(path, std::ios::binary).read(head.data(), std::ssize(head));
+  std::ifstream(value_of(detail::to_path(path)), std::ios::binary).read(head.data(), std::ssize(head));
   if (is_dump(head)) wrong_usage(phrase(path) + " is no backup, but a dump: `confman import` reads it");
   for (const std::string_view magic :
        {"\x1f\x8b"sv, "\x28\xb5\x2f\xfd"sv, "\xfd\x37zXZ"sv, "BZh"sv, "PK\3\4"sv})

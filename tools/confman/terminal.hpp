@@ -11,13 +11,11 @@
 namespace confman::cli {
 
 // Writes the bytes as they are, but to a terminal without what would act on it. Throws if they can't be
-// written; a closed pipe ends the program by SIGPIPE.
+// written; a closed pipe ends the program without a message.
 void print(std::string_view data);
 // A line for the person, on standard error.
 void tell(std::string_view line);
 [[nodiscard]] bool prints_to_terminal();
-// Ends the program as print() would, if nobody reads its output any more.
-void end_if_output_is_closed();
 
 // Returns if --yes was given or the person agrees. Throws otherwise, and if there is no terminal to ask on.
 void confirm(const invocation& asked, const std::string& question);

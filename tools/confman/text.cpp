@@ -48,10 +48,32 @@ std::string in_quotes(std::string_view bytes) {
   return out + '"';
 }
 
+#if defined(_WIN32)
+// Windows has no wcwidth(). These are the larger blocks of Unicode whose characters aren't one column wide.
+int width_of(char32_t code) {
+  struct block {
+    char32_t first, last;
+    int width;
+  };
+  constexpr block blocks[] = {
+      {0x300, 0x36f, 0},     {0x1100, 0x115f, 2},   {0x200b, 0x200d, 0},   {0x20d0, 0x20ff, 0},
+      {0x3099, 0x309a, 0},   {0x2e80, 0xa4cf, 2},   {0xac00, 0xd7a3, 2},   {0xf900, 0xfaff, 2},
+      {0xfe00, 0xfe0f, 0},   {0xfe30, 0xfe6f, 2},   {0xff01, 0xff60, 2},   {0xffe0, 0xffe6, 2},
+      {0x1f300, 0x1f64f, 2}, {0x1f680, 0x1f6ff, 2}, {0x1f900, 0x1faff, 2}, {0x20000, 0x3fffd, 2}};
+  for (const block& each : blocks)
+    if (code >= each.first && code <= each.last) return each.width;
+  return 1;
+}
+#else
+int width_of(char32_t code) {
+  return ::wcwidth(static_cast<wchar_t>(code));
+}
+#endif
+
 std::size_t columns_of(std::string_view text) {
   std::size_t columns = 0;
   for_each_character(text, [&](std::string_view c, bool) {
-    const int width = ::wcwidth(static_cast<wchar_t>(decode_utf8(c).code));
+    const int width = width_of(decode_utf8(c).code);
     columns += width < 0 ? 1 : static_cast<std::size_t>(width);
   });
   return columns;

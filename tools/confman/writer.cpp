@@ -1,14 +1,12 @@
 #include "writer.hpp"
 
 #include <fmt/core.h>
-#include <pwd.h>
-#include <unistd.h>
 
-#include <cstdlib>
 #include <string_view>
 
 #include "amounts.hpp"
 #include "exit_code.hpp"
+#include "system.hpp"
 #include "terminal.hpp"
 #include "text.hpp"
 #include "views.hpp"
@@ -32,14 +30,7 @@ constexpr std::size_t changes_shown = 30;  // before a question
 }  // namespace
 
 std::string actor_of(const invocation& asked) {
-  if (asked.has("actor")) return asked.text("actor");
-  const passwd* const user = ::getpwuid(::getuid());
-  // "root" doesn't say who it was.
-  const char* const before_sudo = ::getuid() == 0 ? std::getenv("SUDO_USER") : nullptr;
-  const std::string name = before_sudo ? before_sudo : user ? user->pw_name : std::to_string(::getuid());
-  char host[65] = {};
-  ::gethostname(host, sizeof host - 1);
-  return printable(name + '@' + host);
+  return asked.has("actor") ? asked.text("actor") : printable(user_at_host());
 }
 
 writer::writer(cluster& to, const invocation& asked)

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "amounts.hpp"
+#include "command_text.hpp"
 #include "completion.hpp"
 #include "dump.hpp"
 #include "exit_code.hpp"
@@ -64,6 +65,15 @@ TEST_CASE("cli: columns are aligned by characters, and no cell is empty") {
   CHECK(aligned({{"KEY", "SIZE", "BY"}, {"/größe", "", "ann"}}) == "KEY     SIZE  BY\n/größe  -     ann\n");
 }
 
+TEST_CASE("cli: words become a line that a program of Windows splits into the same words") {
+  CHECK(
+      program_line({R"(C:\a b\x.exe)", "plain", "", "a b", R"(c:\d\)", R"(c d\)", R"(say "hi")", R"(\")"}) ==
+      R"line("C:\a b\x.exe" plain "" "a b" c:\d\ "c d\\" "say \"hi\"" "\\\"")line");
+  CHECK(batch_line({"x.bat", "plain", "a&b", "a=b"}).value() ==
+        R"(cmd.exe /d /v:off /s /c ""x.bat" plain "a&b" "a=b"")");
+  for (const char* unsafe : {"%PATH%", "\"&calc", "a\nb"}) CHECK_FALSE(batch_line({"x.bat", unsafe}));
+}
+
 TEST_CASE("cli: amounts in words") {
   CHECK(counted(1, "entry", "entries") == "1 entry");
   CHECK(counted(12'045, "key") == "12,045 keys");
@@ -73,6 +83,8 @@ TEST_CASE("cli: amounts in words") {
   CHECK(time_in_words(1500ms) == "1.5 s");
   CHECK(time_in_words(200s) == "3 min");
   CHECK(utc_time(1'000'000'000'000'000) == "2001-09-09T01:46:40Z");
+  CHECK(utc_time(-1'000'000) == "1969-12-31T23:59:59Z");
+  CHECK(utc_time(INT64_MAX).empty());
   CHECK(parse_time("1m30s").value().count() == 90'000);
   CHECK(parse_time("0.5 s").value().count() == 500);
   CHECK(parse_time("2min").value().count() == 120'000);

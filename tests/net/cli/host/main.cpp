@@ -2,10 +2,12 @@
 //
 //   confman_cli_host self=1 directory=DIR 1=HOST:PORT 2=HOST:PORT ... [history=BYTES] [max_state=BYTES]
 //                    [join=learner] [majority=1] [certificates=DIR] [restore=FILE] [cluster=NAME]
+#include <atomic>
 #include <csignal>
 #include <cstdio>
 #include <map>
 #include <string>
+#include <thread>
 
 #include "confman/config_map.hpp"
 #include "confman/restore.hpp"
@@ -14,6 +16,8 @@
 #endif
 
 namespace {
+
+std::atomic<bool> told_to_end{false};
 
 int complain(const confman::failure& why) {
   std::fprintf(stderr, "%s\n", why.what.c_str());
@@ -57,14 +61,10 @@ int main(int argc, char** argv) {
   if (given.contains("restore"))
     if (const confman::failure failed = confman::restore(given["restore"], options)) return complain(failed);
 
-  sigset_t ends;
-  sigemptyset(&ends);
-  sigaddset(&ends, SIGTERM);
-  pthread_sigmask(SIG_BLOCK, &ends, nullptr);
+  std::signal(SIGTERM, [](int) { told_to_end = true; });
   confman::config_map map(options);
   if (const confman::failure failed = map.start()) return complain(failed);
-  int signal = 0;
-  sigwait(&ends, &signal);
+  while (!told_to_end) std::this_thread::sleep_for(std::chrono::milliseconds(20));
   map.stop();
   return map.wait() ? 1 : 0;
 }

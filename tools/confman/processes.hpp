@@ -1,0 +1,33 @@
+// What child_posix.cpp needs and POSIX lacks: processes_linux.cpp and processes_macos.cpp have it, and
+// hold_signals() with it.
+#pragma once
+
+#include <sys/types.h>
+
+#include <chrono>
+#include <csignal>
+
+namespace confman::cli {
+
+inline constexpr int held_signals[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2, SIGCHLD};
+
+struct caught_signal {
+  int number = 0;              // 0: none came
+  bool from_terminal = false;  // which sends it to the whole process group
+};
+// Waits at most `time` for one of the signals that are held.
+[[nodiscard]] caught_signal next_signal(std::chrono::milliseconds time);
+
+// Before the command starts: lets the two functions at the end find as much of its family as the system can.
+void keep_orphans();
+// Between fork() and exec(), so it takes no memory: this process is killed when `parent` ends, and gets the
+// signals that `parent` holds.
+void prepare_child(pid_t parent) noexcept;
+
+// The command stays in this process group, so that it keeps the terminal and the shell's job control. So
+// there is no group to send a signal to.
+void signal_descendants(int signal);
+// Whether a process that got such a signal still runs, and waitpid() doesn't know of it.
+[[nodiscard]] bool strays_are_left();
+
+}  // namespace confman::cli

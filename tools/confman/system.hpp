@@ -1,0 +1,49 @@
+// What the command line asks of the operating system: system_posix.cpp and system_windows.cpp answer. All
+// text is UTF-8.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <system_error>
+#include <vector>
+
+namespace confman::cli {
+
+// Call it first. Returns the words behind the program's name.
+[[nodiscard]] std::vector<std::string> prepare_process(int argc, char** argv);
+// As std::getenv().
+[[nodiscard]] const char* environment_variable(const char* name);
+// "ann@desk"
+[[nodiscard]] std::string user_at_host();
+[[nodiscard]] std::uint64_t process_id();
+// Ends the process with exit code 0 after `time`, which is less than a second, whatever it does then.
+void exit_after(std::chrono::milliseconds time);
+
+enum class standard { input, output, error };
+[[nodiscard]] bool is_terminal(standard stream);
+// A pipe that nobody reads any more ends the process without a message.
+std::error_code write_all(standard stream, std::string_view bytes);
+// Ends the process as write_all() would. Windows tells of a closed pipe only when it is written to.
+void end_if_output_is_closed();
+
+// How wide the terminal of standard error is. Nothing: there is none, or it can't rewrite a line.
+[[nodiscard]] std::optional<std::size_t> terminal_columns();
+// Replaces what the current line of that terminal shows.
+void rewrite_line(std::string_view text);
+// The next line that the person types, without its end.
+[[nodiscard]] std::string read_line();
+// What the person types to end the input.
+[[nodiscard]] std::string_view end_of_input_keys();
+
+// Appends a file, or standard input for "-", to `bytes`. Stops early when there are more than `limit`.
+[[nodiscard]] std::error_code read_all(const std::string& path, std::size_t limit, std::string& bytes);
+
+// Has write(where) make a new file, which ends up at `path`. Only this user can read it, from its first byte.
+void write_private_file(const std::string& path, const std::function<void(const std::string&)>& write);
+
+}  // namespace confman::cli

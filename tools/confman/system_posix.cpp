@@ -1,0 +1,138 @@
+#include <fcntl.h>
+#include <poll.h>
+#include <pwd.h>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
+#include <sys/time.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <clocale>
+#include <csignal>
+#include <cstdio>
+#include <cstdlib>
+#include <memory>
+
+#include "system.hpp"
+
+namespace confman::cli {
+namespace {
+
+int descriptor_of(standard stream) {
+  return stream == standard::input    ? STDIN_FILENO
+         : stream == standard::output ? STDOUT_FILENO
+                                      : STDERR_FILENO;
+}
+
+std::error_code last_error() {
+  return {errno, std::generic_category()};
+}
+
+}  // namespace
+
+std::vector<std::string> prepare_process(int argc, char** argv) {
+  // A standard descriptor that is closed would go to the first socket, and the output with it. Opened the
+  // wrong way round, it fails like a closed one.
+  for (const int descriptor : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO})
+    if (::fcntl(descriptor, F_GETFD) < 0)
+      ::open("/dev/null", (descriptor == STDIN_FILENO ? O_WRONLY : O_RDONLY) | O_CLOEXEC);
+  // For the widths of characters. The second name is that of macOS.
+  if (!std::setlocale(LC_CTYPE, "C.UTF-8")) std::setlocale(LC_CTYPE, "UTF-8");
+  std::signal(SIGPIPE, SIG_DFL);  // a closed pipe ends the program quietly, whatever started it
+  return {argv + std::min(argc, 1), argv + argc};
+}
+
+const char* environment_variable(const char* name) {
+  return std::getenv(name);
+}
+
+std::string user_at_host() {
+  const passwd* const user = ::getpwuid(::getuid());
+  // "root" doesn't say who it was.
+  const char* const before_sudo = ::getuid() == 0 ? std::getenv("SUDO_USER") : nullptr;
+  const std::string name = before_sudo ? before_sudo : user ? user->pw_name : std::to_string(::getuid());
+  char host[65] = {};
+  ::gethostname(host, sizeof host - 1);
+  return name + '@' + host;
+}
+
+std::uint64_t process_id() {
+  return static_cast<std::uint64_t>(::getpid());
+}
+
+void exit_after(std::chrono::milliseconds time) {
+  std::signal(SIGALRM, [](int) { ::_exit(0); });
+  const itimerval limit{{}, {0, static_cast<suseconds_t>(time.count() * 1000)}};
+  ::setitimer(ITIMER_REAL, &limit, nullptr);
+}
+
+bool is_terminal(standard stream) {
+  return ::isatty(descriptor_of(stream)) != 0;
+}
+
+std::error_code write_all(standard stream, std::string_view bytes) {
+  const int descriptor = descriptor_of(stream);
+  while (!bytes.empty()) {
+    const ssize_t written = ::write(descriptor, bytes.data(), bytes.size());
+    if (written >= 0) {
+      bytes.remove_prefix(static_cast<std::size_t>(written));
+    } else if (errno == EAGAIN) {  // another program has made the pipe non-blocking
+      pollfd room{descriptor, POLLOUT, 0};
+      ::poll(&room, 1, -1);
+    } else if (errno != EINTR) {
+      return last_error();
+    }
+  }
+  return {};
+}
+
+void end_if_output_is_closed() {
+#if defined(__APPLE__)
+  pollfd output{STDOUT_FILENO, POLLOUT, 0};  // macOS looks only at what it is asked for
+  if (::poll(&output, 1, 0) > 0 && (output.revents & POLLHUP) != 0) std::raise(SIGPIPE);
+#else
+  pollfd output{STDOUT_FILENO, 0, 0};  // a pipe without a reader says POLLERR unasked
+  if (::poll(&output, 1, 0) > 0) std::raise(SIGPIPE);
+#endif
+}
+
+std::optional<std::size_t> terminal_columns() {
+  const char* const term = std::getenv("TERM");
+  if (!is_terminal(standard::error) || (term && term == std::string_view("dumb"))) return std::nullopt;
+  winsize size{};
+  return ::ioctl(STDERR_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_col != 0 ? size.ws_col : 80;
+}
+
+void rewrite_line(std::string_view text) {
+  write_all(standard::error, '\r' + std::string(text) + "\x1b[K");
+}
+
+std::string read_line() {
+  std::string line;
+  for (int c; (c = std::getchar()) != EOF && c != '\n';) line += static_cast<char>(c);
+  return line;
+}
+
+std::string_view end_of_input_keys() {
+  return "Ctrl-D";
+}
+
+std::error_code read_all(const std::string& path, std::size_t limit, std::string& bytes) {
+  const std::unique_ptr<std::FILE, int (*)(std::FILE*)> opened(
+      path == "-" ? nullptr : std::fopen(path.c_str(), "rbe"), &std::fclose);
+  std::FILE* const file = path == "-" ? stdin : opened.get();
+  char part[65536];
+  while (file && !std::feof(file) && !std::ferror(file) && bytes.size() <= limit)
+    bytes.append(part, std::fread(part, 1, sizeof part, file));
+  if (!file || std::ferror(file)) return last_error();
+  if (file == stdin) std::clearerr(stdin);  // a question may follow
+  return {};
+}
+
+void write_private_file(const std::string& path, const std::function<void(const std::string&)>& write) {
+  ::umask(077);
+  write(path);
+}
+
+}  // namespace confman::cli

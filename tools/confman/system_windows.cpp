@@ -1,0 +1,216 @@
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <map>
+#include <random>
+#include <thread>
+
+#include "confman/platform/regular_file.hpp"
+#include "confman/platform/windows_files.hpp"
+#include "exit_code.hpp"
+#include "system.hpp"
+
+// After <windows.h>, which they need.
+#include <aclapi.h>
+#include <shellapi.h>
+
+namespace confman::cli {
+namespace {
+
+namespace calls = detail::windows_files;
+using detail::code_of_windows;
+
+// The C library's streams would change line ends, and take the console's text for that of a code page.
+HANDLE handle_of(standard stream) {
+  return ::GetStdHandle(stream == standard::input    ? STD_INPUT_HANDLE
+                        : stream == standard::output ? STD_OUTPUT_HANDLE
+                                                     : STD_ERROR_HANDLE);
+}
+
+// As a signal would: no destructor runs under the other threads.
+void end_at_once(UINT status) {
+  ::TerminateProcess(::GetCurrentProcess(), status);
+}
+
+DWORD write_to_console(HANDLE console, std::string_view text) {
+  const std::wstring wide = detail::to_utf16(text).value_or(L"?");  // the callers send printable() text
+  for (std::wstring_view rest = wide; !rest.empty();) {
+    auto count = static_cast<DWORD>(std::min<std::size_t>(rest.size(), 8192));
+    if (count < rest.size() && IS_HIGH_SURROGATE(rest[count - 1])) --count;
+    if (!::WriteConsoleW(console, rest.data(), count, &count, nullptr)) return ::GetLastError();
+    rest.remove_prefix(count);
+  }
+  return 0;
+}
+
+// With "\n" at its end, unless the input has ended.
+std::string read_console_line() {
+  std::wstring line;
+  wchar_t part[4096];
+  DWORD count = 0;
+  while (!line.ends_with(L'\n')) {
+    ::SetLastError(0);
+    if (!::ReadConsoleW(handle_of(standard::input), part, static_cast<DWORD>(std::size(part)), &count,
+                        nullptr))
+      break;
+    // Ctrl-C ends the read before it ends the process, and half of a value must not be taken for all of it.
+    if (count == 0 && ::GetLastError() == ERROR_OPERATION_ABORTED) end_at_once(130);
+    if (count == 0) break;
+    line.append(part, count);
+  }
+  if (line.ends_with(L"\r\n")) line.erase(line.size() - 2, 1);
+  return detail::from_utf16(std::wstring_view(line).substr(0, line.find(L'\x1a')));  // Ctrl-Z
+}
+
+// Inherited rights would give way to those of the new folder at its next change.
+DWORD fix_rights(std::wstring place) {
+  ACL* list = nullptr;
+  PSECURITY_DESCRIPTOR all = nullptr;
+  const DWORD error = ::GetNamedSecurityInfoW(place.c_str(), SE_FILE_OBJECT, DACL_SECURITY_INFORMATION,
+                                              nullptr, nullptr, &list, nullptr, &all);
+  const calls::local_memory frees(all);
+  if (error != 0 || !list) return calls::unsupported(error) ? 0 : error;  // FAT has no rights
+  void* entry = nullptr;
+  for (DWORD i = 0; ::GetAce(list, i, &entry); ++i) static_cast<ACE_HEADER*>(entry)->AceFlags = 0;
+  return ::SetNamedSecurityInfoW(place.data(), SE_FILE_OBJECT,
+                                 DACL_SECURITY_INFORMATION | PROTECTED_DACL_SECURITY_INFORMATION, nullptr,
+                                 nullptr, list, nullptr);
+}
+
+}  // namespace
+
+// argv has a "?" for each character that the code page lacks.
+std::vector<std::string> prepare_process(int /*argc*/, char** /*argv*/) {
+  int count = 0;
+  wchar_t** const wide = ::CommandLineToArgvW(::GetCommandLineW(), &count);
+  const calls::local_memory frees(wide);
+  std::vector<std::string> words;
+  for (int i = 1; i < count; ++i) words.push_back(detail::from_utf16(wide[i]));
+  return words;
+}
+
+const char* environment_variable(const char* name) {
+  static std::map<std::string, std::string> values;  // the caller keeps the pointer
+  std::wstring value(32768, L'\0');                  // none is longer
+  value.resize(::GetEnvironmentVariableW(detail::to_utf16(name).value_or(L"").c_str(), value.data(), 32768));
+  return value.empty() ? nullptr : values.try_emplace(name, detail::from_utf16(value)).first->second.c_str();
+}
+
+std::string user_at_host() {
+  wchar_t user[257] = {}, host[257] = {};
+  DWORD user_size = 257, host_size = 257;
+  ::GetUserNameW(user, &user_size);
+  ::GetComputerNameExW(ComputerNameDnsHostname, host, &host_size);
+  return detail::from_utf16(user) + '@' + detail::from_utf16(host);
+}
+
+std::uint64_t process_id() {
+  return ::GetCurrentProcessId();
+}
+
+void exit_after(std::chrono::milliseconds time) {
+  std::thread([time] {
+    std::this_thread::sleep_for(time);
+    end_at_once(0);
+  }).detach();
+}
+
+bool is_terminal(standard stream) {
+  DWORD mode = 0;
+  return ::GetConsoleMode(handle_of(stream), &mode) != 0;  // _isatty() says so of NUL, too
+}
+
+std::error_code write_all(standard stream, std::string_view bytes) {
+  if (is_terminal(stream)) return code_of_windows(write_to_console(handle_of(stream), bytes));
+  for (DWORD count = 0; !bytes.empty(); bytes.remove_prefix(count)) {
+    const auto most = static_cast<DWORD>(std::min<std::size_t>(bytes.size(), 1 << 20));
+    const DWORD error =
+        calls::error_unless(::WriteFile(handle_of(stream), bytes.data(), most, &count, nullptr));
+    // The status is what shells report for SIGPIPE.
+    if (error == ERROR_NO_DATA || error == ERROR_BROKEN_PIPE || error == ERROR_PIPE_NOT_CONNECTED)
+      end_at_once(141);
+    if (error != 0) return code_of_windows(error);
+    if (count == 0) ::Sleep(1);  // another program has made the pipe non-blocking
+  }
+  return {};
+}
+
+void end_if_output_is_closed() {}
+
+std::optional<std::size_t> terminal_columns() {
+  CONSOLE_SCREEN_BUFFER_INFO screen{};
+  if (!::GetConsoleScreenBufferInfo(handle_of(standard::error), &screen)) return std::nullopt;
+  return screen.srWindow.Right - screen.srWindow.Left + 1;
+}
+
+// Escape sequences would need a mode of the console that stays when this process is killed.
+void rewrite_line(std::string_view text) {
+  const HANDLE console = handle_of(standard::error);
+  CONSOLE_SCREEN_BUFFER_INFO screen{};
+  DWORD filled = 0;
+  if (write_to_console(console, '\r' + std::string(text)) != 0 ||
+      !::GetConsoleScreenBufferInfo(console, &screen))
+    return;
+  ::FillConsoleOutputCharacterW(console, L' ',
+                                static_cast<DWORD>(screen.dwSize.X - screen.dwCursorPosition.X),
+                                screen.dwCursorPosition, &filled);
+}
+
+std::string read_line() {
+  const std::string line = read_console_line();
+  return line.substr(0, line.find('\n'));
+}
+
+std::string_view end_of_input_keys() {
+  return "Ctrl-Z and Enter";
+}
+
+std::error_code read_all(const std::string& path, std::size_t limit, std::string& bytes) {
+  if (path == "-" && is_terminal(standard::input)) {
+    for (std::string line = "\n"; line.ends_with('\n') && bytes.size() <= limit;)
+      bytes += line = read_console_line();
+    return {};
+  }
+  calls::handle opened;
+  if (path != "-") {
+    const std::wstring place = value_of(detail::extended_path(path));
+    if (const DWORD error = calls::open(opened, place, GENERIC_READ, calls::share_all, OPEN_EXISTING, 0))
+      return code_of_windows(error);
+  }
+  const HANDLE file = opened ? opened.get() : handle_of(standard::input);
+  // A pipe ends with an error; an empty read is what its writer has sent.
+  const bool pipe = ::GetFileType(file) == FILE_TYPE_PIPE;
+  char part[65536];
+  while (bytes.size() <= limit) {
+    DWORD count = 0;
+    const DWORD error = calls::error_unless(::ReadFile(file, part, sizeof part, &count, nullptr));
+    if (error == ERROR_BROKEN_PIPE || error == ERROR_HANDLE_EOF || (error == 0 && count == 0 && !pipe)) break;
+    if (error != 0 && error != ERROR_MORE_DATA) return code_of_windows(error);
+    bytes.append(part, count);
+  }
+  return {};
+}
+
+// A new file gets the rights of its folder, so it is made in a private one, and keeps them when it moves.
+void write_private_file(const std::string& path, const std::function<void(const std::string&)>& write) {
+  const auto require = [&](DWORD error) {
+    if (error != 0) wrong_usage(fmt::format("can't write {}: {}", path, calls::reason(error)));
+  };
+  const std::wstring place = value_of(detail::extended_path(path));
+  if (::GetFileAttributesW(place.c_str()) != INVALID_FILE_ATTRIBUTES)
+    wrong_usage(path + " exists already; name a new file, or remove that one");
+  const std::wstring folder = place + L'.' + std::to_wstring(std::random_device()()) + L".new";
+  require(calls::make_private_directory(folder));
+  const auto remove = [](const std::wstring* made) { calls::remove_tree(*made); };
+  const std::unique_ptr<const std::wstring, decltype(remove)> removes(&folder, remove);
+  const std::wstring file = calls::inside(folder, L"file");
+  write(detail::from_utf16(file));
+  require(fix_rights(file));
+  require(calls::rename(file, place, false));
+  calls::handle parent;
+  require(calls::open_directory(parent, place.substr(0, place.rfind(L'\\')), FILE_ADD_FILE));
+  if (const DWORD error = calls::error_unless(::FlushFileBuffers(parent.get())); !calls::unsupported(error))
+    require(error);
+}
+
+}  // namespace confman::cli
