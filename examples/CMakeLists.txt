@@ -24,7 +24,7 @@ foreach(name ${quickstarts})
   target_link_libraries(${name} PRIVATE confman::confman)
   confman_own_target(${name})
   # Their time is spent in the library; to optimise them would take longer than all of them run.
-  target_compile_options(${name} PRIVATE $<$<CXX_COMPILER_ID:GNU,Clang>:-O0>)
+  target_compile_options(${name} PRIVATE $<$<CXX_COMPILER_ID:GNU,Clang>:${confman_unoptimised}>)
 endforeach()
 if(TARGET confman::files)
   add_executable(import_file import_file.cpp)
@@ -39,9 +39,11 @@ function(run_example name output)  # then arguments
                        FIXTURES_REQUIRED new_directories PASS_REGULAR_EXPRESSION "${output}")
 endfunction()
 if(CONFMAN_BUILD_TESTS)
-  # It needs a cluster, which that suite has.
-  add_dependencies(confman_client_tests client)
-  target_compile_definitions(confman_client_tests PRIVATE CLIENT_EXAMPLE="$<TARGET_FILE:client>")
+  # It needs a cluster, which that suite has, and is started there by a shell.
+  if(NOT WIN32 AND NOT CMAKE_CROSSCOMPILING)
+    add_dependencies(confman_client_tests client)
+    target_compile_definitions(confman_client_tests PRIVATE CLIENT_EXAMPLE="$<TARGET_FILE:client>")
+  endif()
 
   add_test(NAME examples_begin_anew COMMAND "${CMAKE_COMMAND}" -E rm -rf data/transactions data/scope
                                             data/history data/import_file data/lock data/counter data/elected
@@ -62,6 +64,9 @@ if(CONFMAN_BUILD_TESTS)
   endif()
 
   function(run_endless_example name text)  # then the arguments of one process each
+    if(WIN32 OR CMAKE_CROSSCOMPILING)
+      return()  # a shell script starts them
+    endif()
     add_test(NAME example_${name} COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/run_until.sh" "${text}"
                                           "$<TARGET_FILE:${name}>" ${ARGN})
     set_tests_properties(example_${name} PROPERTIES TIMEOUT 120 LABELS program RESOURCE_LOCK port_of_examples
@@ -77,10 +82,14 @@ if(CONFMAN_BUILD_TESTS)
   endif()
 endif()
 
-add_subdirectory(cluster)
+if(CMAKE_SYSTEM_NAME STREQUAL "Linux")
+  add_subdirectory(cluster)
+  add_subdirectory(service)
+else()
+  message(STATUS "confman: examples/cluster and examples/service are servers for Linux, and are not built.")
+endif()
 add_subdirectory(own_transport)
 add_subdirectory(metrics)
-add_subdirectory(service)
 
 find_package(SQLite3 QUIET)
 if(SQLite3_FOUND)

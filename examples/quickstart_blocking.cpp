@@ -3,20 +3,19 @@
 //   cd build/release/examples
 //   (./quickstart_blocking 1 & ./quickstart_blocking 2 & ./quickstart_blocking 3)
 // They run until they are told to end, by Ctrl-C or SIGTERM.
+#include <atomic>
 #include <csignal>
 #include <cstdlib>
 #include <iostream>
+#include <thread>
 
 #include "confman/confman.hpp"
 
+static std::atomic<bool> told_to_end{false};
+
 int main(int argc, char** argv) {
-  // Blocked before there is any other thread, so that main alone takes them, below. No stdin: in the
-  // background reading it would stop the process.
-  sigset_t ends;
-  sigemptyset(&ends);
-  sigaddset(&ends, SIGINT);
-  sigaddset(&ends, SIGTERM);
-  pthread_sigmask(SIG_BLOCK, &ends, nullptr);
+  // A handler may do no more than this. No stdin: in the background reading it would stop the process.
+  for (const int signal : {SIGINT, SIGTERM}) std::signal(signal, [](int) { told_to_end = true; });
 
   confman::options options;
   options.cluster = "billing";
@@ -38,8 +37,7 @@ int main(int argc, char** argv) {
   if (error) std::cerr << "get: " << error.message() << "\n";
   if (fresh) std::cout << fresh->key() << " = " << fresh->value() << std::endl;
 
-  int signal = 0;
-  sigwait(&ends, &signal);
+  while (!told_to_end) std::this_thread::sleep_for(std::chrono::milliseconds(100));
   map.stop();
   return map.wait() ? 1 : 0;
 }

@@ -1,11 +1,10 @@
 // A configuration map whose log is an SQLite database.
 //   own_storage                 writes a setting, starts again, and finds it
 //   own_storage --conformance   asks confman whether the storage does all that it needs
-#include <unistd.h>
-
 #include <asio.hpp>
 #include <filesystem>
 #include <iostream>
+#include <random>
 #include <string>
 
 #include "confman/conformance/storage.hpp"
@@ -68,7 +67,8 @@ int check_conformance(const std::string& folder) {
 
 int main(int argc, char** argv) {
   const std::string folder =
-      std::filesystem::temp_directory_path() / ("own_storage-" + std::to_string(::getpid()));
+      (std::filesystem::temp_directory_path() / ("own_storage-" + std::to_string(std::random_device()())))
+          .string();
   const bool conformance = argc > 1 && argv[1] == std::string("--conformance");
   const int status = conformance ? check_conformance(folder) : write_and_start_again(folder);
   std::filesystem::remove_all(folder);

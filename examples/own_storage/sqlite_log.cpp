@@ -84,7 +84,7 @@ confman::result<std::unique_ptr<sqlite_log>> sqlite_log::open(const std::string&
                                                               const confman::log_options& options,
                                                               confman::recovered_log& found) {
   // Unlike std::filesystem this also syncs the directory above, or a loss of power could take all of it.
-  if (failure f = confman::posix_file_system().make_directory(directory)) return f;
+  if (failure f = confman::native_file_system().make_directory(directory)) return f;
   std::unique_ptr<sqlite_log> log(new sqlite_log(directory + "/log.sqlite"));
   if (failure f = log->claim(options)) return f;
   if (failure f = log->load(found)) return f;
