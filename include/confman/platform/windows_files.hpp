@@ -58,7 +58,7 @@ inline bool held_by_another(DWORD error) noexcept {
          error == ERROR_USER_MAPPED_FILE;
 }
 
-// Repeats attempt() while passing(its error), with pauses that add up to `limit`.
+// Repeats attempt() while passing(its error), with pauses, for `limit` at most.
 template <class Attempt, class Passing>
 DWORD repeat_for(std::chrono::milliseconds limit, Attempt&& attempt, Passing&& passing) {
   using std::chrono::milliseconds;
@@ -77,6 +77,14 @@ inline constexpr std::chrono::seconds patience_with_others{5};
 template <class Attempt>
 DWORD outlast_others(Attempt&& attempt) {
   return repeat_for(patience_with_others, attempt, held_by_another);
+}
+
+// The same for a change of a name. Windows answers "access denied" if the file to be replaced is open, or if
+// the one to be removed is mapped.
+template <class Attempt>
+DWORD outlast_denials(Attempt&& attempt) {
+  return repeat_for(patience_with_others, attempt,
+                    [](DWORD error) { return held_by_another(error) || error == ERROR_ACCESS_DENIED; });
 }
 
 // The library renames and removes files that it has open.
@@ -196,7 +204,7 @@ inline DWORD set_name(HANDLE file, const std::wstring& to, int kind, DWORD flags
   return set_information(file, kind, information.data(), information.size());
 }
 
-// Without POSIX semantics an open file can't be replaced: "access denied" until it is closed. To move it
+// Without POSIX semantics a file can't be replaced until it is closed. To move it
 // aside first would leave the name without a file after a crash.
 inline DWORD rename(const std::wstring& from, const std::wstring& to, bool replace) {
   handle file;
@@ -206,8 +214,7 @@ inline DWORD rename(const std::wstring& from, const std::wstring& to, bool repla
     const DWORD error = set_name(file.get(), to, rename_info_ex, replace_or_delete | posix_semantics);
     return unsupported(error) ? set_name(file.get(), to, FileRenameInfo, replace_or_delete) : error;
   };
-  return repeat_for(patience_with_others, attempt,
-                    [](DWORD error) { return held_by_another(error) || error == ERROR_ACCESS_DENIED; });
+  return outlast_denials(attempt);
 }
 
 // Without POSIX semantics a removed file keeps its name until its last handle is closed. It shows in
@@ -218,7 +225,8 @@ inline DWORD remove(const std::wstring& path) {
   handle file;
   if (const DWORD error = open_name(file, path)) return error;
   DWORD flags = replace_or_delete | posix_semantics;
-  DWORD error = set_information(file.get(), disposition_info_ex, &flags, sizeof flags);
+  DWORD error =
+      outlast_denials([&] { return set_information(file.get(), disposition_info_ex, &flags, sizeof flags); });
   if (!unsupported(error)) return error;
   static std::atomic<std::uint64_t> next{0};
   const std::wstring aside = path.substr(0, path.rfind(L'\\') + 1).append(removed_prefix) +
@@ -226,7 +234,8 @@ inline DWORD remove(const std::wstring& path) {
   // A full disk may have no room for another name, and must get rid of the file all the more.
   const bool moved = set_name(file.get(), aside, FileRenameInfo, 0) == 0;
   FILE_DISPOSITION_INFO at_last_close{TRUE};
-  error = set_information(file.get(), FileDispositionInfo, &at_last_close, sizeof at_last_close);
+  error = outlast_denials(
+      [&] { return set_information(file.get(), FileDispositionInfo, &at_last_close, sizeof at_last_close); });
   if (error != 0 && moved) (void)set_name(file.get(), path, FileRenameInfo, 0);
   return error;
 }
