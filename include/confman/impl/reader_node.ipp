@@ -7,6 +7,7 @@
 
 #include "confman/client/engine.hpp"
 #include "confman/impl/reader_node.hpp"
+#include "confman/platform/remedies.hpp"
 #include "confman/runtime/caught.hpp"
 #include "confman/runtime/child_executor.hpp"
 #include "confman/runtime/host_post.hpp"
@@ -282,7 +283,7 @@ CONFMAN_DECL void reader_node::live(asio::io_context& queue) {
       const auto* const of_system = dynamic_cast<const std::system_error*>(&thrown);
       finish({of_system ? of_system->code() : std::make_error_code(std::errc::not_enough_memory),
               std::string("this reader has stopped: ") + thrown.what() +
-                  "; raise the limits of the process (ulimit -v, -n), and start it again"});
+                  "; raise the limits of the process (" + remedy.process_limits + "), and start it again"});
     }
   }
 }
