@@ -1,8 +1,6 @@
 // check_storage(): what confman ships passes it.
 #include <doctest/doctest.h>
-#include <stdlib.h>
 
-#include <filesystem>
 #include <map>
 #include <memory>
 #include <random>
@@ -15,6 +13,7 @@
 #include "confman/storage/memory_file_system.hpp"
 #include "confman/storage/memory_storage.hpp"
 #include "crash_file_system.hpp"
+#include "scratch.hpp"
 
 namespace {
 
@@ -22,21 +21,6 @@ using namespace confman;
 using confman::conformance::finding;
 using confman::conformance::storage_under_test;
 using confman_test::crash_file_system;
-
-class scratch_folder {
- public:
-  scratch_folder() {
-    path = (std::filesystem::temp_directory_path() / "confman-conformance-XXXXXX").string();
-    REQUIRE(::mkdtemp(path.data()) != nullptr);
-  }
-  scratch_folder(const scratch_folder&) = delete;
-  scratch_folder& operator=(const scratch_folder&) = delete;
-  ~scratch_folder() {
-    std::error_code ignored;
-    std::filesystem::remove_all(path, ignored);
-  }
-  std::string path;
-};
 
 template <class FileSystem>
 result<std::unique_ptr<confman::log<FileSystem>>> open_log(FileSystem& fs, const std::string& directory,
@@ -55,9 +39,9 @@ std::string texts(const std::vector<finding>& findings) {
 }  // namespace
 
 TEST_CASE("the log on a real disk does what a storage must") {
-  const scratch_folder scratch;
+  const confman_test::scratch scratch;
   storage_under_test<file_storage> subject;
-  subject.folder = scratch.path;
+  subject.folder = scratch.path();
   CHECK(texts(check_storage(subject)) == "");
 }
 

@@ -1,5 +1,8 @@
 // A data directory on a network share without a lock service (flock(2), ENOLCK).
+#if defined(__linux__)  // it replaces a function of the C library by a system call of Linux
+
 #include <doctest/doctest.h>
+#include <sys/file.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -11,10 +14,11 @@
 
 namespace {
 bool no_locks = false;
-}
+constexpr bool declared_noexcept = noexcept(::flock(0, 0));  // by glibc, not by musl
+}  // namespace
 
 // In place of the C library's.
-extern "C" int flock(int file, int operation) noexcept {
+extern "C" int flock(int file, int operation) noexcept(declared_noexcept) {
   if (!no_locks) return static_cast<int>(::syscall(SYS_flock, file, operation));
   errno = ENOLCK;
   return -1;
@@ -32,3 +36,5 @@ TEST_CASE("a file system that can't lock files is named as the cause") {
   CHECK(files.lock(directory + "/LOCK"));
   std::filesystem::remove_all(directory);
 }
+
+#endif

@@ -1,24 +1,24 @@
+// What only POSIX has; the rest is in native_file_system_test.cpp.
+#if !defined(_WIN32)
+
 #include <doctest/doctest.h>
 #include <fcntl.h>
-#include <stdlib.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include <array>
-#include <atomic>
 #include <filesystem>
 #include <fstream>
 #include <iterator>
 #include <map>
-#include <random>
 #include <string>
-#include <thread>
 #include <vector>
 
+#include "confman/platform/posix_files.hpp"
 #include "confman/storage/file_system.hpp"
 #include "log_model.hpp"
+#include "scratch.hpp"
 #include "snapshot_samples.hpp"
 
 using namespace confman_test;
@@ -32,26 +32,6 @@ using disk_log = confman::log<posix_file_system>;
 
 namespace {
 
-// A directory under $TMPDIR or /tmp, removed at the end.
-class scratch {
- public:
-  scratch() {
-    std::string pattern = (std::filesystem::temp_directory_path() / "confman-storage-XXXXXX").string();
-    REQUIRE(::mkdtemp(pattern.data()) != nullptr);
-    path_ = pattern;
-  }
-  scratch(const scratch&) = delete;
-  scratch& operator=(const scratch&) = delete;
-  ~scratch() {
-    std::error_code ignored;
-    std::filesystem::remove_all(path_, ignored);
-  }
-  [[nodiscard]] std::string operator/(const char* name) const { return path_ + "/" + name; }
-
- private:
-  std::string path_;
-};
-
 // What run(path) returns in a process of its own.
 int exit_status(int (*run)(const std::string&), const std::string& path) {
   const pid_t child = ::fork();
@@ -62,57 +42,7 @@ int exit_status(int (*run)(const std::string&), const std::string& path) {
   return WEXITSTATUS(status);
 }
 
-std::string read_all(posix_file_system& fs, posix_file_system::file& f) {
-  std::string bytes(*fs.size(f), '\0');
-  const result<std::size_t> got = fs.read(f, 0, {bytes.data(), bytes.size()});
-  REQUIRE(got);
-  CHECK(*got == bytes.size());
-  return bytes;
-}
-
 }  // namespace
-
-TEST_CASE("a gather write of more pieces than the kernel takes at once arrives in order") {
-  const scratch dir;
-  posix_file_system fs;
-  result<posix_file_system::file> f = fs.open_file(dir / "f", open_mode::create);
-  REQUIRE(f);
-  std::vector<std::string> parts;
-  std::string expected = "head";
-  for (std::size_t i = 0; i < 3000; ++i) parts.emplace_back(i % 7, static_cast<char>('a' + i % 26));
-  std::vector<std::string_view> pieces;
-  for (const std::string& part : parts) {
-    pieces.emplace_back(part);
-    expected += part;
-  }
-  const std::string_view head = "head";
-  CHECK_FALSE(fs.write(*f, 0, {&head, 1}));
-  CHECK_FALSE(fs.write(*f, 4, pieces));
-  CHECK_FALSE(fs.sync(*f));
-  CHECK(read_all(fs, *f) == expected);
-}
-
-TEST_CASE("files are filled, cut, renamed, listed and removed") {
-  const scratch dir;
-  posix_file_system fs;
-  const std::string deep = dir / "a/b//c/";
-  REQUIRE_FALSE(fs.make_directory(deep));
-  REQUIRE_FALSE(fs.make_directory(deep));
-  result<posix_file_system::file> f = fs.open_file(deep + "x", open_mode::create);
-  REQUIRE(f);
-  CHECK_FALSE(fs.zero_fill(*f, 3, 3'000'001));
-  CHECK(read_all(fs, *f) == std::string(3'000'004, '\0'));
-  CHECK_FALSE(fs.resize(*f, 10));
-  CHECK(*fs.size(*f) == 10u);
-  std::array<char, 16> buffer{};
-  CHECK(*fs.read(*f, 4, buffer) == 6u);
-  CHECK(*fs.read(*f, 40, buffer) == 0u);
-  CHECK_FALSE(fs.rename(deep + "x", deep + "y"));
-  CHECK_FALSE(fs.sync_directory(deep));
-  CHECK(*fs.list_directory(deep) == std::vector<std::string>{"y"});
-  CHECK_FALSE(fs.remove(deep + "y"));
-  CHECK(fs.list_directory(deep)->empty());
-}
 
 TEST_CASE("a failure names the operation, the path, the reason and what to do") {
   const scratch dir;
@@ -229,87 +159,6 @@ TEST_CASE("a second process is refused while the first has the directory, and le
   CHECK(found.boot == 3);
 }
 
-TEST_CASE("a log on a real disk is found again after each reopening") {
-  const scratch dir;
-  posix_file_system fs;
-  log_model model;
-  std::mt19937_64 random(11);
-  for (std::uint64_t boot = 1; boot <= 6; ++boot) {
-    recovered_log found;
-    result<disk_log> log = disk_log::open(fs, dir / "log", small_options(), found);
-    REQUIRE_MESSAGE(log, (log ? "" : log.error().what));
-    CHECK(found.boot == boot);
-    CHECK(content_of(found) == model.now());
-    for (int i = 0; i < 20; ++i) {
-      REQUIRE_FALSE(log->append(model.random_batch(random, 20000)));
-      REQUIRE_FALSE(log->sync());
-    }
-  }
-}
-
-TEST_CASE("an append that begins a block writes all of it, and never beyond its segment") {
-  struct watched_file_system : posix_file_system {
-    failure write(file& f, std::uint64_t offset, std::span<const std::string_view> pieces) {
-      begin = end = offset;
-      for (const std::string_view piece : pieces) end += piece.size();
-      file_end = *size(f);
-      return posix_file_system::write(f, offset, pieces);
-    }
-    std::uint64_t begin = 0, end = 0, file_end = 0;  // of the last write
-  } fs;
-  constexpr std::uint64_t block = posix_file_system::block_bytes;
-  const scratch dir;
-  log_model model;
-  std::mt19937_64 random(5);
-  confman::log_options options = small_options();
-  options.segment_bytes = 5 * block + 2048;
-  int begun = 0;
-  for (int boot = 0; boot < 3; ++boot) {
-    recovered_log found;
-    auto log = confman::log<watched_file_system>::open(fs, dir / "log", options, found);
-    REQUIRE(log);
-    CHECK(content_of(found) == model.now());
-    for (int i = 0; i < 60; ++i) {
-      REQUIRE_FALSE(log->append(model.random_batch(random, 3000)));
-      if (fs.begin != 0 && (fs.begin - 1) / block != (fs.end - 1) / block) {
-        ++begun;
-        CHECK(fs.end == std::min((fs.end + block - 1) / block * block, fs.file_end));
-      }
-      REQUIRE_FALSE(log->sync());
-    }
-  }
-  CHECK(begun > 5);
-}
-
-TEST_CASE("another thread makes the next segments while the log is written") {
-  const scratch dir;
-  posix_file_system fs;
-  log_model model;
-  recovered_log found;
-  {
-    confman::log_options options = small_options();
-    options.segment_bytes = 1 << 16;
-    result<disk_log> log = disk_log::open(fs, dir / "log", options, found);
-    REQUIRE(log);
-    log->prepare_beside();
-    std::atomic<bool> ended{false};
-    std::thread other([&] {
-      while (!ended) (void)log->prepare();
-    });
-    failure f;
-    for (int i = 0; i < 200 && !f; ++i) {
-      f = log->append(model.batch({std::string(4000, 'a')}));
-      if (!f) f = log->sync();
-    }
-    ended = true;
-    other.join();
-    CHECK_MESSAGE(!f, f.what);
-    CHECK(log->segment_count() > 10);
-  }
-  REQUIRE(disk_log::open(fs, dir / "log", small_options(), found));
-  CHECK(content_of(found) == model.now());
-}
-
 TEST_CASE("a directory that is removed, renamed, replaced or emptied under a log is missed") {
   namespace files = std::filesystem;
   const scratch dir;
@@ -377,16 +226,6 @@ TEST_CASE("a file never gets the number of a standard stream") {
     return f && f->descriptor() > 2 ? 0 : 1;
   };
   CHECK(exit_status(open_without_streams, dir / "file") == 0);
-}
-
-TEST_CASE("a file that is there is never replaced by a new one") {
-  const scratch dir;
-  posix_file_system fs;
-  for (const char* name : {"first", "second"}) REQUIRE(fs.open_file(dir / name, open_mode::create));
-  CHECK_FALSE(fs.rename_new(dir / "first", dir / "backup"));
-  CHECK(fs.rename_new(dir / "second", dir / "backup").code == make_error_code(errc::bad_option));
-  CHECK(std::filesystem::exists(dir / "second"));
-  CHECK_FALSE(std::filesystem::exists(dir / "first"));
 }
 
 TEST_CASE("a log is at its place in a process that has got another root") {
@@ -519,3 +358,33 @@ TEST_CASE("without a free descriptor a snapshot that was received completely is 
   const scratch dir;
   CHECK(exit_status(receive_without_descriptors, dir / "log") == 0);
 }
+
+TEST_CASE("on macOS a plain sync stands in only where the file system knows no full one") {
+  int plain_syncs = 0;
+  const auto sync = [&plain_syncs](int of_full, int of_plain) {
+    return confman::detail::posix_files::sync_through_cache([&] { return of_full; },
+                                                            [&] { return ++plain_syncs, of_plain; });
+  };
+  for (const int error : {0, EIO, ENOSPC, EINTR, EBADF, ENXIO}) CHECK(sync(error, 0) == error);
+  CHECK(plain_syncs == 0);
+  for (const int unknown : {ENOTSUP, ENOTTY, EINVAL}) {
+    CHECK(sync(unknown, 0) == 0);
+    CHECK(sync(unknown, EIO) == EIO);
+  }
+  CHECK(plain_syncs == 6);
+}
+
+TEST_CASE("one write has no more bytes and pieces than macOS takes") {
+  using confman::detail::posix_files::write_some;
+  const scratch dir;
+  posix_file_system fs;
+  const posix_file_system::file f = make_file(fs, dir / "f", "");
+  char bytes[] = "abcd";
+  const std::vector<iovec> pieces(IOV_MAX + 1, iovec{bytes, 4});
+  CHECK(write_some(f.descriptor(), pieces.data(), 3, 0, 3) == 3);
+  CHECK(write_some(f.descriptor(), pieces.data(), 3, 0, 11) == 8);
+  CHECK(write_some(f.descriptor(), pieces.data(), 3, 0, 12) == 12);
+  CHECK(write_some(f.descriptor(), pieces.data(), pieces.size(), 0) == 4 * IOV_MAX);
+}
+
+#endif

@@ -1,0 +1,256 @@
+// What only Windows has; the rest is in native_file_system_test.cpp.
+#if defined(_WIN32)
+
+#include <doctest/doctest.h>
+
+#include <string>
+#include <thread>
+#include <vector>
+
+#include "confman/platform/windows_files.hpp"
+#include "confman/storage/file_system.hpp"
+#include "confman/storage/snapshot_backup.hpp"
+#include "log_model.hpp"
+#include "scratch.hpp"
+#include "snapshot_samples.hpp"
+
+using namespace confman_test;
+using confman::errc;
+using confman::failure;
+using confman::open_mode;
+using confman::recovered_log;
+using confman::windows_file_system;
+using confman::detail::extended_path;
+using confman::detail::from_utf16;
+namespace calls = confman::detail::windows_files;
+
+namespace {
+
+bool says(const failure& f, std::string_view words) {
+  return f.what.find(words) != std::string::npos;
+}
+
+// As a virus scanner or a backup program may open a file.
+calls::handle scan(const std::string& path, DWORD share = FILE_SHARE_READ) {
+  calls::handle opened;
+  REQUIRE(calls::open(opened, *extended_path(path), GENERIC_READ, share, OPEN_EXISTING, 0) == 0);
+  return opened;
+}
+
+// Of this program, with one case of its own, and with every handle that can be inherited.
+calls::handle start_child(const std::wstring& test_case) {
+  std::wstring program(32768, L'\0');
+  program.resize(::GetModuleFileNameW(nullptr, program.data(), static_cast<DWORD>(program.size())));
+  std::wstring line = L"child --no-skip --no-intro \"--test-case=" + test_case + L"\"";
+  STARTUPINFOW start{};
+  start.cb = sizeof start;
+  PROCESS_INFORMATION child{};
+  REQUIRE(::CreateProcessW(program.c_str(), line.data(), nullptr, nullptr, TRUE, 0, nullptr, nullptr, &start,
+                           &child));
+  ::CloseHandle(child.hThread);
+  return calls::handle(child.hProcess);
+}
+
+// Set when the child has the lock at this path.
+calls::handle event_for(const std::wstring& path) {
+  const std::wstring name = L"confman-" + std::to_wstring(std::hash<std::wstring>{}(path));
+  return calls::handle(::CreateEventW(nullptr, TRUE, FALSE, name.c_str()));
+}
+
+}  // namespace
+
+TEST_CASE("every form of a path gets its extended form") {
+  const auto extended = [](const std::string& path) { return from_utf16(*extended_path(path)); };
+  CHECK(extended("C:/a//b/../c\\.\\d") == R"(\\?\C:\a\c\d)");
+  CHECK(extended(R"(\\server\share\a/b)") == R"(\\?\UNC\server\share\a\b)");
+  CHECK(extended("//server/share/a") == R"(\\?\UNC\server\share\a)");
+  CHECK(extended(R"(\\?\C:\a/b)") == R"(\\?\C:\a\b)");
+  CHECK(extended(R"(\\?\UNC\server\share/a)") == R"(\\?\UNC\server\share\a)");
+  CHECK(extended(R"(\\.\C:\a)") == R"(\\?\C:\a)");
+  CHECK(extended("a") == extended(confman::detail::from_path(std::filesystem::current_path()) + "\\a"));
+  CHECK(confman::detail::absolute_path(R"(\\server\share\a)") == R"(\\server\share\a)");
+  CHECK(confman::detail::parent_directory("C:\\a") == "C:\\");
+  CHECK(confman::detail::parent_directory("C:\\") == "C:\\");
+  CHECK(confman::detail::split_path("C:a") == std::pair<std::string, std::string>("C:", "a"));
+}
+
+TEST_CASE("a path in a code page, with a NUL or with a colon in a name is refused, and nothing is made") {
+  const scratch dir;
+  windows_file_system fs;
+  (void)make_file(fs, dir / "good", "");
+  for (const std::string& name : {std::string("caf\xe9"), std::string("a\0b", 3), std::string("good:12")}) {
+    const std::string path = dir / name;
+    for (const failure& f :
+         {fs.make_directory(path), fs.list_directory(path).error(), fs.sync_directory(path),
+          fs.open_file(path, open_mode::create).error(), fs.rename(dir / "good", path),
+          fs.rename_new(path, dir / "other"), fs.remove(path), fs.lock(path).error()})
+      CHECK(f.code == errc::bad_option);
+  }
+  CHECK(says(fs.open_file(dir / "a?b", open_mode::create).error(), "none of < >"));
+  CHECK(*fs.list_directory(dir.path()) == std::vector<std::string>{"good"});
+}
+
+TEST_CASE("a failure has the reason of Windows, with its number") {
+  const scratch dir;
+  windows_file_system fs;
+  const failure f = fs.open_file(dir / "missing", open_mode::existing).error();
+  CHECK(f.what.starts_with("open " + (dir / "missing") + ": "));
+  CHECK(says(f, " (Windows error 2); the file or directory is missing"));
+  CHECK(f.what.find_first_of("\r\n") == std::string::npos);
+  CHECK(calls::reason(0x2fff'ffff) == "(Windows error 805306367)");
+}
+
+TEST_CASE("a directory is locked however its path is written") {
+  const scratch dir;
+  windows_file_system fs;
+  recovered_log found;
+  const auto log =
+      confman::log<windows_file_system>::open(fs, dir.path() + "\\data\\", small_options(), found);
+  REQUIRE(log);
+  const auto second =
+      confman::log<windows_file_system>::open(fs, R"(\\?\)" + (dir / "DATA"), small_options(), found);
+  CHECK(second.error().code == errc::directory_in_use);
+}
+
+TEST_CASE("a backup goes to a path with backslashes, and replaces no file whose name differs in case") {
+  const scratch dir;
+  windows_file_system fs;
+  auto store = *confman::snapshot_store<windows_file_system>::open(fs, dir.path(), sample_options());
+  auto writer = *store.begin(sample_meta(5));
+  REQUIRE_FALSE(writer.write("block"));
+  const confman::version at = writer.commit()->meta.at;
+  CHECK(confman::export_snapshot(store, at, dir.path() + "\\backup").what == "");
+  for (const char* name : {"\\backup", "\\BACKUP"})
+    CHECK(confman::export_snapshot(store, at, dir.path() + name).code == errc::bad_option);
+  CHECK(fs.list_directory(dir.path())->size() == 2);
+}
+
+TEST_CASE("a locked directory and its lock can be copied, but neither renamed nor removed") {
+  const scratch dir;
+  windows_file_system fs;
+  REQUIRE_FALSE(fs.make_directory(dir / "data"));
+  const std::wstring data = *extended_path(dir / "data"), aside = *extended_path(dir / "aside");
+  {
+    const windows_file_system::file lock = *fs.lock(dir / "data/LOCK");
+    CHECK_FALSE(::DeleteFileW(calls::inside(data, L"LOCK").c_str()));
+    CHECK_FALSE(::MoveFileW(data.c_str(), aside.c_str()));
+    CHECK(confman::detail::copy_to_new_file(dir / "data/LOCK", dir / "copy") == "");
+  }
+  CHECK(::MoveFileW(data.c_str(), aside.c_str()));
+}
+
+TEST_CASE("child that holds a lock" * doctest::skip()) {
+  std::wstring path(32768, L'\0');
+  path.resize(::GetEnvironmentVariableW(L"CONFMAN_TEST_LOCK", path.data(), static_cast<DWORD>(path.size())));
+  if (path.empty()) return;  // not started by the case below
+  windows_file_system fs;
+  const windows_file_system::file lock = *fs.lock(from_utf16(path));
+  ::SetEvent(event_for(path).get());
+  ::WaitForSingleObject(::GetCurrentProcess(), 60'000);  // until it is killed
+}
+
+TEST_CASE("the lock of a process that is killed is free, and a child inherits none") {
+  const scratch dir;
+  windows_file_system fs;
+  const std::wstring path = *extended_path(dir / "LOCK");
+  REQUIRE(::SetEnvironmentVariableW(L"CONFMAN_TEST_LOCK", path.c_str()));
+  const calls::handle locked = event_for(path);
+  windows_file_system::file own = *fs.lock(dir / "own"), plain = make_file(fs, dir / "plain", "");
+  const calls::handle child = start_child(L"child that holds a lock");
+  ::SetEnvironmentVariableW(L"CONFMAN_TEST_LOCK", nullptr);
+  CHECK(::WaitForSingleObject(locked.get(), 60'000) == WAIT_OBJECT_0);
+  own = {};
+  plain = {};
+  for (const char* name : {"own", "plain"}) CHECK(bool(scan(dir / name, 0)));  // no other handle is left
+  CHECK(fs.lock(dir / "LOCK").error().code == errc::directory_in_use);
+  REQUIRE(::TerminateProcess(child.get(), 1));
+  CHECK(fs.lock(dir / "LOCK").error().what == "");  // without waiting for its end
+  ::WaitForSingleObject(child.get(), INFINITE);
+}
+
+TEST_CASE("calls outlast a scanner that holds their files for a second") {
+  const scratch dir;
+  windows_file_system fs;
+  for (const char* name : {"opened", "renamed", "removed", "replaced", "new"})
+    (void)make_file(fs, dir / name, name);
+  std::vector<calls::handle> scanned;
+  for (const char* name : {"opened", "renamed", "removed", "replaced"}) scanned.push_back(scan(dir / name));
+  failure outcomes[4];
+  std::thread threads[] = {
+      std::thread([&] { outcomes[0] = fs.open_file(dir / "opened", open_mode::existing).error(); }),
+      std::thread([&] { outcomes[1] = fs.rename(dir / "renamed", dir / "other"); }),
+      std::thread([&] { outcomes[2] = fs.remove(dir / "removed"); }),
+      std::thread([&] { outcomes[3] = fs.rename(dir / "new", dir / "replaced"); })};
+  const auto lock = fs.lock(dir / "LOCK");
+  CHECK_FALSE(fs.lock(dir / "LOCK"));  // takes that second
+  scanned.clear();
+  for (std::thread& each : threads) each.join();
+  for (const failure& f : outcomes) CHECK(f.what == "");
+  CHECK(read_all(fs, dir / "replaced") == "new");
+}
+
+TEST_CASE("a program that never lets go of a file is named as the cause") {
+  const scratch dir;
+  windows_file_system fs;
+  (void)make_file(fs, dir / "f", "kept");
+  calls::handle scanned = scan(dir / "f");
+  const failure f = fs.remove(dir / "f");
+  CHECK(f.code == errc::storage_failed);
+  CHECK(says(f, "exclude the directory from virus scanners"));
+  scanned.reset();
+  CHECK(read_all(fs, dir / "f") == "kept");
+}
+
+TEST_CASE("what a crash left of a removal is never listed, and goes when the lock is taken") {
+  const scratch dir;
+  windows_file_system fs;
+  const std::string left = dir / (from_utf16(calls::removed_prefix) + "1-1");
+  (void)make_file(fs, left, "");
+  CHECK(fs.list_directory(dir.path())->empty());
+  CHECK(fs.lock(dir / "LOCK"));
+  CHECK_FALSE(confman::detail::name_is_taken(left));
+}
+
+TEST_CASE("after a failed flush in a locked directory nothing there is synced until the lock is taken anew") {
+  const scratch dir;
+  windows_file_system fs;
+  REQUIRE_FALSE(fs.make_directory(dir / "data"));
+  windows_file_system::file log = make_file(fs, dir / "data/log", ""),
+                            backup = make_file(fs, dir / "backup", "");
+  // Without the right to write it can't be flushed.
+  windows_file_system::file spare(scan(dir / "data/log", calls::share_all).release(), dir / "data\\spare");
+  CHECK(fs.sync(spare));
+  CHECK_FALSE(fs.sync(log));
+  {
+    const windows_file_system::file lock = *fs.lock(dir / "data/LOCK");
+    CHECK_FALSE(fs.sync(log));
+    const failure first = fs.sync(spare);
+    CHECK(first.code == errc::storage_failed);
+    CHECK(fs.sync(log).what.starts_with(first.what));
+    CHECK(fs.sync_directory(dir / "data\\").what.starts_with(first.what));
+    CHECK_FALSE(fs.sync(backup));
+  }
+  const windows_file_system::file lock = *fs.lock(dir / "data/LOCK");
+  CHECK_FALSE(fs.sync(log));
+}
+
+TEST_CASE("a new data directory gives no rights to other users") {
+  const scratch dir;
+  windows_file_system fs;
+  REQUIRE_FALSE(fs.make_directory(dir / "shared/data"));
+  std::vector<std::uint64_t> descriptor(1024);
+  DWORD bytes = 0;
+  REQUIRE(::GetFileSecurityW(extended_path(dir / "shared/data")->c_str(), DACL_SECURITY_INFORMATION,
+                             descriptor.data(), 8 * 1024, &bytes));
+  wchar_t* text = nullptr;
+  REQUIRE(::ConvertSecurityDescriptorToStringSecurityDescriptorW(descriptor.data(), SDDL_REVISION_1,
+                                                                 DACL_SECURITY_INFORMATION, &text, nullptr));
+  const calls::local_memory frees(text);
+  const std::string rights = from_utf16(text);
+  CAPTURE(rights);
+  CHECK(rights.find("(A;") != std::string::npos);
+  // Everyone, users, authenticated users.
+  for (const char* others : {";WD)", ";BU)", ";AU)"}) CHECK(rights.find(others) == std::string::npos);
+}
+
+#endif
