@@ -10,7 +10,7 @@ install_platform() {  # platform
     arm64) install_missing g++-aarch64-linux-gnu=aarch64-linux-gnu-g++ qemu-user=qemu-aarch64 ;;
     windows)
       install_missing g++-mingw-w64-x86-64-posix=x86_64-w64-mingw32-g++-posix wine=wine \
-        wine64=/usr/lib/wine/wine64,wine64
+        wine64=/usr/lib/wine/wine64,wine64 lld=ld.lld
       ;;
     macos | musl)
       if [ ! -x "$cross/zig/ziglang/zig" ]; then
