@@ -1,6 +1,7 @@
 // The bytes of the log on disk: docs/format/log.md in code. Pure functions, no I/O.
 #pragma once
 
+#include <algorithm>
 #include <bit>
 #include <cstdint>
 #include <cstring>
@@ -38,11 +39,8 @@ inline constexpr std::string_view snapshot_prefix = "snapshot-";
 // Little-endian integers at any address.
 template <class T>
 void put(char* at, T value) noexcept {
-  if constexpr (std::endian::native == std::endian::big && sizeof(T) > 1)
-    value = static_cast<T>(sizeof(T) == 8   ? __builtin_bswap64(value)
-                           : sizeof(T) == 4 ? __builtin_bswap32(static_cast<std::uint32_t>(value))
-                                            : __builtin_bswap16(static_cast<std::uint16_t>(value)));
   std::memcpy(at, &value, sizeof value);
+  if constexpr (std::endian::native == std::endian::big) std::reverse(at, at + sizeof value);
 }
 template <class T>
 [[nodiscard]] T get(const char* at) noexcept {
