@@ -1,6 +1,6 @@
 # confman::files, which reads and writes configuration files (CONFMAN_FILES). It needs RapidJSON, toml++ and
-# libyaml. Only the last is a library to link: whoever uses the installed confman::files needs that one, and on
-# macOS the system's libiconv.
+# libyaml. Only the last is a library to link: whoever uses the installed confman::files needs that one, and
+# on macOS the system's libiconv.
 
 include_guard(GLOBAL)
 

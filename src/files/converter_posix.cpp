@@ -16,7 +16,7 @@ std::optional<converted> to_utf8(std::string_view bytes, const std::string& enco
     return std::nullopt;
   const std::unique_ptr<std::remove_pointer_t<iconv_t>, int (*)(iconv_t)> owner(handle, &iconv_close);
   converted all;
-  std::array<char, 16384> part;
+  std::array<char, 4096> part;
   char* in = const_cast<char*>(bytes.data());  // iconv doesn't change it
   std::size_t left = bytes.size();
   for (bool more = true; more;) {

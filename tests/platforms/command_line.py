@@ -82,7 +82,8 @@ def case_lock_runs_the_command(c):
 
 def hold(c, key, *flags):
     """confman, with a grandchild that runs for ever. Their output ends when all three have."""
-    process = c.spawn("lock", key, *flags, "--", "cmd", "/c", "Z:" + PROGRAM.replace("/", "\\"), "watch", "/nothing")
+    program = "Z:" + PROGRAM.replace("/", "\\")
+    process = c.spawn("lock", key, *flags, "--", "cmd", "/c", program, "watch", "/nothing")
     require("watching" in next_line(process.stderr))
     return process
 
@@ -109,8 +110,8 @@ def case_a_lost_lock_ends_the_command(c):
 
 def case_tls(c):
     certificates = c.path("ж")
-    subprocess.run([os.path.join(TESTS, "../tools/make-certificates.sh"), certificates, "shop", "1", "admin/ann"],
-                   check=True, stdout=subprocess.DEVNULL)
+    script = os.path.join(TESTS, "../tools/make-certificates.sh")
+    subprocess.run([script, certificates, "shop", "1", "admin/ann"], check=True, stdout=subprocess.DEVNULL)
     with started(c.another("tls", [1], certificates=certificates), c.program) as secure:
         secure.environment.update(CONFMAN_CA="../ж/ca.crt", CONFMAN_CERT="../ж/client-admin-ann.crt",
                                   CONFMAN_KEY="..\\ж\\client-admin-ann.key")
@@ -118,7 +119,7 @@ def case_tls(c):
         equal(secure("get", "/a").data, ALL_BYTES)
         equal(secure("get", "/a", "--json").json()["actor"], "admin/ann")
         secure("get", "/a", "--key", "missing", code=5).says("No such file")
-        secure("get", "/a", code=5, environment=dict.fromkeys(("CONFMAN_CA", "CONFMAN_CERT", "CONFMAN_KEY"), ""))
+        secure("get", "/a", code=5, environment={"CONFMAN_CA": "", "CONFMAN_CERT": "", "CONFMAN_KEY": ""})
 
 
 def started(cluster, program):

@@ -16,8 +16,8 @@
 #include <vector>
 
 #include "confman/tls.hpp"
-#include "lib/shell.hpp"
 #include "net/net_harness.hpp"
+#include "net/shell.hpp"
 
 namespace confman::testing {
 
