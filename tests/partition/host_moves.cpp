@@ -226,9 +226,7 @@ TEST_CASE("host: one that joins asks again after a restart, if the entry that na
   CHECK(!c.at(leader).receive(
       {own.cluster, directory_group, own.self, leader, own.incarnation, {}, join_request{"", true}}));
   c.settle();
-  const raft_core& newcomer = c[4]->find(directory_group)->core();
-  REQUIRE(newcomer.log().last_index());
-  REQUIRE(!newcomer.members().contains(node_id(4)));
+  REQUIRE(c[leader]->find(directory_group)->core().members().contains(node_id(4)));
   c.crash(4);
   c.isolate(leader.value());
   c.loses = nullptr;

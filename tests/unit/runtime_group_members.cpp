@@ -497,14 +497,14 @@ TEST_CASE("a newcomer whose entry was lost with the leader that made it asks aga
   c[1]->submit(w);
   c.settle();
   c.add(0, [](group_options& o) { asks(o, {1, 2, 3}); });
-  // Leader 1 takes node 4 in and sends it the log, all of which the other members don't hear.
+  // Leader 1 takes node 4 in, which the other members don't hear. So it sends no entries yet.
   c.lost = [](const message& m) { return touches(m, 2) || touches(m, 3); };
   for (int i = 0; i < 8; ++i) {
     c[4].tick();
     c.settle();
   }
   REQUIRE(is_member(c[1], 4));
-  REQUIRE(c[4]->core().log().last_index() > log_index{});
+  CHECK_FALSE(c[4]->core().log().last_index());
   c.lost = [](const message& m) { return touches(m, 1); };
   c.elect(2);
   REQUIRE_FALSE(is_member(c[2], 4));

@@ -272,3 +272,33 @@ TEST_CASE("a member whose log contradicts the leader's stops, and says who contr
        {"node 1", "leader 2", "put back", "recover_lost_majority()", "Keep this node's directory"})
     CHECK(f.what.find(part) != std::string::npos);
 }
+
+TEST_CASE("a newcomer joins although the entry that added it was lost with its leader") {
+  driven_cluster c(3);
+  c.elect(1);
+  bool restarts = false;
+  SUBCASE("it restarts meanwhile") {
+    restarts = true;
+  }
+  SUBCASE("the log names an earlier member of its id") {
+    for (const change_action what : {change_action::add_learner, change_action::remove}) {
+      asked change;
+      c[1]->submit(change.then(what, 4));
+      c.tick(3);
+      REQUIRE(change.ended_with({}));
+    }
+  }
+  c.lost = [](const message& m) { return touches(m, 1) && !touches(m, 4); };
+  c.add(0, [](group_options& o) {
+    o.join.contacts = {node_id(1), node_id(2), node_id(3)};
+    o.join.request.address = "host:4";
+  });
+  c.tick(3);
+  REQUIRE(is_member(c[1], 4));
+  CHECK_FALSE(c[4]->core().log().last_index());
+  if (restarts) c[4].restart();
+  c.lost = [](const message& m) { return touches(m, 1); };
+  c.tick(200);
+  CHECK(is_voter(c[2], 4));
+  CHECK(is_voter(c[4], 4));
+}

@@ -46,6 +46,11 @@ class configuration_log {
     CONFMAN_ASSERT(after != history_.begin(), "the configuration at this place is forgotten");
     return *std::prev(after);
   }
+  // Whether `id` is a member at `index`, and in each configuration after it. Precondition: as for at().
+  [[nodiscard]] bool names_from(log_index index, node_id id) const noexcept {
+    return std::all_of(&at(index), history_.data() + history_.size(),
+                       [id](const placed& p) { return p.second.contains(id); });
+  }
   // Forgets those that were replaced at or before `index`.
   void compact_to(log_index index) {
     history_.erase(history_.begin(), history_.begin() + (&at(index) - history_.data()));

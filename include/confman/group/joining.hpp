@@ -20,9 +20,6 @@ namespace confman {
 struct join_plan {
   std::vector<node_id> contacts;  // members, or some of them; empty: this node doesn't ask
   join_request request;
-  // It asks whenever its log doesn't name it: the entry that did may have gone with its leader. Only for
-  // members that are learners when they are removed, and so never get that entry.
-  bool asks_with_log = false;
 };
 
 // The newcomer's side.
@@ -44,7 +41,8 @@ class joining {
 
  private:
   // A removed member doesn't ask to join again, and a demoted one doesn't ask for its vote. An entry of the
-  // log that names us means nothing until it is committed: another leader may not have it.
+  // log that names us means nothing until it is committed: another leader may not have it. A newcomer
+  // gets its first entries only when its addition is committed, so with a log it need not ask to be added.
   [[nodiscard]] bool has_reason(const raft_core& core) const;
 
   join_plan plan_;

@@ -37,7 +37,7 @@ CONFMAN_DECL bool joining::has_reason(const raft_core& core) const {
   if (core.members().contains(self))
     return !core.members().is_voter(self) && !was_voter_ &&
            !(plan_.request.as_learner && !core.change_under_way());
-  return plan_.asks_with_log || (began_empty_ && !was_member_);
+  return began_empty_ && !was_member_;
 }
 
 CONFMAN_DECL join_response answer_join(raft_core& core, node_id from, incarnation_id incarnation,
