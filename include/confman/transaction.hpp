@@ -18,6 +18,7 @@
 
 namespace confman {
 
+class map_reader;
 class map_view;
 namespace detail {
 class scope_keys;
@@ -135,9 +136,11 @@ namespace detail {
 [[nodiscard]] CONFMAN_DECL result<transaction> make_revert(const map_view& then, const map_view& now,
                                                            std::string_view what);
 
-// `items`: as transaction::encoded(). `why`: what the cluster said about the error, if it did.
+// `items`: as transaction::encoded(). `why`: what the cluster said about the error, if it did. `map`: where
+// to look for the key that key_owned means, since an answer has no room for it; may be null.
 [[nodiscard]] CONFMAN_DECL commit_result explain_commit(std::string_view items, std::error_code code,
-                                                        const apply_result& answer, std::string why);
+                                                        const apply_result& answer, std::string why,
+                                                        const map_reader* map = nullptr);
 
 }  // namespace detail
 }  // namespace confman

@@ -259,7 +259,8 @@ CONFMAN_DECL commit_result any_config_map::commit(const transaction& t, const on
   }
   detail::commit_answer answer = operation->answer.wait_for(limit, {errc::outcome_unknown, {}, {}});
   error = answer.code;
-  return detail::explain_commit(commit->items.view(), answer.code, answer.outcome, std::move(answer.why));
+  return detail::explain_commit(commit->items.view(), answer.code, answer.outcome, std::move(answer.why),
+                                map_);
 }
 
 CONFMAN_DECL commit_result any_config_map::commit(const transaction& t) {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "confman/map/difference.hpp"
+#include "confman/map/map_reader.hpp"
 #include "confman/map/transaction_plan.hpp"
 #include "confman/transaction.hpp"
 
@@ -253,8 +254,30 @@ CONFMAN_DECL result<transaction> make_revert(const map_view& then, const map_vie
   return text + "; expectations are checked before any change, so they don't see the transaction's own put()";
 }
 
+// The map may have moved on since the answer. Then this names the key that is in the way now, or none.
+[[nodiscard]] inline std::string owned_key(std::string_view items, const map_reader& map) {
+  const read_guard now = map.read();
+  const transaction_plan plan = plan_transaction(items, root_of(now));
+  for (const auto& change : plan.changes) {
+    const record* const found = now.find(change.first);
+    if (!found || found->owner() == 0 || found->owner() == plan.owner) continue;
+    const std::string_view lock = lock_of_place(change.first);
+    return lock.empty() ? quoted(change.first) : quoted(change.first) + " of the lock " + quoted(lock);
+  }
+  return {};
+}
+
+[[nodiscard]] inline std::string why_owned(std::string_view items, const map_reader* map) {
+  const std::string key = map ? owned_key(items, *map) : std::string();
+  return "the transaction would change " + (key.empty() ? "a key that" : "the key " + key + ", which") +
+         " belongs to a live session, as a lock or an announcement does: nothing was changed; use another "
+         "key, "
+         "or have its owner change it; list() shows such keys: their owner() is not 0";
+}
+
 CONFMAN_DECL commit_result explain_commit(std::string_view items, std::error_code code,
-                                          const apply_result& answer, std::string why) {
+                                          const apply_result& answer, std::string why,
+                                          const map_reader* map) {
   commit_result result;
   result.at = answer.at;
   result.revision = answer.revision;
@@ -269,11 +292,7 @@ CONFMAN_DECL commit_result explain_commit(std::string_view items, std::error_cod
     result.failed_key = item.key;
     if (code == errc::compare_failed) why = why_refused(items, item, *result.failed);
   }
-  if (code == errc::key_owned && why.empty())
-    why =
-        "the transaction would change a key that belongs to a live session, as a lock or an announcement "
-        "does: nothing was changed; use another key, or have its owner change it; list() shows such keys: "
-        "their owner() is not 0";
+  if (code == errc::key_owned && why.empty()) why = why_owned(items, map);
   if (code == errc::session_expired && why.empty())
     why =
         "the session of the transaction has ended: nothing was changed; open another, and what it owned "

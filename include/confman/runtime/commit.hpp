@@ -22,16 +22,17 @@ class handler_commit final
   using base = handler_operation<handler_commit, write_operation, Handler, Executor>;
 
  public:
-  handler_commit(Handler&& handler, const Executor& executor, shared_bytes items)
-      : base(std::move(handler), executor), items_(std::move(items)) {}
+  handler_commit(Handler&& handler, const Executor& executor, shared_bytes items, const map_reader* map)
+      : base(std::move(handler), executor), items_(std::move(items)), map_(map) {}
   void complete(std::error_code code, const apply_result& outcome) override {
     this->count_write(code);
-    commit_result result = explain_commit(items_.view(), code, outcome, std::move(this->why));
+    commit_result result = explain_commit(items_.view(), code, outcome, std::move(this->why), map_);
     base::bound::post(this->take(), code, std::move(result));
   }
 
  private:
   shared_bytes items_;
+  const map_reader* map_;  // only read for an answer of the node's group, so it is still there
 };
 
 template <class Node>
@@ -43,7 +44,8 @@ class initiate_commit : public initiation<Node> {
   void operator()(Handler&& handler, result<prepared_commit> commit) const {
     using operation_type = handler_commit<std::decay_t<Handler>, asio::any_io_executor>;
     auto* operation = this->template make<operation_type, cancel_wait>(
-        with_effects, std::forward<Handler>(handler), commit ? commit->items : shared_bytes());
+        with_effects, std::forward<Handler>(handler), commit ? commit->items : shared_bytes(),
+        &this->node_->map());
     if (!commit) {
       operation->why = commit.error().what;
       return this->refuse(*operation, commit.error().code);
