@@ -342,4 +342,26 @@ TEST_CASE("router: damaged batches are dropped") {
   CHECK(w.run(1, w.put(w.key(0, 1), "v")).succeeded());
 }
 
+TEST_CASE("router: each cancel ends its own call, whenever that was made") {
+  world w;
+  const std::error_code cancelled = std::make_error_code(std::errc::operation_canceled);
+  const auto begin = [&] { return &w.begin(5, w.put("/a", "v")); };
+  const auto cancel = [&](const asked* a) { w.at(5).routes->cancel(a->id, cancelled); };
+  const asked *const first = begin(), *const second = begin(), *const stays = begin();
+  cancel(first);
+  const asked* const later = begin();  // in the place of the first
+  cancel(first);
+  CHECK(!later->answer);
+  cancel(later);
+  CHECK(later->answer);
+  w.at(5).routes->tick();
+  const asked* const last = begin();
+  cancel(last);
+  cancel(second);
+  for (const asked* a : {first, second, later, last}) CHECK(a->code() == cancelled);
+  w.settle();
+  CHECK(stays->succeeded());
+  cancel(stays);
+}
+
 }  // namespace route_test

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <algorithm>
+#include <unordered_map>
 #include <utility>
 #include <vector>
 
@@ -31,15 +32,20 @@ class router::parts final : public host_listener, private detail::route_receiver
       return refuse(operation, failure(errc::busy));
     waiter& w = waiters_.add();
     w.operation = &operation;
+    if (!by_operation_.empty()) by_operation_.emplace(operation.id, w.id);
     ++(operation.request.writes() ? waiting_writes : waiting_reads);
     if (links.partitions() != 0 && early_.empty()) return begin(w);
     early_.push_back(w.id);
   }
 
   void cancel(std::uint64_t id, std::error_code code) {
-    waiters_.for_each([&](waiter& w) {
-      if (w.operation->id == id) refuse(take(w), {code, code.message()});
-    });
+    if (by_operation_.empty())
+      waiters_.for_each([this](const waiter& w) { by_operation_.emplace(w.operation->id, w.id); });
+    for (auto at = by_operation_.find(id); at != by_operation_.end(); at = by_operation_.find(id)) {
+      waiter* const w = waiters_.find(at->second);
+      by_operation_.erase(at);
+      if (w) refuse(take(*w), {code, code.message()});
+    }
   }
 
   void tick(tick_count passed) {
@@ -53,6 +59,7 @@ class router::parts final : public host_listener, private detail::route_receiver
     finder_.tick();
     std::erase_if(early_, [this](std::uint64_t id) { return ends_early(id); });
     waiters_.trim();
+    if (!by_operation_.empty()) by_operation_ = decltype(by_operation_)();
   }
 
   [[nodiscard]] bool idle() const noexcept {
@@ -234,6 +241,9 @@ class router::parts final : public host_listener, private detail::route_receiver
   const detail::route_calls calls_{links, reads_, writes_};
   detail::transaction_finder finder_{calls_, service_};
   detail::route_table<waiter> waiters_{0};
+  // The ids of all waiters, or empty. It lasts from a cancel() to the next tick, so that many cancels share
+  // one walk over the waiters, and calls that nobody cancels cost no allocation.
+  std::unordered_multimap<std::uint64_t, std::uint64_t> by_operation_;
   std::vector<std::uint64_t> early_;  // wait for the shard map
   bool stopped_ = false;
   std::vector<std::pair<node_id, shared_bytes>> batches_;
