@@ -2,17 +2,16 @@
 // batches.
 #pragma once
 
+#include <algorithm>
 #include <asio/error.hpp>
-#include <asio/steady_timer.hpp>
 #include <chrono>
 #include <deque>
 #include <memory>
-#include <optional>
 #include <utility>
 
 #include "confman/impl/partitioned_map_calls.hpp"
 #include "confman/partition/host_options.hpp"
-#include "confman/runtime/intake.hpp"
+#include "confman/runtime/paced_intake.hpp"
 
 namespace confman::detail {
 
@@ -21,16 +20,15 @@ template <class Node>
 class host_intake {
  public:
   host_intake(Node& node, std::size_t capacity) noexcept
-      : node_(node), capacity_(capacity), calls_(capacity) {}
+      : node_(node), capacity_(capacity), calls_(*this, capacity) {}
 
   // False: it is full.
-  [[nodiscard]] bool send(partitioned_call& call) { return wake(calls_.push(call)); }
-  void cancel(std::uint64_t operation) { (void)wake(calls_.push_always(*new cancelling(operation))); }
+  [[nodiscard]] bool send(partitioned_call& call) { return calls_.send(call); }
+  void cancel(std::uint64_t operation) { calls_.send_always(*new cancelling(operation)); }
 
   // Takes the calls and lets the node work on them, unless they should wait for more.
   void drain() {
-    if (node_.state_ == Node::state::opening) return;
-    if (const auto until = running() ? calls_.hold(clock::now()) : std::nullopt) return drain_at(*until);
+    if (node_.state_ == Node::state::opening || calls_.waits()) return;
     take();
     node_.pump();
   }
@@ -38,34 +36,16 @@ class host_intake {
   std::size_t take() {
     node_.count_time();
     release();
-    const clock::time_point now = clock::now();
-    std::size_t writes = 0;
-    const std::size_t all = calls_.take([&](partitioned_call& call) {
-      if (call.may_wait()) ++writes;
-      accept(call);
-    });
-    if (writes != 0 && running()) calls_.pace().took(now, node_.router_->waiting_writes(), writes != all);
-    return all;
+    return calls_.take([this](partitioned_call& call) { accept(call); });
   }
   // The node is destroyed.
   void discard() noexcept {
     for (const held& each : std::exchange(held_, {})) each.call->abandon();
-    calls_.take([](partitioned_call& call) { call.abandon(); });
+    calls_.discard([](partitioned_call& call) { call.abandon(); });
   }
 
   // The node calls this before and after it works.
-  void follow_answers() {
-    batch_pace& pace = calls_.pace();
-    if (!pace.in_round() || !running()) return;
-    const clock::time_point now = clock::now();
-    pace.observe(now, node_.router_->waiting_writes(), calls_.size());
-    // The round has ended, so the deadline has changed.
-    if (pace.wanted(now) == 0 || pace.in_round() || std::exchange(drain_posted_, true)) return;
-    node_.post([this] {
-      drain_posted_ = false;
-      drain();
-    });
-  }
+  void follow_answers() { calls_.follow_answers(); }
 
   // Writes wait for the watches that were made before them, see watch_service::oldest_beginning().
   [[nodiscard]] bool holds_writes() const noexcept { return !held_.empty(); }
@@ -82,8 +62,7 @@ class host_intake {
   }
 
  private:
-  using clock = std::chrono::steady_clock;
-  using pushed = basic_intake<partitioned_call>::pushed;
+  friend paced_intake<partitioned_call, host_intake>;
 
   struct cancelling final : partitioned_call {
     explicit cancelling(std::uint64_t operation) {
@@ -112,19 +91,8 @@ class host_intake {
   };
 
   [[nodiscard]] bool running() const noexcept { return node_.state_ == Node::state::running; }
-
-  bool wake(pushed outcome) {
-    if (outcome == pushed::wake_queue) node_.post([this] { drain(); });
-    return outcome != pushed::full;
-  }
-  void drain_at(clock::time_point when) {
-    if (!timer_) timer_.emplace(node_.queue_.get_executor());
-    if (timer_->expiry() == when) return;
-    timer_->expires_at(when);
-    timer_->async_wait([this](std::error_code error) {
-      if (!error && calls_.holds()) drain();
-    });
-  }
+  [[nodiscard]] auto queue() const noexcept { return node_.queue_.get_executor(); }
+  [[nodiscard]] std::size_t waiting_writes() const noexcept { return node_.router_->waiting_writes(); }
 
   void accept(partitioned_call& call) {
     if (call.is == partitioned_call::purpose::cancel) {
@@ -166,10 +134,8 @@ class host_intake {
 
   Node& node_;
   const std::size_t capacity_;
-  basic_intake<partitioned_call> calls_;
+  paced_intake<partitioned_call, host_intake> calls_;
   std::deque<held> held_;
-  std::optional<asio::steady_timer> timer_;
-  bool drain_posted_ = false;
 };
 
 }  // namespace confman::detail

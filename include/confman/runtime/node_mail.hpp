@@ -2,18 +2,15 @@
 #pragma once
 
 #include <asio/error.hpp>
-#include <asio/steady_timer.hpp>
-#include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <optional>
 #include <system_error>
 #include <utility>
 #include <variant>
 #include <vector>
 
 #include "confman/group/group.hpp"
-#include "confman/runtime/intake.hpp"
+#include "confman/runtime/paced_intake.hpp"
 
 namespace confman {
 
@@ -22,24 +19,22 @@ namespace confman {
 template <class Node>
 class node_mail final : private mail_receiver {
  public:
-  node_mail(Node& node, std::size_t capacity) noexcept : node_(node), letters_(capacity) {}
+  node_mail(Node& node, std::size_t capacity) noexcept : node_(node), letters_(*this, capacity) {}
 
   // errc::busy: the letter was not taken.
   [[nodiscard]] std::error_code send(mail& letter) {
     letter.measure_by(&node_.requests_);
-    const std::error_code refused = wake(letters_.push(letter));
-    if (!refused) return {};
+    if (letters_.send(letter)) return {};
     letter.measure_by(nullptr);
     node_.monitor_.mailbox_was_full();
-    return refused;
+    return errc::busy;
   }
-  void send_always(mail& letter) { (void)wake(letters_.push_always(letter)); }
+  void send_always(mail& letter) { letters_.send_always(letter); }
   [[nodiscard]] std::size_t size() const noexcept { return letters_.size(); }
 
   // Takes the letters and lets the group work on them, unless they should wait for more.
   void drain() {
-    if (node_.state_ == Node::state::opening) return;
-    if (const auto until = running() ? letters_.hold(clock::now()) : std::nullopt) return drain_at(*until);
+    if (node_.state_ == Node::state::opening || letters_.waits()) return;
     take();
     node_.pump();
   }
@@ -47,71 +42,36 @@ class node_mail final : private mail_receiver {
   std::size_t take() {
     node_.count_time();
     send_notices();
-    const clock::time_point now = clock::now();
-    std::size_t writes = 0;
-    const std::size_t all = letters_.take([&](mail& letter) {
-      if (letter.may_wait()) ++writes;
-      letter.deliver(*this);
-    });
-    if (writes != 0 && running()) letters_.pace().took(now, node_.group_->waiting_writes(), writes != all);
-    return all;
+    return letters_.take([this](mail& letter) { letter.deliver(*this); });
   }
   // The node is destroyed.
   void discard() noexcept {
-    letters_.take([](mail& letter) { letter.discard(); });
+    letters_.discard([](mail& letter) { letter.discard(); });
   }
 
   // The node calls this before and after its group works.
-  void follow_answers() {
-    detail::batch_pace& pace = letters_.pace();
-    notices_wait_ = false;
-    if (!pace.in_round() || !running()) return;
-    const clock::time_point now = clock::now();
-    const std::size_t open = node_.group_->waiting_writes();
-    pace.observe(now, open, letters_.size());
-    if (pace.wanted(now) == 0) return;
-    notices_wait_ = pace.in_round() && open <= few_writes;
-    if (!pace.in_round()) drain_soon();  // the round has ended, so the deadline has changed
-  }
+  void follow_answers() { notices_wait_ = letters_.follow_answers() && waiting_writes() <= few_writes; }
 
   // Sends a message of the group. While the next writes are expected at once, a commit notice waits for their
   // append, which saves the follower a packet and a wake-up. Any other message takes it along.
   void send_to_peer(message&& m) {
     if (notices_wait_ && std::holds_alternative<commit_notice>(m.body)) {
       notices_.push_back(std::move(m));
-      return drain_soon();
+      return letters_.drain_soon();
     }
     send_notices();
     node_.transport_->send(std::move(m));
   }
 
  private:
-  using clock = std::chrono::steady_clock;
+  friend detail::paced_intake<mail, node_mail>;
   // Notices wait only after rounds of at most so many writes: beside more, two packets cost little.
   static constexpr std::size_t few_writes = 16;
 
   [[nodiscard]] bool running() const noexcept { return node_.group_ && node_.state_ == Node::state::running; }
+  [[nodiscard]] auto queue() const noexcept { return node_.queue_.get_executor(); }
+  [[nodiscard]] std::size_t waiting_writes() const noexcept { return node_.group_->waiting_writes(); }
 
-  std::error_code wake(detail::intake::pushed outcome) {
-    if (outcome == detail::intake::pushed::full) return errc::busy;
-    if (outcome == detail::intake::pushed::wake_queue) node_.post([this] { drain(); });
-    return {};
-  }
-  void drain_soon() {
-    if (std::exchange(drain_posted_, true)) return;
-    node_.post([this] {
-      drain_posted_ = false;
-      drain();
-    });
-  }
-  void drain_at(clock::time_point when) {
-    if (!timer_) timer_.emplace(node_.queue_.get_executor());
-    if (timer_->expiry() == when) return;
-    timer_->expires_at(when);
-    timer_->async_wait([this](std::error_code error) {
-      if (!error && letters_.holds()) drain();
-    });
-  }
   void send_notices() {
     if (node_.takes_part())
       for (message& m : notices_) node_.transport_->send(std::move(m));
@@ -152,11 +112,9 @@ class node_mail final : private mail_receiver {
   }
 
   Node& node_;
-  detail::intake letters_;
-  std::optional<asio::steady_timer> timer_;
+  detail::paced_intake<mail, node_mail> letters_;
   std::vector<message> notices_;
   bool notices_wait_ = false;
-  bool drain_posted_ = false;
 };
 
 }  // namespace confman
