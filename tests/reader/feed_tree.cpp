@@ -11,6 +11,15 @@ source_options for_so_many(std::size_t fan_out, std::size_t max_readers = 1024) 
   return options;
 }
 
+// They know each other, each has this fan-out, and "/a" is "1".
+std::vector<process*> three_members(world& w, std::size_t fan_out) {
+  std::vector<process*> all;
+  for (const char* name : {"m1", "m2", "m3"}) all.push_back(&w.add_member(name, for_so_many(fan_out)));
+  w.introduce(all);
+  w.put("/a", "1");
+  return all;
+}
+
 std::vector<process*> add_readers(world& w, int count, const core_options& options) {
   std::vector<process*> all;
   for (int i = 0; i < count; ++i) all.push_back(&w.add_reader("r" + std::to_string(i), options));
@@ -97,10 +106,7 @@ TEST_CASE("sources that were overloaded recover, although all their readers look
 
 TEST_CASE("a reader that starts asks the leader only by chance, and once") {
   world w;
-  const std::vector<process*> m{&w.add_member("m1", for_so_many(1)), &w.add_member("m2", for_so_many(1)),
-                                &w.add_member("m3", for_so_many(1))};
-  w.introduce(m);
-  w.put("/a", "1");
+  const std::vector<process*> m = three_members(w, 1);
   w.add_relay("x", from({"m2"}));
   w.add_relay("y", from({"m3"}));
   w.run(1s);
@@ -246,10 +252,7 @@ TEST_CASE("a relay drops a source in whose path it finds itself") {
 
 TEST_CASE("without relays the followers feed all readers, and the leader only when it must") {
   world w;
-  const std::vector<process*> m{&w.add_member("m1", for_so_many(2)), &w.add_member("m2", for_so_many(2)),
-                                &w.add_member("m3", for_so_many(2))};
-  w.introduce(m);
-  w.put("/a", "1");
+  const std::vector<process*> m = three_members(w, 2);
   const std::vector<process*> readers = add_readers(w, 20, from({"m1"}));
   CHECK(w.within(1s, [&] { return all_have(readers, "1"); }));
   w.run(1s);
@@ -292,10 +295,7 @@ TEST_CASE("a deep relay climbs when there is a place above") {
 
 TEST_CASE("a change reaches the readers of relays that die at that moment within a second") {
   world w;
-  const std::vector<process*> m{&w.add_member("m1", for_so_many(2)), &w.add_member("m2", for_so_many(2)),
-                                &w.add_member("m3", for_so_many(2))};
-  w.introduce(m);
-  w.put("/a", "1");
+  const std::vector<process*> m = three_members(w, 2);
   core_options options = from({"m1", "m2", "m3"});
   options.relay = for_so_many(8);
   std::vector<process*> relays;
