@@ -230,24 +230,64 @@ struct tried_write {
   bool late = false;  // a copy is on its way
 };
 
-TEST_CASE("client: a cluster is a new one only if each member that it knew has another directory") {
+TEST_CASE("client: a cluster is the same one as long as it has a directory that the client knows") {
   using is = member_roster::identity;
-  const auto with = [](const std::map<std::uint64_t, std::uint64_t>& directories) {
-    configuration all;
-    for (const auto& [id, directory] : directories)
-      all.incoming.push_back({node_id(id), incarnation_id(directory)});
-    return all;
-  };
   member_roster roster(three(), 1);
-  CHECK(roster.identify(with({{1, 0}, {2, 0}}), false) == is::unknown);
-  CHECK(roster.identify(with({{1, 11}, {2, 21}}), false) == is::same);
-  CHECK(roster.identify(with({{1, 11}, {2, 22}}), true) == is::same);   // one was wiped, and has joined again
-  CHECK(roster.identify(with({{1, 11}, {2, 21}}), false) == is::same);  // a member that is behind
-  CHECK(roster.identify(with({{2, 23}, {3, 31}}), true) == is::same);   // and then the client's own has left
-  CHECK(roster.identify(with({{2, 0}, {3, 0}}), true) == is::same);     // none is bound yet
-  CHECK(roster.identify(with({{2, 24}, {3, 32}}), false) == is::unknown);
-  CHECK(roster.identify(with({{2, 24}, {3, 32}}), true) == is::replaced);
-  CHECK(roster.identify(with({{2, 24}, {3, 32}}), true) == is::same);
+  known_member& first = at(roster, "a:1");
+  known_member& second = at(roster, "b:1");
+  CHECK(roster.identify(first, {}, false) == is::unknown);
+  CHECK(roster.identify(first, {91, 92}, false) == is::same);
+  CHECK(roster.identify(second, {11, 21}, true) == is::replaced);  // the first was a leftover
+  CHECK(roster.identify(first, {11, 22}, true) == is::same);       // one was wiped, and has joined again
+  CHECK(roster.identify(first, {21}, false) == is::same);          // a member that is behind
+  roster.note_directories({11, 23, 31});
+  CHECK(roster.identify(first, {23, 31}, true) == is::same);  // and then the client's own has left
+  CHECK(roster.identify(first, {24}, false) == is::unknown);
+  CHECK(roster.identify(first, {24}, true) == is::replaced);  // with fewer members
+  CHECK(roster.identify(first, {24, 32}, true) == is::same);
+
+  known_member& third = at(roster, "c:1");
+  CHECK(roster.identify(third, {41}, true) == is::twin);  // the cluster has never been there
+  roster.heard(first, true, dawn);
+  CHECK(roster.identify(second, {41}, true) == is::twin);  // it has, but it still works
+  roster.disconnected(first);
+  CHECK(roster.identify(second, {41}, true) == is::replaced);
+}
+
+TEST_CASE("client: before its first change it compares the addresses that the cluster doesn't name") {
+  client_options o = three();
+  o.cluster = "one";
+  member_roster roster(o, 1);
+  const client_time now = dawn;
+  known_member& first = at(roster, "a:1");
+  (void)roster.identify(first, {11, 21}, true);
+  roster.welcomed(first, node_id(1));
+  roster.learn(members_at({"a:1", "b:1"}), first, now);
+  known_member* const third = roster.compare_addresses(now).to_dial;
+  REQUIRE(third);
+  CHECK(third->address == "c:1");
+  roster.dialing(*third, now);
+  CHECK(roster.compare_addresses(now).wait_until == now + o.silence_timeout / 2);
+  const auto lose = [&](errc why) {
+    roster.failed(*third, failure(why), now);
+    roster.disconnected(*third);
+  };
+  SUBCASE("it is silent") {}
+  SUBCASE("it is down") {
+    lose(errc::unreachable);
+  }
+  SUBCASE("it has another name") {
+    lose(errc::wrong_cluster);
+  }
+  SUBCASE("it has the same name, until it is stopped") {
+    (void)roster.identify(*third, {41}, true);
+    lose(errc::wrong_cluster);
+    CHECK(roster.compare_addresses(now).two_clusters.code == errc::wrong_cluster);
+    CHECK(roster.compare_addresses(now + 1min).to_dial == third);
+    lose(errc::unreachable);
+  }
+  const member_roster::comparison last = roster.compare_addresses(now + o.silence_timeout / 2);
+  CHECK((!last.to_dial && !last.wait_until && !last.two_clusters));
 }
 
 TEST_CASE("client: a write has at most one effect, and every error but outcome_unknown means none") {

@@ -111,6 +111,7 @@ class client_engine final : public client_door,
   [[nodiscard]] CONFMAN_DECL known_member* any_member(client_call& call, outlook& look);
   [[nodiscard]] CONFMAN_DECL known_member* other_member(client_call& call, outlook& look);
   [[nodiscard]] CONFMAN_DECL known_member* named_member(client_call& call, outlook& look);
+  [[nodiscard]] CONFMAN_DECL bool one_cluster(client_call& call, outlook& look);
   CONFMAN_DECL void send(client_call& call, member_link& link, outlook& look);
   CONFMAN_DECL void answered(client_call& call, protocol::answer&& answer, client_time now);
   CONFMAN_DECL void deliver(client_call& call, protocol::answer&& answer, client_time now);
@@ -132,6 +133,7 @@ class client_engine final : public client_door,
   CONFMAN_DECL void on_lost(member_link& which, failure why) override;
   CONFMAN_DECL void welcomed(member_link& from, const protocol::welcome& welcome, client_time now);
   [[nodiscard]] CONFMAN_DECL bool heard(member_link& from, bool fit, client_time now);
+  CONFMAN_DECL void learn(const member_link& from, const configuration& members, client_time now);
   CONFMAN_DECL void begin_afresh(const member_link& at, client_time now);
   CONFMAN_DECL void hang_up(member_link& link, const failure& why, client_time now);
   CONFMAN_DECL void dial(known_member& whom, client_time now);

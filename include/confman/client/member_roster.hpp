@@ -31,6 +31,8 @@ struct known_member {
   std::uint64_t rank;  // drawn, so that clients spread over the members
   node_id id{};        // 0: not known yet
   bool met = false;    // a member has welcomed the client here
+  bool ours = false;   // the client's cluster has answered here, or has named this address
+  bool twin = false;   // another cluster of that name has answered here last
   link state = link::none;
   client_time dialed_at{};
   client_time heard_at{};  // of whether it has a leader
@@ -69,14 +71,19 @@ class member_roster {
   CONFMAN_DECL void hear_of(const std::string& address);
   // The members as `teller` has them.
   CONFMAN_DECL void learn(const configuration& members, const known_member& teller, client_time now);
-  // Whether a welcome with these members is of the cluster that the client has met before. A cluster that
-  // was wiped and founded again has the same name and ids, but another data directory for each of them.
+  // Whether a welcome is of the cluster that the client has met before. Two clusters may have the same name
+  // and ids, but they never share a data directory.
   enum class identity : std::uint8_t {
-    same,      // or the first one, or nothing says otherwise
-    replaced,  // from now on this one counts
+    same,      // or the first one
+    replaced,  // it has taken the place of the one before, and counts from now on
+    twin,      // it runs beside the client's
     unknown,   // the member has to catch up first
   };
-  [[nodiscard]] CONFMAN_DECL identity identify(const configuration& members, bool fit);
+  [[nodiscard]] CONFMAN_DECL identity identify(known_member& at,
+                                               const std::vector<std::uint64_t>& directories, bool fit);
+  // The client's cluster has these data directories, or has had them.
+  CONFMAN_DECL void note_directories(const std::vector<std::uint64_t>& directories);
+  [[nodiscard]] bool knows_cluster() const noexcept { return !directories_.empty(); }
   // Forgets addresses that nobody needs any more.
   CONFMAN_DECL void tidy(client_time now);
 
@@ -97,6 +104,16 @@ class member_roster {
   [[nodiscard]] bool cut_off(const known_member& m, client_time now) const noexcept {
     return m.leaderless_since && now - *m.leaderless_since >= silence_ / 2;
   }
+
+  // --- before the client's first change: do all addresses in the options lead to one cluster? ---
+  // Each field is only set if those before it are not. None is: the change may go.
+  struct comparison {
+    known_member* to_dial = nullptr;
+    std::optional<client_time> wait_until{};
+    failure two_clusters{};
+  };
+  // Only addresses that the cluster doesn't name have to be asked.
+  [[nodiscard]] CONFMAN_DECL comparison compare_addresses(client_time now);
 
   // --- for calls that one member has to serve ---
   // Either is set, or neither: then the members have to be learned anew first.
@@ -122,6 +139,7 @@ class member_roster {
   [[nodiscard]] CONFMAN_DECL const known_member* refuser() const;
 
   const bool learns_;
+  const bool named_;  // the options say which cluster is meant
   const unsigned threshold_;
   const std::chrono::milliseconds silence_;
   const std::chrono::milliseconds request_timeout_;
@@ -131,7 +149,9 @@ class member_roster {
   known_member* current_ = nullptr;
   bool met_any_ = false;
   configuration members_;
-  std::vector<member> directories_;  // of the members, as the last welcome that could tell had them
+  std::vector<std::uint64_t> directories_;  // of the cluster's members, earlier ones first
+  bool seen_at_work_ = false;               // a member of that cluster was fit
+  bool compared_ = false;
   client_time learned_at_{};
 };
 

@@ -80,11 +80,21 @@ struct welcome {
   std::uint64_t idle_timeout_ms = 0;     // a client that sends nothing for so long is closed: ping before
 };
 
+// The incarnations of those members that are bound to a data directory.
+[[nodiscard]] inline std::vector<std::uint64_t> directories_of(const configuration& members) {
+  std::vector<std::uint64_t> bound;
+  for (const node_id id : members.ids())
+    if (const incarnation_id its = members.find_member(id)->incarnation) bound.push_back(its.value());
+  return bound;
+}
+
 // Comes at once, also while other requests wait.
 struct pong {
   node_id leader{};  // 0: none known
   std::uint64_t revision = 0;
   bool ready = false;
+  // The incarnations of the members, as a welcome has them: so a client keeps up while members are replaced.
+  std::vector<std::uint64_t> directories{};
 };
 
 struct value_answer {

@@ -86,7 +86,7 @@ void fields(auto& a, welcome& x) {
     x.max_requests, x.max_request_bytes, x.election_timeout_ms, x.request_timeout_ms, x.idle_timeout_ms);
 }
 void fields(auto& a, pong& x) {
-  a(x.leader, x.revision, x.ready);
+  a(x.leader, x.revision, x.ready, x.directories);
 }
 void fields(auto& a, value_answer& x) {
   a(x.entry, x.at);

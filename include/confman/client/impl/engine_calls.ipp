@@ -167,8 +167,20 @@ CONFMAN_DECL known_member* client_engine::named_member(client_call& call, outloo
   return nullptr;
 }
 
+// With two clusters among the addresses, chance would decide which one is changed. False: the call has to
+// wait, or has failed.
+CONFMAN_DECL bool client_engine::one_cluster(client_call& call, outlook& look) {
+  member_roster::comparison found = roster_.compare_addresses(look.now);
+  for (; found.to_dial; found = roster_.compare_addresses(look.now)) dial(*found.to_dial, look.now);
+  if (found.wait_until) look.wake_by(*found.wait_until);
+  if (found.two_clusters) fail(call, found.two_clusters);
+  return !found.wait_until && !found.two_clusters;
+}
+
 CONFMAN_DECL void client_engine::send(client_call& call, member_link& link, outlook& look) {
   const bool writes = call.record.kind == call_kind::write;
+  const bool changes = writes || call.record.kind == call_kind::change || call.record.kind == call_kind::lock;
+  if (changes && !one_cluster(call, look)) return;
   if (writes && std::holds_alternative<protocol::write>(call.request))
     if (failure wrong = validate_value(std::get<protocol::write>(call.request).key, call.bytes,
                                        static_cast<std::size_t>(link.welcome().max_value_bytes)))
@@ -196,6 +208,9 @@ CONFMAN_DECL void client_engine::send(client_call& call, member_link& link, outl
         }
       },
       call.request);
+  // The status may lead the client to new members. The pong has their directories, by which it will know
+  // them.
+  if (std::holds_alternative<protocol::status>(call.request) && !link.silent_since()) link.ping(look.now);
   call.id = link.ask(call.request, {call.number, call.bytes, look.now, lasts(call), call.paged});
   call.link = &link;
   call.listed.clear();

@@ -39,15 +39,29 @@ CONFMAN_DECL void client_engine::welcomed(member_link& from, const protocol::wel
                                                    "client_options.cluster"});
   known_member& who = from.member;
   const bool fit = welcome.leader && welcome.ready;
+  using identity = member_roster::identity;
+  const bool named = who.from == known_member::origin::named;
+  const identity is =
+      named ? identity::same : roster_.identify(who, protocol::directories_of(welcome.members), fit);
+  if (is == identity::twin)
+    return on_lost(from,
+                   {errc::wrong_cluster,
+                    "it is of another cluster than the one that answered first: correct the address, and "
+                    "give each cluster a name of its own"});
+  from.unidentified = is == identity::unknown;
+  from.of_cluster = !named && !from.unidentified;
   roster_.welcomed(who, welcome.member);
   roster_.heard(who, fit, now);
-  roster_.learn(welcome.members, who, now);
+  learn(from, welcome.members, now);
   from.used_at = now;
-  if (who.from == known_member::origin::named) return;
-  if (cluster_.empty()) cluster_ = welcome.cluster;
-  const member_roster::identity is = roster_.identify(welcome.members, fit);
-  from.unidentified = is == member_roster::identity::unknown;
-  if (is == member_roster::identity::replaced) begin_afresh(from, now);
+  if (!named && cluster_.empty()) cluster_ = welcome.cluster;
+  if (is == identity::replaced) begin_afresh(from, now);
+}
+
+// A member that may be of another cluster must not lead the client to the rest of that one.
+CONFMAN_DECL void client_engine::learn(const member_link& from, const configuration& members,
+                                       client_time now) {
+  if (!from.unidentified || !roster_.knows_cluster()) roster_.learn(members, from.member, now);
 }
 
 // False: the link is closed, since a new welcome now tells which cluster this is.
@@ -65,8 +79,8 @@ CONFMAN_DECL bool client_engine::heard(member_link& from, bool fit, client_time 
 CONFMAN_DECL void client_engine::begin_afresh(const member_link& at, client_time now) {
   const failure why(errc::history_lost,
                     at.member.name() +
-                        " is of a cluster that was founded anew: all members have other data directories "
-                        "than before. The client goes on there; revisions from before mean nothing any more");
+                        " is of a cluster that was founded anew: none of its members has a data directory "
+                        "from before. The client goes on there; revisions from before mean nothing any more");
   log(severity::warning, why);
   for (const auto& [whom, link] : std::map(links_))
     if (link.get() != &at) hang_up(*link, {errc::unreachable, why.what}, now);
@@ -90,12 +104,14 @@ CONFMAN_DECL void client_engine::on_answer(member_link& from, protocol::answer&&
   ask_for_turn();
   if (const auto* const welcome = std::get_if<protocol::welcome>(&answer.body))
     return welcomed(from, *welcome, now);
-  if (const auto* const pong = std::get_if<protocol::pong>(&answer.body))
+  if (const auto* const pong = std::get_if<protocol::pong>(&answer.body)) {
     if (!heard(from, pong->leader && pong->ready, now)) return;
+    if (from.of_cluster) roster_.note_directories(pong->directories);
+  }
   if (const auto* const status = std::get_if<protocol::status_answer>(&answer.body);
       status && !answer.error) {
     if (!heard(from, status->node.leader && status->ready, now)) return;
-    roster_.learn(status->node.members, from.member, now);
+    learn(from, status->node.members, now);
   }
   const member_link::asked* const note = from.find(answer.id);
   if (!note) return;

@@ -23,6 +23,7 @@ namespace confman::detail {
 
 CONFMAN_DECL member_roster::member_roster(const client_options& o, std::uint64_t seed)
     : learns_(o.learn_members),
+      named_(!o.cluster.empty()),
       threshold_(o.breaker_failures),
       silence_(o.silence_timeout),
       request_timeout_(o.request_timeout),
@@ -59,6 +60,7 @@ CONFMAN_DECL void member_roster::welcomed(known_member& m, node_id id) {
 CONFMAN_DECL void member_roster::heard(known_member& m, bool fit, client_time now) {
   m.state = known_member::link::connected;
   m.heard_at = now;
+  seen_at_work_ = seen_at_work_ || (fit && m.ours);
   if (fit)
     m.leaderless_since.reset();
   else if (!m.leaderless_since)
@@ -107,6 +109,7 @@ CONFMAN_DECL void member_roster::learn(const configuration& members, const known
       if (!serves_all(*known)) known->from = known_member::origin::learned;
     }
     if (known && known->state != known_member::link::connected) known->id = id;
+    if (known && knows_cluster() && !teller.leaderless_since) known->ours = true;
   }
   if (teller.leaderless_since) return;  // its log may be old
   for (known_member& m : all_) {
@@ -116,20 +119,56 @@ CONFMAN_DECL void member_roster::learn(const configuration& members, const known
   }
 }
 
-CONFMAN_DECL member_roster::identity member_roster::identify(const configuration& members, bool fit) {
-  std::size_t kept = 0, replaced = 0;
-  for (const member& known : directories_)
-    if (const member* const is = members.find_member(known.id); is && is->incarnation)
-      ++(is->incarnation == known.incarnation ? kept : replaced);
-  std::vector<member> bound;
-  for (const node_id id : members.ids())
-    if (const member* const is = members.find_member(id); is->incarnation) bound.push_back(*is);
-  if (!fit && !directories_.empty()) return kept != 0 ? identity::same : identity::unknown;
-  if (bound.empty()) return fit ? identity::same : identity::unknown;
-  // Fewer than all may have been replaced one by one, while the client stayed with another.
-  const bool all = replaced != 0 && replaced == directories_.size();
-  directories_ = std::move(bound);
-  return all ? identity::replaced : identity::same;
+CONFMAN_DECL member_roster::identity member_roster::identify(known_member& at,
+                                                             const std::vector<std::uint64_t>& directories,
+                                                             bool fit) {
+  const bool shares = std::find_first_of(directories.begin(), directories.end(), directories_.begin(),
+                                         directories_.end()) != directories.end();
+  // A member that is catching up may still have a list from before the client's time.
+  if (!shares && !fit && (knows_cluster() || directories.empty())) return identity::unknown;
+  const bool other = !shares && knows_cluster();
+  const bool still_works = std::any_of(all_.begin(), all_.end(), [&at](const known_member& m) {
+    return &m != &at && m.ours && m.state == known_member::link::connected && !m.leaderless_since;
+  });
+  at.twin = other && seen_at_work_ && (!at.ours || still_works);
+  if (at.twin) return identity::twin;
+  if (other) directories_.clear();
+  note_directories(directories);
+  seen_at_work_ = seen_at_work_ || fit;
+  at.ours = true;
+  return other ? identity::replaced : identity::same;
+}
+
+CONFMAN_DECL void member_roster::note_directories(const std::vector<std::uint64_t>& directories) {
+  constexpr std::size_t most = 256;  // any one of the present members is enough
+  for (const std::uint64_t directory : directories) {
+    std::erase(directories_, directory);
+    if (directories_.size() == most) directories_.erase(directories_.begin());
+    directories_.push_back(directory);
+  }
+}
+
+CONFMAN_DECL member_roster::comparison member_roster::compare_addresses(client_time now) {
+  comparison found;
+  if (compared_) return found;
+  const known_member* stranger = nullptr;
+  for (known_member& m : all_) {
+    if (m.from != known_member::origin::given || m.ours) continue;
+    const bool differs = m.why.code == errc::wrong_cluster && (m.twin || !named_);
+    if (m.state == known_member::link::none && (differs || !m.why) && !m.breaker.pauses(now)) return {&m};
+    const client_time until = m.dialed_at + std::min(silence_ / 2, request_timeout_ / 4);
+    if (m.state == known_member::link::dialing && now < until) found.wait_until = until;
+    if (differs) stranger = &m;
+  }
+  if (found.wait_until) return found;
+  compared_ = !stranger;
+  if (stranger)
+    found.two_clusters = {
+        errc::wrong_cluster,
+        "the addresses lead to more than one cluster, so nothing was changed: take out those "
+        "that are not meant. " +
+            stranger->last_failure().what};
+  return found;
 }
 
 CONFMAN_DECL void member_roster::tidy(client_time now) {

@@ -125,7 +125,10 @@ inline void carry_out(const order& o, protocol::hello&&) {
 
 inline void carry_out(const order& o, protocol::ping&&) {
   served_source& map = o.client.home.source;
-  o.answer(protocol::pong{map.status().leader, map.state().revision(), map.ready()});
+  node_status now = map.status();
+  digest_incarnations(now.members);
+  o.answer(
+      protocol::pong{now.leader, map.state().revision(), map.ready(), protocol::directories_of(now.members)});
 }
 
 inline void carry_out(const order& o, protocol::more&& r) {
