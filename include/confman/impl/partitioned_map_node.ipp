@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "confman/impl/partitioned_map_node.hpp"
+#include "confman/runtime/cluster_claim.hpp"
 
 namespace confman::detail {
 
@@ -178,9 +179,12 @@ CONFMAN_DECL result<std::unique_ptr<host_node::disk>> host_node::open_disk() {
   how.log = options_.node.log;
   how.snapshots = options_.node.snapshots;
   how.make_map = [history = options_.host.history](group_id) { return std::make_shared<map_state>(history); };
-  auto made =
-      disk::open(storage_on_disk::make_file_system(), options_.node.directory, how, cancelled_, found_);
-  if (made) opened_disk_ = made->get();
+  const auto files = storage_on_disk::make_file_system();
+  if (failure wrong = check_host_claim(*files, options_.node)) return wrong;
+  auto made = disk::open(files, options_.node.directory, how, cancelled_, found_);
+  if (!made) return made;
+  opened_disk_ = made->get();
+  remember_cluster<storage_on_disk>(options_.node);
   return made;
 }
 

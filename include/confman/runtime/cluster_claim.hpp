@@ -156,6 +156,24 @@ std::optional<std::string> read_small_file(FileSystem& fs, const std::string& pa
           "cluster, whatever options.members says, or choose another directory"};
 }
 
+// For a host of a partitioned_map, whose cluster's id is always made of its name: the log would refuse the
+// directory of another cluster by numbers. `options`: node_options. Errors: wrong_cluster.
+template <file_system FileSystem, class Options>
+[[nodiscard]] failure check_host_claim(FileSystem& fs, const Options& options) {
+  const auto identity = read_small_file(fs, options.directory + '/' + log_format::identity_name);
+  log_format::identity found;
+  std::uint32_t version = 0;
+  if (!identity || log_format::decode(*identity, found, version) != log_format::decoded::good) return {};
+  if (found.group != all_groups || found.cluster == options.log.cluster) return {};
+  const auto text = read_small_file(fs, options.directory + '/' + cluster_record::file_name);
+  const auto record = text ? cluster_record::parse(*text) : std::nullopt;
+  return {errc::wrong_cluster,
+          options.directory + " belongs to " +
+              (record && record->id == found.cluster ? "cluster '" + record->name + "'" : "another cluster") +
+              ", this host is set up for cluster '" + options.cluster.name +
+              "'. Nothing was changed. Correct options.cluster, or choose another directory"};
+}
+
 }  // namespace detail
 
 // Before the data directory is opened, on the thread that opens it: finds the id of the cluster and sets it
