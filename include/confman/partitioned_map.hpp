@@ -145,7 +145,8 @@ class partitioned_map {
   [[nodiscard]] failure last_failure() const { return node_->last_failure(); }
   // This host's hybrid clock: now() is later than the time of every change that it has seen or answered.
   // Give it the time of a write on another host, by observe(), and writes here are later than that one. It
-  // doesn't outlive the map.
+  // goes by the clocks of most hosts, and doesn't know the time of day before the map is ready(). It doesn't
+  // outlive the map.
   [[nodiscard]] hybrid_clock& clock() const noexcept { return node_->clock(); }
 
   // --- where a key is ---

@@ -250,8 +250,8 @@ void host_clients::finish(operation& op, const route_answer* answer) {
   c.error = answer ? answer->error : failure(errc::outcome_unknown, "its host has ended");
   if (answer) take_answer(c, *answer);
   if (c.kind == route_kind::barrier && !c.error) read_behind_barrier(c, op.where.own_host());
-  // A clock that has jumped keeps its old correction for a while, and steady clocks drift.
-  if (c.time > first_time_of_day + static_cast<std::int64_t>(2 * stage_.now() + 5 * stage_.p.skew))
+  // No clock is further ahead than twice the skew, and steady clocks drift.
+  if (c.time > first_time_of_day + static_cast<std::int64_t>(2 * stage_.now() + 2 * stage_.p.skew))
     stage_.fail(promise::time_order, "far ahead of all clocks: " + describe(c));
   if (stage_.traced()) stage_.say("ends {}", describe(c));
   stage_.judged([&] { stage_.referee.on_answer(c); });

@@ -13,8 +13,9 @@ static std::string address_of(node_id host) {
 }
 
 machine::process::process(machine& on, tick_clock::time_point now)
-    : ticks(std::chrono::microseconds(plan::tick), now),
-      clock(std::chrono::milliseconds(500), [&on] { return std::chrono::microseconds(on.wall_time()); }) {}
+    : ticks(std::chrono::microseconds(plan::tick), now), clock(std::chrono::milliseconds(500), [&on] {
+        return std::chrono::duration_cast<std::chrono::microseconds>(on.boot_time());
+      }) {}
 
 machine::machine(stage& on, host_network& net, node_id id, std::vector<node_id> contacts)
     : stage_(on),

@@ -52,6 +52,7 @@ class test_host final : public host_owner {
   void destroy(loaded_map&&) override {}
   [[nodiscard]] detail::boot_time boot_time() const override;
   [[nodiscard]] std::int64_t wall_time() const override;
+  void on_time(std::chrono::microseconds correction) override { cluster_time = correction; }
   void on_installed(replica_id, const snapshot_meta&) override { ++installed; }
   void on_refused(node_id by) override { refused_by = by; }
   void on_event(const failure& what) override { events.push_back(what); }
@@ -75,6 +76,7 @@ class test_host final : public host_owner {
   tick_count ticked_at = 0;  // by the cluster's clock
 
   std::map<partition_id, std::shared_ptr<map_state>> serving;
+  std::chrono::microseconds cluster_time{0};  // less boot_time()
   std::vector<failure> events;
   failure failed;
   node_id refused_by;
@@ -144,6 +146,7 @@ class host_cluster {
     h.snapshot_jobs.clear();
     h.disk.reset();
     h.serving.clear();
+    h.cluster_time = {};
   }
   void wipe(std::uint64_t id) {
     crash(id);

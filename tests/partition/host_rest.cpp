@@ -310,11 +310,14 @@ TEST_CASE("host: a beat has these bytes, and no others are taken for one") {
                                {2, 3},
                                {4, 5},
                                {{{group_id(6), term_t(7), log_index(8)}}},
-                               {{group_id(9), term_t(10), true, {}, 11, 12}}};
+                               {{group_id(9), term_t(10), true, {}, 11, 12}},
+                               13,
+                               14};
   const auto u64 = [](char low) { return std::string(1, low) + std::string(7, '\0'); };
   const std::string one("\1\0\0\0", 4);
   const std::string bytes = "\1" + u64(1) + "\1" + u64(2) + u64(3) + u64(4) + u64(5) + "\1" + one + u64(6) +
-                            u64(7) + u64(8) + one + u64(9) + u64(10) + "\1" + u64(0) + u64(11) + u64(12);
+                            u64(7) + u64(8) + one + u64(9) + u64(10) + "\1" + u64(0) + u64(11) + u64(12) +
+                            u64(13) + u64(14);
   CHECK(detail::encode_beat(beat).view() == bytes);
   CHECK(detail::encode_beat(*detail::decode_beat(bytes)).view() == bytes);
   CHECK(!detail::decode_beat(bytes + "x"));

@@ -1,4 +1,6 @@
 // Routers over real hosts: real elections, moves and resting groups.
+#include <cstdlib>
+
 #include "partition/host_callers.hpp"
 #include "partition/route_world.hpp"
 
@@ -9,7 +11,10 @@ class routing_driver final : public testing::host_driver {
  public:
   explicit routing_driver(testing::test_host& h)
       : host_driver(*h.process),
-        clock(std::chrono::seconds(1), [&h] { return std::chrono::microseconds(h.wall_time()); }),
+        clock(std::chrono::seconds(1),
+              [&h] {
+                return std::chrono::duration_cast<std::chrono::microseconds>(h.boot_time()) + h.cluster_time;
+              }),
         routes({.seed = h.cluster.random.next()}, *h.process, clock) {}
 
   void tick(tick_count passed) override { routes.tick(passed); }
@@ -25,7 +30,13 @@ class routing_driver final : public testing::host_driver {
 struct routed_cluster {
   static constexpr std::uint32_t partitions = 4;
 
-  routed_cluster() { hosts.calm_down(); }
+  explicit routed_cluster(std::uint32_t replicas = 3)
+      : hosts({.hosts = 4,
+               .partitions = partitions,
+               .replicas = replicas,
+               .make_driver = [](testing::test_host& h) { return std::make_unique<routing_driver>(h); }}) {
+    hosts.calm_down();
+  }
 
   asked& begin(std::uint64_t on, route_kind kind, std::string key, std::string value) {
     asked& a = all.emplace_back();
@@ -46,10 +57,7 @@ struct routed_cluster {
   }
 
   std::deque<asked> all;
-  testing::called_cluster hosts{
-      {.hosts = 4, .partitions = partitions, .make_driver = [](testing::test_host& h) {
-         return std::make_unique<routing_driver>(h);
-       }}};
+  testing::called_cluster hosts;
 };
 
 }  // namespace
@@ -103,6 +111,47 @@ TEST_CASE("routed hosts: what a dead host has left is found, and then all groups
     CHECK(c.hosts[2].driver->quiet_ticks() == c.hosts[2]->quiet_ticks());
   }
   CHECK(outcomes.size() == 2);
+}
+
+TEST_CASE("routed hosts: times follow most clocks, and not the one that is far ahead") {
+  constexpr std::int64_t year = 365 * 86'400'000'000, second = 1'000'000;
+  for (const std::uint32_t replicas : {3u, 1u}) {
+    CAPTURE(replicas);
+    routed_cluster c(replicas);
+    // Every host writes to every partition, host 1 first and at once.
+    const auto check_times = [&] {
+      for (std::uint64_t on = 1; on <= 4; ++on)
+        for (partition_id p = 0; p < c.partitions; ++p) {
+          const asked& a = c.begin(on, route_kind::put, key_in(p, c.partitions), "v");
+          REQUIRE(c.hosts.run_until([&] { return a.succeeded(); }));
+          CHECK(std::abs(a.answer->time.micros() - c.hosts[2].wall_time()) < second);
+        }
+      c.hosts.calm_down();
+    };
+    c.hosts[1].clock_ahead = year;  // while all groups rest
+    check_times();
+    check_times();
+
+    c.hosts.crash(1);  // and it is wrong from the start
+    c.hosts.start(1);
+    check_times();
+
+    for (std::uint64_t id = 2; id <= 4; ++id) c.hosts[id].clock_ahead = 3600 * second;  // these are set right
+    c.hosts.step(100);
+    check_times();
+  }
+}
+
+TEST_CASE("routed hosts: one that reaches few others knows the time when it is ready") {
+  routed_cluster c;
+  c.hosts[5].clock_ahead = 3'600'000'000;
+  c.hosts.loses = [&](const message& m) {
+    return m.to == node_id(5) && std::holds_alternative<host_message>(m.body) &&
+           m.from != c.hosts.leader(directory_group);
+  };
+  c.hosts.start(5);
+  REQUIRE(c.hosts.run_until([&] { return c.hosts[5]->ready(); }));
+  CHECK(c.hosts[5].cluster_time == c.hosts[1].cluster_time);
 }
 
 }  // namespace route_test

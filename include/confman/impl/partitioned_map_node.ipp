@@ -12,6 +12,8 @@ CONFMAN_DECL host_node::host_node(asio::any_io_executor callbacks, host_node_opt
     : callbacks_(std::move(callbacks)),
       options_(std::move(options)),
       reports_(self(), callbacks_, options_.node.on_event, options_.node.on_log),
+      clock_(std::chrono::milliseconds(500),
+             [] { return std::chrono::duration_cast<std::chrono::microseconds>(boot_now()); }),
       watches_(make_watches()),
       calls_(*this, options_.node.mailbox_capacity) {}
 

@@ -114,7 +114,7 @@ class host {
     return static_cast<std::uint32_t>(shards().shards.size());
   }
   // Once since the start, this host has been in the shard map, and each replica that stays here and wasn't
-  // moving in has known a leader and applied what that one had committed.
+  // moving in has known a leader and applied what that one had committed; and the cluster's time is known.
   [[nodiscard]] CONFMAN_DECL bool ready() const noexcept;
   // Nothing was heard of this host for a little more than an election timeout, or its link is broken.
   [[nodiscard]] CONFMAN_DECL bool silent(node_id peer) const noexcept;

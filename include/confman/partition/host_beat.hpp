@@ -76,6 +76,8 @@ struct host_beat {
   // The list `mine`, by group, until the receiver has said that it has it.
   std::optional<std::vector<rest_mark>> marks;
   std::vector<group_pulse> pulses;
+  // Microseconds since 1970, or 0: by the sender's own clock, and by the cluster's as it knows that.
+  std::int64_t own_time = 0, cluster_time = 0;
 };
 
 [[nodiscard]] CONFMAN_DECL shared_bytes encode_beat(const host_beat& beat);

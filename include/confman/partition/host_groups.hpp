@@ -13,6 +13,7 @@
 #include "confman/partition/host_beat.hpp"
 #include "confman/partition/host_options.hpp"
 #include "confman/partition/host_owner.hpp"
+#include "confman/partition/host_time.hpp"
 
 namespace confman::detail {
 
@@ -57,7 +58,6 @@ class hosted_replica final : private group_owner {
   void destroy(loaded_map&& state) override;
   [[nodiscard]] detail::boot_time boot_time() const override;
   [[nodiscard]] std::int64_t wall_time() const override;
-  void on_time(std::chrono::microseconds correction) override;
   void on_stamp(std::int64_t stamp) override;
   void on_role(role now, term_t term, node_id leader) override;
   void on_applied(const entry& e, const apply_result& result) override;
@@ -83,6 +83,7 @@ struct host_peer {
   bool silent = false;
   bool broken = false;  // its link, since its latest beat
   bool stopping = false;
+  std::optional<host_time::distance> clock;  // by its latest beat
 
   // The groups that it leads and lets rest. A beat that names this list stands for a heartbeat of each.
   std::vector<rest_mark> theirs;
@@ -113,6 +114,8 @@ class host_groups {
   [[nodiscard]] tick_count now() const noexcept { return now_; }
   [[nodiscard]] bool running() const noexcept { return !stopped && !failed; }
   [[nodiscard]] bool write_in_flight() const noexcept { return writing_; }
+  // The cluster's time of day is known, or the owner has no clock.
+  [[nodiscard]] bool knows_time() const { return time_.agreed() || owner_.wall_time() == 0; }
   [[nodiscard]] std::size_t size() const noexcept { return size_; }
   [[nodiscard]] std::size_t awake() const noexcept { return awake_.size(); }
 
@@ -204,6 +207,10 @@ class host_groups {
   void hear(node_id id, host_peer& p, const message& m, host_beat& beat);
   void take_list(node_id id, host_peer& p, std::vector<rest_mark>&& marks);
   void watch_peers();
+  void compare_clocks(std::optional<host_time::distance> hearsay);
+  [[nodiscard]] host_time::distance since_boot() const {
+    return std::chrono::duration_cast<host_time::distance>(owner_.boot_time());
+  }
   void wake_led_with(node_id id);
   CONFMAN_DECL void wake(hosted_replica& r);
   void remind(hosted_replica& r);
@@ -230,6 +237,7 @@ class host_groups {
   bool in_turn_ = true;       // one has begun since the last round
   bool pulses_wait_ = false;  // for some peer
   bool lists_stale_ = false;
+  host_time time_;
   std::map<node_id, host_peer> peers_;
   std::map<std::error_code, tick_count> reported_at_;
 

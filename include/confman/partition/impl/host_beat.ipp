@@ -12,7 +12,7 @@ inline constexpr std::uint8_t beat_version = 1;
 template <class Archive, class Beat>
 void beat_fields(Archive& a, Beat& beat) {
   a(beat.sequence, beat.stopping, beat.mine.boot, beat.mine.number, beat.yours.boot, beat.yours.number,
-    beat.marks, beat.pulses);
+    beat.marks, beat.pulses, beat.own_time, beat.cluster_time);
 }
 
 CONFMAN_DECL shared_bytes encode_beat(const host_beat& beat) {
@@ -38,6 +38,13 @@ CONFMAN_DECL result<host_beat> decode_beat(std::string_view bytes) {
       if (std::exchange(before, group) >= group) a.fail("its groups don't rise");
     }
   }
+  // 36,000 years: no sum overflows.
+  const auto check_time = [&a](std::int64_t time) {
+    if (time > std::int64_t{1} << 60 || time < -(std::int64_t{1} << 60)) a.fail("no clock shows its time");
+  };
+  check_time(beat.own_time);
+  check_time(beat.cluster_time);
+  for (const group_pulse& pulse : beat.pulses) check_time(pulse.clock);
   if (!a.complete()) return a.error(errc::bad_frame, "a host's heartbeat");
   return beat;
 }

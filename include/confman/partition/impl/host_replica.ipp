@@ -83,12 +83,9 @@ CONFMAN_DECL boot_time hosted_replica::boot_time() const {
   return all.owner_.boot_time();
 }
 
+// A group may have a single voter, so it gets the cluster's time and not the machine's.
 CONFMAN_DECL std::int64_t hosted_replica::wall_time() const {
-  return all.owner_.wall_time();
-}
-
-CONFMAN_DECL void hosted_replica::on_time(std::chrono::microseconds correction) {
-  all.owner_.on_time(correction);
+  return all.time_.at(all.since_boot());
 }
 
 CONFMAN_DECL void hosted_replica::on_stamp(std::int64_t stamp) {

@@ -89,6 +89,9 @@ CONFMAN_DECL void host_groups::hear(node_id id, host_peer& p, const message& m, 
   p.reads = m.reads;
   p.heard_at = now_;
   p.silent = p.broken = false;
+  const host_time::distance boot = since_boot();
+  p.clock = host_time::distance_of(beat.own_time, boot);
+  if (!time_.agreed()) compare_clocks(host_time::distance_of(beat.cluster_time, boot));
   p.has_mine = beat.yours == rest_list_id{raft().boot, p.mine_number};
   if (beat.marks && beat.mine != p.theirs_id) {
     take_list(id, p, *std::move(beat.marks));
@@ -126,6 +129,27 @@ CONFMAN_DECL void host_groups::watch_peers() {
       for_each([&](const hosted_replica& r) { needed = needed || r.core().members().contains(id); });
     at = needed ? std::next(at) : peers_.erase(at);
   }
+}
+
+// The way that a beat takes makes a clock look late, never early.
+CONFMAN_DECL void host_groups::compare_clocks(std::optional<host_time::distance> hearsay) {
+  const std::vector<member>& voters = find(directory_group)->core().members().incoming;
+  std::vector<host_time::distance> heard;
+  for (const member& voter : voters) {
+    std::optional<host_time::distance> clock;
+    if (voter.id == raft().self) {
+      const std::int64_t own = owner_.wall_time();
+      clock = host_time::distance_of(own, since_boot());
+    } else if (const host_peer* const p = peer(voter.id); p && !p->silent) {
+      clock = p->clock;
+    }
+    if (clock) heard.push_back(*clock);
+  }
+  const bool knew = time_.agreed().has_value();
+  time_.agree(heard, voters.size(), hearsay);
+  if (!time_.agreed()) return;
+  owner_.on_time(*time_.agreed());
+  news = news || !knew;  // the host may be ready now
 }
 
 // --- waking ---
@@ -215,14 +239,20 @@ CONFMAN_DECL void host_groups::make_lists() {
 CONFMAN_DECL void host_groups::send_beats(bool in_turn) {
   if (in_turn && std::exchange(lists_stale_, false)) make_lists();
   const bool to_all = in_turn && since(beat_at_) >= idle_beat_;
-  if (to_all) beat_at_ = turn_at_;
+  if (to_all) {
+    beat_at_ = turn_at_;
+    compare_clocks(std::nullopt);
+  }
   pulses_wait_ = false;
+  const std::int64_t own_time = owner_.wall_time(), cluster_time = time_.at(since_boot());
   for (auto& [id, p] : peers_) {
     const bool known = p.listed || !p.mine.empty() || !p.theirs.empty();
     const bool with_list = in_turn && !p.has_mine && !p.silent;
     if (p.pulses.empty() && !(known && (to_all || with_list))) continue;
     host_beat beat{++sequence_, stopping, {raft().boot, p.mine_number}, p.theirs_id, {}, std::move(p.pulses)};
     if (with_list) beat.marks = p.mine;
+    beat.own_time = own_time;
+    beat.cluster_time = cluster_time;
     ++beats;
     send(id, 0, encode_beat(beat));
     p.pulses = std::move(beat.pulses);

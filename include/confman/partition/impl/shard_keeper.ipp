@@ -140,7 +140,7 @@ CONFMAN_DECL void shard_keeper::become_ready() {
     else if (!s.first_read.waits)
       call(r, s.first_read);
   });
-  ready_ = all;
+  ready_ = all && groups_.knows_time();
 }
 
 // --- changing the map ---
