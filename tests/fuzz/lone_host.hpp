@@ -1,0 +1,111 @@
+// The real host and router of a partitioned cluster that has one host, with files in memory. Its messages to
+// others are kept.
+#pragma once
+
+#include <atomic>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "confman/partition/host.hpp"
+#include "confman/partition/host_disk.hpp"
+#include "confman/partition/router.hpp"
+#include "confman/storage/memory_file_system.hpp"
+
+namespace fuzz {
+
+class lone_host final : public confman::host_owner {
+ public:
+  static constexpr std::uint32_t partitions = 2;
+
+  [[nodiscard]] static confman::host_disk_options disk_options() {
+    confman::host_disk_options how;
+    how.log.cluster = confman::cluster_id(7);
+    how.log.node = confman::node_id(1);
+    how.log.fresh_incarnation = confman::incarnation_id(101);
+    how.log.segment_bytes = 64 << 10;
+    how.log.prepare_ahead = false;
+    return how;
+  }
+
+  ~lone_host() { end(); }
+
+  // With what the files hold.
+  [[nodiscard]] confman::failure start() {
+    confman::recovered_host found;
+    auto opened = disk::open(files, "data", disk_options(), cancelled_, found);
+    if (!opened) return opened.error();
+    disk_ = *std::move(opened);
+    confman::host_options o;
+    o.group.raft.cluster = found.cluster;
+    o.group.raft.self = confman::node_id(1);
+    o.group.raft.incarnation = found.incarnation;
+    o.group.raft.boot = found.boot;
+    o.group.raft.heartbeat_ticks = 1;
+    o.group.raft.election_ticks = 3;
+    o.founders.incoming.push_back({confman::node_id(1), {}});
+    o.partitions = partitions;
+    groups.emplace(o, std::move(found.replicas), *this);
+    routes.emplace(confman::router_options{}, *groups, clock_);
+    pass(12);
+    return {};
+  }
+  void end() {
+    if (routes) routes->stop();
+    routes.reset();
+    groups.reset();
+    jobs_.clear();
+    disk_.reset();
+  }
+
+  void pass(confman::tick_count ticks) {
+    for (; ticks != 0; --ticks) {
+      ++now_;
+      routes->tick();
+      while (routes->pump() || !jobs_.empty())
+        for (const confman::disk_job& job : std::exchange(jobs_, {})) groups->done(disk_->run(job));
+    }
+  }
+  // From host 2.
+  std::error_code receive(std::uint8_t service, std::string_view bytes) {
+    const confman::raft_options& own = groups->options().group.raft;
+    return groups->receive({own.cluster,
+                            {},
+                            confman::node_id(2),
+                            own.self,
+                            confman::incarnation_id(201),
+                            {},
+                            confman::host_message{service, confman::shared_bytes::copy(bytes)}});
+  }
+
+  const std::shared_ptr<confman::memory_file_system> files = std::make_shared<confman::memory_file_system>();
+  std::optional<confman::host> groups;
+  std::optional<confman::router> routes;
+  std::vector<confman::host_message> sent;
+
+ private:
+  using disk = confman::host_disk<confman::memory_file_system>;
+
+  void send(confman::message&& m) override {
+    if (auto* const own = std::get_if<confman::host_message>(&m.body)) sent.push_back(std::move(*own));
+  }
+  void run(confman::disk_job&& job) override { jobs_.push_back(std::move(job)); }
+  void run(confman::snapshot_job&&) override {}  // no input is long enough to need one
+  void destroy(confman::loaded_map&&) override {}
+  [[nodiscard]] confman::detail::boot_time boot_time() const override {
+    return std::chrono::milliseconds(10 * now_ + 1);
+  }
+  [[nodiscard]] std::int64_t wall_time() const override {
+    return 1'700'000'000'000'000 + 10'000 * static_cast<std::int64_t>(now_);
+  }
+
+  std::atomic<bool> cancelled_{false};
+  confman::hybrid_clock clock_{std::chrono::seconds(1),
+                               [this] { return std::chrono::microseconds(wall_time()); }};
+  std::unique_ptr<disk> disk_;
+  std::vector<confman::disk_job> jobs_;
+  confman::tick_count now_ = 0;
+};
+
+}  // namespace fuzz
