@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "confman/impl/partitioned_map_node.hpp"
+#include "confman/platform/timer_step.hpp"
 #include "confman/runtime/cluster_claim.hpp"
 
 namespace confman::detail {
@@ -206,7 +207,7 @@ CONFMAN_DECL void host_node::opened(const failure& error) {
   watches_->begin();
   transport_->require_format(2);
   transport_->start(o.group.raft.cluster, found_.incarnation, make_handlers());
-  ticks_.emplace(options_.node.tick, std::chrono::steady_clock::now());
+  ticks_.emplace(options_.node.tick, std::chrono::steady_clock::now(), timer_step);
   state_ = state::running;
   disk_.on_notice(queue_.get_executor(), [this](const failure& what, bool ends) {
     if (!ends) return reports_.failed(event_source::disk, what);
