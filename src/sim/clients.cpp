@@ -43,14 +43,17 @@ void world::lose_calls(const node& n) {
 void world::cancel_one(dice& own) {
   const std::size_t count = writes_.size() + reads_.size();
   if (count == 0) return;
+  const auto where = [](const auto& calls, std::size_t nth) {
+    const auto& one = *std::next(calls.begin(), static_cast<std::ptrdiff_t>(nth));
+    return std::pair<const node*, std::uint64_t>(one.at(), one.number());
+  };
   const std::size_t i = own.below(count);
-  const bool write = i < writes_.size();
-  const node* at = write ? writes_[i].at() : reads_[i - writes_.size()].at();
+  const auto [at, number] = i < writes_.size() ? where(writes_, i) : where(reads_, i - writes_.size());
   if (!at) return;
   node& n = *nodes_[at->id().value() - 1];
   if (n.paused() || n.dead()) return;
   shared_.counts.add(counted::cancellations);
-  n.cancel(write ? writes_[i].number() : reads_[i - writes_.size()].number());
+  n.cancel(number);
   after(n);
 }
 

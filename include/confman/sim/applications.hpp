@@ -2,8 +2,8 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <functional>
+#include <list>
 #include <memory>
 #include <string_view>
 #include <vector>
@@ -49,8 +49,8 @@ class applications {
 
   environment& world_;
   application_suite suite_;
-  std::deque<write_call> writes_;
-  std::deque<read_call> reads_;
+  std::list<write_call> writes_;
+  std::list<read_call> reads_;
   std::vector<write_call*> free_writes_;
   std::vector<read_call*> free_reads_;
   std::vector<std::unique_ptr<process>> processes_;  // by id

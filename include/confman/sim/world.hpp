@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <list>
 #include <memory>
 #include <optional>
 #include <span>
@@ -259,13 +260,13 @@ class world {
   lock_users lock_users_{shared_, nodes_};
   applications applications_{shared_};
   fault_atlas atlas_{shared_.judge, nodes_};
-  std::deque<write_call> writes_;
-  std::deque<read_call> reads_;
+  std::list<write_call> writes_;
+  std::list<read_call> reads_;
   std::vector<write_call*> free_writes_;
   std::vector<read_call*> free_reads_;
-  std::deque<change_call> changes_;
+  std::list<change_call> changes_;
   std::vector<change_call*> free_changes_;
-  std::deque<late_write> late_writes_;
+  std::list<late_write> late_writes_;
   std::uint64_t changes_asked_ = 0;
   std::pair<term_t, log_index> seen_change_{};   // the last joint configuration that was seen to begin
   std::vector<term_t> led_;                      // the last term in which each node was seen to lead
