@@ -37,9 +37,10 @@ declare -A suites=(
   [whole_windows]="confman_sim confman_net:4 confman_unit confman_storage confman_paper confman_check_tests
     confman_fuzz confman_formats confman_client_tests confman_service_tests confman_metrics_tests
     confman_scale_sim confman_reader_net confman_partition_net confman_reader_tests confman_partition_tests"
-  [whole_arm64]="confman_sim confman_unit confman_storage confman_paper"
+  [whole_arm64]="confman_sim confman_unit confman_storage confman_paper confman_platform"
   [whole_musl]="confman_net:4 confman_unit confman_storage"
-  [quick_windows]="confman_storage")
+  [quick_windows]="confman_storage confman_platform"
+  [quick_arm64]="confman_platform")
 
 has_parts() {  # platform
   [ "$1" != musl ] && [ -e "$cross/$1/installed" ]
@@ -64,7 +65,8 @@ targets_of() {  # platform
   suites_of "$1" | sed 's/:[0-9]*//g'
   if has_member "$1"; then echo confman_platform_member; fi
   case "${extent}_$1" in
-    whole_macos) echo all ;;
+    whole_macos) echo confman_platform{,_member} confman_storage confman_simulator confman_checker ;;
+    whole_windows) echo confman_platform_open_data confman_exit ;;
     whole_*) echo confman_platform_open_data confman_simulator confman_checker ;;
   esac
   if has_parts "$1" && [[ $extent == whole || $1 == windows ]]; then echo confman_cli; fi
@@ -102,6 +104,21 @@ stage_windows() { test_platform windows; }
 stage_macos() { test_platform macos; }
 stage_musl() { test_platform musl; }
 
+# A process of Windows that ends while a DLL's static map runs.
+stage_exit() {
+  use_platform windows
+  rm -rf "$build/exit-data"
+  timeout 120 "${emulator[@]}" "$build/windows/tests/confman_exit.exe" "$build/exit-data" |
+    grep "all destroyed"
+}
+
+stage_command_line() {
+  build_release confman_cli confman_cli_host
+  use_platform windows
+  run_counted checks python3 tests/platforms/command_line.py build/release \
+    "$build/windows/tools/confman/confman.exe" "${emulator[@]}"
+}
+
 # A failure that one platform finds has to replay on another.
 stage_seeds() {
   local platform seeds=${CONFMAN_SEEDS:-20}
@@ -134,6 +151,10 @@ gather_headers
 mkdir -p "$build/logs"
 for platform in "${platforms[@]}"; do run_stage "$platform"; done
 if $runs; then
+  if [[ $extent == whole && " ${platforms[*]} " == *" windows "* ]]; then
+    run_stage exit
+    if has_parts windows; then run_stage command_line; fi
+  fi
   if [ "$extent" = whole ]; then run_stage seeds; fi
   run_stage mixed
 fi

@@ -26,7 +26,7 @@ clang_compiler() {
 suites="confman_sim confman_net:4 confman_unit confman_storage confman_paper confman_check_tests confman_fuzz
   confman_files_tests confman_formats confman_client_tests confman_service_tests confman_tls_tests
   confman_metrics_tests confman_cli_tests confman_scale_sim confman_reader_net confman_partition_net
-  confman_reader_tests confman_partition_tests"
+  confman_reader_tests confman_partition_tests confman_portable"
 
 # Tests of example programs, which are no suites: those with the label `program`.
 run_programs() {  # preset
@@ -171,10 +171,10 @@ stage_asan() {
 stage_tsan() {
   configure tsan -DCMAKE_CXX_COMPILER="$(clang_compiler)"
   build_targets tsan confman_threads confman_net confman_{client,service,tls,metrics}_tests \
-    confman_{reader,partition}_net
+    confman_{reader,partition}_net confman_portable
   TSAN_OPTIONS="second_deadlock_stack=1 suppressions=$PWD/tests/lib/tsan.supp" \
     run_suites tsan "confman_net confman_threads confman_client_tests confman_service_tests confman_tls_tests
-      confman_metrics_tests confman_reader_net confman_partition_net"
+      confman_metrics_tests confman_reader_net confman_partition_net confman_portable"
 }
 
 stage_sim() {
