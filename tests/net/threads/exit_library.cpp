@@ -1,12 +1,16 @@
 // Windows ends all other threads before it destroys the static objects of a DLL, so their destructors must
 // wait for none. The last one prints "all destroyed".
+#include <asio/io_context.hpp>
+#include <asio/ip/tcp.hpp>
 #include <chrono>
 #include <cstdio>
 #include <filesystem>
 #include <future>
+#include <string>
 
 #include "confman/confman.hpp"
 #include "confman/lock.hpp"
+#include "confman/setting.hpp"
 
 namespace {
 
@@ -30,11 +34,17 @@ struct late_writer {
   }
 };
 
+std::string free_address() {
+  asio::io_context io;
+  const asio::ip::tcp::acceptor probe(io, {asio::ip::address_v4::loopback(), 0});
+  return "127.0.0.1:" + std::to_string(probe.local_endpoint().port());
+}
+
 confman::options alone(const char* directory) {
   confman::options options;
   options.cluster = "exit";
   options.self = 1;
-  options.members = {{1, "127.0.0.1:0"}};
+  options.members = {{1, free_address()}};
   options.directory = directory;
   return options;
 }
@@ -51,7 +61,7 @@ __declspec(dllexport) bool start_static_objects(const char* directory) {
   if (!failed) failed = map.start();
   if (failed) return std::puts(failed.what.c_str()), false;
   map.put("/colour", "blue");
-  static const auto watch = map.watch("/", [](const confman::change&) {});
+  static const auto watch = map.watch("/", [](const confman::change_batch&) {});
   static const confman::held_lock lock = map.lock("/lock");
   static std::promise<void> in_office;
   static const confman::elected job(map, "/job", 10s, [](const confman::term_of_office& office) {
