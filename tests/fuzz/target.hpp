@@ -57,10 +57,10 @@ class input {
     for (int i = 0; i < 8; ++i) value |= std::uint64_t{byte()} << (8 * i);
     return value;
   }
-  // Mostly close to `near`, now and then any number: what is interesting lies at both.
-  [[nodiscard]] std::uint64_t number(std::uint64_t near) noexcept {
+  // Mostly close to `around`, now and then any number: what is interesting lies at both.
+  [[nodiscard]] std::uint64_t number(std::uint64_t around) noexcept {
     const std::uint8_t how = byte();
-    if (how < 240) return near + how % 5 - (near < 2 ? near : 2);
+    if (how < 240) return around + how % 5 - (around < 2 ? around : 2);
     if (how < 244) return 0;
     if (how < 248) return ~std::uint64_t{0} - how % 2;
     return word();
