@@ -10,11 +10,12 @@ import shlex
 import subprocess
 import sys
 import tempfile
+import termios
 
 TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(TESTS, "net/cli"))
-from harness import PATIENCE, Cluster, Wrong, equal, next_line, require  # noqa: E402
+from harness import PATIENCE, Cluster, Wrong, equal, eventually, next_line, require  # noqa: E402
 
 PROGRAM = os.path.abspath(sys.argv[2]) if len(sys.argv) > 2 else ""
 ALL_BYTES = bytes(range(256)) + b"\r\n\n\x1a"
@@ -39,12 +40,12 @@ def case_files_and_folders(c):
     c("import", "ä ж/out", "/files/").says("nothing to change")
     c.put("/files/..\\out", "x")
     c("export", "/files/", "--output", "refused/", code=1).says("Nothing was written")
-    c("export", "/files/", "--output", "NUL", code=2).says("is no file")
+    c("export", "/files/", "--output", "NUL", "--format", "dump", code=2).says("no regular file")
 
 
 def case_a_backup_is_private(c):
     c("backup", "ж.backup")
-    equal(os.stat(c.path("ж.backup")).st_mode & 0o077, 0)
+    equal(os.stat(c.path("ж.backup")).st_mode & 0o007, 0)  # Wine gives "Everyone" these bits
     equal([name for name in os.listdir(c.directory) if name.startswith("ж.backup")], ["ж.backup"])
     c("backup", "ж.backup", code=2).says("exists already")
     os.chmod(c.path("ж.backup"), 0o400)
@@ -59,7 +60,12 @@ def case_a_closed_pipe_ends_it_quietly(c):
 
 
 def case_the_console(c):
-    c.terminal("put", "/typed").expect("Ctrl-Z").type("größe\r\x1a\r").end()
+    typing = c.terminal("put", "/typed").expect("Ctrl-Z")
+    eventually(lambda: not termios.tcgetattr(typing.master)[3] & termios.ICANON, "Wine's console reads")
+    modes = termios.tcgetattr(typing.master)
+    modes[6][termios.VSUSP] = b"\0"  # or Linux takes Ctrl-Z for itself
+    termios.tcsetattr(typing.master, termios.TCSANOW, modes)
+    typing.type("größe\r\x1a\r").end()
     equal(c.value("/typed"), "größe\n")
     c.terminal("get", "/typed").expect("größe").end()
     c.put("/gone/a", "x")

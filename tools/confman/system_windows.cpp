@@ -62,17 +62,17 @@ std::string read_console_line() {
   return detail::from_utf16(std::wstring_view(line).substr(0, line.find(L'\x1a')));  // Ctrl-Z
 }
 
-// Inherited rights would give way to those of the new folder at its next change.
-DWORD fix_rights(std::wstring place) {
+// Gives the file the folder's rights as its own: inherited ones would give way to those of its next folder.
+DWORD fix_rights(std::wstring file, const std::wstring& folder) {
   ACL* list = nullptr;
   PSECURITY_DESCRIPTOR all = nullptr;
-  const DWORD error = ::GetNamedSecurityInfoW(place.c_str(), SE_FILE_OBJECT, DACL_SECURITY_INFORMATION,
+  const DWORD error = ::GetNamedSecurityInfoW(folder.c_str(), SE_FILE_OBJECT, DACL_SECURITY_INFORMATION,
                                               nullptr, nullptr, &list, nullptr, &all);
   const calls::local_memory frees(all);
   if (error != 0 || !list) return calls::unsupported(error) ? 0 : error;  // FAT has no rights
   void* entry = nullptr;
   for (DWORD i = 0; ::GetAce(list, i, &entry); ++i) static_cast<ACE_HEADER*>(entry)->AceFlags = 0;
-  return ::SetNamedSecurityInfoW(place.data(), SE_FILE_OBJECT,
+  return ::SetNamedSecurityInfoW(file.data(), SE_FILE_OBJECT,
                                  DACL_SECURITY_INFORMATION | PROTECTED_DACL_SECURITY_INFORMATION, nullptr,
                                  nullptr, list, nullptr);
 }
@@ -178,13 +178,13 @@ std::error_code read_all(const std::string& path, std::size_t limit, std::string
       return code_of_windows(error);
   }
   const HANDLE file = opened ? opened.get() : handle_of(standard::input);
-  // A pipe ends with an error; an empty read is what its writer has sent.
-  const bool pipe = ::GetFileType(file) == FILE_TYPE_PIPE;
   char part[65536];
   while (bytes.size() <= limit) {
     DWORD count = 0;
     const DWORD error = calls::error_unless(::ReadFile(file, part, sizeof part, &count, nullptr));
-    if (error == ERROR_BROKEN_PIPE || error == ERROR_HANDLE_EOF || (error == 0 && count == 0 && !pipe)) break;
+    if (error == ERROR_BROKEN_PIPE || error == ERROR_HANDLE_EOF) break;
+    // From a pipe that is still open, an empty read is only what its writer has sent.
+    if (error == 0 && count == 0 && !::PeekNamedPipe(file, nullptr, 0, nullptr, nullptr, nullptr)) break;
     if (error != 0 && error != ERROR_MORE_DATA) return code_of_windows(error);
     bytes.append(part, count);
   }
@@ -205,7 +205,7 @@ void write_private_file(const std::string& path, const std::function<void(const 
   const std::unique_ptr<const std::wstring, decltype(remove)> removes(&folder, remove);
   const std::wstring file = calls::inside(folder, L"file");
   write(detail::from_utf16(file));
-  require(fix_rights(file));
+  require(fix_rights(file, folder));
   require(calls::rename(file, place, false));
   calls::handle parent;
   require(calls::open_directory(parent, place.substr(0, place.rfind(L'\\')), FILE_ADD_FILE));
