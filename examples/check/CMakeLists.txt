@@ -2,7 +2,7 @@
 add_executable(confman_check confman_check.cpp)
 target_link_libraries(confman_check PRIVATE confman::check)
 confman_own_target(confman_check)
-if(CONFMAN_BUILD_TESTS)
+if(CONFMAN_BUILD_TESTS AND NOT WIN32 AND NOT CMAKE_CROSSCOMPILING)  # shell scripts start it
   add_test(NAME confman_check_program
            COMMAND "${PROJECT_SOURCE_DIR}/tests/check/confman_check_test.sh" $<TARGET_FILE:confman_check>)
   if(TARGET confman_sim)

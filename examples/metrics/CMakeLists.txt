@@ -5,7 +5,7 @@ function(metrics_example name output)  # then libraries
   add_executable(${name} ${name}.cpp)
   target_link_libraries(${name} PRIVATE confman::confman ${ARGN})
   confman_own_target(${name})
-  if(CONFMAN_BUILD_TESTS)
+  if(CONFMAN_BUILD_TESTS AND NOT WIN32 AND NOT CMAKE_CROSSCOMPILING)  # a shell starts it
     add_test(NAME example_${name} COMMAND sh -c "rm -rf data/${name} && \"$0\" </dev/null"
                                           "$<TARGET_FILE:${name}>")
     set_tests_properties(example_${name} PROPERTIES TIMEOUT 120 LABELS program RESOURCE_LOCK port_of_examples

@@ -11,7 +11,7 @@ add_executable(port_allocator_sim simulate.cpp)
 target_link_libraries(port_allocator_sim PRIVATE port_allocator_code confman::sim)
 confman_own_target(port_allocator_sim)
 
-if(CONFMAN_BUILD_TESTS)
+if(CONFMAN_BUILD_TESTS AND NOT WIN32 AND NOT CMAKE_CROSSCOMPILING)  # shell scripts start it
   add_test(NAME port_allocator_simulated
            COMMAND "${PROJECT_SOURCE_DIR}/tests/sim/application_test.sh" $<TARGET_FILE:port_allocator_sim>
                    150)
