@@ -254,6 +254,28 @@ TEST_CASE("client: a cluster is the same one as long as it has a directory that 
   CHECK(roster.identify(second, {41}, true) == is::replaced);
 }
 
+TEST_CASE("client: what it knew of one cluster's addresses doesn't count for the next") {
+  using is = member_roster::identity;
+  member_roster roster(three(), 1);
+  known_member& first = at(roster, "a:1");
+  known_member& second = at(roster, "b:1");
+  roster.failed(at(roster, "c:1"), gone, dawn);
+  SUBCASE("the new one was taken for a stranger at first") {
+    (void)roster.identify(first, {11, 21}, true);
+    CHECK(roster.identify(second, {}, true) == is::unknown);
+    REQUIRE(roster.identify(second, {12, 22}, true) == is::twin);
+    roster.failed(second, failure(errc::wrong_cluster), dawn);
+    REQUIRE(roster.identify(first, {12, 22}, true) == is::replaced);
+    CHECK(roster.compare_addresses(dawn).to_dial == &second);
+  }
+  SUBCASE("the one that answered first had no leader yet") {
+    (void)roster.identify(first, {11}, false);
+    REQUIRE(roster.identify(second, {21}, true) == is::replaced);
+    CHECK(roster.compare_addresses(dawn).to_dial == &first);
+    CHECK(roster.identify(first, {11}, true) == is::twin);
+  }
+}
+
 TEST_CASE("client: before its first change it compares the addresses that the cluster doesn't name") {
   client_options o = three();
   o.cluster = "one";

@@ -126,13 +126,24 @@ CONFMAN_DECL member_roster::identity member_roster::identify(known_member& at,
                                          directories_.end()) != directories.end();
   // A member that is catching up may still have a list from before the client's time.
   if (!shares && !fit && (knows_cluster() || directories.empty())) return identity::unknown;
+  // A founder may catch up while it puts its welcome together, and call itself fit with an empty list.
+  if (directories.empty() && knows_cluster()) return identity::unknown;
   const bool other = !shares && knows_cluster();
   const bool still_works = std::any_of(all_.begin(), all_.end(), [&at](const known_member& m) {
     return &m != &at && m.ours && m.state == known_member::link::connected && !m.leaderless_since;
   });
   at.twin = other && seen_at_work_ && (!at.ours || still_works);
   if (at.twin) return identity::twin;
-  if (other) directories_.clear();
+  if (other) {
+    directories_.clear();
+    for (known_member& m : all_) {
+      m.ours = m.ours && seen_at_work_;  // the cluster that answered first may still come to work there
+      if (!std::exchange(m.twin, false)) continue;
+      // It was refused for not being of the cluster before, and may be of this one.
+      m.why = {};
+      m.breaker = circuit_breaker(threshold_);
+    }
+  }
   note_directories(directories);
   seen_at_work_ = seen_at_work_ || fit;
   at.ours = true;
