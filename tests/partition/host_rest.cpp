@@ -322,6 +322,9 @@ TEST_CASE("host: a beat has these bytes, and no others are taken for one") {
   CHECK(detail::encode_beat(*detail::decode_beat(bytes)).view() == bytes);
   CHECK(!detail::decode_beat(bytes + "x"));
   for (std::size_t size = 0; size < bytes.size(); ++size) CHECK(!detail::decode_beat(bytes.substr(0, size)));
+  for (const std::size_t from_end : {1u, 9u, 17u})  // the highest bytes of the three times
+    for (const char highest : {'\x7f', '\x80'})
+      CHECK(!detail::decode_beat(std::string(bytes).replace(bytes.size() - from_end, 1, 1, highest)));
 
   called_cluster c({.partitions = 2});
   c.calm_down();

@@ -271,8 +271,7 @@ CONFMAN_DECL result<transaction> make_revert(const map_view& then, const map_vie
   const std::string key = map ? owned_key(items, *map) : std::string();
   return "the transaction would change " + (key.empty() ? "a key that" : "the key " + key + ", which") +
          " belongs to a live session, as a lock or an announcement does: nothing was changed; use another "
-         "key, "
-         "or have its owner change it; list() shows such keys: their owner() is not 0";
+         "key, or have its owner change it; list() shows such keys: their owner() is not 0";
 }
 
 CONFMAN_DECL commit_result explain_commit(std::string_view items, std::error_code code,

@@ -38,7 +38,7 @@ CONFMAN_DECL const record* trie_cursor::seek(std::string_view key, bool after) n
   const record* const nearest = at.as_record();
   const std::size_t differs = first_difference(key, nearest->key());
   if (differs == std::string_view::npos) return after ? next() : nearest;
-  // ... then back up to where the key leaves the tree: everything below agrees with `near` up to `differs`.
+  // ... then back up to where the key leaves the tree: everything below agrees with `nearest` up to there.
   while (height_ != 0 && path_[height_ - 1].node->depth() > differs) --height_;
   if (height_ != 0 && path_[height_ - 1].node->depth() == differs) {
     frame& top = path_[height_ - 1];
