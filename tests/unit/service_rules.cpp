@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "confman/client/errno_numbers.hpp"
 #include "confman/options.hpp"
 #include "confman/service/access.hpp"
 #include "confman/service/request_reader.hpp"
@@ -110,8 +111,32 @@ TEST_CASE("clients' protocol: answers keep entries, metrics and errors") {
   status.metrics.events.back().back() = 5;
   status.metrics.failure_tolerance = -1;
   CHECK((std::get<p::status_answer>(there_and_back({1, true, {}, status}).body).metrics == status.metrics));
-  const failure full(std::error_code(ENOSPC, std::system_category()), "full");
-  CHECK(there_and_back({1, true, full, {}}).error.code == std::errc::no_space_on_device);
+}
+
+TEST_CASE("clients' protocol: errors of the system have the numbers of Linux on every platform") {
+  const auto check = [](std::error_code sent, char number, std::errc received) {
+    const p::answer answer{1, true, failure(sent, "!"), {}};
+    std::string bytes;
+    p::append_answer(bytes, answer);
+    CHECK(bytes.find(std::string{2, number, 0, 0, 0, 1, 0, 0, 0, '!'}) != std::string::npos);
+    CHECK(there_and_back(answer).error.code == received);
+  };
+  for (const auto& [error, number] : {std::pair{std::errc::resource_unavailable_try_again, 11},
+                                      {std::errc::not_enough_memory, 12},
+                                      {std::errc::directory_not_empty, 39},
+                                      {std::errc::not_supported, 95},
+                                      {std::errc::timed_out, 110},
+                                      {std::errc::operation_canceled, 125}})
+    check(std::make_error_code(error), static_cast<char>(number), error);
+#if defined(_WIN32)
+  check({112, std::system_category()}, 28, std::errc::no_space_on_device);  // ERROR_DISK_FULL
+  check({1722, std::system_category()}, 5, std::errc::io_error);            // no errno stands for it
+#else
+  check({ENOSPC, std::system_category()}, 28, std::errc::no_space_on_device);
+#endif
+#if defined(__linux__)
+  CHECK(detail::errno_as_on_wire);  // so no row of the table has a wrong number
+#endif
 }
 
 TEST_CASE("clients' protocol: the reader keeps nothing of a request that is skipped") {

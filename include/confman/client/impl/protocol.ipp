@@ -7,6 +7,7 @@
 #include <system_error>
 #include <utility>
 
+#include "confman/client/errno_numbers.hpp"
 #include "confman/client/protocol.hpp"
 #include "confman/client/protocol_fields.hpp"
 #include "confman/wire/archive.hpp"
@@ -76,7 +77,8 @@ class writer {
   void put(const failure& error) {
     if (!error) return (void)plain_(code_family::none);
     const bool own = error.code.category() == confman_category();
-    plain_(own ? code_family::library : code_family::posix, std::int32_t{error.code.value()},
+    plain_(own ? code_family::library : code_family::posix,
+           own ? std::int32_t{error.code.value()} : detail::to_wire_errno(error.code),
            std::string_view(error.what).substr(0, max_sentence_bytes));
   }
 
@@ -186,7 +188,8 @@ class reader {
     std::string_view sentence;
     plain_(number, sentence);
     require(number > 0, "an error has no code");
-    error.code.assign(number, family == code_family::library ? confman_category() : std::generic_category());
+    error.code = family == code_family::library ? std::error_code(number, confman_category())
+                                                : detail::from_wire_errno(number);
     error.what = sentence.substr(0, max_sentence_bytes);
     // It ends up in logs and terminals.
     std::replace_if(
