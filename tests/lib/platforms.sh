@@ -39,7 +39,11 @@ use_platform() {  # platform
   emulator=()
   suffix=
   case "$1" in
-    arm64) emulator=(qemu-aarch64 -L /usr/aarch64-linux-gnu -E "LD_LIBRARY_PATH=$cross/arm64/lib") ;;
+    arm64)
+      # Not qemu's -L: with it "/" is another directory, and a member takes its own for lost.
+      local system=/usr/aarch64-linux-gnu/lib
+      emulator=(qemu-aarch64 "$system/ld-linux-aarch64.so.1" --library-path "$system:$cross/arm64/lib")
+      ;;
     windows)
       mkdir -p "$cross"
       suffix=.exe
