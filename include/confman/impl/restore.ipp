@@ -243,6 +243,10 @@ CONFMAN_DECL result<recovery_report> recover_lost_majority(const std::string& su
                    "recovery: options.members must name this node alone; the others join "
                    "with empty directories when it runs. Nothing was changed");
   if (failure f = detail::check_directory_is_new(o.directory)) return f;
+  if (detail::parent_directory(n->directory) == detail::without_slashes(n->directory))
+    return failure(errc::bad_option, "recovery: '" + o.directory +
+                                         "' is the top of a drive, so the copy of the survivor can't be made "
+                                         "beside it: name a directory in it. Nothing was changed");
   const result<log_format::identity> who = detail::read_identity(survivor);
   if (!who) return who.error();
   native_file_system fs;
