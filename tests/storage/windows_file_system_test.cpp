@@ -189,6 +189,19 @@ TEST_CASE("calls outlast a scanner that holds their files for a second") {
   CHECK(read_all(fs, dir / "replaced") == "new");
 }
 
+TEST_CASE("in a locked directory an open outlasts a second of \"access denied\"") {
+  const scratch dir;
+  windows_file_system fs;
+  const windows_file_system::file lock = *fs.lock(dir / "LOCK");
+  REQUIRE_FALSE(fs.make_directory(dir / "f"));  // a denial that needs no scanner
+  failure outcome;
+  std::thread opens([&] { outcome = fs.open_file(dir / "f", open_mode::create).error(); });
+  CHECK_FALSE(fs.lock(dir / "LOCK"));  // takes that second
+  confman::detail::remove_tree(dir / "f");
+  opens.join();
+  CHECK(outcome.what == "");
+}
+
 TEST_CASE("a program that never lets go of a file is named as the cause") {
   const scratch dir;
   windows_file_system fs;

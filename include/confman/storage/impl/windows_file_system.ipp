@@ -208,10 +208,14 @@ CONFMAN_DECL result<windows_file_system::file> windows_file_system::open_file(co
   const result<std::wstring> place = place_of(path);
   if (!place) return place.error();
   calls::handle opened;
-  const auto open = [&] {
+  const auto attempt = [&] {
     return calls::open(opened, *place, GENERIC_READ | GENERIC_WRITE, calls::share_all,
                        mode == open_mode::create ? OPEN_ALWAYS : OPEN_EXISTING, FILE_ATTRIBUTE_NORMAL);
   };
+  // Scanners also cause an "access denied" that passes, as does a removal that waits for their handle. In a
+  // locked directory a failure would stop the node; elsewhere somebody waits to hear of a missing right.
+  const bool locked = locked_.find(detail::parent_directory(path)) != nullptr;
+  const auto open = [&] { return locked ? calls::outlast_denials(attempt) : attempt(); };
   if (failure f = calls::open_patiently("open", path, open)) return f;
   return file(opened.release(), path);
 }
