@@ -59,6 +59,9 @@ TEST_CASE("each file that can't be used is named, with the cause and the remedy"
         row{key, "locked-old.key", "is encrypted"}, row{certificate, "request", "holds a request"},
         row{certificate, "member-1.key", "swapped"}, row{key, "member-1.crt", "swapped"},
         row{key, "member-2.key", "is not the key of"}, row{trusted, "cut.crt", "cut short"}}) {
+#if defined(_WIN32)
+    if (r.file == std::string("pipe")) continue;  // Windows has none in directories; Wine waits for a writer
+#endif
     tls_options o = ca.files("member-1");
     o.*r.which = ca / r.file;
     const std::string said = complaint(o);

@@ -71,7 +71,8 @@ TEST_CASE("mistake: options.tls gets what load_tls() gives, without a look at it
   says(thrown_by([] {
          options().tls = *load_tls({"no/member.crt", "no/member.key", "no/ca.crt"});
        }),
-       errc::bad_certificate, {"no/member.crt", "No such file", "check the path"});
+       errc::bad_certificate,
+       {detail::absolute_path("no/member.crt").c_str(), "No such file", "check the path"});
 }
 
 TEST_CASE("mistake: load_tls() gets no authority, as where the system's are trusted") {
@@ -155,9 +156,11 @@ TEST_CASE("mistake: a client is destroyed before its asynchronous call has ended
   says({told, told.message()}, errc::stopped, {"the client was destroyed"});
 }
 
+#if !defined(_WIN32)  // which has no fork
 TEST_CASE("mistake: a client's handler in the child of a fork prints the code alone") {
   says(make_error_code(errc::process_forked).message(), {"the client was used", "make it after the fork"});
 }
+#endif
 
 TEST_CASE_FIXTURE(lone_member, "mistake: a client's watch function throws") {
   client c(client_of(*this));
