@@ -69,6 +69,9 @@ inline result<host_addresses> look_up_by(const host_lookup& look_up, const std::
 CONFMAN_DECL void name_lookup::begin(const std::string& host) {
   const std::weak_ptr<name_lookup> self = weak_from_this();
   try {
+    // So the thread can't end before it is detached. mingw-w64's winpthreads would give the record of such a
+    // thread to the next one while it is still in use: that one then hangs or crashes.
+    const std::lock_guard until_detached(box_->mutex);
     start_quiet_thread([into = box_, self, look_up = look_up_, host] {
       for (;;) {
         try {
