@@ -56,6 +56,7 @@ struct fixture {
 
 }  // namespace
 
+#if !defined(_WIN32)  // where nobody can move a directory that is in use
 TEST_CASE("an idle disk notices that its directory is gone, and nothing is written after that") {
   fixture f;
   f.open();
@@ -76,6 +77,7 @@ TEST_CASE("an idle disk notices that its directory is gone, and nothing is writt
   });
   f.run_until(written);
 }
+#endif
 
 TEST_CASE("a start without enough memory ends in an error") {
   fixture f;

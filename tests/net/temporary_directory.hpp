@@ -25,7 +25,10 @@ class temporary_directory {
     std::filesystem::remove_all(path_, ignored);
   }
   [[nodiscard]] std::string path() const { return detail::from_path(path_); }
-  [[nodiscard]] std::string operator/(const std::string& name) const { return path() + "/" + name; }
+  // With the system's separators, as error texts have a data directory.
+  [[nodiscard]] std::string operator/(const std::string& name) const {
+    return detail::from_path((path_ / *detail::to_path(name)).make_preferred());
+  }
 
  private:
   std::filesystem::path path_;

@@ -90,10 +90,10 @@ TEST_CASE("without a free descriptor nothing is accepted for a while, a person i
 namespace {
 
 #if defined(_WIN32)
-// Handles are small multiples of 4.
+// Handles are multiples of 4, and freed ones are used again.
 std::set<native_socket> open_sockets() {
   std::set<native_socket> all;
-  for (SOCKET handle = 4; handle < 8192; handle += 4) {
+  for (SOCKET handle = 4; handle < 2048; handle += 4) {
     DWORD flags = 0;
     int type = 0, size = sizeof type;
     if (::GetHandleInformation(reinterpret_cast<HANDLE>(handle), &flags) &&
@@ -141,11 +141,12 @@ TEST_CASE("between any two handlers, a program that the host starts would inheri
   a.start();
   b.start();
   std::set<native_socket> inherited;
-  CHECK(run_until(io, [&] {
+  const auto look = [&] {
     for (const native_socket socket : open_sockets())
       if (!others.contains(socket) && is_inherited(socket)) inherited.insert(socket);
     return a.transport.connected(node_id(2)) && b.transport.connected(node_id(1));
-  }));
+  };
+  CHECK(run_until(io, look, std::chrono::seconds(60)));
   CHECK(open_sockets().size() >= others.size() + 6);  // two that listen, and both ends of two connections
   CHECK(inherited.empty());
 }

@@ -207,7 +207,7 @@ TEST_CASE("a full queue drops messages and says so once") {
   REQUIRE(run_until(io, [&] { return a.transport.connected(node_id(2)); }));
   a.unreachable.clear();
   for (std::uint64_t i = 0; i < 1000; ++i) a.send(2, i);  // without giving the executor a turn
-  REQUIRE(run_until(io, [&] { return b.received.size() == 100; }));
+  REQUIRE(run_until(io, [&] { return b.received.size() == 100 && !a.unreachable.empty(); }));
   CHECK(a.unreachable == std::vector<node_id>{node_id(2)});
   CHECK(a.reported(errc::busy));
   CHECK(b.request(99) == 99);

@@ -219,9 +219,15 @@ TEST_CASE("client: it leaves neither session nor lock behind, wherever it is des
 TEST_CASE("client: the example counts its visits") {
   served_cluster cluster(1);
   temporary_directory files;
-  const std::string command = "'" CLIENT_EXAMPLE "' " + cluster.address(1) + " >'" + files / "said" + "'";
+  std::string command = "\"" CLIENT_EXAMPLE "\" " + cluster.address(1) + " >\"" + files / "said" + "\"";
+#if defined(_WIN32)
+  std::replace(command.begin(), command.end(), '/', '\\');
+  command = '"' + command + '"';  // cmd.exe takes the outer quotes away
+#endif
   for (int i = 0; i < 2; ++i) CHECK(std::system(command.c_str()) == 0);
-  CHECK(image_of(files.path())["said"] == "/visits/count = 2\n/visits/count has changed\n");
+  std::string said = image_of(files.path())["said"];
+  std::erase(said, '\r');
+  CHECK(said == "/visits/count = 2\n/visits/count has changed\n");
 }
 #endif
 

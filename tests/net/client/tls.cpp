@@ -1,9 +1,8 @@
 // Clients with certificates.
 #include "net/client/harness.hpp"
 
-#include <cstdlib>
-
 #include "confman/tls.hpp"
+#include "net/shell.hpp"
 
 namespace confman::testing {
 namespace {
@@ -12,8 +11,7 @@ namespace {
 class certificates {
  public:
   explicit certificates(const std::string& who) {
-    const std::string command = "'" MAKE_CERTIFICATES "' '" + files_.path() + "' test " + who + " >/dev/null";
-    REQUIRE(std::system(command.c_str()) == 0);
+    REQUIRE(run_in_shell(files_.path(), "'" MAKE_CERTIFICATES "' . test " + who));
   }
   [[nodiscard]] std::shared_ptr<security> of(const std::string& stem,
                                              const certificates* trusts_too = nullptr) const {
@@ -81,6 +79,7 @@ TEST_CASE(
   CHECK(!plain[1].get("/billing/refused"));
 }
 
+#if !defined(_WIN32)  // where links need a privilege, and mingw-w64 makes none
 TEST_CASE("client: its watch goes on while the authority changes, in files that are swapped by a link") {
   namespace fs = std::filesystem;
   const certificates old("1 billing"), next("1 billing");
@@ -131,6 +130,7 @@ TEST_CASE("client: its watch goes on while the authority changes, in files that 
   o.tls = old.of("client-billing", &next);
   CHECK_ENDS(client(o).status().error(), errc::bad_certificate);
 }
+#endif
 
 }  // namespace
 }  // namespace confman::testing

@@ -83,7 +83,7 @@ TEST_CASE("readers: watches and settings go on when a relay falls silent") {
   count(cluster[1], 3);
   watch.expect(6);
   CHECK(eventually([&] { return *counted == 6; }));
-  CHECK(map.status().source == cluster.address(1));
+  CHECK(eventually([&] { return map.status().source == cluster.address(1); }));
   CHECK(eventually([&] {
     const std::vector<event> all = events->all();
     return std::any_of(all.begin(), all.end(), [&](const event& e) {

@@ -1,19 +1,16 @@
 // Readers and relays with certificates.
 #include "net/reader/harness.hpp"
 
-#include <cstdlib>
-
 #include "confman/tls.hpp"
+#include "net/shell.hpp"
 
 namespace confman::testing {
 namespace {
 
 TEST_CASE("readers: with TLS a role gets only what it may read, and only a relay's certificate may feed") {
   const temporary_directory files;
-  for (const char* who : {"1 billing tier/unfit", "--relay tier billing/relay"}) {
-    const std::string command = "'" MAKE_CERTIFICATES "' '" + files.path() + "' test " + who + " >/dev/null";
-    REQUIRE(std::system(command.c_str()) == 0);
-  }
+  for (const std::string who : {"1 billing tier/unfit", "--relay tier billing/relay"})
+    REQUIRE(run_in_shell(files.path(), "'" MAKE_CERTIFICATES "' . test " + who));
   const auto certificate = [&](const std::string& stem) {
     return *load_tls({files / (stem + ".crt"), files / (stem + ".key"), files / "ca.crt"});
   };

@@ -214,7 +214,9 @@ TEST_CASE("a value larger than all bounds of bytes passes alone, and a backup co
 
   p::answer got = client.ask(p::backup{});
   CHECK(says(second.ask(p::backup{}), errc::busy, "backup"));
+#if !defined(_WIN32)  // where an open file may keep its name, and so its folder, until it is closed
   CHECK_FALSE(std::filesystem::exists(leftover));
+#endif
   const temporary_directory folder;
   std::ofstream file(folder / "backup", std::ios::binary);
   for (;; client.send(got.id, p::more{}), got = client.next()) {
@@ -225,6 +227,7 @@ TEST_CASE("a value larger than all bounds of bytes passes alone, and a backup co
     if (got.last) break;
   }
   file.close();
+  CHECK(eventually([&] { return !std::filesystem::exists(leftover); }));
   tcp_cluster restored(1, [](options& o) { o.cluster = "restored"; });
   REQUIRE_FALSE(restore(folder / "backup", restored.options_of(1)));
   REQUIRE_FALSE(restored.start(1));

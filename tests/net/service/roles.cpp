@@ -3,6 +3,7 @@
 
 #include "confman/tls.hpp"
 #include "net/service/raw_client.hpp"
+#include "net/shell.hpp"
 
 using namespace confman;
 using namespace confman::testing;
@@ -12,10 +13,9 @@ namespace {
 // `who`: "member-1", "client-admin-ann".
 std::shared_ptr<security> certificate_of(const std::string& who) {
   static const temporary_directory folder;
-  static const int made = std::system(
-      ("bash " MAKE_CERTIFICATES " " + folder.path() + " test 1 2 3 admin/ann billing guest >/dev/null")
-          .c_str());
-  REQUIRE(made == 0);
+  static const bool made =
+      run_in_shell(folder.path(), "'" MAKE_CERTIFICATES "' . test 1 2 3 admin/ann billing guest");
+  REQUIRE(made);
   tls_options files{folder / (who + ".crt"), folder / (who + ".key"), folder / "ca.crt"};
   files.check_interval = {};
   result<std::shared_ptr<security>> loaded = load_tls(files);

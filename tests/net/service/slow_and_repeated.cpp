@@ -3,6 +3,7 @@
 
 #if defined(MAKE_CERTIFICATES)
 #include "confman/tls.hpp"
+#include "net/shell.hpp"
 #endif
 
 using namespace confman;
@@ -109,9 +110,8 @@ namespace {
 
 std::shared_ptr<security> tls_for(const std::string& who) {
   static const temporary_directory folder;
-  static const int made =
-      std::system(("bash " MAKE_CERTIFICATES " " + folder.path() + " test 1 admin/ann >/dev/null").c_str());
-  REQUIRE(made == 0);
+  static const bool made = run_in_shell(folder.path(), "'" MAKE_CERTIFICATES "' . test 1 admin/ann");
+  REQUIRE(made);
   const auto loaded = load_tls({folder / (who + ".crt"), folder / (who + ".key"), folder / "ca.crt"});
   REQUIRE_MESSAGE(loaded, loaded.error().what);
   return *loaded;
