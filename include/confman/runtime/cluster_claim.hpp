@@ -23,6 +23,7 @@
 #include "confman/error.hpp"
 #include "confman/runtime/optional_transport.hpp"
 #include "confman/storage/file_system.hpp"
+#include "confman/storage/log_directory.hpp"
 #include "confman/storage/log_format.hpp"
 #include "confman/transport/cluster_kind.hpp"
 
