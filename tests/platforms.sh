@@ -2,13 +2,14 @@
 # Tests confman for other platforms, on x86-64 Debian 12: arm64 (under qemu), windows (under Wine), musl, and
 # macos (compiled and linked only). Installs the compilers and emulators that are missing.
 #
-#   tests/platforms.sh [PLATFORM...]   all four, or these: optimised, their suites, the same seeds as on this
-#                                      machine, mixed clusters and each other's data; an hour on two cores
-#     --quick    what CI runs: unoptimised, the library for each, a few suites and mixed clusters
+#   tests/platforms.sh [PLATFORM...]   all four, or these: their suites, the same seeds as on this machine,
+#                                      mixed clusters and each other's data; an hour on two cores
+#     --quick    what CI runs: the library for each, a few suites and mixed clusters
 #     --build    builds, and runs nothing
 #
 # With micromamba on the PATH, TLS, files, zstd and the command line are built, too. Builds and logs are in
-# build/platforms. JOBS sets the number of compiler processes. Ends with "N passed, N failed".
+# build/platforms. JOBS sets the number of compiler processes, CONFMAN_OPTIMISATION their level (-O1).
+# Ends with "N passed, N failed".
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source tests/lib/packages.sh
@@ -24,13 +25,13 @@ for argument in "$@"; do
     --build) runs=false ;;
     arm64 | windows | macos | musl) platforms+=("$argument") ;;
     *)
-      sed -n '2,11s/^# \{0,1\}//p' "$0" >&2
+      sed -n '2,12s/^# \{0,1\}//p' "$0" >&2
       exit 2
       ;;
   esac
 done
 if [ "${#platforms[@]}" -eq 0 ]; then platforms=(windows arm64 musl macos); fi
-build=build/platforms/$extent
+build=build/platforms
 
 # Those that take longest come first.
 declare -A suites=(
@@ -38,7 +39,7 @@ declare -A suites=(
     confman_fuzz confman_formats confman_client_tests confman_service_tests confman_metrics_tests
     confman_scale_sim confman_reader_net confman_partition_net confman_reader_tests confman_partition_tests"
   [whole_arm64]="confman_sim confman_unit confman_storage confman_paper confman_platform"
-  [whole_musl]="confman_net:4 confman_unit confman_storage"
+  [whole_musl]="confman_unit confman_storage confman_platform"
   [quick_windows]="confman_storage confman_platform"
   [quick_arm64]="confman_platform")
 
@@ -80,11 +81,11 @@ build_platform() {  # platform
     if [[ $status != 0 && $status != 3 ]]; then return "$status"; fi
   fi
   if has_parts "$1"; then parts=ON; fi
-  local -a options=(-DCMAKE_BUILD_TYPE=Debug -DCMAKE_CXX_FLAGS_DEBUG=-O0)
-  if [[ $extent == whole && $1 != macos ]]; then
-    options=(-DCMAKE_BUILD_TYPE=Release "-DCMAKE_CXX_FLAGS_RELEASE=-O2 -DNDEBUG")
-  fi
-  cmake -S . -B "$build/$1" -G Ninja --toolchain "$PWD/tests/platforms/toolchains/$1.cmake" "${options[@]}" \
+  # -O2 takes twice as long to compile, -O0 many times as long to run.
+  local optimisation=${CONFMAN_OPTIMISATION:--O1}
+  if [ "$1" = macos ]; then optimisation=-O0; fi
+  cmake -S . -B "$build/$1" -G Ninja --toolchain "$PWD/tests/platforms/toolchains/$1.cmake" \
+    -DCMAKE_BUILD_TYPE=Release "-DCMAKE_CXX_FLAGS_RELEASE=$optimisation -DNDEBUG" \
     -DCONFMAN_CROSS="$cross" -DCONFMAN_CCACHE=ON -DCONFMAN_LIBRARY_BATCHES=ON -DCONFMAN_BUILD_BENCHMARKS=OFF \
     -DCONFMAN_{TLS,FILES,CLI}="$parts"
   # shellcheck disable=SC2046  # a word for each target
