@@ -142,7 +142,10 @@ def directories(run, writer, platforms, killed):
             process.client("stop")
             disk.map.write_some(process.member)
         (disk.kill if killed else disk.stop)(process)
-    for other in [p for p in platforms if p is not writer] or [writer]:
+    others = [p for p in platforms if p is not writer] or [writer]
+    if run.quick:  # each of the others opens what was stopped or what was killed
+        others = others[int(killed)::2] or others
+    for other in others:
         moved = disk.copy(other.name)
         process = Process(run.children, other)
         if not killed:

@@ -5,6 +5,9 @@ on the others. Prints a line for each check; the exit status is 0 only if all pa
     mixed.py --member linux=build/release/tests/platforms/confman_platform_member \\
              --member 'windows=wine build/windows/tests/platforms/confman_platform_member.exe'
 
+Start qemu without -L, which gives a program the sysroot when it opens "/": a member then believes that its
+directory is gone. Name the loader instead: qemu-aarch64 LIB/ld-linux-aarch64.so.1 --library-path LIB PROGRAM
+
 Without --quick it also opens the data of released versions on each platform. That needs the target
 confman_platform_open_data, beside the member. After a failure the directories and logs stay.
 """
