@@ -89,20 +89,31 @@ CONFMAN_DECL std::error_code take_address(asio::ip::tcp::acceptor& place,
   std::error_code error;
   set_socket_option(place.native_handle(), SOL_SOCKET, SO_EXCLUSIVEADDRUSE, 1);
   place.bind(where, error);
-  if (error == asio::error::address_in_use &&
-      set_socket_option(place.native_handle(), SOL_SOCKET, SO_EXCLUSIVEADDRUSE, 0))
+  // No port needs a privilege: access is denied where a socket is in the way, or the port is reserved.
+  const auto taken = [&] {
+    return error == asio::error::address_in_use || error == asio::error::access_denied;
+  };
+  if (taken() && set_socket_option(place.native_handle(), SOL_SOCKET, SO_EXCLUSIVEADDRUSE, 0))
     place.bind(where, error);
-  // No port needs a privilege: another socket has this one exclusively, or the system has reserved it.
-  if (error == asio::error::access_denied) error = asio::error::address_in_use;
+  if (taken()) error = asio::error::address_in_use;
   return error;
+}
+
+// Unlike GetVersionEx(), this call doesn't depend on the program's manifest. 0: unknown.
+[[nodiscard]] inline DWORD build_of_windows() noexcept {
+  const auto ask = system_function<LONG WINAPI(OSVERSIONINFOW*)>(L"ntdll.dll", "RtlGetVersion");
+  OSVERSIONINFOW version{};
+  version.dwOSVersionInfoSize = sizeof version;
+  return ask != nullptr && ask(&version) == 0 ? version.dwBuildNumber : 0;
 }
 
 // Windows tries again where a connection is refused, for two seconds: as long as connect_timeout, so that a
 // member which isn't running would seem to be silent. Only on loopback no first segment is ever lost.
 CONFMAN_DECL void prepare_call(tcp_socket& socket, const asio::ip::tcp::endpoint& to) {
   constexpr UCHAR never_again = 0xfe;  // TCP_INITIAL_RTO_NO_SYN_RETRANSMISSIONS, which older headers lack
+  static const bool knows_never = build_of_windows() >= 16299;  // Server 2016 repeats at least once
   // Other machines are tried once more: a refusal then takes half a second, and a lost segment is repeated.
-  const UCHAR repeats = to.address().is_loopback() ? never_again : UCHAR{1};
+  const UCHAR repeats = knows_never && to.address().is_loopback() ? never_again : UCHAR{1};
   control_socket(socket.native_handle(), SIO_TCP_INITIAL_RTO,
                  TCP_INITIAL_RTO_PARAMETERS{TCP_INITIAL_RTO_UNSPECIFIED_RTT, repeats});
 }
