@@ -3,19 +3,13 @@
 #include <algorithm>
 
 #include "confman/platform/this_thread.hpp"
+#include "confman/platform/timer_step.hpp"
 #include "confman/service/connection.hpp"
 #include "confman/service/reader_desk.hpp"
 #include "confman/service/server.hpp"
 #include "confman/storage/file_paths.hpp"
 
 namespace confman::service {
-
-// Windows charges a whole tick of its clock to the thread that runs just then.
-#if defined(_WIN32)
-inline constexpr std::chrono::microseconds processor_time_step{15625};
-#else
-inline constexpr std::chrono::microseconds processor_time_step{0};
-#endif
 
 CONFMAN_DECL server::server(const executor_type& on, served_source& of, std::shared_ptr<reader_desk> desk,
                             const options& given, connection_counters& counts)
@@ -24,8 +18,9 @@ CONFMAN_DECL server::server(const executor_type& on, served_source& of, std::sha
       settings(given),
       counters(counts),
       readers(std::move(desk)),
+      // Windows charges a whole step of its timers to the thread that runs just then.
       share(given.clients.time_percent, given.clients.busy_time_percent, of.state().revision(),
-            processor_time_step),
+            detail::timer_step),
       scratch_(std::size_t{256} << 10),
       timer_(on),
       settled_at_(clock::now()),
