@@ -8,7 +8,6 @@
 #include "child.hpp"
 #include "command_text.hpp"
 #include "confman/platform/windows_files.hpp"
-#include "confman/storage/file_paths.hpp"
 #include "exit_code.hpp"
 #include "system.hpp"
 #include "terminal.hpp"
@@ -50,6 +49,14 @@ bool has_ending(std::string_view name, std::string_view ending) {
   return name.size() >= ending.size() && std::equal(ending.rbegin(), ending.rend(), name.rbegin(), same);
 }
 
+// Doesn't open it: the programs of the Microsoft Store, such as python and pwsh, have aliases in PATH that
+// only CreateProcess() can follow.
+bool is_file(const std::string& path) {
+  const result<std::wstring> place = detail::extended_path(path);
+  const DWORD attributes = place ? ::GetFileAttributesW(place->c_str()) : INVALID_FILE_ATTRIBUTES;
+  return attributes != INVALID_FILE_ATTRIBUTES && (attributes & FILE_ATTRIBUTE_DIRECTORY) == 0;
+}
+
 // As a shell of POSIX looks for it: never in the working directory, unless the name says so. Empty: nowhere.
 std::string find_program(const std::string& name) {
   constexpr std::string_view endings[] = {".com", ".exe", ".bat", ".cmd"};
@@ -65,7 +72,7 @@ std::string find_program(const std::string& name) {
   for (const std::string& stem : stems) {
     for (const std::string_view ending : endings) {
       const std::string path = has_ending(stem, ending) ? stem : stem + std::string(ending);
-      if (detail::kind_of_file(path) == detail::file_kind::regular) return detail::absolute_path(path);
+      if (is_file(path)) return detail::absolute_path(path);
     }
   }
   return {};
