@@ -45,7 +45,8 @@ pid_t start(const std::vector<std::string>& command, const std::vector<std::stri
   std::vector<char*> arguments = pointers_to(command), environment = pointers_to(all_variables);
   int report[2] = {-1, -1};  // carries the reason why the program didn't start
   const bool piped = ::pipe(report) == 0;
-  for (const int end : report) ::fcntl(end, F_SETFD, FD_CLOEXEC);
+  if (piped)
+    for (const int end : report) ::fcntl(end, F_SETFD, FD_CLOEXEC);
   const pid_t parent = ::getpid(), child = piped ? ::fork() : -1;
   if (child < 0)
     throw command_error(exit_code::not_done, fmt::format("can't start a process: {}", std::strerror(errno)));
