@@ -30,6 +30,11 @@ void require(DWORD error, const fs::path& path, std::string_view advice = {}) {
       failure(code, fmt::format("{}: {}{}", from_path(path), confman::detail::reason_of(code), advice)));
 }
 
+// Other errors, such as a bad name, have nothing to do with programs that use the file.
+[[nodiscard]] bool may_be_in_use(DWORD error) {
+  return error == ERROR_ACCESS_DENIED || calls::held_by_another(error);
+}
+
 [[nodiscard]] std::wstring extended(const fs::path& path) {
   result<std::wstring> place = confman::detail::extended_path(from_path(path));
   if (!place) throw refusal(place.error());
@@ -142,14 +147,17 @@ void sync_names(const std::wstring& directory, DWORD right, const fs::path& path
 void move_directory(const std::wstring& from, const std::wstring& to, const rights& old,
                     const fs::path& path) {
   if (old.exists()) {
-    require(calls::outlast_others([&] { return calls::error_unless(::RemoveDirectoryW(to.c_str())); }), path,
-            ": it can't be replaced while it is the working directory of a program, or the top of a volume");
+    const DWORD stays =
+        calls::outlast_others([&] { return calls::error_unless(::RemoveDirectoryW(to.c_str())); });
+    require(stays, path,
+            stays == ERROR_DIR_NOT_EMPTY
+                ? ": remove its hidden files, such as desktop.ini, or name a new directory"
+                : ": it can't be replaced while it is the working directory of a program, or the top of a "
+                  "volume");
   }
   // A virus scanner that looks at one of the new files makes it "access denied".
-  const DWORD error = calls::repeat_for(
-      calls::patience_with_others,
-      [&] { return calls::error_unless(::MoveFileExW(from.c_str(), to.c_str(), MOVEFILE_WRITE_THROUGH)); },
-      [](DWORD why) { return why == ERROR_ACCESS_DENIED || calls::held_by_another(why); });
+  const DWORD error = calls::outlast_denials(
+      [&] { return calls::error_unless(::MoveFileExW(from.c_str(), to.c_str(), MOVEFILE_WRITE_THROUGH)); });
   if (error != 0 && old.exists())
     (void)old.give_to(
         [&](auto* security) { return calls::error_unless(::CreateDirectoryW(to.c_str(), security)); });
@@ -231,8 +239,9 @@ void replace_file(const fs::path& path, std::string_view bytes) {
   require(error, path, error == ERROR_ACCESS_DENIED ? needs_its_directory : "");
   unfinished whole(temporary);
   write_bytes(std::move(file), bytes, path);
-  require(calls::rename(temporary, place, true), path,
-          ": a program that has it open may keep it from being replaced");
+  const DWORD stays = calls::rename(temporary, place, true);
+  require(stays, path,
+          may_be_in_use(stays) ? ": a program that has it open may keep it from being replaced" : "");
   whole.place.clear();
   sync_names(parent_of(place), FILE_ADD_FILE, path);
 }
