@@ -103,8 +103,11 @@ endfunction()
 _confman_install_headers(tls confman/tls.hpp)
 _confman_install_headers(files confman/files/*.hpp)
 
-# The library of an optional part. It is static, so its users link the pkg-config packages `requires`, too.
+# The library of an optional part. It is static, so its users link the pkg-config packages `requires`, too,
+# and the libraries of the system that follow.
 function(confman_install_part part description requires)
+  list(TRANSFORM ARGN PREPEND " -l" OUTPUT_VARIABLE system_libraries)
+  list(JOIN system_libraries "" system_libraries)
   install(TARGETS confman_${part} EXPORT confman-${part} COMPONENT ${part})
   install(EXPORT confman-${part} NAMESPACE confman:: DESTINATION "${confman_package_dir}" COMPONENT ${part})
   configure_file(cmake/confman-part.pc.in confman-${part}.pc @ONLY)

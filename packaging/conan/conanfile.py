@@ -114,7 +114,8 @@ class ConfmanConan(ConanFile):
         if self.options.with_tls:
             self._component('tls', 'confman_tls', ['confman', 'openssl::ssl', 'openssl::crypto'])
         if self._with_files:
-            self._component('files', 'confman_files', ['confman', 'libyaml::libyaml'])
+            files = self._component('files', 'confman_files', ['confman', 'libyaml::libyaml'])
+            files.system_libs = ['iconv'] if self.settings.os == 'Macos' else []
         if self.options.with_tls or self.options.with_cli:
             # Conan itself does this only for a shared library.
             self.runenv_info.prepend_path('PATH', os.path.join(self.package_folder, 'bin'))
