@@ -11,6 +11,11 @@ install_platform() {  # platform
     windows)
       install_missing g++-mingw-w64-x86-64-posix=x86_64-w64-mingw32-g++-posix wine=wine \
         wine64=/usr/lib/wine/wine64,wine64 lld=ld.lld
+      # A new Wine says that it is Windows 7.
+      if [ ! -e "$cross/wine/is-windows-10" ]; then
+        (use_platform windows && "${emulator[@]}" winecfg -v win10 >/dev/null 2>&1)
+        touch "$cross/wine/is-windows-10"
+      fi
       ;;
     macos | musl)
       if [ ! -x "$cross/zig/ziglang/zig" ]; then
