@@ -1,0 +1,4 @@
+# As vcpkg's x64-mingw-static, with the compiler of Debian's that has threads.
+include("${CMAKE_CURRENT_LIST_DIR}/linux.cmake")
+set(VCPKG_CMAKE_SYSTEM_NAME MinGW)
+list(APPEND VCPKG_CMAKE_CONFIGURE_OPTIONS -DCMAKE_CXX_COMPILER=x86_64-w64-mingw32-g++-posix)
