@@ -9,10 +9,12 @@
 #include <memory>
 #include <string>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include "confman/group/live_claim.hpp"
 #include "confman/map/epoch.hpp"
+#include "confman/platform/detach_thread.hpp"
 #include "confman/platform/process_barrier.hpp"
 #include "confman/platform/this_thread.hpp"
 #include "confman/platform/thread_object.hpp"
@@ -169,6 +171,19 @@ TEST_CASE("a thread's own object is whole when the thread destroys it") {
       ++object_of_this_thread<counted_at_end>()->marks.back();
     }).join();
   CHECK(counted_at_end::whole == 20);
+}
+
+TEST_CASE("threads that are detached while they end do no harm to the next ones") {
+  constexpr int threads = 200;
+  const auto ran = std::make_shared<std::atomic<int>>(0);
+  for (int i = 0; i < threads; ++i) {
+    std::thread ending([ran] { ++*ran; });
+    for (int turns = 0; turns < 1000 && *ran <= i; ++turns) std::this_thread::yield();
+    detach_thread(std::move(ending));
+  }
+  for (const auto limit = steady::now() + 60s; *ran != threads && steady::now() < limit;)
+    std::this_thread::sleep_for(1ms);
+  CHECK(*ran == threads);
 }
 
 TEST_CASE("the time since boot passes as fast as that of the steady clock") {

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "confman/client/engine.hpp"
+#include "confman/platform/detach_thread.hpp"
 #include "confman/runtime/caught.hpp"
 #include "confman/runtime/host_post.hpp"
 #include "confman/transport/detail/quiet_thread.hpp"
@@ -143,7 +144,8 @@ CONFMAN_DECL void client_engine::close() {
   const bool here = context_.running_in_this_thread();
   context_.finish();
   for (helper& h : helpers)
-    here || h.thread.get_id() == std::this_thread::get_id() ? h.thread.detach() : h.thread.join();
+    here || h.thread.get_id() == std::this_thread::get_id() ? detach_thread(std::move(h.thread))
+                                                            : h.thread.join();
   const std::lock_guard lock(log_->mutex);
   log_->closed = true;
 }

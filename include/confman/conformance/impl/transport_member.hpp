@@ -20,6 +20,7 @@
 
 #include "confman/conformance/finding.hpp"
 #include "confman/conformance/impl/transport_witness.hpp"
+#include "confman/platform/detach_thread.hpp"
 #include "confman/transport/concepts.hpp"
 
 namespace confman::conformance::detail {
@@ -55,7 +56,7 @@ class transport_member {
       }
     }
     asio::post(place_->io, [p = place_.get()] { p->io.stop(); });  // after what is there already
-    stuck_ ? thread_.detach() : thread_.join();
+    stuck_ ? confman::detail::detach_thread(std::move(thread_)) : thread_.join();
   }
 
   [[nodiscard]] node_id self() const { return self_; }

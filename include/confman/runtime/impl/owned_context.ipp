@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "confman/platform/detach_thread.hpp"
 #include "confman/runtime/latch.hpp"
 #include "confman/runtime/owned_context.hpp"
 #include "confman/transport/detail/quiet_thread.hpp"
@@ -70,7 +71,7 @@ CONFMAN_DECL void owned_context::finish() {
 CONFMAN_DECL void owned_context::join() {
   const bool here = running_in_this_thread();
   for (std::thread& thread : threads_)
-    if (thread.joinable()) here ? thread.detach() : thread.join();
+    if (thread.joinable()) here ? detach_thread(std::move(thread)) : thread.join();
 }
 
 CONFMAN_DECL void owned_context::stop() {

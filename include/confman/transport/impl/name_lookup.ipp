@@ -9,6 +9,7 @@
 #include <thread>
 #include <utility>
 
+#include "confman/platform/detach_thread.hpp"
 #include "confman/platform/remedies.hpp"
 #include "confman/transport/detail/name_lookup.hpp"
 #include "confman/transport/detail/quiet_thread.hpp"
@@ -69,10 +70,7 @@ inline result<host_addresses> look_up_by(const host_lookup& look_up, const std::
 CONFMAN_DECL void name_lookup::begin(const std::string& host) {
   const std::weak_ptr<name_lookup> self = weak_from_this();
   try {
-    // So the thread can't end before it is detached. mingw-w64's winpthreads would give the record of such a
-    // thread to the next one while it is still in use: that one then hangs or crashes.
-    const std::lock_guard until_detached(box_->mutex);
-    start_quiet_thread([into = box_, self, look_up = look_up_, host] {
+    detach_thread(start_quiet_thread([into = box_, self, look_up = look_up_, host] {
       for (;;) {
         try {
           return put(into, self, host, look_up_by(look_up, host));
@@ -81,7 +79,7 @@ CONFMAN_DECL void name_lookup::begin(const std::string& host) {
         }
         if (self.expired()) return;
       }
-    }).detach();
+    }));
   } catch (const std::system_error& e) {
     put(box_, self, host,
         failure(e.code(), "'" + host + "' can't be looked up, there is no thread for it: " + e.what()));
