@@ -13,6 +13,16 @@
 #include "confman/runtime/log_traits.hpp"
 #include "temporary_directory.hpp"
 
+#if defined(__MINGW32__)
+// In this file Asio comes before <pthread.h>, in most others after it. If that decided which threads Asio
+// uses, the linker would mix the two kinds, and close() would not wait for the disk's thread.
+TEST_CASE("Asio uses the same kind of threads in every file") {
+#if !defined(ASIO_HAS_PTHREADS)
+  FAIL("ASIO_HAS_PTHREADS is missing: see cmake/confman-dependencies.cmake");
+#endif
+}
+#endif
+
 namespace {
 
 using confman::errc;
