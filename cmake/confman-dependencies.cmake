@@ -89,6 +89,11 @@ function(_confman_add_platform dependencies)
   if(NOT CMAKE_CXX_FLAGS MATCHES "_WIN32_WINNT")
     target_compile_definitions(${dependencies} INTERFACE _WIN32_WINNT=0x0A00)
   endif()
+  # With mingw-w64 Asio decides by what was included before it which threads it uses, pthreads or those of
+  # Windows; all of a program must decide alike.
+  if(MINGW AND CMAKE_USE_PTHREADS_INIT)
+    target_compile_definitions(${dependencies} INTERFACE ASIO_HAS_PTHREADS=1)
+  endif()
   # The templates make more sections than a usual object file of Windows can number.
   if(MSVC)
     target_compile_options(${dependencies} INTERFACE $<$<COMPILE_LANGUAGE:CXX>:/bigobj>)

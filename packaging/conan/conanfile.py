@@ -132,6 +132,7 @@ class ConfmanConan(ConanFile):
             library.cxxflags = ['/bigobj']
         elif self.settings.compiler == 'gcc':
             library.cxxflags = ['-Wa,-mbig-obj']
+            library.defines.append('ASIO_HAS_PTHREADS=1')
 
     def _component(self, name, library, requires):
         component = self.cpp_info.components[name]
