@@ -17,6 +17,7 @@
 
 #include "confman/platform/posix_files.hpp"
 #include "confman/storage/file_system.hpp"
+#include "confman/storage/snapshot_backup.hpp"
 #include "log_model.hpp"
 #include "scratch.hpp"
 #include "snapshot_samples.hpp"
@@ -215,6 +216,31 @@ TEST_CASE("a data directory is its user's alone, the ones above it are not") {
   ::umask(usual);
   const auto shared = files::status(dir / "shared").permissions() & files::perms::all;
   CHECK(static_cast<mode_t>(shared) == (0777 & ~usual));
+}
+
+TEST_CASE("a backup may be read-only, a file of a locked directory may not") {
+  const scratch dir;
+  std::filesystem::permissions(dir.path(), std::filesystem::perms::all);
+  const auto without_privileges = [](const std::string& path) {
+    if (::geteuid() == 0 && ::setuid(65534) != 0) return 0;  // a container with one user can't show it
+    if (::access(path.c_str(), W_OK) != 0) return 0;         // nor can temporary files that are root's alone
+    posix_file_system fs;
+    auto store = *confman::snapshot_store<posix_file_system>::open(fs, path, sample_options());
+    const std::string backup = store.begin(sample_meta(5))->commit()->path;
+    if (::chmod(backup.c_str(), 0400) != 0) return 1;
+    if (!confman::import_snapshot(fs, backup, path + "/new", small_options(), sample_meta(5).members))
+      return 2;
+    const auto asks_for_rights = [](const failure& f) {
+      return f.what.find("read and write permission") != std::string::npos;
+    };
+    const std::string_view piece = "x";
+    auto opened = fs.open_file(backup, open_mode::existing);
+    if (!asks_for_rights(fs.write(*opened, 0, {&piece, 1}))) return 3;
+    if (!asks_for_rights(fs.open_file(backup, open_mode::create).error())) return 4;
+    const auto lock = fs.lock(path + "/LOCK");
+    return asks_for_rights(fs.open_file(backup, open_mode::existing).error()) ? 0 : 5;
+  };
+  CHECK(exit_status(without_privileges, dir.path()) == 0);
 }
 
 TEST_CASE("a file never gets the number of a standard stream") {

@@ -34,6 +34,7 @@ inline std::string disk_advice(int error) {
       return "free space on this file system (or raise the quota), then start the node again";
     case EACCES:
     case EPERM:
+    case EBADF:  // of a write to a file that could be opened for reading only
       return "give the user that runs this process read and write permission there";
     case EROFS:
       return std::string("the file system is mounted read-only: find out why (") + posix_files::system_log +
@@ -89,6 +90,10 @@ inline failure write_all(int descriptor, const std::string& path, std::uint64_t 
 
 inline bool no_space(int error) noexcept {
   return error == ENOSPC || error == EDQUOT;
+}
+
+inline bool no_writing(int error) noexcept {
+  return error == EACCES || error == EPERM || error == EROFS;
 }
 
 inline bool no_descriptor(int error) noexcept {
@@ -202,8 +207,14 @@ CONFMAN_DECL posix_file_system::place posix_file_system::place_of(const std::str
 CONFMAN_DECL result<posix_file_system::file> posix_file_system::open_file(const std::string& path,
                                                                           open_mode mode) {
   const place where = place_of(path);
-  const int descriptor = detail::open_patiently("open", path, where.at, where.name,
-                                                O_RDWR | (mode == open_mode::create ? O_CREAT : 0));
+  const auto open = [&](int flags) {
+    return detail::open_patiently("open", path, where.at, where.name, flags);
+  };
+  int descriptor = open(O_RDWR | (mode == open_mode::create ? O_CREAT : 0));
+  // Outside of a locked directory the library only reads the files that exist, and a backup may be read-only.
+  // Without O_NONBLOCK a named pipe would wait for a writer.
+  if (descriptor < 0 && mode == open_mode::existing && !where.directory && detail::no_writing(errno))
+    descriptor = open(O_RDONLY | O_NONBLOCK);
   if (descriptor < 0) return detail::disk_failure("open", path, errno);
   return file(descriptor, path);
 }
