@@ -131,6 +131,8 @@ change_settings() {
   good=$(admin history /settings/tariff | awk 'NR == 2 { print $1 }')
   sed 's/^notice/notise/' parcels.yaml >misspelt.yaml
   refused 1 "the nearest is '/settings/notice'" parcels_1 --check misspelt.yaml
+  sed 's/{id = 2/{id = 1/' process-1.toml >twice.toml
+  refused 1 "two members have the id 1" parcels_1 twice.toml
   show sed -i 's/cents: 540/cents: 590/' parcels.yaml
   show parcels_1 --check parcels.yaml
   show pricing import parcels.yaml /settings/ --yes -m 'winter prices'

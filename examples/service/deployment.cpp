@@ -61,7 +61,10 @@ confman::result<deployment> read_deployment(const std::string& path) {
   confman::options options;
   options.cluster = "parcels";
   options.self = *file.id;
-  for (const member_address& m : *file.members) options.members[m.id] = m.address;
+  for (const member_address& m : *file.members)
+    if (!options.members.emplace(m.id, m.address).second)
+      return confman::failure(confman::errc::bad_option,
+                              path + ": two members have the id " + std::to_string(m.id));
   options.directory = *file.directory;
   options.history_bytes = 16 << 20;     // for `confman history` and `confman rollback`
   options.max_state_bytes = 256 << 20;  // beyond it bookings are refused
