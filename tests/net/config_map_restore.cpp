@@ -130,6 +130,16 @@ TEST_CASE_FIXTURE(with_backup, "a restore that can't be right is refused, and ch
   refused(file, o, errc::directory_not_empty, c.directory(1));
   o.directory = file;
   refused(file, o, errc::directory_not_empty, file);
+#if defined(_WIN32)
+  for (const char* name : {"new ", "new.", "new /", "above.\\new"}) {
+    o.directory = directory / name;
+    refused(file, o, errc::bad_option, "can't end in a space or a dot");
+  }
+  for (const char* fine : {".", "..\\a.b/./ c", "C:..", R"(\\.\C:\a\)"}) {
+    o.directory = fine;
+    CHECK(validate(o).what == "");
+  }
+#endif
   refused(directory / "nothing", of(1), errc::storage_failed, "nothing");
   const std::uint64_t size = std::filesystem::file_size(file);
   for (const std::uint64_t at : {std::uint64_t{0}, std::uint64_t{40}, size / 2, size - 3}) {

@@ -2,8 +2,12 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <string_view>
+
 #include "confman/map/limits.hpp"
 #include "confman/options.hpp"
+#include "confman/platform/path.hpp"
 #include "confman/runtime/cluster_claim.hpp"
 #include "confman/storage/compression.hpp"
 #include "confman/transport/address.hpp"
@@ -14,6 +18,24 @@ namespace detail {
 
 inline failure bad_option(std::string what) {
   return {errc::bad_option, std::move(what)};
+}
+
+// Windows drops spaces and dots from the end of a path, but not all of them from the names within one. It
+// would make one directory, and look for the files in another.
+inline failure validate_directory_names([[maybe_unused]] const std::string& directory) {
+#if defined(_WIN32)
+  for (std::size_t at = drive_bytes(directory); at < directory.size();) {
+    const std::size_t end = std::min(directory.find_first_of(path_separators, at), directory.size());
+    const std::string_view name = std::string_view(directory).substr(at, end - at);
+    if (name.ends_with(' ') || (name.ends_with('.') && name != "." && name != ".."))
+      return bad_option(
+          fmt::format("options.directory is '{}': on Windows a name can't end in a space or a dot, as '{}' "
+                      "does. Remove that end, or choose another name",
+                      directory, name));
+    at = end + 1;
+  }
+#endif
+  return {};
 }
 
 inline failure validate_address(std::uint64_t id, const std::string& address) {
@@ -196,6 +218,7 @@ CONFMAN_DECL failure validate(const options& o) {
         "options.directory is empty: name the directory in which this node keeps its log");
   if (o.directory.find('\0') != std::string::npos)
     return detail::bad_option("options.directory contains a NUL byte: remove it");
+  if (failure error = detail::validate_directory_names(o.directory)) return error;
   if (failure error = detail::validate_times(o)) return error;
   if (failure error = detail::validate_clients(o.clients)) return error;
   if (failure error = detail::validate_roles_apply(o)) return error;

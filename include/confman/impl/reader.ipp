@@ -41,7 +41,7 @@ namespace detail {
   options stand_in = as_map_options(o);
   stand_in.self = 1;
   stand_in.members = {{1, "127.0.0.1:1"}};
-  stand_in.directory = "-";
+  stand_in.directory = o.directory.empty() ? "-" : o.directory;
   stand_in.request_timeout = options().request_timeout;
   if (std::exchange(stand_in.tls, nullptr) && !stand_in.clients.plain) stand_in.clients.plain.emplace();
   failure wrong = validate(stand_in);
@@ -70,6 +70,11 @@ namespace detail {
     return {errc::bad_address, field + " is " + shown_address(told) +
                                    ", where no other reader can reach this relay: name this machine's "
                                    "address in reader_options.advertise"};
+  if (std::all_of(o.addresses.begin(), o.addresses.end(), [&](const std::string& a) { return a == told; }))
+    return {errc::bad_option,
+            field + " is " + shown_address(told) +
+                ", and reader_options.addresses has no other, so nobody would feed this "
+                "relay: list the members in addresses, and give the relay an address of its own"};
   if (!o.clients.enabled || (o.tls && o.tls->stage() == tls_stage::only && o.clients.roles.empty()))
     return {errc::bad_option,
             std::string("this relay would feed nobody, since reader_options.clients ") +
@@ -105,7 +110,6 @@ CONFMAN_DECL failure validate(const reader_options& o) {
     return wrong("prefix is " + detail::quoted(o.prefix) + ": " +
                  (no_key ? no_key.what : "'*' is no wildcard here") +
                  "; write a directory such as /billing/, or / for all keys");
-  if (o.directory.find('\0') != std::string::npos) return wrong("directory contains a NUL byte: remove it");
   for (const auto& [name, time] :
        {std::pair("start_timeout", o.start_timeout), std::pair("request_timeout", o.request_timeout),
         std::pair("save_interval", o.save_interval)})

@@ -328,6 +328,9 @@ CONFMAN_DECL result<std::optional<readers::saved_state>> reader_node::open_direc
   if (!lock) return lock.error();
   lock_ = *std::move(lock);
   auto saved = readers::load_state(files_, options_.directory, options_.prefix, options_.max_state_bytes);
+  if (saved && *saved && !options_.cluster.empty() && (*saved)->cluster.name != options_.cluster)
+    saved = failure(errc::wrong_cluster, "'" + options_.directory + "' has that of another cluster than '" +
+                                             options_.cluster + "' (reader_options.cluster)");
   if (saved) return saved;
   reports_.failed(event_source::disk,
                   {saved.error().code, "this reader starts without its saved state: " + saved.error().what});

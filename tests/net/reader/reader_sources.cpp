@@ -171,6 +171,20 @@ TEST_CASE("readers: while nobody answers one starts from its saved state, marked
   CHECK_FALSE(map->status().from_disk);
 
   map.reset();
+  {
+    reader_options of_another = o;
+    of_another.cluster = "another";
+    reader stranger(of_another);
+    REQUIRE_GOOD(stranger.start());
+    CHECK(eventually(
+        [&] {
+          const std::vector<failure> all = events->all();
+          return std::any_of(all.begin(), all.end(), [](const failure& f) {
+            return f.what.find("without its saved state") != std::string::npos;
+          });
+        },
+        60s));
+  }
   std::ofstream(o.directory + "/reader.state", std::ios::in) << "damaged";
   o.start_timeout = 40s;
   CHECK(value_of(ready_reader(o).get("/rate")) == "6");

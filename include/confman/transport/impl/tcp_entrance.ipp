@@ -157,7 +157,8 @@ CONFMAN_DECL void tcp_entrance::sort(const arrival_ptr& a) {
   if (client)
     return refuse(a, {errc::not_allowed,
                       "it is a client, and this member serves none: ask one that has "
-                      "options.clients.enabled, or set tcp_options.on_client here"});
+                      "options.clients.enabled, or set tcp_options.on_client here. A partitioned_map "
+                      "serves neither clients nor readers"});
   if (begins_tls(a->first())) return options.tls ? wait_for_turn(a) : open(a);
   if (options.tls && options.tls->stage() == tls_stage::only) return open(a);  // which refuses it
   if (load_integer<std::uint32_t>(a->bytes.data()) <= max_greeting_bytes) return wait_for_turn(a);
