@@ -100,6 +100,18 @@ TEST_CASE("a failure has the reason of Windows, with its number") {
   CHECK(calls::reason(0x2fff'ffff) == "(Windows error 805306367)");
 }
 
+TEST_CASE("a backup may be read-only") {
+  const scratch dir;
+  windows_file_system fs;
+  auto store = *confman::snapshot_store<windows_file_system>::open(fs, dir.path(), sample_options());
+  const std::string backup = store.begin(sample_meta(5))->commit()->path;
+  REQUIRE(::SetFileAttributesW(extended_path(backup)->c_str(), FILE_ATTRIBUTE_READONLY));
+  const auto made =
+      confman::import_snapshot(fs, backup, dir / "new", small_options(), sample_meta(5).members);
+  CHECK(made.error().what == "");
+  REQUIRE(::SetFileAttributesW(extended_path(backup)->c_str(), FILE_ATTRIBUTE_NORMAL));
+}
+
 TEST_CASE("a directory is locked however its path is written") {
   const scratch dir;
   windows_file_system fs;

@@ -23,6 +23,10 @@ inline bool no_space(DWORD error) noexcept {
   return error == ERROR_DISK_FULL || error == ERROR_HANDLE_DISK_FULL || error == disk_quota_exceeded;
 }
 
+inline bool no_writing(DWORD error) noexcept {
+  return error == ERROR_ACCESS_DENIED || error == ERROR_WRITE_PROTECT || error == ERROR_NETWORK_ACCESS_DENIED;
+}
+
 inline bool no_handle(DWORD error) noexcept {
   return error == ERROR_TOO_MANY_OPEN_FILES || error == ERROR_NO_SYSTEM_RESOURCES;
 }
@@ -208,14 +212,19 @@ CONFMAN_DECL result<windows_file_system::file> windows_file_system::open_file(co
   const result<std::wstring> place = place_of(path);
   if (!place) return place.error();
   calls::handle opened;
-  const auto attempt = [&] {
-    return calls::open(opened, *place, GENERIC_READ | GENERIC_WRITE, calls::share_all,
+  const auto attempt = [&](DWORD access = GENERIC_READ | GENERIC_WRITE) {
+    return calls::open(opened, *place, access, calls::share_all,
                        mode == open_mode::create ? OPEN_ALWAYS : OPEN_EXISTING, FILE_ATTRIBUTE_NORMAL);
   };
   // Scanners also cause an "access denied" that passes, as does a removal that waits for their handle. In a
   // locked directory a failure would stop the node; elsewhere somebody waits to hear of a missing right.
   const bool locked = locked_.find(detail::parent_directory(path)) != nullptr;
-  const auto open = [&] { return locked ? calls::outlast_denials(attempt) : attempt(); };
+  const auto open = [&] {
+    if (locked) return calls::outlast_denials(attempt);
+    // There the library only reads the files that exist, and a backup may be read-only.
+    const DWORD error = attempt();
+    return mode == open_mode::existing && calls::no_writing(error) ? attempt(GENERIC_READ) : error;
+  };
   if (failure f = calls::open_patiently("open", path, open)) return f;
   return file(opened.release(), path);
 }
