@@ -249,6 +249,10 @@ CONFMAN_DECL result<recovery_report> recover_lost_majority(const std::string& su
                                          "beside it: name a directory in it. Nothing was changed");
   const result<log_format::identity> who = detail::read_identity(survivor);
   if (!who) return who.error();
+  if (who->group == all_groups)
+    return failure(errc::bad_option, "recovery: '" + survivor +
+                                         "' belongs to a partitioned_map, and only a config_map can be "
+                                         "recovered from one survivor. Nothing was changed");
   native_file_system fs;
   if (who->cluster == n->log.cluster || detail::name_in(fs, survivor) == o.cluster)
     return detail::same_cluster("'" + survivor + "'", o);

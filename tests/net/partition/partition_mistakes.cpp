@@ -1,6 +1,8 @@
 // What a partitioned map says about options, calls, directories and peers that it can't work with.
 #include "hosts.hpp"
 
+#include "confman/restore.hpp"
+
 using namespace confman;
 using namespace confman::testing;
 
@@ -97,6 +99,12 @@ TEST_CASE("a partitioned map and a config_map refuse each other's directories") 
   const failure refused = partitioned_map(other.options_of(1)).start();
   CHECK(refused.code == errc::wrong_cluster);
   CHECK(says(refused.what, "config_map"));
+  options anew = other.options_of(1);
+  anew.cluster = "anew";
+  anew.directory += "-anew";
+  const auto recovered =
+      recover_lost_majority(one.options_of(1).directory, anew, lost_writes::must_not_happen);
+  CHECK(says(recovered.error().what, "belongs to a partitioned_map"));
   CHECK(
       (before == std::pair(image_of(one.options_of(1).directory), image_of(other.options_of(1).directory))));
 }
