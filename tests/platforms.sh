@@ -6,6 +6,7 @@
 #                                      mixed clusters and each other's data; an hour on two cores
 #     --quick    what CI runs: the library for each, a few suites and mixed clusters
 #     --build    builds, and runs nothing
+#     --install  installs, and builds nothing
 #
 # With micromamba on the PATH, TLS, files, zstd and the command line are built, too. Builds and logs are in
 # build/platforms. JOBS sets the number of compiler processes, CONFMAN_OPTIMISATION their level (-O1).
@@ -18,14 +19,16 @@ source tests/lib/stages.sh
 
 extent=whole
 runs=true
+builds=true
 platforms=()
 for argument in "$@"; do
   case "$argument" in
     --quick) extent=quick ;;
     --build) runs=false ;;
+    --install) builds=false ;;
     arm64 | windows | macos | musl) platforms+=("$argument") ;;
     *)
-      sed -n '2,12s/^# \{0,1\}//p' "$0" >&2
+      sed -n '2,13s/^# \{0,1\}//p' "$0" >&2
       exit 2
       ;;
   esac
@@ -61,6 +64,18 @@ has_member() {  # platform
   esac
 }
 
+has_simulator() {  # platform
+  [[ "$(suites_of "$1")" == "confman_sim "* ]]
+}
+
+any_platform() {  # question
+  local platform
+  for platform in "${platforms[@]}"; do
+    if "$1" "$platform"; then return 0; fi
+  done
+  return 1
+}
+
 targets_of() {  # platform
   echo confman
   suites_of "$1" | sed 's/:[0-9]*//g'
@@ -75,7 +90,6 @@ targets_of() {  # platform
 
 build_platform() {  # platform
   local status=0 parts=OFF
-  install_platform "$1"
   if [[ $1 != musl && ($extent == whole || $1 == windows) ]]; then
     tests/platforms/libraries.sh "$1" "$cross/$1" || status=$?
     if [[ $status != 0 && $status != 3 ]]; then return "$status"; fi
@@ -126,7 +140,7 @@ stage_seeds() {
   build_release confman_sim
   build/release/tests/confman_sim --digest --seeds "$seeds" >"$build/logs/digests"
   for platform in "${platforms[@]}"; do
-    if [[ " $(suites_of "$platform") " != *" confman_sim "* ]]; then continue; fi
+    if ! has_simulator "$platform"; then continue; fi
     use_platform "$platform"
     "${emulator[@]}" "$build/$platform/tests/confman_sim$suffix" --digest --seeds "$seeds" | tr -d '\r' |
       diff "$build/logs/digests" -
@@ -148,6 +162,8 @@ stage_mixed() {
 }
 
 install_build_packages python3=python3
+for platform in "${platforms[@]}"; do install_platform "$platform"; done
+if ! $builds; then exit 0; fi
 gather_headers
 mkdir -p "$build/logs"
 for platform in "${platforms[@]}"; do run_stage "$platform"; done
@@ -156,8 +172,8 @@ if $runs; then
     run_stage exit
     if has_parts windows; then run_stage command_line; fi
   fi
-  if [ "$extent" = whole ]; then run_stage seeds; fi
-  run_stage mixed
+  if any_platform has_simulator; then run_stage seeds; fi
+  if any_platform has_member; then run_stage mixed; fi
 fi
 if ! command -v micromamba >/dev/null; then
   echo "left out, since micromamba is missing: TLS, files, zstd and the command line"

@@ -347,6 +347,7 @@ mkdir -p "$build/logs"
 # errors.
 compiling=
 if [[ " ${chosen[*]} " == *" platforms "* ]]; then
+  ./tests/platforms.sh --install  # not beside the stages: only one apt can run at a time
   env --default-signal=INT nice -n 19 ./tests/platforms.sh --quick --build \
     >"$build/logs/platforms_build.log" 2>&1 </dev/null &
   compiling=$!

@@ -45,7 +45,7 @@ install_missing() {
   fi
   "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get update -qq &&
     "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive \
-      apt-get install -y -qq --no-install-recommends -o DPkg::Lock::Timeout=600 "${missing[@]}" >/dev/null
+      apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
 }
 
 # What building the library, the tests and the examples takes.

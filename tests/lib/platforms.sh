@@ -2,7 +2,7 @@
 # The compilers and emulators of other platforms: arm64, windows, macos and musl. Needs packages.sh. All that
 # isn't a Debian package lies in build/platforms/tools, or in CONFMAN_CROSS.
 
-cross=${CONFMAN_CROSS:-$PWD/build/platforms/tools}
+cross=$(realpath -ms "${CONFMAN_CROSS:-build/platforms/tools}")
 zig_version=0.17.1
 
 install_platform() {  # platform
