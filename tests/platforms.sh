@@ -9,7 +9,7 @@
 #     --install  installs, and builds nothing
 #
 # With micromamba on the PATH, TLS, files, zstd and the command line are built, too. Builds and logs are in
-# build/platforms. JOBS sets the number of compiler processes, CONFMAN_OPTIMISATION their level (-O1).
+# build/platforms. JOBS sets the number of compiler processes, CONFMAN_OPTIMISATION their level.
 # Ends with "N passed, N failed".
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -95,9 +95,10 @@ build_platform() {  # platform
     if [[ $status != 0 && $status != 3 ]]; then return "$status"; fi
   fi
   if has_parts "$1"; then parts=ON; fi
-  # -O2 takes twice as long to compile, -O0 many times as long to run.
-  local optimisation=${CONFMAN_OPTIMISATION:--O1}
-  if [ "$1" = macos ]; then optimisation=-O0; fi
+  # Optimising pays for the simulator under qemu, and mingw-w64 can't do without.
+  local optimisation=-O0
+  if [[ $1 == windows || ${extent}_$1 == whole_arm64 ]]; then optimisation=-O1; fi
+  optimisation=${CONFMAN_OPTIMISATION:-$optimisation}
   cmake -S . -B "$build/$1" -G Ninja --toolchain "$PWD/tests/platforms/toolchains/$1.cmake" \
     -DCMAKE_BUILD_TYPE=Release "-DCMAKE_CXX_FLAGS_RELEASE=$optimisation -DNDEBUG" \
     -DCONFMAN_CROSS="$cross" -DCONFMAN_CCACHE=ON -DCONFMAN_LIBRARY_BATCHES=ON -DCONFMAN_BUILD_BENCHMARKS=OFF \
