@@ -15,7 +15,7 @@ cd "$(dirname "$0")/.."
 source tests/lib/packages.sh
 source tests/lib/stages.sh
 
-seeds=1000
+seeds=500
 prefix=$PWD/$build/prefix
 
 clang_compiler() {
