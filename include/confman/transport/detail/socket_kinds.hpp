@@ -32,7 +32,8 @@ class moving_socket : public tcp_socket {
 
   // Once, if it has a destination. Precondition: nothing is pending.
   [[nodiscard]] std::error_code move_on() {
-    tcp_socket there(std::exchange(destination_, {}));
+    tcp_socket there(destination_);  // if this throws for want of memory, the caller tries again
+    destination_ = {};
     std::error_code error;
     const native_socket descriptor = release(error);
     if (error) return error;
