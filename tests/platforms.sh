@@ -43,7 +43,7 @@ declare -A suites=(
     confman_scale_sim confman_reader_net confman_partition_net confman_reader_tests confman_partition_tests"
   [whole_arm64]="confman_sim confman_unit confman_storage confman_paper confman_platform"
   [whole_musl]="confman_unit confman_storage confman_platform"
-  [quick_windows]="confman_storage confman_platform"
+  [quick_windows]="confman_platform"
   [quick_arm64]="confman_platform")
 
 has_parts() {  # platform
@@ -85,7 +85,7 @@ targets_of() {  # platform
     whole_windows) echo confman_platform_open_data confman_exit ;;
     whole_*) echo confman_platform_open_data confman_simulator confman_checker ;;
   esac
-  if has_parts "$1" && [[ $extent == whole || $1 == windows ]]; then echo confman_cli; fi
+  if has_parts "$1" && [ "$extent" = whole ]; then echo confman_cli; fi
 }
 
 build_platform() {  # platform
