@@ -65,6 +65,7 @@ TEST_CASE("every form of a path gets its extended form") {
   CHECK(extended(R"(\\server\share\a/b)") == R"(\\?\UNC\server\share\a\b)");
   CHECK(extended("//server/share/a") == R"(\\?\UNC\server\share\a)");
   CHECK(extended(R"(\\?\C:\a/b)") == R"(\\?\C:\a\b)");
+  CHECK(extended(R"(\\?\C:\a\/./b)") == R"(\\?\C:\a\b)");
   CHECK(extended(R"(\\?\UNC\server\share/a)") == R"(\\?\UNC\server\share\a)");
   CHECK(extended(R"(\\.\C:\a)") == R"(\\?\C:\a)");
   CHECK(extended("a") == extended(confman::detail::from_path(std::filesystem::current_path()) + "\\a"));

@@ -87,10 +87,10 @@ inline constexpr std::string_view path_separators = "\\/";
 // Windows takes a path that begins like this as it stands: with backslashes only, and of any length.
 inline constexpr std::wstring_view extended_prefix = LR"(\\?\)";
 
-// Not std::filesystem::absolute(): MinGW's takes \\server\share for a folder of the current drive.
+// Not std::filesystem::absolute(): MinGW's takes \\server\share for a folder of the current drive. A path
+// that has the prefix is tidied like any other, since the library appends to it and may double a separator.
 [[nodiscard]] inline std::wstring full_path(std::wstring path) {
   std::replace(path.begin(), path.end(), L'/', L'\\');
-  if (path.starts_with(extended_prefix)) return path;
   for (std::wstring full(MAX_PATH, L'\0');;) {
     const DWORD size =
         ::GetFullPathNameW(path.c_str(), static_cast<DWORD>(full.size()), full.data(), nullptr);
