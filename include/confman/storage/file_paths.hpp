@@ -29,6 +29,10 @@ inline constexpr std::array<std::string_view, 1> names_of_the_system = {"lost+fo
 
 // A directory with nothing but such names counts as empty.
 [[nodiscard]] inline bool made_by_the_system(std::string_view name) {
+#if defined(__APPLE__)
+  // On a volume without extended attributes, macOS keeps those of "LOCK" in the file "._LOCK".
+  if (name.starts_with("._")) return true;
+#endif
   return std::find(names_of_the_system.begin(), names_of_the_system.end(), name) != names_of_the_system.end();
 }
 
