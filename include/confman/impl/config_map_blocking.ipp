@@ -79,9 +79,9 @@ CONFMAN_DECL const std::shared_ptr<any_node>& any_config_map::node_that_calls() 
 }
 
 CONFMAN_DECL failure any_config_map::start() {
-  if (!may_block()) return {errc::would_deadlock, "config_map::start() was called on the map's own thread"};
+  if (!may_block()) return {errc::would_deadlock, "start() was called on the map's own thread"};
   if (node_->forked()) return failure(errc::process_forked);
-  if (ended_) return {errc::stopped, "config_map::start() was called before: make a new map to start again"};
+  if (ended_) return {errc::stopped, "start() was called before: make a new map to start again"};
   try {
     if (owned_ && !owned_->start()) return failure(errc::process_forked);
   } catch (const std::system_error&) {
@@ -95,8 +95,8 @@ CONFMAN_DECL failure any_config_map::start() {
 }
 
 CONFMAN_DECL failure any_config_map::wait() {
-  if (!ended_) return {errc::stopped, "config_map::wait(): the map was not started with start()"};
-  if (!may_block()) return {errc::would_deadlock, "config_map::wait() was called on the map's own thread"};
+  if (!ended_) return {errc::stopped, "wait(): the map was not started with start()"};
+  if (!may_block()) return {errc::would_deadlock, "wait() was called on the map's own thread"};
   if (node_->forked()) return failure(errc::process_forked);
   const auto ended = ended_;
   const auto node = node_;
