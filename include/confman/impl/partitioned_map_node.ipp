@@ -462,6 +462,11 @@ CONFMAN_DECL void host_node::on_shard_map(const shard_map& shards) {
                                ", but the cluster was founded with " + std::to_string(shards.shards.size()) +
                                " and keeps them: correct it, since this host divides "
                                "options.max_state_bytes and its other bounds by that number"});
+  if (before->shards.empty() && shards.replicas != options_.host.replicas)
+    reports_.log({severity::warning, event_kind::host, errc::bad_option,
+                  "partitioning.replicas is " + std::to_string(options_.host.replicas) +
+                      ", but the cluster was founded with " + std::to_string(shards.replicas) +
+                      " and keeps that number: correct it"});
   const auto tell = [this](node_id id, const char* news) {
     reports_.log({severity::info, event_kind::members, {}, "host " + std::to_string(id.value()) + news});
   };

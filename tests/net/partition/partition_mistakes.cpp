@@ -70,16 +70,18 @@ TEST_CASE("calls that can't work are refused") {
   CHECK(partitioned_map(hosts.options_of(1)).start().code == errc::address_in_use);
 }
 
-TEST_CASE("a host hears of a wrong number of partitions, of the largest value, and of who refuses it") {
+TEST_CASE("a host hears of a wrong partitioning, of the largest value, and of who refuses it") {
   socket_hosts hosts(1);
   hosts.start_founders();
   CHECK_THROWS_WITH(hosts[1].put("/a", std::string(max_partitioned_value_bytes + 1, 'x')),
                     doctest::Contains("a partitioned map takes at most"));
 
   hosts.how.partitions = 5;
+  hosts.how.replicas = 7;
   hosts.destroy(1);
   hosts.start_founders();
   CHECK(hosts.logs("partitioning.partitions is 5, but the cluster was founded with 8"));
+  CHECK(hosts.logs("partitioning.replicas is 7, but the cluster was founded with 3"));
 
   hosts.change = [](options& o) { o.cluster = "mistyped"; };
   hosts.start(2);
