@@ -58,7 +58,7 @@ confman_own_target(confman)
 # Otherwise g++ inlines no function of a position-independent library into another one of the same file.
 target_compile_options(confman PRIVATE $<$<CXX_COMPILER_ID:GNU>:-fno-semantic-interposition>)
 if(CONFMAN_LIBRARY_BATCHES)
-  # What reads Asio, and what doesn't. The simulation's suite replaces the core, so that stays apart.
+  # Two batches, with and without Asio. The simulation's suite replaces the core, so that stays apart.
   set_target_properties(confman PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
   set_source_files_properties(${confman_sources} PROPERTIES UNITY_GROUP plain)
   foreach(name client config_map lock own_policies partitioned_map reader_adapter runtime service transport)

@@ -21,8 +21,8 @@ if(CONFMAN_SANITIZE)
   endif()
 endif()
 
-# For code that isn't worth the time of optimising it. Under mingw-w64 each inline function that is left takes
-# three sections, whose names may have 10 MB in all ("file too big"); -Og leaves a fifth, in half the time.
+# Flags for code that isn't worth optimising. Under mingw-w64 each function that isn't inlined takes three
+# sections, whose names may have 10 MB in all ("file too big"). -Og leaves a fifth of them, in half the time.
 set(confman_unoptimised -O0)
 if(MINGW AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   set(confman_unoptimised -Og)

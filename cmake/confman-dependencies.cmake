@@ -75,8 +75,8 @@ function(_confman_find_zstd dependencies)
   endif()
 endfunction()
 
-# What the system and its compilers need. The pkg-config file (confman-install.cmake) and Conan's recipe say
-# the same to other build systems.
+# Adds the flags and libraries that the system needs. The pkg-config file (confman-install.cmake) and Conan's
+# recipe say the same to other build systems.
 function(_confman_add_platform dependencies)
   if(NOT WIN32)
     # Asio 1.22 decides by what was included before it how it allocates; all of a program must decide alike.

@@ -39,7 +39,7 @@ function(run_example name output)  # then arguments
                        FIXTURES_REQUIRED new_directories PASS_REGULAR_EXPRESSION "${output}")
 endfunction()
 if(CONFMAN_BUILD_TESTS)
-  # It needs a cluster, which that suite has, and is started there by a shell.
+  # The example `client` needs a cluster, so confman_client_tests starts it, through a shell.
   if(NOT WIN32 AND NOT CMAKE_CROSSCOMPILING)
     add_dependencies(confman_client_tests client)
     target_compile_definitions(confman_client_tests PRIVATE CLIENT_EXAMPLE="$<TARGET_FILE:client>")

@@ -14,7 +14,7 @@
 static std::atomic<bool> told_to_end{false};
 
 int main(int argc, char** argv) {
-  // A handler may do no more than this. No stdin: in the background reading it would stop the process.
+  // A signal handler may only set a flag. Waiting on stdin instead would stop a process in the background.
   for (const int signal : {SIGINT, SIGTERM}) std::signal(signal, [](int) { told_to_end = true; });
 
   confman::options options;

@@ -95,7 +95,7 @@ build_platform() {  # platform
     if [[ $status != 0 && $status != 3 ]]; then return "$status"; fi
   fi
   if has_parts "$1"; then parts=ON; fi
-  # Optimising pays for the simulator under qemu, and mingw-w64 can't do without.
+  # -O1 pays for the simulator under qemu, and at -O0 mingw-w64's assembler ends with "file too big".
   local optimisation=-O0
   if [[ $1 == windows || ${extent}_$1 == whole_arm64 ]]; then optimisation=-O1; fi
   optimisation=${CONFMAN_OPTIMISATION:-$optimisation}

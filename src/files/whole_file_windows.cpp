@@ -57,8 +57,8 @@ void require(DWORD error, const fs::path& path, std::string_view advice = {}) {
   return calls::inside(parent_of(place), std::wstring(name.begin(), name.end()));
 }
 
-// What was begun and can't be finished is removed. Made when the file or directory is there: what another
-// process has under that name stays.
+// Removes a file or directory that can't be finished. Make it only after the file, so that it never removes
+// another process's file of that name.
 struct unfinished {
   explicit unfinished(std::wstring made) : place(std::move(made)) {}
   unfinished(const unfinished&) = delete;

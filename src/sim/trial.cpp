@@ -63,7 +63,7 @@ verdict trial(const std::function<std::unique_ptr<world>()>& make, const setting
 
 #else
 
-// What a run's process tells the one that started it.
+// The report of a run's process to its parent.
 struct report_page {
   static constexpr std::size_t most = 50'000;
   int broken;

@@ -1,4 +1,4 @@
-// What only Windows does to files, names and encodings.
+// Files, names and encodings on Windows.
 #if defined(_WIN32)
 
 #include <string>

@@ -1,4 +1,4 @@
-// What the hosts of a partitioned map read: their log, beats, the shard map, routed calls, and watches.
+// Inputs of a partitioned map's hosts: their log, beats, the shard map, routed calls, and watches.
 #include <map>
 #include <string>
 #include <vector>

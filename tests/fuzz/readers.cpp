@@ -1,4 +1,4 @@
-// What readers and relays read: gossip, the feed, and the file with their last state.
+// Inputs of readers and relays: gossip, the feed, and the file with their last state.
 #include <map>
 #include <string>
 #include <vector>

@@ -4,7 +4,7 @@
 
 build=build
 jobs=${JOBS:-$(nproc)}
-emulator=()  # these two for suites of another platform: platforms.sh
+emulator=()  # platforms.sh sets these two for the suites of another platform
 suffix=
 
 passed=0

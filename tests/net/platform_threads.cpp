@@ -1,4 +1,4 @@
-// What threads need of the system, and the two protocols that count on its barrier.
+// The system's support for threads, and the two protocols that count on its barrier.
 #include <doctest/doctest.h>
 
 #include <array>

@@ -1,4 +1,4 @@
-// What systems do differently with sockets, and the transport has to do alike on all.
+// The transport must behave alike where the systems' sockets differ.
 #include <doctest/doctest.h>
 
 #include <algorithm>

@@ -109,7 +109,7 @@ confman::options options_of(request& in) {
   return o;
 }
 
-// What a watch has told so far.
+// The changes that a watch has told so far.
 class watched_changes {
  public:
   auto listener() {
@@ -208,7 +208,7 @@ bool writes(Map& map, const std::string& call, request& in, answer& out) {
   return true;
 }
 
-// What members and clients can do with locks.
+// The calls of members and clients for locks.
 template <class Map, class Lock>
 bool locks(Map& map, Lock& held, const std::string& call, request& in, answer& out) {
   if (call == "lock") {
@@ -229,7 +229,7 @@ bool locks(Map& map, Lock& held, const std::string& call, request& in, answer& o
   return true;
 }
 
-// What members and readers have in common.
+// The calls that members and readers share.
 class replica {
  public:
   some_settings settings;

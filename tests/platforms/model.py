@@ -1,4 +1,4 @@
-"""What a map must hold, known from the writes that were sent and their answers alone."""
+"""The content that a map must have, known from the writes that were sent and their answers alone."""
 
 import collections
 import copy

@@ -221,6 +221,6 @@ class Part:
 
 
 def member_words(platform, cluster, self, directory, addresses, election_ms, join=False, compress=False):
-    """What options_of() in member.cpp reads."""
+    """The words that options_of() in member.cpp reads."""
     return [cluster, self, platform.path(directory), int(join), int(compress), election_ms,
             *itertools.chain(*addresses.items())]

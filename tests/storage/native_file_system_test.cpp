@@ -1,4 +1,4 @@
-// What the file system of each platform must do.
+// The contract of each platform's file system.
 #include <doctest/doctest.h>
 
 #include <algorithm>

@@ -1,4 +1,4 @@
-// What only POSIX has; the rest is in native_file_system_test.cpp.
+// Cases for POSIX alone; the rest is in native_file_system_test.cpp.
 #if !defined(_WIN32)
 
 #include <doctest/doctest.h>

@@ -1,4 +1,4 @@
-// First: with Zig's headers for macOS it declares nothing once another header has read a part of <float.h>.
+// This comes first: Zig's <cfloat> for macOS declares nothing once another header has read part of <float.h>.
 #include <cfloat>
 
 #define DOCTEST_CONFIG_IMPLEMENT_WITH_MAIN

@@ -10,7 +10,7 @@ namespace confman::cli {
 
 result<backup_contents> read_backup(const std::string& path,
                                     const std::function<void(std::uint64_t, std::uint64_t)>& progress) {
-  // The file system's open_file() would open it for writing, too, and backups are often read-only.
+  // regular_file refuses pipes and directories, and never asks for the right to write.
   detail::regular_file file;
   const std::error_code error = file.open(path);
   if (error == std::errc::is_a_directory)

@@ -1,5 +1,5 @@
-// What child_posix.cpp needs and POSIX lacks: processes_linux.cpp and processes_macos.cpp have it, and
-// hold_signals() with it.
+// Calls that child_posix.cpp needs and POSIX lacks. processes_linux.cpp and processes_macos.cpp define them,
+// and hold_signals() too.
 #pragma once
 
 #include <sys/types.h>

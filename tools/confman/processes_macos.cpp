@@ -37,7 +37,7 @@ bool may_be_typed(int signal) {
   return foreground;
 }
 
-// All that a process of its own does: it waits until one of the two ends.
+// The guard is a process of its own, which waits until confman or the command ends.
 [[noreturn]] void guard(pid_t parent, pid_t command) noexcept {
   ::setsid();  // out of reach of the terminal's signals
   // Whoever reads a pipe of confman waits until all processes have closed it. confman has few descriptors.

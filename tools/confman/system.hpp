@@ -1,4 +1,4 @@
-// What the command line asks of the operating system: system_posix.cpp and system_windows.cpp answer. All
+// The command line's calls of the operating system, defined in system_posix.cpp and system_windows.cpp. All
 // text is UTF-8.
 #pragma once
 
@@ -37,7 +37,7 @@ void end_if_output_is_closed();
 void rewrite_line(std::string_view text);
 // The next line that the person types, without its end.
 [[nodiscard]] std::string read_line();
-// What the person types to end the input.
+// The keys that end the input.
 [[nodiscard]] std::string_view end_of_input_keys();
 
 // Appends a file, or standard input for "-", to `bytes`. Stops early when there are more than `limit`.

@@ -84,7 +84,7 @@ class member_link : public std::enable_shared_from_this<member_link> {
   bool had_locks = false;
   bool takes_relays = false;  // of a reader
   bool unidentified = false;  // its welcome could not tell whether the cluster is still the same
-  bool of_cluster = false;    // its welcome has told that it is
+  bool of_cluster = false;    // its welcome has shown that it belongs to the client's cluster
 
  private:
   static constexpr std::size_t chunk_bytes = std::size_t{256} << 10;

@@ -106,7 +106,7 @@ class member_roster {
   }
 
   // --- before the client's first change: do all addresses in the options lead to one cluster? ---
-  // Each field is only set if those before it are not. None is: the change may go.
+  // At most one field is set. If none is, the client may send the change.
   struct comparison {
     known_member* to_dial = nullptr;
     std::optional<client_time> wait_until{};

@@ -44,8 +44,8 @@ class host_owner {
 
   [[nodiscard]] virtual detail::boot_time boot_time() const { return detail::boot_time(1); }
   [[nodiscard]] virtual std::int64_t wall_time() const { return 0; }
-  // The cluster's time of day is boot_time() and so much. So the router's clock has to read boot_time(), and
-  // take this as its correction: a clock that can be set would take the cluster's stamps along.
+  // The cluster's time of day is boot_time() plus `correction`. So the router's clock has to read
+  // boot_time() and add this: a clock that can be set would take the cluster's stamps along.
   virtual void on_time(std::chrono::microseconds /*correction*/) {}
   virtual void on_stamp(std::int64_t) {}
 

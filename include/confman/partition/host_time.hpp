@@ -29,8 +29,8 @@ class host_time {
     return agreed_ ? (boot + *agreed_).count() : 0;
   }
 
-  // `heard`: the clocks of some of so many voters. `hearsay`: another host's result. It only serves a host
-  // that has none and reaches too few voters: hosts that copied each other again and again would fall behind.
+  // `heard`: the clocks that this host has heard, out of `voters`. `hearsay`: another host's result. It only
+  // serves a host that has none and reaches too few voters: hosts that kept copying would fall behind.
   void agree(const std::vector<distance>& heard, std::size_t voters, std::optional<distance> hearsay) {
     if (2 * heard.size() > voters)
       agreed_ = lower_median(heard);

@@ -32,7 +32,7 @@ inline void detach_thread(std::thread thread) {
     }).detach();
     shared->thread = std::move(thread);
     return;
-  } catch (const std::exception&) {  // no memory or no thread: the small risk is all that is left
+  } catch (const std::exception&) {  // without memory or a thread, take the small risk of a plain detach
   }
 #endif
   thread.detach();

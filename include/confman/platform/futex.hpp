@@ -23,7 +23,7 @@ namespace confman::detail {
 class futex {
  public:
   static constexpr std::size_t count = 1024;
-  // One of `count` that are never destroyed, so that a thread may wake another which has long gone on.
+  // These futexes are never destroyed, so that a thread may wake another which has long gone on.
   [[nodiscard]] static CONFMAN_DECL futex& numbered(std::size_t number) noexcept;
 
   [[nodiscard]] CONFMAN_DECL std::uint32_t look(std::uint32_t bit) const noexcept;

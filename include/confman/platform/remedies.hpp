@@ -13,7 +13,7 @@ struct remedies {
   const char* thread_limit = "ulimit -u, the container's";
   const char* memory_limit = "ulimit -v, the container's";
   const char* process_limits = "ulimit -v, -n";
-  // What to do when no socket can be opened.
+  // The advice when no socket can be opened.
   const char* more_files =
       "this process needs more files at a time than it may have: raise the limit (ulimit -n, or LimitNOFILE "
       "of systemd)";

@@ -1,4 +1,4 @@
-// What the system knows about the calling thread: its name, its priority and its processor time.
+// The calling thread's name, priority and processor time.
 #pragma once
 
 #include <chrono>

@@ -112,7 +112,7 @@ inline DWORD open_directory(handle& into, const std::wstring& path, DWORD access
   return open(into, inside(path), access, share, OPEN_EXISTING, FILE_FLAG_BACKUP_SEMANTICS);
 }
 
-// What the path leads to. Nothing: see GetLastError().
+// Describes the file that the path leads to. Nothing: see GetLastError().
 inline std::optional<BY_HANDLE_FILE_INFORMATION> look_at(const std::wstring& path) {
   handle opened;
   BY_HANDLE_FILE_INFORMATION found{};
@@ -218,7 +218,7 @@ inline DWORD rename(const std::wstring& from, const std::wstring& to, bool repla
 }
 
 // Without POSIX semantics a removed file keeps its name until its last handle is closed. It shows in
-// listings, and no new file can have that name. So it gets such a name first, which listings leave out.
+// listings, and no new file can have that name. So remove() renames it first, and listings skip this prefix.
 inline constexpr std::wstring_view removed_prefix = L".confman-removed-";
 
 inline DWORD remove(const std::wstring& path) {
@@ -240,7 +240,7 @@ inline DWORD remove(const std::wstring& path) {
   return error;
 }
 
-// What a crash has left of the above.
+// Deletes the files that a crash in remove() has left.
 inline void finish_removals(const std::wstring& directory) {
   std::vector<std::wstring> names;
   (void)list(directory, names);

@@ -14,8 +14,8 @@ class time_share {
  public:
   using duration = std::chrono::nanoseconds;
 
-  // `step`: in which the processor time is counted. The bucket holds two more, or a service that does next to
-  // nothing would have to rest whenever a step falls to it.
+  // `step`: the unit in which the system counts processor time. The bucket holds two steps more; otherwise an
+  // idle service would have to rest whenever the system charges it one.
   time_share(unsigned percent, unsigned busy_percent, std::uint64_t revision, duration step = {}) noexcept
       : percent_(percent),
         busy_percent_(std::min(percent, busy_percent)),

@@ -1,4 +1,4 @@
-// What the library asks about paths of this machine, beside the policy `file_system`. Paths are UTF-8.
+// The library's questions about paths of this machine, beside the policy `file_system`. Paths are UTF-8.
 #pragma once
 
 #include <algorithm>

@@ -154,7 +154,7 @@ class windows_file_system {
  private:
   [[nodiscard]] CONFMAN_DECL failure make_directory(const std::string& path, bool for_this_user);
   [[nodiscard]] CONFMAN_DECL failure rename(const std::string& from, const std::string& to, bool replace);
-  // What the calls of Win32 take.
+  // The path as the calls of Win32 take it.
   [[nodiscard]] CONFMAN_DECL result<std::wstring> place_of(const std::string& path) const;
 
   detail::locked_directories<file> locked_;

@@ -30,12 +30,12 @@ class locked_directories {
     return found == held_.end() ? nullptr : found->second.directory.lock();
   }
 
-  // What a sync of the file at `path` returns when the system has reported success.
+  // The result of a sync of the file at `path` when the system has reported success.
   [[nodiscard]] failure file_synced(const std::string& path) const {
     return any_lost_ ? loss_in(parent_directory(path)) : failure{};
   }
 
-  // And when it has failed. A disk that fails to empty its cache has lost sectors of whichever file.
+  // The result of a failed sync. A disk that fails to empty its cache may have lost sectors of any file.
   [[nodiscard]] failure file_not_synced(const std::string& path, failure why, bool disk_is_full) {
     if (!disk_is_full)
       note_loss(parent_directory(path),
@@ -57,8 +57,8 @@ class locked_directories {
     if (failure lost = loss_in(name)) return lost;
     directory_sync done = sync(held.get());
     if (!done.failed) return {};
-    // Folders shared with a host or another machine may have no such thing. A data directory is no use
-    // there; a backup, whose bytes are synced, is.
+    // A folder shared with a host or another machine may not support this sync. That rules out a data
+    // directory, but not a backup, whose bytes are synced.
     if (done.unsupported && !held) return {};
     if (done.unsupported)
       done.failed.what += "; this kind of file system can't do that, put the directory on a local one";

@@ -1,4 +1,4 @@
-// What a caller is told when a key of a live session is in the way.
+// The error that a caller gets when a key of a live session is in the way.
 #include "net/client/harness.hpp"
 
 #include "confman/lock.hpp"

@@ -1,4 +1,4 @@
-# What the cross builds of tests/platforms.sh share. That script gathers the dependencies in CONFMAN_CROSS:
+# Settings for all cross builds of tests/platforms.sh. That script gathers the dependencies in CONFMAN_CROSS:
 # include/ has links to the headers of Debian's packages, and a folder named like the platform has its
 # libraries, if any. Nothing else of this machine is found.
 list(APPEND CMAKE_TRY_COMPILE_PLATFORM_VARIABLES CONFMAN_CROSS)

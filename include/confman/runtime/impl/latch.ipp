@@ -25,7 +25,7 @@ CONFMAN_DECL void latch::open() noexcept {
 CONFMAN_DECL bool latch::wait_for(std::chrono::milliseconds limit) const noexcept {
   if (limit.count() <= 0) return open_.load(std::memory_order_acquire);
   constexpr std::chrono::milliseconds century =
-      std::chrono::hours(24 * 36'525);  // the clock's range is three
+      std::chrono::hours(24 * 36'525);  // the clock overflows after three centuries
   const auto end = std::chrono::steady_clock::now() + (limit < century ? limit : century);
   for (;;) {
     // In this order: if the latch opens after the look, the futex has changed and the thread doesn't sleep.

@@ -34,7 +34,7 @@ inline std::string disk_advice(int error) {
       return "free space on this file system (or raise the quota), then start the node again";
     case EACCES:
     case EPERM:
-    case EBADF:  // of a write to a file that could be opened for reading only
+    case EBADF:  // a write gets this if open_file() fell back to reading
       return "give the user that runs this process read and write permission there";
     case EROFS:
       return std::string("the file system is mounted read-only: find out why (") + posix_files::system_log +

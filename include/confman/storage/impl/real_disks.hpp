@@ -1,4 +1,4 @@
-// What the file systems of POSIX and of Windows have in common.
+// Code that the file systems of POSIX and Windows share.
 #pragma once
 
 #include <algorithm>

@@ -221,7 +221,7 @@ CONFMAN_DECL result<windows_file_system::file> windows_file_system::open_file(co
   const bool locked = locked_.find(detail::parent_directory(path)) != nullptr;
   const auto open = [&] {
     if (locked) return calls::outlast_denials(attempt);
-    // There the library only reads the files that exist, and a backup may be read-only.
+    // Outside of a locked directory the library only reads existing files, and a backup may be read-only.
     const DWORD error = attempt();
     return mode == open_mode::existing && calls::no_writing(error) ? attempt(GENERIC_READ) : error;
   };

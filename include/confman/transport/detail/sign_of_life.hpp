@@ -16,13 +16,13 @@
 #endif
 
 // acknowledged(socket, since, resent): whether the peer's system has acknowledged bytes that were written
-// `since` ago. `resent`: what resent_segments(socket) said then. Where the kernel tells nothing, it has.
+// `since` ago. `resent`: what resent_segments(socket) said then. True where the kernel tells nothing.
 
 namespace confman::detail {
 
 enum class sign_of_life { given, awaited, missing };
 
-// What Windows and macOS tell of a connection. When the last acknowledgement came, they don't.
+// The counters that Windows and macOS keep for a connection. Neither tells the time of an acknowledgement.
 struct send_counts {
   std::uint32_t waiting = 0;  // bytes that aren't acknowledged
   std::uint32_t resent = 0;   // grows when the kernel sends again

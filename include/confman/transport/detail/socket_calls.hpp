@@ -1,5 +1,4 @@
-// What the transport asks of the system beside Asio: one function for one job, with bodies for POSIX and for
-// Windows.
+// The transport's system calls beside Asio: one function for one job, with bodies for POSIX and Windows.
 //
 // Asio opens and accepts sockets so that a program which the host starts inherits them, and forbidding that
 // afterwards is too late for what another thread starts in between (open(2), O_CLOEXEC). So the transport

@@ -95,7 +95,7 @@ class tcp_context : public std::enable_shared_from_this<tcp_context> {
 
 // The system's text, and after it what to do, where a person can mend the error.
 [[nodiscard]] CONFMAN_DECL std::string with_advice(std::error_code error);
-// What to do about asio::error::address_in_use.
+// The advice for asio::error::address_in_use.
 [[nodiscard]] CONFMAN_DECL std::string port_is_taken();
 
 // Whether the certificate of a connection, if it has one, is that of the node which its hello names. `where`:

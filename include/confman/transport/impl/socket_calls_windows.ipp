@@ -108,7 +108,7 @@ CONFMAN_DECL std::error_code take_address(asio::ip::tcp::acceptor& place,
 }
 
 // Windows tries again where a connection is refused, for two seconds: as long as connect_timeout, so that a
-// member which isn't running would seem to be silent. Only on loopback no first segment is ever lost.
+// member which isn't running would seem to be silent. Loopback loses no SYN, so it needs no second try.
 CONFMAN_DECL void prepare_call(tcp_socket& socket, const asio::ip::tcp::endpoint& to) {
   constexpr UCHAR never_again = 0xfe;  // TCP_INITIAL_RTO_NO_SYN_RETRANSMISSIONS, which older headers lack
   static const bool knows_never = build_of_windows() >= 16299;  // Server 2016 repeats at least once

@@ -144,7 +144,7 @@ CONFMAN_DECL void tcp_entrance::sort(const arrival_ptr& a) {
   const tcp_options& options = context_->options;
   const bool client = a->first() == client_preamble;
   const bool served = client && options.on_client;
-  // While the descriptor has an owner.
+  // Allocate first: after release(), a bad_alloc would leak the descriptor.
   if (!served) a->wire = std::make_unique<stream>(executor_, context_->executor);
   std::error_code error;
   const native_socket descriptor = a->socket.release(error);

@@ -1,4 +1,4 @@
-// What a member allows its clients, and what an operator's program does through one: a snapshot, a backup.
+// The rights of a member's clients, and an operator's calls through a client: a snapshot, a backup.
 #include <confman/client.hpp>
 
 #include <string>
@@ -10,7 +10,9 @@ using namespace std::chrono_literals;
 
 int main() {
   job::within(240);
-  alone member([](confman::options& o) { o.clients.plain = confman::client_role{.read = {"/shop", "/shared"}, .write = {"/shop"}}; });
+  alone member([](confman::options& o) {
+    o.clients.plain = confman::client_role{.read = {"/shop", "/shared"}, .write = {"/shop"}};
+  });
   member.map().put("/shared/a", "1");
   member.map().put("/shop2", "1");
   const confman::client_options options{.addresses = {member.options.members[1]}, .request_timeout = 30s};
@@ -42,5 +44,6 @@ int main() {
   std::error_code code;
   confman::client({.addresses = options.addresses, .request_timeout = 1s}).put("/a", "1", code);
   job::expect(code && !member.map().get("/a"), "a port can be closed to clients");
-  job::expect(member.map().clock().now().micros() > member.map().get("/shop/rate")->timestamp(), "the map's clock is past its writes");
+  job::expect(member.map().clock().now().micros() > member.map().get("/shop/rate")->timestamp(),
+              "the map's clock is past its writes");
 }
