@@ -32,13 +32,14 @@ class moving_socket : public tcp_socket {
 
   // Once, if it has a destination. Precondition: nothing is pending.
   [[nodiscard]] std::error_code move_on() {
-    tcp_socket there(destination_);  // if this throws for want of memory, the caller tries again
-    destination_ = {};
+    tcp_socket there(destination_);
     std::error_code error;
     const native_socket descriptor = release(error);
     if (error) return error;
     tcp_socket::operator=(std::move(there));
-    return give_descriptor(*this, protocol_of(descriptor), descriptor);
+    error = give_descriptor(*this, protocol_of(descriptor), descriptor);
+    destination_ = {};  // last: after a bad_alloc above, the entrance calls this again
+    return error;
   }
 
  private:
