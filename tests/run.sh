@@ -346,15 +346,15 @@ mkdir -p "$build/logs"
 # The other platforms are compiled from the start, in the time that all else leaves. Their stage tells the
 # errors.
 compiling=
-if [[ " ${chosen[*]} " == *" platforms "* ]]; then
-  ./tests/platforms.sh --install  # not beside the stages: only one apt can run at a time
+# Only one apt can run at a time, so this installs before the stages begin.
+if [[ " ${chosen[*]} " == *" platforms "* ]] && ./tests/platforms.sh --install; then
   env --default-signal=INT nice -n 19 ./tests/platforms.sh --quick --build \
     >"$build/logs/platforms_build.log" 2>&1 </dev/null &
   compiling=$!
 fi
 for stage in "${chosen[@]}"; do
   if grep -qx "$stage" <<<"$companions"; then continue; fi
-  if [ "$stage" = platforms ]; then wait "$compiling" || true; fi
+  if [[ $stage == platforms && -n $compiling ]]; then wait "$compiling" || true; fi
   mapfile -t others < <(companions_of "$stage")
   run_stage "$stage" "${others[@]}"
 done

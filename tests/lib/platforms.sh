@@ -13,7 +13,8 @@ install_platform() {  # platform
         wine64=/usr/lib/wine/wine64,wine64 lld=ld.lld
       # A new Wine says that it is Windows 7.
       if [ ! -e "$cross/wine/is-windows-10" ]; then
-        (use_platform windows && "${emulator[@]}" winecfg -v win10 >/dev/null 2>&1)
+        (use_platform windows && "${emulator[@]}" winecfg -v win10 >"$cross/winecfg.log" 2>&1) ||
+          { cat "$cross/winecfg.log" && return 1; }
         touch "$cross/wine/is-windows-10"
       fi
       ;;
