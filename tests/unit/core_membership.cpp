@@ -349,6 +349,34 @@ TEST_CASE("a learner is sent what is committed, and no more") {
   CHECK(cluster[4]->commit() == cluster[1]->commit());
 }
 
+// A disk's commit index is only a hint. So a new leader may find a node named at its commit index, although
+// that was an earlier member of this id, and the addition of the present one can still be lost.
+TEST_CASE("a learner that is added again gets no entries until that addition is committed") {
+  test_cluster_of cluster(3);
+  REQUIRE(cluster.elect(1));
+  test_node& leader = cluster[1];
+  CHECK_FALSE(change(leader.core(), {add_learner(4)}));
+  CHECK(cluster.tick_all(5));
+  const log_index first_addition = leader->commit();
+  CHECK_FALSE(change(leader.core(), {remove_member(4)}));
+  CHECK(cluster.tick_all(5));
+  REQUIRE(cluster.join() == 4);
+  cluster.isolate(1);
+  CHECK_FALSE(change(leader.core(), {add_learner(4)}));
+  CHECK(cluster.settle());
+  leader.crash();
+  leader.disk.state.commit = first_addition;
+  leader.restart();
+  lead(leader);
+  REQUIRE(leader->role() == role::leader);
+  REQUIRE(leader->commit() == first_addition);
+  CHECK(leader.count<append_request>(2) != 0);
+  CHECK(leader.count<append_request>(4) == 0);
+  cluster.heal();
+  CHECK(cluster.tick_all(10));
+  CHECK(cluster[4]->log().last_index() == leader->log().last_index());
+}
+
 // Seed 501858 of the simulation. The one that has appended the promotion of a learner needs three of four
 // votes, and one voter is lost. The learner knows nothing of it; a later leader that was lost had sent it an
 // entry that nobody else had: it refused its vote as the better one, and didn't stand itself.
