@@ -65,6 +65,7 @@ class test_host final : public host_owner {
   host_cluster& cluster;
   bool joins = false;
   bool disk_stalls = false;
+  bool has_clock = true;
   std::int64_t clock_ahead = 0;  // microseconds
   std::shared_ptr<memory_file_system> files = std::make_shared<memory_file_system>();
 
@@ -285,6 +286,7 @@ inline detail::boot_time test_host::boot_time() const {
 }
 
 inline std::int64_t test_host::wall_time() const {
+  if (!has_clock) return 0;
   return 1'700'000'000'000'000 + 10'000 * static_cast<std::int64_t>(cluster.now()) + clock_ahead;
 }
 

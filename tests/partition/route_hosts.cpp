@@ -154,4 +154,29 @@ TEST_CASE("routed hosts: one that reaches few others knows the time when it is r
   CHECK(c.hosts[5].cluster_time == c.hosts[1].cluster_time);
 }
 
+TEST_CASE("hosts: one that has a clock isn't ready until it knows the cluster's time") {
+  testing::called_cluster c;
+  c[2].has_clock = c[3].has_clock = false;  // so host 1 hears everything but the time
+  REQUIRE(c.run_until([&] { return c[2]->ready() && c[3]->ready(); }));
+  c.step(300);
+  CHECK(!c[1]->ready());
+  c[2].has_clock = true;
+  CHECK(c.run_until([&] { return c[1]->ready(); }));
+}
+
+TEST_CASE("hosts: the clock of a silent voter doesn't count") {
+  constexpr std::int64_t year = 365 * 86'400'000'000;
+  testing::called_cluster c;
+  c.calm_down();
+  const std::int64_t right = c[2].cluster_time.count();
+  c[3].clock_ahead = year;
+  c.step(100);
+  c.crash(3);
+  c.step(100);
+  c[1].clock_ahead = year;  // with the last word of host 3 it would have a majority
+  c.step(100);
+  CHECK(c[1].cluster_time.count() == right);
+  CHECK(c[2].cluster_time.count() == right);
+}
+
 }  // namespace route_test
