@@ -214,6 +214,30 @@ TEST_CASE("client: it replaces the only member that it was given, and goes on") 
   CHECK(eventually([&] { return c.metrics()->peers.empty(); }));  // none of the one that is gone
 }
 
+TEST_CASE("client: it knows its cluster by a member that has joined since its only welcome") {
+  served_cluster cluster(
+      1, [](options& o) { o.election_timeout = 500ms; }, 1);
+  collected<std::string> told;
+  client c(patient({cluster.address(1)}));
+  const client_watch watch = c.watch("/k", noting(told));
+  c.put("/k", "1");
+  REQUIRE_GOOD(cluster.start(cluster.joining_options(2, 1)));
+  REQUIRE(eventually([&] { return cluster[1].members().is_voter(node_id(2)); }, 60s));
+  REQUIRE_GOOD(c.status().error());  // its pong alone tells the client of the new directory
+  failure why;
+  (void)eventually([&] {
+    why = cluster[1].change_members({{member_change::action::remove, {node_id(1), {}, ""}}});
+    return why.code != errc::change_in_flight;
+  });
+  REQUIRE_GOOD(why);
+  REQUIRE(eventually([&] { return cluster[2].status().role == role::leader; }, 60s));
+  cluster.destroy(1);
+
+  c.put("/k", "2");
+  REQUIRE(told.reaches(2));
+  CHECK(told.all() == lines{"/k=1", "/k=2"});  // in a new cluster the watch would have ended
+}
+
 TEST_CASE("client: a learner serves it as a voter does") {
   served_cluster cluster(
       1, [](options& o) { o.election_timeout = 300ms; }, 1);

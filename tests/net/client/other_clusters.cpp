@@ -50,8 +50,34 @@ TEST_CASE("client: it changes nothing while its addresses lead to two clusters")
   CHECK_ENDS(why, errc::wrong_cluster);
   CHECK_HAS(why.what, "more than one cluster");
   CHECK_ENDS(c.transfer_leadership(0), errc::wrong_cluster);
+  failure no_lock;
+  (void)c.lock("/lock", {}, no_lock);
+  CHECK_ENDS(no_lock, errc::wrong_cluster);
   CHECK((!one[1].get("/k") && !two[1].get("/k")));
   CHECK(!c.get("/k"));
+}
+
+TEST_CASE("client: a cluster whose status it has asked for doesn't pass for its own later") {
+  served_cluster own(1), other(1);
+  client_options o = patient({own.address(1)});
+  o.learn_members = false;
+  o.breaker_failures = 1000;
+  std::atomic<bool> noticed{false};
+  o.on_log = [&](const event& e) {
+    if (e.code == errc::history_lost) noticed = true;
+  };
+  client c(o);
+  c.put("/k", "own");
+  other[1].put("/k", "other");
+  REQUIRE_GOOD(c.status(other.address(1)).error());
+
+  options in_its_place = other.options_of(1);
+  in_its_place.listen = own.address(1);
+  own.destroy(1);
+  other.destroy(1);
+  REQUIRE_GOOD(other.start(in_its_place));
+  CHECK(value_of(c.get("/k")) == "other");
+  CHECK(eventually([&] { return noticed.load(); }));
 }
 
 }  // namespace confman::testing
