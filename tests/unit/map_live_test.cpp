@@ -96,6 +96,22 @@ TEST_CASE("only its owner changes a key of a live session") {
   CHECK(map.get("/d/a"));  // it was given back before
 }
 
+TEST_CASE("key_owned names the key of another session, and none that the transaction may change") {
+  map_state map;
+  const std::uint64_t one = open(map).revision, other = open(map).revision;
+  put(map, "/d/a");
+  REQUIRE_FALSE(put_owned(map, one, "/d/b").code);
+  REQUIRE_FALSE(put_owned(map, other, "/d/c").code);
+  transaction sweep;
+  sweep.owned_by(one).erase("/d/a").erase("/d/b").erase("/d/c");
+  const apply_result answer = commit(map, sweep);
+  REQUIRE(answer.code == errc::key_owned);
+  map.publish();
+  const std::string what =
+      confman::detail::explain_commit(sweep.encoded(), answer.code, answer, {}, &map).what;
+  CHECK_MESSAGE(what.find("the key '/d/c'") != std::string::npos, what);
+}
+
 TEST_CASE("a live session owns no more keys than one entry may erase") {
   map_state map;
   const std::uint64_t id = open(map).revision;
