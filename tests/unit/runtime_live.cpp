@@ -169,6 +169,20 @@ TEST_CASE("what is given up ends at once, also what an earlier run of the proces
   CHECK_FALSE(c.in_state(1, *other));
 }
 
+TEST_CASE("a process that ends gives up its sessions, but for those under which work runs") {
+  live_cluster c;
+  const auto working = c.open(2), idle = c.open(2);
+  c.pass(100ms);
+  working->claim->begin_work();
+  c[2]->end_live_sessions();
+  idle->claim->begin_work();  // too late
+  CHECK_FALSE(c.holds(2, *idle));
+  c.pass(100ms);
+  CHECK_FALSE(c.in_state(1, *idle));
+  CHECK(c.holds(2, *working));
+  CHECK(c.in_state(1, *working));
+}
+
 TEST_CASE("a session that was revoked runs out, and no sooner than its owner stops believing") {
   live_cluster c;
   const auto o = c.open(3), beside = c.open(3);
