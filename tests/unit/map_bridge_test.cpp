@@ -125,6 +125,23 @@ TEST_CASE("a watch that goes on gets what it had to take, the difference, and wh
   CHECK(map.watches().take(*ends).error.code == errc::compacted);
 }
 
+// A simulated seed must run alike with every standard library.
+TEST_CASE("no hash table decides the order in which watches hear of a snapshot or of the end") {
+  const std::string letters = "abcdefghijklmnopqrstuvwxyz";
+  std::string told;
+  map_state from, map;
+  for (const char letter : letters)
+    (void)add_bridging(map, std::string{'/', letter, '/'}, [&told, letter] { told += letter; });
+  SUBCASE("a snapshot") {
+    put(from, "/x"), from.publish();
+    adopt(map, save(from));
+  }
+  SUBCASE("the end") {
+    map.watches().close();
+  }
+  CHECK(told == letters);
+}
+
 TEST_CASE("a snapshot that changes nothing of a prefix is no news for its watch") {
   map_state from, map;
   for (auto* m : {&from, &map}) put(*m, "/w/a"), m->publish();
