@@ -125,6 +125,24 @@ TEST_CASE("a directory is locked however its path is written") {
   CHECK(second.error().code == errc::directory_in_use);
 }
 
+TEST_CASE("files stay in their locked directory when the host changes its working directory") {
+  const scratch dir;
+  windows_file_system fs;
+  for (const char* name : {"first/data", "second/data"}) REQUIRE_FALSE(fs.make_directory(dir / name));
+  const std::filesystem::path before = std::filesystem::current_path();
+  std::filesystem::current_path(*confman::detail::to_path(dir / "first"));
+  const auto lock = fs.lock("data/LOCK");
+  std::filesystem::current_path(*confman::detail::to_path(dir / "second"));
+  const failure made = fs.open_file("data/f", open_mode::create).error();
+  const auto listed = fs.list_directory("data");
+  std::filesystem::current_path(before);
+  REQUIRE(lock);
+  CHECK(made.what == "");
+  CHECK(confman::detail::name_is_taken(dir / "first/data/f"));
+  REQUIRE(listed);
+  CHECK(listed->size() == 2);
+}
+
 TEST_CASE("a backup goes to a path with backslashes, and replaces no file whose name differs in case") {
   const scratch dir;
   windows_file_system fs;
