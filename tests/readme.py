@@ -96,7 +96,11 @@ def errors_of(root):
     with open(os.path.join(root, 'include/confman/error.hpp'), encoding='utf-8') as file:
         enum = re.search(r'enum class errc \{(.*?)^\};', file.read(), re.MULTILINE | re.DOTALL).group(1)
     with open(os.path.join(root, 'include/confman/impl/error.ipp'), encoding='utf-8') as file:
-        cases = re.findall(r'case errc::(\w+):\s*return ((?:"(?:[^"\\]|\\.)*"\s*)+);', file.read())
+        source = file.read()
+    text = r'((?:"(?:[^"\\]|\\.)*"\s*)+);'
+    # A text that differs between systems is a constant NAME_text. Its last definition is that of Linux.
+    cases = re.findall(r'case errc::(\w+):\s*return ' + text, source)
+    cases += re.findall(r'(\w+)_text =\s*' + text, source)
     texts = {name: ''.join(re.findall(r'"((?:[^"\\]|\\.)*)"', literals)) for name, literals in cases}
     names = re.findall(r'^  (\w+)(?: = 1)?,', enum, re.MULTILINE)
     return [(str(number), name, texts.get(name)) for number, name in enumerate(names, 1)]

@@ -6,12 +6,12 @@ namespace confman {
 
 namespace detail {
 
-#if defined(__linux__)
-inline constexpr const char* address_in_use_text =
-    "the listen address is in use: stop what listens there (ss -ltnp shows it), or choose another port";
-#else
+#if !defined(__linux__)
 inline constexpr const char* address_in_use_text =
     "the listen address is in use: stop what listens there, or choose another port";
+#else
+inline constexpr const char* address_in_use_text =
+    "the listen address is in use: stop what listens there (ss -ltnp shows it), or choose another port";
 #endif
 
 #if defined(_WIN32)
