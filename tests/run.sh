@@ -15,7 +15,7 @@ cd "$(dirname "$0")/.."
 source tests/lib/packages.sh
 source tests/lib/stages.sh
 
-seeds=500
+seeds=1000  # with fewer, the simulation doesn't check that each kind of trouble has happened
 prefix=$PWD/$build/prefix
 
 clang_compiler() {
