@@ -85,7 +85,7 @@ targets_of() {  # platform
     whole_windows) echo confman_platform_open_data confman_exit ;;
     whole_*) echo confman_platform_open_data confman_simulator confman_checker ;;
   esac
-  if has_parts "$1" && [ "$extent" = whole ]; then echo confman_cli; fi
+  if has_parts "$1" && [[ $extent == whole || $1 == windows ]]; then echo confman_cli; fi
 }
 
 build_platform() {  # platform
@@ -95,9 +95,11 @@ build_platform() {  # platform
     if [[ $status != 0 && $status != 3 ]]; then return "$status"; fi
   fi
   if has_parts "$1"; then parts=ON; fi
-  # -O1 pays for the simulator under qemu, and at -O0 mingw-w64's assembler ends with "file too big".
   local optimisation=-O0
-  if [[ $1 == windows || ${extent}_$1 == whole_arm64 ]]; then optimisation=-O1; fi
+  case "${extent}_$1" in
+    quick_windows) optimisation=-Og ;;               # at -O0 the assembler ends with "file too big"
+    whole_windows | whole_arm64) optimisation=-O1 ;; # this pays for the simulator
+  esac
   optimisation=${CONFMAN_OPTIMISATION:-$optimisation}
   cmake -S . -B "$build/$1" -G Ninja --toolchain "$PWD/tests/platforms/toolchains/$1.cmake" \
     -DCMAKE_BUILD_TYPE=Release "-DCMAKE_CXX_FLAGS_RELEASE=$optimisation -DNDEBUG" \
