@@ -58,9 +58,9 @@ TEST_CASE("any host writes and reads any key") {
   CHECK(page.more);
   CHECK(page.entries[0].key() == all.entries[2].key());
 
-  const std::string large(600 << 10, 'v'), far = key_not_on(hosts[1]);
-  hosts[1].put(far, large);
-  CHECK((hosts[1].get(far).value().value() == large));
+  const std::string large(600 << 10, 'v'), remote = key_not_on(hosts[1]);
+  hosts[1].put(remote, large);
+  CHECK((hosts[1].get(remote).value().value() == large));
   CHECK(hosts[1].partition_of("/users/{7}/name") == hosts[1].partition_of("/carts/{7}"));
 }
 
@@ -111,29 +111,29 @@ TEST_CASE("transfers between partitions keep the sum, which a consistent read al
 TEST_CASE("a watch tells of partitions elsewhere, goes on without their host, and is resumed on another") {
   socket_hosts hosts(4, 3);
   hosts.start_founders();
-  const std::string far = key_not_on(hosts[1]);
-  hosts[1].put(far, "before");
+  const std::string remote = key_not_on(hosts[1]);
+  hosts[1].put(remote, "before");
   std::error_code error;
   for (std::uint64_t id = 2; id <= 4; ++id) hosts[id].read_barrier(linearizable, error);
   const told seen;
-  partitioned_watch watch = hosts[1].watch({.keys = {far}}, seen.function());
-  hosts[1].put(far, "at once");
+  partitioned_watch watch = hosts[1].watch({.keys = {remote}}, seen.function());
+  hosts[1].put(remote, "at once");
   REQUIRE(seen.reaches(1));
-  const node_id asked = hosts[1].status().shards.shards[hosts[1].partition_of(far)].replicas.front().host;
+  const node_id asked = hosts[1].status().shards.shards[hosts[1].partition_of(remote)].replicas.front().host;
   hosts.destroy(asked.value());
   transaction t;
-  hosts[1].commit(t.erase(far).note("alice", "tidying"));
+  hosts[1].commit(t.erase(remote).note("alice", "tidying"));
   REQUIRE(seen.reaches(2));
-  CHECK(seen.values()[far] == std::vector<std::string>{"at once", "-"});
+  CHECK(seen.values()[remote] == std::vector<std::string>{"at once", "-"});
   watch.cancel();
 
-  hosts[1].put(far, "unwatched");
+  hosts[1].put(remote, "unwatched");
   const told later;
   partitioned_map& other = hosts[asked.value() == 2 ? 3 : 2];
-  watch = other.watch({.keys = {far}, .after = seen.through()}, later.function());
+  watch = other.watch({.keys = {remote}, .after = seen.through()}, later.function());
   REQUIRE(later.reaches(1));
-  CHECK(later.values()[far] == std::vector<std::string>{"unwatched"});
-  CHECK(seen.values()[far].size() == 2);
+  CHECK(later.values()[remote] == std::vector<std::string>{"unwatched"});
+  CHECK(seen.values()[remote].size() == 2);
   other.stop();
   CHECK(later.ends_with(errc::stopped));
 }
