@@ -38,6 +38,9 @@ function(confman_own_target target)
       # In clang -Wconversion includes it, in gcc not.
       target_compile_options(${target} PRIVATE -Wno-sign-conversion)
     endif()
+    if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 22)
+      target_compile_options(${target} PRIVATE -Wno-c2y-extensions)  # doctest's macros use __COUNTER__
+    endif()
     if(CONFMAN_WARNINGS_AS_ERRORS)
       target_compile_options(${target} PRIVATE -Werror)
     endif()

@@ -46,6 +46,16 @@ function(confman_add_simulator directory)  # [EXCLUDE_FROM_ALL]
     POSITION_INDEPENDENT_CODE ON)
 endfunction()
 
+# For a source that includes rapidjson/document.h. In RapidJSON's release 1.1.0 a function that nobody calls
+# assigns to a constant. Newer versions of clang refuse that, unless they parse templates only when used.
+function(confman_allow_released_rapidjson source)
+  if((CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 19) OR
+     (CMAKE_CXX_COMPILER_ID STREQUAL "AppleClang" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 17))
+    set_property(SOURCE "${source}" APPEND PROPERTY COMPILE_OPTIONS
+                 -fdelayed-template-parsing -Wno-delayed-template-parsing-in-cxx20)
+  endif()
+endfunction()
+
 # The checkers of histories, from their sources in `directory`. (confman_check is the program.) Histories as
 # values can be judged without RapidJSON, files can't be read.
 function(confman_add_checker directory)  # [EXCLUDE_FROM_ALL]
@@ -62,6 +72,7 @@ function(confman_add_checker directory)  # [EXCLUDE_FROM_ALL]
     POSITION_INDEPENDENT_CODE ON)
   if(CONFMAN_HAS_RAPIDJSON)
     target_include_directories(confman_checker SYSTEM PRIVATE "${RAPIDJSON_INCLUDE_DIR}")
+    confman_allow_released_rapidjson("${directory}/history_file.cpp")
   endif()
 endfunction()
 

@@ -22,6 +22,7 @@ add_library(confman_cli_parts STATIC amounts.cpp arguments.cpp command_text.cpp 
 target_link_libraries(confman_cli_parts PUBLIC confman::confman)
 target_include_directories(confman_cli_parts PUBLIC . PRIVATE "${CMAKE_CURRENT_BINARY_DIR}")
 target_include_directories(confman_cli_parts SYSTEM PRIVATE "${CLI11_INCLUDE_DIR}" "${RAPIDJSON_INCLUDE_DIR}")
+confman_allow_released_rapidjson(dump.cpp)
 if(CONFMAN_SANITIZE MATCHES "undefined")
   # RapidJSON 1.1 adds to a null pointer where its stack has no room yet.
   target_compile_options(confman_cli_parts PRIVATE -fno-sanitize=pointer-overflow)
