@@ -16,7 +16,7 @@ using namespace map_test;
 namespace {
 
 // What a build that reads `format` writes to raise the cluster to it.
-entry raise(std::uint64_t index, format_number format) {
+entry raising_entry(std::uint64_t index, format_number format) {
   command_view c;
   c.kind = command_kind::raise_format;
   c.format = format;
@@ -36,7 +36,7 @@ entry changed(std::uint64_t index, std::size_t place, char byte) {
 TEST_CASE("a command of a later format, or of a kind that isn't known, is not applied, nor is what follows") {
   const char later = static_cast<char>(newest_format + 1);
   for (const entry& unknown : {changed(2, 0, later), changed(2, 1, 63), changed(2, 1, 16),
-                               raise(2, static_cast<format_number>(newest_format + 1))}) {
+                               raising_entry(2, static_cast<format_number>(newest_format + 1))}) {
     map_state map;
     const std::vector<entry> log = {make_entry(1, command(command_kind::put, "/a", "1")), unknown,
                                     make_entry(3, command(command_kind::put, "/b", "2"))};
@@ -58,7 +58,7 @@ TEST_CASE("a command of a later format, or of a kind that isn't known, is not ap
 }
 
 TEST_CASE("a raise of the format has nothing but the format") {
-  const entry good = raise(1, 2);
+  const entry good = raising_entry(1, 2);
   CHECK(encode(*decode(good.payload)) == good.payload);
   for (const std::size_t place : {1u, 2u, 4u, 8u, 15u}) {  // flags, key, value, argument
     std::string bytes(good.payload.view());
@@ -89,7 +89,7 @@ TEST_CASE("a map that reads a later format follows it, and its snapshot says so"
   CHECK(map.format() == oldest_format);
   map.publish();
   const std::uint64_t before = map.read().replica_hash();
-  CHECK_FALSE(map.apply(raise(2, later)).code);
+  CHECK_FALSE(map.apply(raising_entry(2, later)).code);
   CHECK(map.format() == later);
   map.publish();
   CHECK(map.read().replica_hash() != before);  // replicas that differ in it are found out

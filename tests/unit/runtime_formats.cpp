@@ -111,10 +111,10 @@ TEST_CASE("the format is raised when all members have lately said that they read
   formats.heard(node_id(3), later, 101);
   CHECK(formats.proposal(core, 1, 111).empty());  // node 2 was last heard too long ago
   formats.heard(node_id(2), later, 111);
-  const shared_bytes raise = formats.proposal(core, 1, 111);
-  REQUIRE_FALSE(raise.empty());
-  CHECK(decode(raise).error().code == errc::format_unsupported);  // it is itself of the later format
-  CHECK(decode(raise, later)->format == later);
+  const shared_bytes proposed = formats.proposal(core, 1, 111);
+  REQUIRE_FALSE(proposed.empty());
+  CHECK(decode(proposed).error().code == errc::format_unsupported);  // it is itself of the later format
+  CHECK(decode(proposed, later)->format == later);
   CHECK(formats.raising(1, 112));
   CHECK(formats.proposal(core, 1, 112).empty());  // it is on its way
   CHECK(formats.proposal(core, later, 200).empty());
