@@ -353,6 +353,7 @@ CONFMAN_DECL void stream::close() noexcept {
   // Closing alone would leave the connection open where a child of this process keeps the descriptor.
   std::error_code ignored;
   socket_.shutdown(socket_type::shutdown_both, ignored);
+  socket_.cancel(ignored);  // under Wine a write to a peer that doesn't read would outlast the socket
   socket_.close(ignored);
 }
 
