@@ -265,12 +265,13 @@ TEST_CASE("who waits for a lock is told when the map fails") {
   const held_lock first = c[1].lock("/l", lock_for(longest_life));
   waiter.ask(c[1], "/l");
   REQUIRE(eventually([&] { return c[1].list("/l/").size() == 2; }));
-  std::error_code error;
-  for (int i = 0; i < 100 && !error; ++i) {
-    std::filesystem::remove_all(c.directory(1), error);  // the log can't begin another file
-    c[1].put("/large", std::string(200'000, 'v'), error);
-  }
-  REQUIRE(error);
+  // The map takes its directory for lost. Windows would not let the test remove all of it.
+  REQUIRE(eventually([&] {
+    std::error_code error;
+    std::filesystem::remove(c.directory(1) + "/identity", error);
+    c[1].put("/k", "v", error);
+    return bool(error);
+  }));
   REQUIRE(waiter.arrives());
   CHECK(waiter.error == errc::stopped);
 }

@@ -262,7 +262,7 @@ settings parse(int argc, char** argv) {
 // options, with its prefix, choose among the tests: --dt-test-case=NAME.
 int main(int argc, char** argv) {
   if (argc > 1 && std::string_view(argv[1]).starts_with("--dt-")) return doctest::Context(argc, argv).run();
-  if (argc == 1 && doctest::Context().run() != 0) return 1;
+  if (argc == 1 && doctest::Context(argc, argv).run() != 0) return 1;
   const settings options = parse(argc, argv);
   if (options.shrink) return shrink_seed(options.first) ? 0 : 1;
   if (!options.history.empty()) return run_recorded(options) ? 0 : 1;

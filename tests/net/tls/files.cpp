@@ -44,7 +44,10 @@ TEST_CASE("each file that can't be used is named, with the cause and the remedy"
       "openssl pkey -in member-1.key -aes128 -passout pass:secret -out locked.key && "
       "openssl ec -in member-1.key -aes128 -passout pass:secret -out locked-old.key && "
       "openssl req -new -key member-1.key -subj /CN=x -out request && "
-      "(cat ca.crt; head -c 300 ca.crt) >cut.crt && : >empty && echo hello >text && mkfifo pipe");
+      "(cat ca.crt; head -c 300 ca.crt) >cut.crt && : >empty && echo hello >text");
+#if !defined(_WIN32)
+  ca.run("mkfifo pipe");  // Windows has none in directories, and under Wine remove_all() loops on one
+#endif
   struct row {
     std::string tls_options::*which;
     const char *file, *says;
@@ -60,7 +63,7 @@ TEST_CASE("each file that can't be used is named, with the cause and the remedy"
         row{certificate, "member-1.key", "swapped"}, row{key, "member-1.crt", "swapped"},
         row{key, "member-2.key", "is not the key of"}, row{trusted, "cut.crt", "cut short"}}) {
 #if defined(_WIN32)
-    if (r.file == std::string("pipe")) continue;  // Windows has none in directories; Wine waits for a writer
+    if (r.file == std::string("pipe")) continue;
 #endif
     tls_options o = ca.files("member-1");
     o.*r.which = ca / r.file;
