@@ -185,10 +185,15 @@ TEST_CASE("peers added before start, while connecting and while in back-off are 
   (void)a.transport.add_peer(node_id(3), "127.0.0.1:1");  // nobody there
   (void)a.transport.add_peer(node_id(3), c.address());    // at once another address
   REQUIRE(run_until(io, [&] { return a.transport.connected(node_id(3)); }));
-  (void)a.transport.add_peer(node_id(3), "127.0.0.1:1");
+  // Another node, since node 3 may have told its address by now, and would be found there.
+  listening d(io, 4);
+  a.events.clear();
+  (void)a.transport.add_peer(node_id(4), "127.0.0.1:1");
   REQUIRE(run_until(io, [&] { return !a.events.empty(); }));  // connection refused
-  (void)a.transport.add_peer(node_id(3), c.address());
-  REQUIRE(run_until(io, [&] { return a.transport.connected(node_id(3)); }));
+  (void)d.transport.add_peer(node_id(1), "127.0.0.1:1");      // it can't call
+  d.start();
+  (void)a.transport.add_peer(node_id(4), d.address());
+  REQUIRE(run_until(io, [&] { return a.transport.connected(node_id(4)); }));
 }
 
 TEST_CASE("a handler may remove the peer whose message it handles") {
