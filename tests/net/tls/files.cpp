@@ -44,7 +44,7 @@ TEST_CASE("each file that can't be used is named, with the cause and the remedy"
       "openssl pkey -in member-1.key -aes128 -passout pass:secret -out locked.key && "
       "openssl ec -in member-1.key -aes128 -passout pass:secret -out locked-old.key && "
       "openssl req -new -key member-1.key -subj /CN=x -out request && "
-      "(cat ca.crt; head -c 300 ca.crt) >cut.crt && : >empty && echo hello >text");
+      "(cat ca.crt; head -c 300 ca.crt) >cut.crt && : >empty && echo hello >text && mkdir folder");
 #if !defined(_WIN32)
   ca.run("mkfifo pipe");  // Windows has none in directories, and under Wine remove_all() loops on one
 #endif
@@ -56,8 +56,9 @@ TEST_CASE("each file that can't be used is named, with the cause and the remedy"
              trusted = &tls_options::authority;
   for (const row& r :
        {row{certificate, "missing", "No such file"}, row{key, "missing", "check the path"},
-        row{trusted, ".", "is a directory"}, row{key, "pipe", "a pipe"}, row{trusted, "empty", "is empty"},
-        row{certificate, "text", "no PEM file"}, row{certificate, "der.crt", "openssl x509 -inform DER"},
+        row{trusted, "folder", "is a directory"}, row{key, "pipe", "a pipe"},
+        row{trusted, "empty", "is empty"}, row{certificate, "text", "no PEM file"},
+        row{certificate, "der.crt", "openssl x509 -inform DER"},
         row{key, "der.key", "openssl pkey -inform DER"}, row{key, "locked.key", "is encrypted"},
         row{key, "locked-old.key", "is encrypted"}, row{certificate, "request", "holds a request"},
         row{certificate, "member-1.key", "swapped"}, row{key, "member-1.crt", "swapped"},
