@@ -41,7 +41,7 @@ declare -A suites=(
   [whole_windows]="confman_sim confman_net:4 confman_unit confman_storage confman_paper confman_check_tests
     confman_fuzz confman_formats confman_client_tests confman_service_tests confman_metrics_tests
     confman_scale_sim confman_reader_net confman_partition_net confman_reader_tests confman_partition_tests"
-  [whole_arm64]="confman_sim confman_unit confman_storage confman_paper confman_platform"
+  [whole_arm64]="confman_sim confman_unit:3 confman_storage confman_paper confman_platform"
   [whole_musl]="confman_sim confman_unit confman_storage confman_platform"
   [quick_windows]="confman_platform"
   [quick_arm64]="confman_platform")
