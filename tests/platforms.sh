@@ -42,7 +42,7 @@ declare -A suites=(
     confman_fuzz confman_formats confman_client_tests confman_service_tests confman_metrics_tests
     confman_scale_sim confman_reader_net confman_partition_net confman_reader_tests confman_partition_tests"
   [whole_arm64]="confman_sim confman_unit:3 confman_storage confman_paper confman_platform"
-  [whole_musl]="confman_sim confman_unit confman_storage confman_platform"
+  [whole_musl]="confman_unit confman_storage confman_platform"
   [quick_windows]="confman_platform"
   [quick_arm64]="confman_platform")
 
@@ -65,7 +65,7 @@ has_member() {  # platform
 }
 
 has_simulator() {  # platform
-  [[ "$(suites_of "$1")" == "confman_sim "* ]]
+  [[ $extent == whole && $1 != macos ]]
 }
 
 any_platform() {  # question
@@ -80,6 +80,7 @@ targets_of() {  # platform
   echo confman
   suites_of "$1" | sed 's/:[0-9]*//g'
   if has_member "$1"; then echo confman_platform_member; fi
+  if has_simulator "$1"; then echo confman_sim; fi
   case "${extent}_$1" in
     whole_macos) echo confman_platform{,_member} confman_storage confman_simulator confman_checker ;;
     whole_windows) echo confman_platform_open_data confman_exit ;;
