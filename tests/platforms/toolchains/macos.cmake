@@ -2,7 +2,8 @@
 set(CMAKE_SYSTEM_NAME Darwin)
 set(CMAKE_SYSTEM_PROCESSOR arm64)
 set(CMAKE_INSTALL_NAME_TOOL true CACHE FILEPATH "")  # CMake insists on one; static libraries need none
-# Zig's <cfloat> for macOS declares nothing once another header has read a part of <float.h>.
-set(CMAKE_CXX_FLAGS_INIT "-include cfloat")
+# With modules Apple's <math.h> reads <float.h> in parts, but the include guard of Zig's libc++ lets only the
+# first part through. Then either INFINITY or FLT_RADIX is missing.
+set(CMAKE_CXX_FLAGS_INIT -fno-cxx-modules)
 set(ZIG_TARGET aarch64-macos)
 include("${CMAKE_CURRENT_LIST_DIR}/zig.cmake")
