@@ -7,3 +7,11 @@ set(CMAKE_INSTALL_NAME_TOOL true CACHE FILEPATH "")  # CMake insists on one; sta
 set(CMAKE_CXX_FLAGS_INIT -fno-cxx-modules)
 set(ZIG_TARGET aarch64-macos)
 include("${CMAKE_CURRENT_LIST_DIR}/zig.cmake")
+
+# Zig has Apple's <iconv.h> but no library for it, so GNU's stands in, whose functions have other names.
+if(NOT TARGET Iconv::Iconv)
+  add_library(Iconv::Iconv INTERFACE IMPORTED)
+  target_compile_definitions(Iconv::Iconv INTERFACE
+                             iconv=libiconv iconv_open=libiconv_open iconv_close=libiconv_close)
+  target_link_libraries(Iconv::Iconv INTERFACE "${CONFMAN_CROSS}/macos/lib/libiconv.dylib")
+endif()
