@@ -59,9 +59,14 @@ def case_a_closed_pipe_ends_it_quietly(c):
     equal((process.wait(PATIENCE), process.stderr.read()), (141, b""))
 
 
+def when_reading(terminal):
+    """Until Wine's console reads, Linux changes the keys that are typed."""
+    eventually(lambda: not termios.tcgetattr(terminal.master)[3] & termios.ICANON, "Wine's console reads")
+    return terminal
+
+
 def case_the_console(c):
-    typing = c.terminal("put", "/typed").expect("Ctrl-Z")
-    eventually(lambda: not termios.tcgetattr(typing.master)[3] & termios.ICANON, "Wine's console reads")
+    typing = when_reading(c.terminal("put", "/typed").expect("Ctrl-Z"))
     modes = termios.tcgetattr(typing.master)
     modes[6][termios.VSUSP] = b"\0"  # or Linux takes Ctrl-Z for itself
     termios.tcsetattr(typing.master, termios.TCSANOW, modes)
@@ -69,7 +74,7 @@ def case_the_console(c):
     equal(c.value("/typed"), "größe\n")
     c.terminal("get", "/typed").expect("größe").end()
     c.put("/gone/a", "x")
-    c.terminal("erase", "/gone/").expect("[y/N]").type("y\r").end()
+    when_reading(c.terminal("erase", "/gone/").expect("[y/N]")).type("y\r").end()
     equal(c.value("/gone/a"), None)
 
 
