@@ -298,6 +298,7 @@ def move(cluster, partition, source, target):
 
 def hosts(run, platforms):
     cluster = Cluster(run, platforms[:3], "host")
+    cluster.compress = all(p.zstd for p in platforms)  # the host that joins counts, too
     model = cluster.model
     with run.check("they form a cluster, and a key has the same partition everywhere"):
         cluster.start(*cluster.founders)
