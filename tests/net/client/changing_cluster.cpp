@@ -186,55 +186,55 @@ TEST_CASE("client: a watch of a quiet key outlives the history in which it began
   CHECK(told.all() == lines{"/quiet gone"});
 }
 
-TEST_CASE("client: it replaces the only member that it was given, and goes on") {
-  served_cluster cluster(
-      1, [](options& o) { o.election_timeout = 500ms; }, 1);
-  collected<std::string> told;
-  client c(patient({cluster.address(1)}));
-  const client_watch watch = c.watch("/k", noting(told));
-  c.put("/k", "1");
-  const auto change_by = [&](member_change::action what, std::uint64_t id) {
+namespace {
+
+// A client with a watch, which was given the only member of a cluster. Member 2 takes that member's place.
+struct replaced_member {
+  replaced_member() { c.put("/k", "1"); }
+
+  template <class Asked>
+  static failure change_through(Asked& asked, const member_change& change) {
     failure why;
     (void)eventually([&] {
-      why = c.change_members({{what, {node_id(id), {}, id == 2 ? cluster.address(2) : ""}}});
+      why = asked.change_members({change});
       return why.code != errc::change_in_flight;
     });
     return why;
-  };
-  REQUIRE_GOOD(change_by(member_change::action::add_learner, 2));
-  REQUIRE_GOOD(cluster.start(cluster.joining_options(2, 1)));
-  REQUIRE(eventually([&] { return cluster[1].members().is_voter(node_id(2)); }, 60s));
-  REQUIRE_GOOD(change_by(member_change::action::remove, 1));  // the leader, asked itself
-  REQUIRE(eventually([&] { return cluster[2].status().role == role::leader; }, 60s));
-  cluster.destroy(1);
+  }
+  void start_second() {
+    REQUIRE_GOOD(cluster.start(cluster.joining_options(2, 1)));
+    REQUIRE(eventually([&] { return cluster[1].members().is_voter(node_id(2)); }, 60s));
+  }
+  template <class Asked>
+  void remove_first_and_write(Asked& asked) {
+    REQUIRE_GOOD(change_through(asked, {member_change::action::remove, {node_id(1), {}, ""}}));
+    REQUIRE(eventually([&] { return cluster[2].status().role == role::leader; }, 60s));
+    cluster.destroy(1);
+    c.put("/k", "2");
+    REQUIRE(told.reaches(2));
+  }
 
-  c.put("/k", "2");
-  REQUIRE(told.reaches(2));
+  served_cluster cluster{1, [](options& o) { o.election_timeout = 500ms; }, 1};
+  collected<std::string> told;
+  client c = client(patient({cluster.address(1)}));
+  const client_watch watch = c.watch("/k", noting(told));
+};
+
+}  // namespace
+
+TEST_CASE_FIXTURE(replaced_member, "client: it replaces the only member that it was given, and goes on") {
+  REQUIRE_GOOD(change_through(c, {member_change::action::add_learner, {node_id(2), {}, cluster.address(2)}}));
+  start_second();
+  remove_first_and_write(c);  // the leader, asked itself
   CHECK(told.all() == lines{"/k=1", "/k=2"});
   CHECK(eventually([&] { return c.metrics()->peers.empty(); }));  // none of the one that is gone
 }
 
-TEST_CASE("client: it knows its cluster by a member that has joined since its only welcome") {
-  served_cluster cluster(
-      1, [](options& o) { o.election_timeout = 500ms; }, 1);
-  collected<std::string> told;
-  client c(patient({cluster.address(1)}));
-  const client_watch watch = c.watch("/k", noting(told));
-  c.put("/k", "1");
-  REQUIRE_GOOD(cluster.start(cluster.joining_options(2, 1)));
-  REQUIRE(eventually([&] { return cluster[1].members().is_voter(node_id(2)); }, 60s));
+TEST_CASE_FIXTURE(replaced_member,
+                  "client: it knows its cluster by a member that has joined since its only welcome") {
+  start_second();
   REQUIRE_GOOD(c.status().error());  // its pong alone tells the client of the new directory
-  failure why;
-  (void)eventually([&] {
-    why = cluster[1].change_members({{member_change::action::remove, {node_id(1), {}, ""}}});
-    return why.code != errc::change_in_flight;
-  });
-  REQUIRE_GOOD(why);
-  REQUIRE(eventually([&] { return cluster[2].status().role == role::leader; }, 60s));
-  cluster.destroy(1);
-
-  c.put("/k", "2");
-  REQUIRE(told.reaches(2));
+  remove_first_and_write(cluster[1]);
   CHECK(told.all() == lines{"/k=1", "/k=2"});  // in a new cluster the watch would have ended
 }
 
