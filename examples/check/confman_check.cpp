@@ -1,5 +1,5 @@
 // Judges histories: whether a map could have answered so. See usage below, and docs/format/history.md.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <charconv>

@@ -1,6 +1,6 @@
 #include "confman/check/linearizability.hpp"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <deque>

@@ -1,7 +1,7 @@
 // The witness of a history: what the operations say of each revision, and whether one order explains it.
 #pragma once
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <cstdint>

@@ -2,7 +2,7 @@
 // They agree on values without quotes. Text with spaces needs them, though `docker run --env-file` takes them
 // for a part of the value; in double quotes, escapes such as \n mean what they do to docker compose and most
 // libraries, while shells keep the backslash of some.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 

@@ -1,6 +1,6 @@
 // INI: sections, and names with values. There is no standard: where common readers differ, the file is
 // refused. Quotes alone are read as most do, without them, though Python keeps them.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <map>

@@ -1,4 +1,4 @@
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 // The one that cereal's JSON archive uses: upstream cereal brings its own copy, Debian's takes the package.
 #if __has_include(<cereal/external/rapidjson/reader.h>)

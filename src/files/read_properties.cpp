@@ -1,5 +1,5 @@
 // .properties as Java reads them, but for what people rarely mean: that is refused.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 

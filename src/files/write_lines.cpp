@@ -1,5 +1,5 @@
 // .env, .properties and INI: a line for each key.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 

@@ -1,6 +1,6 @@
 #include "confman/sim/partition_judge.hpp"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <cstdlib>

@@ -1,4 +1,4 @@
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "confman/sim/dice.hpp"
 #include "confman/sim/partition_world.hpp"

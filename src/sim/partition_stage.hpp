@@ -1,7 +1,7 @@
 // All parts of a partitioned world share these: time, the network, the judge, and what is written down.
 #pragma once
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <cstdint>
 #include <functional>

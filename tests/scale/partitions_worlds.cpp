@@ -1,6 +1,6 @@
 // Simulated partitioned clusters, seed by seed: docs/guide/simulation-at-scale.md.
 #include <doctest/doctest.h>
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <cstdio>
 #include <cstdlib>

@@ -1,7 +1,7 @@
 // The one file that includes CLI11, which is slow to compile. CLI11 reads the flags. It gets no positional
 // arguments to fill, since it would split a value such as [1,2] and take a value such as "status" for a
 // command.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <CLI/App.hpp>
 #include <CLI/Config.hpp>

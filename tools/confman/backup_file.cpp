@@ -1,6 +1,6 @@
 #include "backup_file.hpp"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "confman/map/state_loader.hpp"
 #include "confman/platform/regular_file.hpp"

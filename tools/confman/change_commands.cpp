@@ -1,5 +1,5 @@
 // watch, history, diff and rollback.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <future>
 #include <limits>

@@ -1,5 +1,5 @@
 // The command shares the console, so Ctrl-C reaches it without help. A job object holds all that it starts.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <atomic>

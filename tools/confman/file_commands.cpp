@@ -1,5 +1,5 @@
 // import, export and backup.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <filesystem>
 #include <thread>

@@ -1,6 +1,6 @@
 #include "invocation.hpp"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "amounts.hpp"
 #include "confman/map/limits.hpp"

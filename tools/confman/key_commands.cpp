@@ -1,5 +1,5 @@
 // get, put, erase, ls, tree and txn.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "amounts.hpp"
 #include "commands.hpp"

@@ -1,5 +1,5 @@
 // The views of keys and their changes.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 

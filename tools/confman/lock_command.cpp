@@ -1,5 +1,5 @@
 // lock: runs a command while this process has the lock, or says who has it.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "amounts.hpp"
 #include "child.hpp"

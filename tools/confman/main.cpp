@@ -1,5 +1,5 @@
 // confman, the command line: docs/guide/command-line.md.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "child.hpp"
 #include "cluster.hpp"

@@ -1,5 +1,5 @@
 // status, check, members and leader.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <fstream>

@@ -1,6 +1,6 @@
 #include "writer.hpp"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <string_view>
 
