@@ -9,6 +9,11 @@ namespace confman::cli {
 
 // Call it before any thread starts: from then on signals wait for the functions below, on this thread.
 void hold_signals();
+// Call it after hold_signals(), before any thread starts. On POSIX it returns in a child process, and the
+// original process passes signals and the exit status on. If one of the two is killed, the other one kills
+// the command and its descendants, which would otherwise run without the lock. On Windows the job object does
+// that.
+void guard_command();
 struct interrupted {
   int signal;
 };
@@ -28,6 +33,7 @@ struct child_end {
 
 // Runs the command with `variables` ("NAME=value") added to its environment, and passes signals on. Asks
 // may_run() every few milliseconds. What it says then holds for all that the command has started, too.
+// Returns when those processes have ended as well, except for daemons of a command that exited by itself.
 [[nodiscard]] child_end run_child(const std::vector<std::string>& command,
                                   const std::vector<std::string>& variables,
                                   const std::function<permission()>& may_run);

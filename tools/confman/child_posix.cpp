@@ -7,6 +7,7 @@
 #include <cerrno>
 #include <csignal>
 #include <cstring>
+#include <optional>
 
 #include "child.hpp"
 #include "exit_code.hpp"
@@ -66,10 +67,74 @@ pid_t start(const std::vector<std::string>& command, const std::vector<std::stri
   return child;
 }
 
+constexpr int most_kills = 500;  // a process that survives SIGKILL for 10 s is not ours to end
+
+pid_t guard = 0;  // see guard_command()
+
+int status_of(int how) {
+  return WIFSIGNALED(how) ? 128 + WTERMSIG(how) : WEXITSTATUS(how);
+}
+
+// The terminal sends its signals to the whole group, so the command has received those.
+bool is_to_pass_on(const caught_signal& signal) {
+  return signal.number != 0 && signal.number != SIGCHLD && !signal.from_terminal;
+}
+
+void signal_descendants(int signal) {
+  for (const pid_t process : running_descendants()) ::kill(process, signal);
+}
+
+// Collects the children that have exited, and stores the wait status of `child`. Returns whether any remain.
+bool collect_children(pid_t child, std::optional<int>& child_ended) {
+  int how = 0;
+  pid_t ended = 0;
+  while ((ended = ::waitpid(-1, &how, WNOHANG)) > 0)
+    if (ended == child) child_ended = how;
+  return ended == 0;
+}
+
+// A daemon leaves its parent's session on purpose, and runs for ever.
+bool only_daemons_remain() {
+  const std::vector<pid_t> all = running_descendants();
+  return !all.empty() && std::all_of(all.begin(), all.end(), [](pid_t process) {
+    const pid_t session = ::getsid(process);
+    return session >= 0 && session != ::getsid(0);
+  });
+}
+
+[[noreturn]] void run_guard(pid_t worker) {
+  std::optional<int> how;
+  while (collect_children(worker, how) && !how) {
+    if (const caught_signal signal = next_signal(20ms); is_to_pass_on(signal)) ::kill(worker, signal.number);
+    track_descendants();
+  }
+  if (how && WIFEXITED(*how)) ::_exit(status_of(*how));
+  std::optional<int> other;
+  for (int kills = 0; kills < most_kills && !running_descendants().empty(); ++kills) {
+    signal_descendants(SIGKILL);
+    (void)next_signal(20ms);
+    (void)collect_children(worker, other);
+  }
+  ::_exit(how ? status_of(*how) : 128 + SIGKILL);
+}
+
+bool guard_was_killed() {
+  return guard != 0 && ::getppid() != guard;
+}
+
 }  // namespace
 
+void guard_command() {
+  keep_orphans();
+  const pid_t self = ::getpid(), worker = ::fork();
+  if (worker < 0)
+    throw command_error(exit_code::not_done, fmt::format("can't start a process: {}", std::strerror(errno)));
+  if (worker > 0) run_guard(worker);
+  guard = self;
+}
+
 void throw_if_interrupted() {
-  const int signal = next_signal(0ms).number;
+  const int signal = guard_was_killed() ? SIGKILL : next_signal(0ms).number;
   if (signal != 0 && signal != SIGCHLD) throw interrupted{signal};
 }
 
@@ -77,32 +142,42 @@ child_end run_child(const std::vector<std::string>& command, const std::vector<s
                     const std::function<permission()>& may_run) {
   keep_orphans();
   const pid_t child = start(command, variables);
-  std::optional<int> status;
-  bool ending = false;
-  for (int kills = 0; kills < 500;) {  // what SIGKILL hasn't ended after 10 s isn't ours to end
+  std::optional<int> how;
+  bool lost = false, told_to_end = false;
+  for (int kills = 0, waits = 0; kills < most_kills;) {
     const caught_signal signal = next_signal(20ms);
-    // The terminal sends its signals to the whole group: the command has had those.
-    if (signal.number != 0 && signal.number != SIGCHLD && !signal.from_terminal && !status)
-      ::kill(child, signal.number);
-    int how = 0;
-    pid_t ended = 0;
-    while ((ended = ::waitpid(-1, &how, WNOHANG)) > 0)
-      if (ended == child) status = WIFSIGNALED(how) ? 128 + WTERMSIG(how) : WEXITSTATUS(how);
+    told_to_end |= signal.number == SIGHUP || signal.number == SIGINT || signal.number == SIGQUIT ||
+                   signal.number == SIGTERM;
+    if (is_to_pass_on(signal) && how) signal_descendants(signal.number);
+    if (is_to_pass_on(signal) && !how) ::kill(child, signal.number);
+    const bool has_children = collect_children(child, how);
+    track_descendants();
+    // A command that was interrupted has left nothing behind on purpose.
+    const bool spares_daemons = how && WIFEXITED(*how) && !told_to_end && !lost;
+    // Listing all processes is slow, so a long wait repeats it only five times a second.
+    const bool done = how && ((!has_children && running_descendants().empty()) ||
+                              (spares_daemons && waits % 10 == 1 && only_daemons_remain()));
     // Asked after the end, too: this process may have stood still while the command ran on.
-    const permission now = may_run();
-    if (now != permission::granted && !ending && (!status || now == permission::gone)) {
-      ending = true;
+    const permission now = guard_was_killed() ? permission::gone : may_run();
+    if (!lost && (now == permission::gone || (now == permission::ending && !done))) {
+      lost = true;
       signal_descendants(SIGTERM);
+    } else if (done) {
+      break;
     }
-    // A command that we end must leave nobody behind.
-    if (ending ? ended < 0 && !strays_are_left() : status.has_value()) break;
-    if (ending && now == permission::gone) {
-      if (!status) ::kill(child, SIGKILL);  // also where there is no /proc
+    if (lost && now == permission::gone) {
+      if (!how) ::kill(child, SIGKILL);  // also where there is no /proc
       signal_descendants(SIGKILL);
       ++kills;
     }
+    waits = how && !lost ? waits + 1 : 0;
+    if (waits == 50)
+      tell(fmt::format(
+          "confman: the command has ended; keeping the lock until the processes that it started end, too. {}",
+          spares_daemons ? "Start a daemon with setsid" : "A further signal goes to them"));
   }
-  return {status.value_or(128 + SIGKILL), ending};
+  if (guard_was_killed()) throw interrupted{SIGKILL};
+  return {how ? status_of(*how) : 128 + SIGKILL, lost};
 }
 
 }  // namespace confman::cli

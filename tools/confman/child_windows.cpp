@@ -170,14 +170,17 @@ BOOL set_limits(HANDLE job, DWORD flags) {
   return ::SetInformationJobObject(job, JobObjectExtendedLimitInformation, &limits, sizeof limits);
 }
 
+bool has_processes(HANDLE job) {
+  JOBOBJECT_BASIC_ACCOUNTING_INFORMATION counts{};
+  return ::QueryInformationJobObject(job, JobObjectBasicAccountingInformation, &counts, sizeof counts,
+                                     nullptr) &&
+         counts.ActiveProcesses != 0;
+}
+
 void end_job(HANDLE job) {
   ::TerminateJobObject(job, killed);
-  JOBOBJECT_BASIC_ACCOUNTING_INFORMATION counts{};
-  for (int looks = 0; looks < 500; ++looks, ::Sleep(20))  // what hasn't ended after 10 s isn't ours to end
-    if (!::QueryInformationJobObject(job, JobObjectBasicAccountingInformation, &counts, sizeof counts,
-                                     nullptr) ||
-        counts.ActiveProcesses == 0)
-      return;
+  // A process that has not ended after 10 s is not ours to end.
+  for (int looks = 0; looks < 500 && has_processes(job); ++looks) ::Sleep(20);
 }
 
 }  // namespace
@@ -185,6 +188,8 @@ void end_job(HANDLE job) {
 void hold_signals() {
   ::SetConsoleCtrlHandler(note_interruption, TRUE);
 }
+
+void guard_command() {}
 
 void throw_if_interrupted() {
   if (interruption) throw interrupted{SIGINT};
@@ -200,20 +205,22 @@ child_end run_child(const std::vector<std::string>& command, const std::vector<s
   }
   // Windows closes the job's handle however this process ends.
   const calls::handle job(::CreateJobObjectW(nullptr, nullptr));
-  require_process(job && set_limits(job.get(), JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE));
+  // A daemon leaves the job with CREATE_BREAKAWAY_FROM_JOB.
+  require_process(job &&
+                  set_limits(job.get(), JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE | JOB_OBJECT_LIMIT_BREAKAWAY_OK));
   const std::string program = find_program(command[0]);
   const calls::handle process = start(command, program, job.get());
   if (!process) return {program.empty() ? 127 : 126, false};
   bool done = false, lost = false;
-  while (!done && !lost) {
+  for (int waits = 0; !lost && (!done || has_processes(job.get()));) {
+    if (done) ::Sleep(20);
+    if (done && ++waits == 50)
+      tell("confman: the command has ended; keeping the lock until the processes that it started end, too");
     done = ::WaitForSingleObject(process.get(), 20) == WAIT_OBJECT_0;
     // Asked after the end, too: this process may have stood still while the command ran on.
     lost = may_run() == permission::gone;
   }
-  if (lost)
-    end_job(job.get());
-  else
-    set_limits(job.get(), 0);  // what the command leaves behind on purpose lives on, as on other systems
+  if (lost) end_job(job.get());
   DWORD status = killed;
   if (done) ::GetExitCodeProcess(process.get(), &status);
   return {static_cast<int>(status), lost};

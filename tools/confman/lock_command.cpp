@@ -30,8 +30,7 @@ void show_holder(const invocation& asked, const std::string& key) {
             : holder_in_words(*holder) + '\n');
 }
 
-granted_lock acquire(cluster& in, const invocation& asked, const std::string& key) {
-  const std::string who = fmt::format("{} (process {})", actor_of(asked), process_id());
+granted_lock acquire(cluster& in, const invocation& asked, const std::string& key, const std::string& who) {
   int turns = 0;
   const auto go_on = [&] {
     throw_if_interrupted();  // the client's end gives up the place in the queue
@@ -54,9 +53,11 @@ int run_lock(const invocation& asked) {
   if (asked.arguments.size() == 1 && !asked.dashes) return show_holder(asked, key), 0;
   if (asked.dashes != 1u || asked.arguments.size() == 1)
     wrong_usage(fmt::format("the command follows --, as in: confman lock {} -- ./job --all", word(key)));
+  const std::string who = fmt::format("{} (process {})", actor_of(asked), process_id());
   hold_signals();
+  guard_command();
   cluster in(asked);
-  const granted_lock lock = acquire(in, asked, key);
+  const granted_lock lock = acquire(in, asked, key, who);
   // The command has to be gone before the lock can be: it is asked to end while there is time left.
   const std::chrono::milliseconds ttl = asked.time("ttl").value_or(0ms) != 0ms ? *asked.time("ttl") : 10s;
   const child_end end =

@@ -6,6 +6,7 @@
 
 #include <chrono>
 #include <csignal>
+#include <vector>
 
 namespace confman::cli {
 
@@ -18,7 +19,7 @@ struct caught_signal {
 // Waits at most `time` for one of the signals that are held.
 [[nodiscard]] caught_signal next_signal(std::chrono::milliseconds time);
 
-// Before the command starts: lets the two functions at the end find as much of its family as the system can.
+// Before the command starts: lets running_descendants() find as many processes as the system can.
 void keep_orphans();
 // Between fork() and exec(), so it takes no memory: this process is killed when `parent` ends, and gets the
 // signals that `parent` holds.
@@ -26,8 +27,9 @@ void prepare_child(pid_t parent) noexcept;
 
 // The command stays in this process group, so that it keeps the terminal and the shell's job control. So
 // there is no group to send a signal to.
-void signal_descendants(int signal);
-// Whether a process that got such a signal still runs, and waitpid() doesn't know of it.
-[[nodiscard]] bool strays_are_left();
+[[nodiscard]] std::vector<pid_t> running_descendants();
+// Call it regularly while the command runs. A system that cannot keep orphans must see them before their
+// parents exit.
+void track_descendants();
 
 }  // namespace confman::cli

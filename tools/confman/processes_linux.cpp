@@ -45,7 +45,7 @@ void prepare_child(pid_t /*parent*/) noexcept {
   ::sigprocmask(SIG_SETMASK, &held_before, nullptr);
 }
 
-void signal_descendants(int signal) {
+std::vector<pid_t> running_descendants() {
   std::multimap<pid_t, pid_t> children;
   std::error_code error;
   for (std::filesystem::directory_iterator at("/proc", error), end; !error && at != end;
@@ -58,19 +58,19 @@ void signal_descendants(int signal) {
     if (fields.size() > 1)
       children.emplace(static_cast<pid_t>(parse_number(fields[1]).value_or(0)), static_cast<pid_t>(*id));
   }
+  std::vector<pid_t> all;
   for (std::vector<pid_t> parents{::getpid()}; !parents.empty();) {
     const auto [first, last] = children.equal_range(parents.back());
     parents.pop_back();
     for (auto child = first; child != last; ++child) {
-      ::kill(child->second, signal);
+      all.push_back(child->second);
       parents.push_back(child->second);
     }
     children.erase(first, last);
   }
+  return all;
 }
 
-bool strays_are_left() {
-  return false;
-}
+void track_descendants() {}
 
 }  // namespace confman::cli

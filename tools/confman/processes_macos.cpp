@@ -70,25 +70,6 @@ std::vector<kinfo_proc> running_processes() {
   return all;
 }
 
-// Orphans go to launchd, so all descendants that were ever seen are remembered. The time of its start tells a
-// process from a later one with its number.
-std::set<pid_t> running_descendants() {
-  static std::set<std::tuple<pid_t, std::time_t, suseconds_t>> seen;
-  const std::vector<kinfo_proc> all = running_processes();
-  std::set<pid_t> family;
-  for (bool grown = true; std::exchange(grown, false);) {
-    for (const kinfo_proc& process : all) {
-      const timeval& start = process.kp_proc.p_starttime;
-      const std::tuple who{process.kp_proc.p_pid, start.tv_sec, start.tv_usec};
-      const pid_t parent = process.kp_eproc.e_ppid;
-      if (parent != ::getpid() && !family.contains(parent) && !seen.contains(who)) continue;
-      seen.insert(who);
-      if (family.insert(process.kp_proc.p_pid).second) grown = true;
-    }
-  }
-  return family;
-}
-
 }  // namespace
 
 void hold_signals() {
@@ -124,12 +105,28 @@ void prepare_child(pid_t parent) noexcept {
     if (!is_ignored(signal)) std::signal(signal, SIG_DFL);
 }
 
-void signal_descendants(int signal) {
-  for (const pid_t process : running_descendants()) ::kill(process, signal);
+// Orphans go to launchd, so all descendants that were ever seen are remembered. The time of its start tells a
+// process from a later one with its number.
+std::vector<pid_t> running_descendants() {
+  static std::set<std::tuple<pid_t, std::time_t, suseconds_t>> seen;
+  const std::vector<kinfo_proc> all = running_processes();
+  std::set<pid_t> family;
+  for (bool grown = true; std::exchange(grown, false);) {
+    for (const kinfo_proc& process : all) {
+      const timeval& start = process.kp_proc.p_starttime;
+      const std::tuple who{process.kp_proc.p_pid, start.tv_sec, start.tv_usec};
+      const pid_t parent = process.kp_eproc.e_ppid;
+      if (parent != ::getpid() && !family.contains(parent) && !seen.contains(who)) continue;
+      seen.insert(who);
+      if (family.insert(process.kp_proc.p_pid).second) grown = true;
+    }
+  }
+  return {family.begin(), family.end()};
 }
 
-bool strays_are_left() {
-  return !running_descendants().empty();
+void track_descendants() {
+  static unsigned calls = 0;
+  if (++calls % 10 == 0) (void)running_descendants();  // listing all processes is slow
 }
 
 }  // namespace confman::cli

@@ -61,6 +61,39 @@ def case_the_command_ends_with_confman(c):
     eventually(lambda: not runs(command), "the command's end")
 
 
+def case_the_descendants_end_with_confman(c):
+    """confman consists of two processes, and either one may be killed."""
+    for key, kills_parent in ("/k1", False), ("/k2", True):
+        process, (parent, step) = hold(c, key, "sleep 60 & echo $PPID $!; wait")
+        os.kill(int(parent) if kills_parent else process.pid, signal.SIGKILL)
+        eventually(lambda step=step: not runs(step), "the end of the command's child")
+        process.wait(PATIENCE)
+
+
+def case_the_lock_stays_until_the_descendants_end(c):
+    step = "sh -c 'echo $$; exec sleep 60'"
+    for key, script in ("/d1", f"{step}; true"), ("/d2", f"setsid {step}; true"), ("/d3", f"{step} &"):
+        process, (descendant,) = hold(c, key, script)
+        interrupted = not script.endswith("&")
+        if interrupted:
+            process.terminate()
+        require("keeping the lock" in next_line(process.stderr))
+        c("lock", key, "--wait", "0", "--", "true", code=1)
+        require(runs(descendant))
+        process.terminate()
+        equal(process.wait(PATIENCE), 128 + signal.SIGTERM if interrupted else 0)
+        require(not runs(descendant))
+        c("lock", key, code=1).says("nobody")
+
+
+def case_a_daemon_does_not_keep_the_lock(c):
+    process, (daemon,) = hold(c, "/daemon", "setsid sh -c 'echo $$; exec sleep 60' &")
+    equal(process.wait(PATIENCE), 0)
+    require(runs(daemon))
+    os.kill(int(daemon), signal.SIGKILL)
+    c("lock", "/daemon", code=1).says("nobody")
+
+
 def case_a_lost_lock_ends_the_command(c):
     polite, _ = hold(c, "/lost1", "trap 'echo told; exit 0' TERM; echo held; sleep 60 & wait", "--ttl", "5s")
     stubborn, ids = hold(c, "/lost2",
