@@ -16,6 +16,7 @@ namespace confman {
 namespace detail {
 
 class working_desk;
+struct lock_place;
 
 // What the copies of a handle share.
 class live_hold {
@@ -29,12 +30,16 @@ class live_hold {
 
   [[nodiscard]] live_claim& claim() const noexcept { return *claim_; }
   [[nodiscard]] bool forked() const noexcept { return process_.forked_since(); }
+  // Whether the session lasts for `margin`; `promise` records the answer.
+  [[nodiscard]] CONFMAN_DECL bool lasts(margin_promise& promise, boot_time margin) const noexcept;
+  [[nodiscard]] bool lasts(boot_time margin) noexcept { return lasts(promise_, margin); }
   CONFMAN_DECL void close() noexcept;
 
  private:
   const std::shared_ptr<live_claim> claim_;
   const std::function<void()> wake_;
   const fork_mark process_;
+  margin_promise promise_;  // of live_session::alive()
 };
 
 }  // namespace detail
@@ -59,7 +64,9 @@ class live_session {
   [[nodiscard]] std::uint64_t id() const noexcept { return hold_ ? hold_->claim().id() : 0; }
   // Whether it is certainly there, and for `margin` more. Compares a clock, asks nobody, takes some 30 ns.
   // False (without a margin) is final, and comes before the cluster lets anybody else have its keys. True may
-  // be outdated an instruction later: only what a transaction expects, or a fencing token, is sure.
+  // be outdated an instruction later: only what a transaction expects, or a fencing token, is sure. After
+  // true with a margin, a map that stops lets the session expire instead of ending it, unless it is closed
+  // first.
   [[nodiscard]] CONFMAN_DECL bool alive(std::chrono::nanoseconds margin = {}) const noexcept;
   // How long it would live on if nothing confirmed it any more; 0: it isn't alive.
   [[nodiscard]] CONFMAN_DECL std::chrono::nanoseconds left() const noexcept;
@@ -77,6 +84,7 @@ class live_session {
 
  private:
   friend class detail::working_desk;
+  friend struct detail::lock_place;
   friend class elected;
 
   // While the result lives, an orderly end of the map leaves the session to run out, so that work which only

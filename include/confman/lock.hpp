@@ -28,6 +28,7 @@
 #include <utility>
 
 #include "confman/config_map.hpp"
+#include "confman/impl/lock_queue.hpp"
 #include "confman/live_session.hpp"
 #include "confman/runtime/lock_options.hpp"
 
@@ -46,6 +47,21 @@ struct lock_place {
   std::thread::id taker;  // the thread whose blocking call got it, if any
   std::atomic<bool> released{false};
   mutable std::atomic<bool> margin_told{false};
+  mutable margin_promise promise;
+
+  // Precondition of these three: `session` was opened.
+  [[nodiscard]] bool is_held(std::chrono::nanoseconds margin) const noexcept {
+    return session.hold_->lasts(promise, margin);
+  }
+  void make_promise() const noexcept { promise.make(session.hold_->claim()); }
+  void end_promise() const noexcept { promise.end(session.hold_->claim()); }
+};
+
+// Decides which live session a lock shares, and who relies on that session.
+enum class lock_use : std::uint8_t {
+  plain,     // shares its session with the host's other locks
+  election,  // has a session of its own, under which work runs: see live_claim::begin_work()
+  client,    // as `election`, for a client
 };
 
 // Whether the place's session is there, and for `margin` more. Tells on_event, once, of a margin that no
@@ -79,7 +95,8 @@ class held_lock {
   [[nodiscard]] explicit operator bool() const noexcept { return still_held(); }
   // Whether nobody else can have it, now and for `margin` more. Asks nobody, and takes some 30 ns. False
   // (without a margin) is final. With a margin of the time to live or more it is always false, and on_event
-  // says so.
+  // says so. After true with a margin, a map that stops lets the lock expire instead of releasing it: release
+  // the lock first to pass it on at once.
   [[nodiscard]] bool still_held(std::chrono::nanoseconds margin = {}) const noexcept {
     return place_ && !place_->released.load(std::memory_order_acquire) && detail::lasts(*place_, margin);
   }
@@ -148,8 +165,7 @@ class lock_desk : public part_of_map {
   virtual void start_thread(std::function<void()> begin) = 0;
   [[nodiscard]] virtual asio::any_io_executor host() const = 0;
   [[nodiscard]] virtual std::uint64_t next_number() noexcept = 0;
-  // `office`: work of its own runs under it, see live_claim::begin_work().
-  virtual void ask(std::uint64_t number, std::string key, lock_options how, bool office,
+  virtual void ask(std::uint64_t number, std::string key, lock_options how, lock_use use,
                    lock_answer& answer) = 0;
   virtual void cancel(std::uint64_t number) = 0;
   // See live_claim::begin_work(); the work ends with the result.
@@ -160,10 +176,6 @@ class lock_desk : public part_of_map {
   virtual void withdraw(std::string key) = 0;
   virtual void report(const failure& event) = 0;
 };
-
-// Of a live session in a lock's queue: the session's id in 16 hex digits, a dot, and a number.
-[[nodiscard]] CONFMAN_DECL std::string name_place(std::uint64_t session, std::uint64_t number);
-[[nodiscard]] CONFMAN_DECL bool is_place(std::string_view name, std::uint64_t session);
 
 struct initiate_lock {
   using executor_type = asio::any_io_executor;
@@ -181,7 +193,7 @@ struct initiate_lock {
         if (const auto self = weak.lock()) self->cancel(number);
       });
     auto* const answer = make_operation<handler_lock_answer<handler_type>>(own, std::move(own), desk->host());
-    desk->ask(number, key, how, false, *answer);
+    desk->ask(number, key, how, lock_use::plain, *answer);
   }
 };
 
@@ -189,15 +201,6 @@ struct initiate_lock {
                                                    const lock_options& how, failure& error);
 // Whether there can be such a lock.
 [[nodiscard]] CONFMAN_DECL failure check_lock_key(std::string_view key);
-// Calls visit(const record&) for each place in a lock's queue. What else lies below the key is no place.
-template <class Visit>
-void for_each_place(const map_view& now, std::string_view lock, Visit visit) {
-  const std::string below = std::string(lock) + "/";
-  now.for_each_prefix(below, {}, [&](const record& r) {
-    if (r.owner() != 0 && is_place(r.key().substr(below.size()), r.owner())) visit(r);
-    return true;
-  });
-}
 
 }  // namespace detail
 
@@ -256,16 +259,17 @@ watch_handle any_config_map::watch_holder(std::string_view key, OnChange on_chan
   watch_options what;
   what.prefixes = {std::string(key) + "/"};
   what.after = then.revision();
-  return watch(what, asio::bind_executor(executor, [node = std::weak_ptr(node_), lock = std::string(key),
-                                                    on_change = std::move(on_change),
-                                                    told = first ? first->create_revision()
-                                                                 : 0](const change_batch&) mutable {
-                 const std::shared_ptr<any_node> of = node.lock();
-                 if (!of || of->forked()) return;  // the map has gone meanwhile
-                 const std::optional<map_entry> now = detail::first_place(of->map().snapshot(), lock);
-                 const std::uint64_t revision = now ? now->create_revision() : 0;
-                 if (std::exchange(told, revision) != revision) on_change(now);
-               }));
+  return watch(
+      what, asio::bind_executor(executor,
+                                [node = std::weak_ptr(node_), queue = detail::lock_queue(key),
+                                 on_change = std::move(on_change),
+                                 told = first ? first->create_revision() : 0](const change_batch&) mutable {
+                                  const std::shared_ptr<any_node> of = node.lock();
+                                  if (!of || of->forked()) return;  // the map has gone meanwhile
+                                  const std::optional<map_entry> now = queue.first(of->map().snapshot());
+                                  const std::uint64_t revision = now ? now->create_revision() : 0;
+                                  if (std::exchange(told, revision) != revision) on_change(now);
+                                }));
 }
 
 // Puts a key that is there as long as this process is: it goes when the process ends or was silent for

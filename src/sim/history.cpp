@@ -94,6 +94,8 @@ void history::replay(node_id node, const entry& e, const apply_result& result) {
     timed_at_ = index;
   } else if (command && command->kind == command_kind::live_end) {
     end_live(*command, done);  // a leader's own, too
+  } else if (command && command->kind == command_kind::live_revoke && command->timestamp == 0) {
+    replay_live(*command, done);  // a member revokes a session of its own directory
   } else if (command) {
     const call_id id = call_of(command->timestamp);
     if (id == 0 || id >= calls_.size())

@@ -9,6 +9,7 @@
 namespace confman::sim {
 
 using confman::detail::item_kind;
+using confman::detail::lease_holder;
 using confman::detail::live_claim;
 
 // --- the account
@@ -72,6 +73,7 @@ struct lock_users::user {
   dice own{0};
   node* at = nullptr;                 // null: no process
   std::shared_ptr<live_claim> claim;  // null: no session
+  lease_holder holder = lease_holder::host;
   std::unique_ptr<request> asked;
   std::uint64_t places = 0;  // that it has asked for
   unsigned lock = 0;
@@ -208,14 +210,15 @@ void lock_users::act(user& u) {
 void lock_users::open(user& u) {
   const micros shortest = world_.plan.tick * world_.plan.election_ticks;
   const std::uint64_t time_to_live = shortest * u.own.skewed(least_timeouts, most_timeouts) / 1000;
-  u.claim = std::make_shared<live_claim>(std::chrono::milliseconds(time_to_live));
+  u.holder = u.own.chance(500) ? lease_holder::client : lease_holder::host;
+  u.claim = std::make_shared<live_claim>(std::chrono::milliseconds(time_to_live), u.holder);
   u.asked->live = u.claim;
   const std::string who = confman::detail::pack_numbers(
       {u.at->core().options().incarnation.value(), detail::simulated_cluster.value()});
   command_view command;
   command.kind = command_kind::live_open;
   command.value = who;
-  command.time_to_live_ms = time_to_live;
+  command.time_to_live_ms = u.claim->marked_ms();
   submit(u, world_.clients.begin(u.at->id(), call_kind::live, 0), command);
 }
 
@@ -332,6 +335,14 @@ void lock_users::submit(user& u, history::call_id number, command_view command) 
 void lock_users::crashed(const node& n) {
   for (const auto& u : all_) {
     if (u->at != &n) continue;
+    if (u->holder == lease_holder::client && u->fence != 0 && u->believes()) {
+      // The client's clock is as slow as it may be.
+      const confman::detail::boot_time lease =
+          live_options{.drift = world_.plan.drift}.shortest(u->claim->until() - n.boot_time());
+      leases_.push_back(
+          {n.id(), u->claim->id(), u->lock, u->fence,
+           world_.time.now() + static_cast<micros>(lease.count()) / (1000 - world_.plan.drift)});
+    }
     u->asked->lose();
     u->at = nullptr;
     u->forget();
@@ -341,6 +352,11 @@ void lock_users::crashed(const node& n) {
 void lock_users::check() {
   if (all_.empty() || world_.judge.retired()) return;
   account_.pass();
+  std::erase_if(leases_, [this](const client_lease& lease) { return lease.until <= world_.time.now(); });
+  for (const client_lease& lease : leases_) {
+    account_.on_belief(lease.at, lease.session, world_.clients.is_live(lease.session));
+    account_.on_holder(lease.at, lease.lock, lease.fence);
+  }
   for (const auto& u : all_) {
     if (!u->believes()) continue;
     account_.on_belief(u->at->id(), u->claim->id(), world_.clients.is_live(u->claim->id()));

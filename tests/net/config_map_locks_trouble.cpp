@@ -65,6 +65,12 @@ class cut_lockers {
   any_config_map& victim() { return *maps_[0]; }
   any_config_map& other() { return *maps_[1]; }
   any_config_map& third() { return *maps_[2]; }
+  // Opens the session that the victim's later announcements with this time to live share.
+  void open_session(std::chrono::milliseconds life) {
+    REQUIRE_FALSE(victim().announce("/same-session", "", life));
+    REQUIRE(
+        eventually([this] { return victim().get("/same-session") && other().get("/same-session"); }, 30s));
+  }
   // What the victim sends still arrives.
   void deafen() {
     for (any_config_map* from : {&other(), &third()}) network_.cut(from->status().id, victim().status().id);
@@ -97,18 +103,17 @@ TEST_CASE("a short lock is at risk in time, although a long one was taken first"
 
 TEST_CASE("an announcement comes back if its session was lost before its put was answered") {
   cut_lockers c([](options& o) { o.request_timeout = 60s; });
-  const held_lock same_session = c.victim().lock("/l", lock_for(shortest_life));
+  c.open_session(shortest_life);
   c.deafen();
   CHECK_FALSE(c.victim().announce("/here", "1", shortest_life));
-  REQUIRE(
-      eventually([&] { return !same_session && !c.other().holder("/l") && !c.other().get("/here"); }, 60s));
+  REQUIRE(eventually([&] { return !c.other().get("/same-session") && !c.other().get("/here"); }, 60s));
   c.heal();
   CHECK(eventually([&] { return announced(c.other(), "/here") == "1"; }, 30s));
 }
 
 TEST_CASE("an announcement is withdrawn although its put was never answered") {
   cut_lockers c([](options& o) { o.request_timeout = 3 * o.election_timeout; });
-  const held_lock same_session = c.victim().lock("/l", lock_for(longest_life));
+  c.open_session(longest_life);
   c.deafen();
   CHECK_FALSE(c.victim().announce("/here", "1", longest_life));
   // On a busy machine the victim may have forgotten its leader first; then there is less to take back.
@@ -119,12 +124,12 @@ TEST_CASE("an announcement is withdrawn although its put was never answered") {
   CHECK(error);
   c.heal();
   CHECK(eventually([&] { return !c.other().get("/here"); }, 30s));
-  CHECK(same_session);
+  CHECK(c.other().get("/same-session"));
 }
 
 TEST_CASE("an announcement gets another time to live before its first answer") {
   cut_lockers c;
-  const held_lock same_session = c.victim().lock("/l", lock_for(longest_life));
+  c.open_session(longest_life);
   c.deafen();
   CHECK_FALSE(c.victim().announce("/here", "1", longest_life));
   CHECK_FALSE(c.victim().announce("/here", "2", longest_life / 2));

@@ -1,12 +1,16 @@
 // Live sessions in the replicated state: what they own goes with them, and with nothing else.
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <cstdint>
+#include <deque>
+#include <optional>
 #include <ostream>
 #include <random>
 #include <string>
 #include <vector>
 
+#include "confman/impl/lock_queue.hpp"
 #include "confman/transaction.hpp"
 #include "unit/map_replicas.hpp"
 
@@ -201,4 +205,38 @@ TEST_CASE("commands of live sessions are read as they were written, and no other
   CHECK_FALSE(decode(encode(command(command_kind::live_end, {}, "cut"))));
   CHECK_FALSE(decode(encode(command(command_kind::live_end, {}))));
   CHECK_FALSE(decode(encode(command(command_kind::live_revoke, {}, two))));
+}
+
+TEST_CASE("the index of a lock's queue agrees with a plain list, and its scans take linear time in all") {
+  map_state map;
+  const std::uint64_t ours = open(map).revision, theirs = open(map).revision;
+  confman::detail::lock_queue index("/lock");
+  std::deque<std::pair<std::string, std::uint64_t>> queue;  // places, with their sessions
+  std::mt19937_64 random(1);
+  const auto check = [&](std::size_t position) {
+    map.publish();
+    const map_snapshot now = map.snapshot();
+    if (queue[position].second == ours) {
+      const std::optional<std::string> before = index.before(now, *now.find(queue[position].first));
+      REQUIRE(before.has_value() == (position != 0));
+      if (before) REQUIRE(now.find(*before));
+      if (before)
+        CHECK(now.find(*before)->create_revision() < now.find(queue[position].first)->create_revision());
+    }
+    REQUIRE(index.first(now)->key() == queue.front().first);
+  };
+  constexpr std::uint64_t places = 3000;
+  for (std::uint64_t n = 0; n < places; ++n) {
+    const std::uint64_t session = random() % 2 == 0 ? ours : theirs;
+    queue.emplace_back("/lock/" + confman::detail::name_place(session, n), session);
+    REQUIRE_FALSE(put_owned(map, session, queue.back().first).code);
+    check(queue.size() - 1);
+    if (queue.size() < 500) continue;
+    const std::size_t leaves = random() % 4 == 0 ? random() % queue.size() : 0;
+    transaction t;
+    REQUIRE_FALSE(commit(map, t.owned_by(queue[leaves].second).erase(queue[leaves].first)).code);
+    queue.erase(queue.begin() + static_cast<std::ptrdiff_t>(leaves));
+    check(std::min(leaves, queue.size() - 1));
+  }
+  CHECK(index.visited() <= places);
 }

@@ -1,6 +1,7 @@
 // Live sessions: who is believed to be there, for how long, and by whom.
 #include <doctest/doctest.h>
 
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <memory>
@@ -14,6 +15,7 @@
 using namespace confman;
 using namespace confman::testing;
 using namespace std::chrono_literals;
+using confman::detail::lease_holder;
 
 namespace {
 
@@ -21,8 +23,8 @@ constexpr auto one_tick = 10ms;
 
 // Opens a live session, as the runtime does.
 struct opening final : write_operation {
-  explicit opening(std::chrono::milliseconds time_to_live)
-      : claim(std::make_shared<confman::detail::live_claim>(time_to_live)) {
+  explicit opening(std::chrono::milliseconds time_to_live, lease_holder holder = lease_holder::host)
+      : claim(std::make_shared<confman::detail::live_claim>(time_to_live, holder)) {
     deadline = 1'000'000;
     live = claim;
   }
@@ -50,8 +52,9 @@ struct live_cluster : driven_cluster {
       settle();
     }
   }
-  std::unique_ptr<opening> open(std::uint64_t at, std::chrono::milliseconds time_to_live = 10s) {
-    auto o = std::make_unique<opening>(time_to_live);
+  std::unique_ptr<opening> open(std::uint64_t at, std::chrono::milliseconds time_to_live = 10s,
+                                lease_holder holder = lease_holder::host) {
+    auto o = std::make_unique<opening>(time_to_live, holder);
     (*this)[at]->submit(*o);
     for (int i = 0; i < 100 && o->ended; ++i) pass(one_tick);
     REQUIRE_MESSAGE(!o->ended, o->ended.message());
@@ -60,6 +63,24 @@ struct live_cluster : driven_cluster {
   bool holds(std::uint64_t at, opening& o) { return o.claim->holds((*this)[at].observer.time); }
   bool in_state(std::uint64_t at, const opening& o) {
     return (*this)[at].map.live().find(o.claim->id()) != nullptr;
+  }
+  // Returns how long the cluster keeps the session, up to a minute.
+  std::chrono::milliseconds time_until_gone(const opening& o) {
+    std::chrono::milliseconds t{};
+    for (; in_state(1, o) && t < 60s; t += one_tick) pass(one_tick);
+    return t;
+  }
+  void put_owned(const opening& o, const std::string& key) {
+    transaction t;
+    const std::string items = t.owned_by(o.claim->id()).put(key, "").encoded();
+    command_view commit;
+    commit.kind = command_kind::transaction;
+    commit.value = items;
+    test_write w;
+    w.command = encode(commit);
+    (*this)[1]->submit(w);
+    pass(100ms);
+    REQUIRE(w.ended_with({}));
   }
   void cut(std::uint64_t id) {
     lost = [id](const message& m) { return touches(m, id); };
@@ -279,4 +300,110 @@ TEST_CASE("a session whose opening took most of its time is renewed at once") {
   REQUIRE_FALSE(slow.ended);
   CHECK(c.holds(3, slow));
   CHECK_FALSE(slow.claim->holds(c[3].observer.time, std::chrono::nanoseconds::max()));
+}
+
+TEST_CASE("a member that restarts keeps a client's session for its time to live, and ends its own at once") {
+  live_cluster c;
+  std::chrono::milliseconds time_to_live = 10s;
+  SUBCASE("an even time to live") {}
+  SUBCASE("an odd time to live") {
+    time_to_live += 1ms;
+  }
+  const auto lent = c.open(2, time_to_live, lease_holder::client), own = c.open(2, time_to_live);
+  c.put_owned(*lent, "/lock/1");
+  c.put_owned(*own, "/lock/2");
+  c.pass(5s);
+  c[2].restart();
+  c.pass(1s);
+  CHECK_FALSE(c.in_state(1, *own));
+  const std::chrono::milliseconds kept = 1s + c.time_until_gone(*lent);
+  CHECK(kept >= time_to_live);
+  CHECK(kept <= time_to_live + 500ms);
+}
+
+TEST_CASE("a member that restarts again and again does not keep a client's session for ever") {
+  live_cluster c;
+  const auto lent = c.open(2, 10s, lease_holder::client);
+  for (int run = 0; run < 5; ++run) {
+    CHECK(c.in_state(1, *lent));
+    c[2].restart();
+    const auto own = c.open(2);  // its keep-alives speak for the whole directory
+    c.pass(3s);
+  }
+  CHECK_FALSE(c.in_state(1, *lent));
+}
+
+TEST_CASE("an unmarked session ends at a restart if it owns keys that no client's session can own") {
+  live_cluster c;
+  const auto unmarked = c.open(2, 10s, lease_holder::client);
+  c.put_owned(*unmarked, "/locks/a/1");
+  c.put_owned(*unmarked, "/services/a");
+  c[2].restart();
+  CHECK(c.time_until_gone(*unmarked) < 1s);
+}
+
+TEST_CASE("the mark never makes a holder trust its session for longer than the cluster keeps it") {
+  for (const std::uint64_t ms : {std::uint64_t{1}, std::uint64_t{2}, max_live_ttl_ms - 1, max_live_ttl_ms})
+    for (const lease_holder holder : {lease_holder::host, lease_holder::client}) {
+      confman::detail::live_claim claim(std::chrono::milliseconds(ms), holder);
+      claim.opened(1, 0);
+      CHECK(claim.until() <= std::chrono::milliseconds(claim.marked_ms()));
+      CHECK(claim.marked_ms() <= max_live_ttl_ms);
+      CHECK(confman::detail::is_marked_for_host(claim.marked_ms()) == (holder == lease_holder::host));
+    }
+}
+
+TEST_CASE("a client's slow clock ends its lease before the member's fast clock ends the member's") {
+  const std::chrono::nanoseconds left = 10s, lease = confman::detail::client_lease_within(left);
+  CHECK(lease * 10 / 9 <= left * 10 / 11);
+  CHECK(lease > 8s);
+}
+
+TEST_CASE("a promised margin outlasts a stop, and the next run of the data directory") {
+  live_cluster c;
+  const auto o = c.open(2);
+  confman::detail::margin_promise promise;
+  REQUIRE(promise.holds(*o->claim, c[2].observer.time, 9s));
+  SUBCASE("an orderly stop, and another process") {
+    c[2]->end_live_sessions();
+    CHECK(c[2]->ending_live_sessions());
+    c.pass(100ms);
+    CHECK_FALSE(c[2]->ending_live_sessions());
+    c[2].restart();
+  }
+  SUBCASE("the session is closed by somebody else") {
+    o->claim->give_up();
+    CHECK_FALSE(c.holds(2, *o));
+  }
+  const std::chrono::milliseconds kept = c.time_until_gone(*o);
+  CHECK(kept >= 9s);
+  CHECK(kept < 11s);
+}
+
+TEST_CASE("a promised margin outlasts a failure, if the same process opens the data directory again") {
+  std::atomic<std::int64_t> in_this_process{0};
+  live_cluster c;
+  c[2].options.live.relied_on_until = &in_this_process;
+  c[2].restart();
+  const auto promised = c.open(2), idle = c.open(2);
+  confman::detail::margin_promise promise;
+  REQUIRE(promise.holds(*promised->claim, c[2].observer.time, 9s));
+  c[2]->stop();
+  CHECK_FALSE(c.holds(2, *idle));
+  c[2].restart();
+  const std::chrono::milliseconds kept = c.time_until_gone(*promised);
+  CHECK(kept >= 9s);
+  CHECK(kept < 11s);
+}
+
+TEST_CASE("a margin that was refused, or whose holder has released, does not delay a stop") {
+  live_cluster c;
+  const auto o = c.open(2);
+  confman::detail::margin_promise refused, released, without_margin;
+  CHECK_FALSE(refused.holds(*o->claim, c[2].observer.time, 11s));
+  CHECK(without_margin.holds(*o->claim, c[2].observer.time, {}));
+  CHECK(released.holds(*o->claim, c[2].observer.time, 1s));
+  released.end(*o->claim);
+  c[2]->end_live_sessions();
+  CHECK(c.time_until_gone(*o) < 100ms);
 }

@@ -57,16 +57,20 @@ class client_call {
   // The cluster was founded anew, and the call is at no member: what it has learned of the old one is void.
   virtual void cluster_replaced(client_engine&) {}
 
+  // The client is about to fail all its calls, because it ends.
+  virtual void client_ends() {}
+
   // --- set by the derived class ---
   call_record record;
   protocol::request_body request;
   std::string what;  // how its sentences begin: put "/a"
   which_member target{};
-  std::size_t bytes = 0;      // of its value
-  bool paged = false;         // the member keeps a state for it until the last answer
-  bool repeatable = true;     // another member could take over
-  bool held = false;          // a lock that is granted: it stays with its connection, and can't be cancelled
-  bool holds_writes = false;  // a watch "from now on" that doesn't know its revision yet
+  std::size_t bytes = 0;   // of its value
+  bool paged = false;      // the member keeps a state for it until the last answer
+  bool repeatable = true;  // another member could take over
+  bool held = false;       // a lock that is granted: it stays with its connection, and can't be cancelled
+  bool left_to_expire = false;  // a lock whose holder may rely on it: the member gets no cancellation
+  bool holds_writes = false;    // a watch "from now on" that doesn't know its revision yet
   bool prefers_leader = false;  // a member without a leader serves it only if no other does
   client_time deadline{};
   client_time patient_until{};  // it waits although all breakers are open

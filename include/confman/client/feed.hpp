@@ -67,7 +67,7 @@ class client_feed : public std::enable_shared_from_this<client_feed> {
 [[nodiscard]] CONFMAN_DECL std::shared_ptr<pulled_watch> start_pulled_feed(
     std::shared_ptr<client_engine> engine, watch_options what, const asio::any_io_executor& executor);
 
-// A lock that was granted. Only the last three members change.
+// A lock that was granted. Only the last four members change.
 struct client_lease {
   std::shared_ptr<client_engine> engine;
   std::uint64_t number = 0;  // of its call
@@ -75,6 +75,7 @@ struct client_lease {
   protocol::lock_answer granted;
   // Each renewal says itself how long it lasts.
   live_claim claim{std::chrono::milliseconds(0)};
+  margin_promise promise;
   std::atomic<bool> released{false};     // by its owner
   std::atomic<bool> margin_told{false};  // on_log has heard of a margin that can never hold
 };

@@ -48,8 +48,8 @@ class client_watch {
 // A lock that a client has: what held_lock is to a map, with the same rules for the fence. One member holds
 // it for the client. So it is also lost when that member or the connection to it is: at_risk is called then,
 // and still_held() stays true for as long as the member has promised. Lifetime: it may outlive the client,
-// whose end releases it. Thread safety: as std::string; many threads may call still_held() and fence() at
-// once.
+// whose end releases it; after still_held() was true with a margin, or with at_risk, it expires instead.
+// Thread safety: as std::string; many threads may call still_held() and fence() at once.
 class client_lock {
  public:
   client_lock() noexcept = default;

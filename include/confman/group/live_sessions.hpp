@@ -2,13 +2,16 @@
 // leads, and ends them.
 #pragma once
 
+#include <cstdint>
 #include <memory>
+#include <set>
 #include <system_error>
 #include <vector>
 
 #include "confman/config.hpp"
 #include "confman/core/raft_core.hpp"
 #include "confman/group/group_owner.hpp"
+#include "confman/group/group_writes.hpp"
 #include "confman/group/keep_alive.hpp"
 #include "confman/group/live_times.hpp"
 #include "confman/group/read_waiters.hpp"
@@ -21,10 +24,11 @@ namespace confman {
 class live_sessions {
  public:
   live_sessions(raft_core& core, group_owner& owner, const map_state& map, read_waiters& reads,
-                const live_options& options)
+                group_writes& writes, const live_options& options)
       : core_(core),
         owner_(owner),
         reads_(reads),
+        writes_(writes),
         own_(core, owner, map, options),
         times_(core, owner, map, options),
         map_(map) {}
@@ -32,6 +36,7 @@ class live_sessions {
   // A session of this process is being opened: returns the command that does it.
   [[nodiscard]] CONFMAN_DECL shared_bytes begin(const std::shared_ptr<detail::live_claim>& claim);
   void give_up_all() { own_.give_up_all(); }
+  void stop() { own_.stop(); }
   [[nodiscard]] bool any_given_up() const { return own_.any_given_up(); }
 
   // A live_request or live_response.
@@ -50,17 +55,21 @@ class live_sessions {
     std::uint64_t number = 0;
   };
   class confirmation;
+  class revocation;
 
   void ask(const asked& by, tick_count now);
+  void revoke(std::uint64_t id, tick_count now);
   void watch_leaders(tick_count now);
 
   raft_core& core_;
   group_owner& owner_;
   read_waiters& reads_;
+  group_writes& writes_;
   keep_alive own_;
   live_times times_;
-  std::vector<asked> waiting_;    // there was no room for their reads
-  std::vector<asked> confirmed_;  // to be answered
+  std::vector<asked> waiting_;        // there was no room for their reads
+  std::vector<asked> confirmed_;      // to be answered
+  std::set<std::uint64_t> revoking_;  // sessions whose revocation is in flight
   const map_state& map_;
   tick_count led_since_ = 0;       // when the latest leader became known
   tick_count restless_since_ = 0;  // no leader has led for long since then

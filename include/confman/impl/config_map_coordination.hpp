@@ -41,10 +41,11 @@ class initiate_live : public initiation<any_node> {
   using initiation::initiation;
 
   template <class Handler>
-  void operator()(Handler&& handler, std::chrono::milliseconds time_to_live, std::error_code refused) const {
+  void operator()(Handler&& handler, std::chrono::milliseconds time_to_live, std::error_code refused,
+                  lease_holder holder = lease_holder::host) const {
     using operation_type = handler_live<std::decay_t<Handler>, asio::any_io_executor>;
     // A time that was refused may be too long to count in nanoseconds.
-    auto claim = std::make_shared<live_claim>(refused ? std::chrono::milliseconds() : time_to_live);
+    auto claim = std::make_shared<live_claim>(refused ? std::chrono::milliseconds() : time_to_live, holder);
     auto* operation = make<operation_type, cancel_wait>(with_effects, std::forward<Handler>(handler),
                                                         hold_live(node_, claim));
     operation->live = std::move(claim);

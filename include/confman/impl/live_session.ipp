@@ -9,9 +9,14 @@ namespace confman {
 
 namespace detail {
 
+CONFMAN_DECL bool live_hold::lasts(margin_promise& promise, boot_time margin) const noexcept {
+  return !forked() && promise.holds(*claim_, boot_now(), margin);
+}
+
 // A child of a fork has neither the queue nor anything to give up.
 CONFMAN_DECL void live_hold::close() noexcept {
   if (forked() || claim_->until().count() < 0) return;
+  promise_.end(*claim_);
   claim_->give_up();
   if (wake_) wake_();
 }
@@ -19,7 +24,7 @@ CONFMAN_DECL void live_hold::close() noexcept {
 }  // namespace detail
 
 CONFMAN_DECL bool live_session::alive(std::chrono::nanoseconds margin) const noexcept {
-  return hold_ && !hold_->forked() && hold_->claim().holds(detail::boot_now(), margin);
+  return hold_ && hold_->lasts(margin);
 }
 
 CONFMAN_DECL std::shared_ptr<void> live_session::begin_work() const {

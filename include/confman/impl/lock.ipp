@@ -34,6 +34,7 @@ CONFMAN_DECL std::shared_ptr<detail::lock_desk> any_config_map::locks() {
 CONFMAN_DECL void held_lock::release() noexcept {
   const std::shared_ptr<detail::lock_place> place = std::move(place_);
   if (!place || place->released.exchange(true, std::memory_order_acq_rel)) return;
+  place->end_promise();
   const auto desk = place->desk.lock();
   if (!desk || desk->forked()) return;
   try {
@@ -47,12 +48,6 @@ namespace detail {
 
 CONFMAN_DECL std::string name_place(std::uint64_t session, std::uint64_t number) {
   return fmt::format("{:016x}.{:x}", session, number);
-}
-
-CONFMAN_DECL bool is_place(std::string_view name, std::uint64_t session) {
-  const std::string begins = name_place(session, 0);
-  return name.substr(0, begins.size() - 1) == std::string_view(begins).substr(0, begins.size() - 1) &&
-         name.find_first_not_of("0123456789abcdef", begins.size() - 1) == std::string_view::npos;
 }
 
 CONFMAN_DECL failure check_lock_key(std::string_view key) {
@@ -71,7 +66,7 @@ CONFMAN_DECL failure check_lock_key(std::string_view key) {
 }
 
 CONFMAN_DECL bool lasts(const lock_place& place, std::chrono::nanoseconds margin) noexcept {
-  if (place.session.alive(margin)) return true;
+  if (place.is_held(margin)) return true;
   const std::chrono::nanoseconds time_to_live = place.session.time_to_live();
   if (margin < time_to_live || place.margin_told.exchange(true)) return false;
   const std::shared_ptr<lock_desk> desk = place.desk.lock();
@@ -120,7 +115,7 @@ CONFMAN_DECL held_lock lock_blocking(lock_desk& desk, std::string_view key, cons
   desk.start();
   auto* const answer = new blocking_lock_answer;
   std::future<blocking_lock_answer::outcome> told = answer->future();
-  desk.ask(desk.next_number(), std::string(key), how, false, *answer);
+  desk.ask(desk.next_number(), std::string(key), how, lock_use::plain, *answer);
   blocking_lock_answer::outcome outcome = told.get();
   error = std::move(outcome.error);
   return std::move(outcome.lock);
@@ -180,7 +175,7 @@ struct elected::candidate {
       const std::lock_guard lock(office->mutex);
       asked = desk->next_number();
     }
-    desk->ask(asked, key, how, true, *answer);
+    desk->ask(asked, key, how, detail::lock_use::election, *answer);
     if (ends()) desk->cancel(asked);  // end() may have come before the question
     detail::blocking_lock_answer::outcome outcome = told.get();
     if (outcome.error && !ends() && outcome.error.code != errc::stopped) desk->report(outcome.error);

@@ -27,10 +27,11 @@ CONFMAN_DECL void working_desk::advance(const std::string& key) {
   if (!a.value) return (void)announcements_.erase(found);
   if (a.sent) return;
   a.busy = true;
-  with_session(a.time_to_live, {}, [this, key](const failure& why, const live_session& session) {
-    if (why) return published(key, why, 0);
-    publish(key, session);
-  });
+  with_session({a.time_to_live, std::nullopt, {}},
+               [this, key](const failure& why, const live_session& session) {
+                 if (why) return published(key, why, 0);
+                 publish(key, session);
+               });
 }
 
 CONFMAN_DECL void working_desk::publish(const std::string& key, const live_session& session) {

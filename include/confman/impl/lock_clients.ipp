@@ -43,8 +43,6 @@ class client_lock_answer final : public lock_answer {
   const lock_desk& desk_;  // grants the lock, so it is there then
 };
 
-// As an office, so that it doesn't share its session with the host's locks: those go at once when the map
-// stops.
 CONFMAN_DECL void lock_for_client(const std::shared_ptr<lock_desk>& desk,
                                   const std::shared_ptr<service::lock_order>& order) {
   desk->start();
@@ -53,7 +51,7 @@ CONFMAN_DECL void lock_for_client(const std::shared_ptr<lock_desk>& desk,
   how.wait = order->wait;
   how.who = order->who;
   const std::uint64_t number = desk->next_number();
-  desk->ask(number, order->key, std::move(how), true, *new client_lock_answer(order, *desk));
+  desk->ask(number, order->key, std::move(how), lock_use::client, *new client_lock_answer(order, *desk));
   order->on_cancel([weak = std::weak_ptr(desk), number] {
     if (const std::shared_ptr<lock_desk> there = weak.lock()) there->cancel(number);
   });

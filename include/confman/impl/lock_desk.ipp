@@ -22,6 +22,7 @@
 #include <string_view>
 #include <system_error>
 #include <thread>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -121,9 +122,9 @@ class working_desk final : public lock_desk, public std::enable_shared_from_this
     (void)post_to_host(host_, [report = report_, event] { report(event); });
   }
 
-  void ask(std::uint64_t number, std::string key, lock_options how, bool office,
+  void ask(std::uint64_t number, std::string key, lock_options how, lock_use use,
            lock_answer& answer) override {
-    const auto who = std::make_shared<waiter>(number, std::move(key), std::move(how), office, answer);
+    const auto who = std::make_shared<waiter>(number, std::move(key), std::move(how), use, answer);
     if (forked()) return end_wait(*who, failure(errc::process_forked));
     if (!ended_) run([who](working_desk& self) { self.begin(who); });
   }
@@ -187,11 +188,11 @@ class working_desk final : public lock_desk, public std::enable_shared_from_this
 
   // Always answered, with `stopped` if nothing else comes of it.
   struct waiter {
-    waiter(std::uint64_t n, std::string lock, lock_options o, bool serves, lock_answer& who)
+    waiter(std::uint64_t n, std::string lock, lock_options o, lock_use used_as, lock_answer& who)
         : number(n),
           key(std::move(lock)),
           how(std::move(o)),
-          office(serves),
+          use(used_as),
           thread(who.blocked_thread()),
           answer(&who) {}
     waiter(const waiter&) = delete;
@@ -201,7 +202,7 @@ class working_desk final : public lock_desk, public std::enable_shared_from_this
     const std::uint64_t number;
     const std::string key;
     lock_options how;
-    const bool office;
+    const lock_use use;
     const std::thread::id thread;
     lock_answer* answer;  // null: told
     live_session session{};
@@ -223,6 +224,21 @@ class working_desk final : public lock_desk, public std::enable_shared_from_this
     bool busy = false;           // an opening or a put has not been answered
     bool retries = false;        // a timer runs
     bool told = false;           // on_event knows that the key isn't there
+  };
+  // Locks and announcements with the same name share a session. Announcements share none with locks, so they
+  // vanish at stop() even if a lock has to expire.
+  struct session_name {
+    milliseconds time_to_live;
+    std::optional<lock_use> use;  // nothing: announcements
+    std::string lock;             // empty for announcements and plain locks
+
+    friend bool operator<(const session_name& a, const session_name& b) {
+      return std::tie(a.time_to_live, a.use, a.lock) < std::tie(b.time_to_live, b.use, b.lock);
+    }
+  };
+  struct shared_queue {
+    lock_queue places;
+    std::size_t waiters = 0;
   };
   struct shared_session {
     live_session session;
@@ -268,9 +284,8 @@ class working_desk final : public lock_desk, public std::enable_shared_from_this
     if (lock_answer* const answer = std::exchange(who.answer, nullptr)) answer->complete(why, std::move(got));
   }
 
-  // --- sessions: one for each time to live, and one for each office ---
-  void with_session(milliseconds time_to_live, const std::string& office,
-                    std::function<void(const failure&, const live_session&)> then);
+  // --- sessions ---
+  void with_session(const session_name& name, std::function<void(const failure&, const live_session&)> then);
   void look_after();
   void look_within(milliseconds time);
   void note_in_doubt(const std::string& key, const live_session& session);
@@ -283,7 +298,7 @@ class working_desk final : public lock_desk, public std::enable_shared_from_this
               std::error_code code, const commit_result& done);
   void try_again(const waiter_ptr& who, const failure& why);
   // Why the time to wait has passed without the lock.
-  [[nodiscard]] failure too_late(const waiter& who) const;
+  [[nodiscard]] failure too_late(const waiter& who);
   [[nodiscard]] bool waits_for_itself(const waiter& who) const;
   void tell_if_it_waits_for_itself(const waiter_ptr& who);
   // Removes `who` from waiters_. The returned node keeps it alive while its caller is answered.
@@ -310,7 +325,8 @@ class working_desk final : public lock_desk, public std::enable_shared_from_this
   std::atomic<bool> started_{false};
   std::atomic<bool> lacks_thread_{false};  // a start failed where no caller could be told
   std::atomic<bool> ended_{false};
-  std::map<std::pair<milliseconds, std::string>, shared_session> sessions_;
+  std::map<session_name, shared_session> sessions_;
+  std::map<std::string, shared_queue> queues_;  // of the locks that have waiters here
   std::map<std::uint64_t, waiter_ptr> waiters_;
   std::map<std::string, announcement> announcements_;
   std::list<guarded> guarded_;
@@ -334,6 +350,7 @@ CONFMAN_DECL void working_desk::end_here() {
   for (const auto& timer : timers_) timer->cancel();
   if (clock_) clock_->cancel();
   sessions_.clear();
+  queues_.clear();
   announcements_.clear();
   guarded_.clear();
   taken_.clear();
@@ -342,23 +359,24 @@ CONFMAN_DECL void working_desk::end_here() {
 
 // --- sessions
 
-CONFMAN_DECL void working_desk::with_session(milliseconds time_to_live, const std::string& office,
+CONFMAN_DECL void working_desk::with_session(const session_name& name,
                                              std::function<void(const failure&, const live_session&)> then) {
-  const std::pair<milliseconds, std::string> name(time_to_live, office);
   shared_session& shared = sessions_[name];
   if (shared.session.alive()) return then({}, shared.session);
   shared.waiting.push_back(std::move(then));
   if (shared.waiting.size() > 1) return;
-  map_.async_open_live(time_to_live,
-                       here([name](working_desk& self, std::error_code code, live_session opened) {
-                         shared_session& mine = self.sessions_[name];
-                         mine.session = std::move(opened);
-                         const live_session session = mine.session;
-                         const failure why = explain_opening(code);
-                         for (const auto& each : std::exchange(mine.waiting, {})) each(why, session);
-                         // Soon: clients may ask for many locks, each with a session.
-                         self.look_within(std::min(name.first / 10, long_pause));
-                       }));
+  auto answered = here([name](working_desk& self, std::error_code code, live_session opened) {
+    shared_session& mine = self.sessions_[name];
+    mine.session = std::move(opened);
+    const live_session session = mine.session;
+    const failure why = explain_opening(code);
+    for (const auto& each : std::exchange(mine.waiting, {})) each(why, session);
+    // Soon: clients may ask for many locks, each with a session.
+    self.look_within(std::min(name.time_to_live / 10, long_pause));
+  });
+  initiate_live(map_.node_that_calls())(
+      std::move(answered), name.time_to_live, {},
+      name.use == lock_use::client ? lease_holder::client : lease_holder::host);
 }
 
 // Every now and then, as long as there is a session: what was lost begins anew, and what nobody uses ends.
@@ -366,7 +384,7 @@ CONFMAN_DECL void working_desk::look_after() {
   for (guarded& g : guarded_) {
     const std::shared_ptr<lock_place> place = g.place.lock();
     if (!place || place->released) continue;
-    const bool risky = !place->session.alive(place->session.time_to_live() / 3);
+    const bool risky = place->session.left() <= place->session.time_to_live() / 3;
     if (risky && !g.told)
       (void)post_to_host(host_, [at = g.place, warn = g.at_risk] {
         if (const auto held = at.lock(); held && !held->released) warn();
@@ -386,7 +404,8 @@ CONFMAN_DECL void working_desk::look_after() {
     return s.waiting.empty() && (!s.session.alive() || s.session.handles() == 1);
   });
   ticking_ = false;
-  if (!sessions_.empty()) look_within(sessions_.begin()->first.first / 10);  // the shortest time to live
+  if (!sessions_.empty())
+    look_within(sessions_.begin()->first.time_to_live / 10);  // the shortest time to live
   if (!in_doubt_.empty()) look_within(long_pause);
 }
 
@@ -430,12 +449,13 @@ CONFMAN_DECL void working_desk::begin(const waiter_ptr& who) {
   if (const failure wrong = map_.check_time_to_live(how.time_to_live))
     return end_wait(*who, of_lock(who->key, wrong));
   waiters_.emplace(who->number, who);
+  ++queues_.try_emplace(who->key, shared_queue{lock_queue(who->key)}).first->second.waiters;
   if (how.wait && *how.wait > longest_wait) how.wait.reset();
   if (how.wait && how.wait->count() > 0) {
     who->deadline = std::make_unique<asio::steady_timer>(context_.get_executor(), *how.wait);
     who->deadline->async_wait(here([weak = std::weak_ptr(who)](working_desk& self, std::error_code error) {
       const waiter_ptr late = weak.lock();
-      if (!error && late) self.give_up(late, self.too_late(*late));
+      if (!error && late && late->answer) self.give_up(late, self.too_late(*late));
     }));
   }
   tell_if_it_waits_for_itself(who);
@@ -460,7 +480,8 @@ CONFMAN_DECL void working_desk::join(const waiter_ptr& who) {
           self.joined(who, session, place, code, done);
         }));
   };
-  with_session(who->how.time_to_live, who->office ? who->key : std::string(), take_place);
+  with_session({who->how.time_to_live, who->use, who->use == lock_use::plain ? std::string() : who->key},
+               take_place);
 }
 
 // A caller that doesn't want to wait gets one try only.
@@ -484,23 +505,18 @@ CONFMAN_DECL void working_desk::joined(const waiter_ptr& who, const live_session
   look(who);
 }
 
-// Grants the lock if no place is before ours, or else watches the nearest one. This member has applied the
+// Grants the lock if no place is before ours, or else watches an earlier one. This member has applied the
 // entry that made our place, so it knows all earlier ones; if one is gone already, the watch will tell.
 CONFMAN_DECL void working_desk::look(const waiter_ptr& who) {
   if (!who->answer || who->revision == 0) return;
   const map_snapshot now = map_.snapshot();
-  if (!who->session.alive() || !now.find(who->place)) return join(who);
-  std::uint64_t latest = 0;
-  std::string before;
-  for_each_place(now, who->key, [&](const record& r) {
-    if (r.create_revision() >= who->revision || r.create_revision() <= latest) return;
-    latest = r.create_revision();
-    before = r.key();
-  });
-  if (latest == 0) return grant(who);
+  const record* const own = now.find(who->place);
+  if (!who->session.alive() || !own) return join(who);
+  const std::optional<std::string> before = queues_.at(who->key).places.before(now, *own);
+  if (!before) return grant(who);
   if (who->how.wait && who->how.wait->count() <= 0) return give_up(who, too_late(*who));
   watch_options what;
-  what.keys = {before};
+  what.keys = {*before};
   what.after = now.revision();
   const auto changed = [weak = std::weak_ptr(who)](working_desk& self, const watch_batch& batch) {
     const waiter_ptr next = weak.lock();
@@ -520,7 +536,10 @@ CONFMAN_DECL void working_desk::grant(const waiter_ptr& who) {
   place->desk = weak_from_this();
   place->taker = who->thread;
   if (who->thread != std::thread::id()) taken_[who->key] = place;
-  if (who->how.at_risk) guarded_.push_back({place, who->how.at_risk});
+  if (who->how.at_risk) {
+    guarded_.push_back({place, who->how.at_risk});
+    place->make_promise();  // the holder expects a warning, and a third of the time to live after it
+  }
   const auto kept = forget(*who);
   end_wait(*who, {}, held_lock(place));
 }
@@ -530,6 +549,7 @@ CONFMAN_DECL void working_desk::grant(const waiter_ptr& who) {
 CONFMAN_DECL void working_desk::give_up(const waiter_ptr& who, const failure& why) {
   if (!who->answer) return;
   if (who->revision != 0) leave(who->session, who->place, 0);
+  queues_.at(who->key).places.abandon(who->revision);
   const auto kept = forget(*who);
   end_wait(*who, why);
 }
@@ -537,6 +557,7 @@ CONFMAN_DECL void working_desk::give_up(const waiter_ptr& who, const failure& wh
 CONFMAN_DECL std::map<std::uint64_t, working_desk::waiter_ptr>::node_type working_desk::forget(waiter& who) {
   who.before.cancel();
   if (who.deadline) who.deadline->cancel();
+  if (const auto queue = queues_.find(who.key); --queue->second.waiters == 0) queues_.erase(queue);
   return waiters_.extract(who.number);
 }
 

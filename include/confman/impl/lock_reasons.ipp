@@ -15,11 +15,11 @@ inline constexpr const char* taken_twice =
     "this thread has taken it before, and locks aren't recursive: release it first, or use the held_lock "
     "that it has";
 
-CONFMAN_DECL failure working_desk::too_late(const waiter& who) const {
+CONFMAN_DECL failure working_desk::too_late(const waiter& who) {
   const std::string time = who.how.wait->count() > 0 ? fmt::format(" in {} ms", who.how.wait->count()) : "";
   const auto say = [&who](errc code, const std::string& what) { return of_lock(who.key, {code, what}); };
   if (waits_for_itself(who)) return say(errc::lock_taken, taken_twice);
-  const std::optional<map_entry> holder = map_.holder(who.key);
+  const std::optional<map_entry> holder = queues_.at(who.key).places.first(map_.snapshot());
   if (holder && holder->key() != who.place) {
     const std::string name = holder->value().empty() ? "somebody" : detail::quoted(holder->value());
     return say(

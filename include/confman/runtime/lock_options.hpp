@@ -21,6 +21,7 @@ struct lock_options {
   std::string who{};
   // Called when the cluster hasn't confirmed the lock for two thirds of that time, so that it will be lost
   // soon, or is: to stop what must not go on without it. Where the map's callbacks run; must not throw.
+  // A map or client that ends lets a lock with this function expire, and does not release it.
   std::function<void()> at_risk{};
 };
 

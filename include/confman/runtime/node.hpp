@@ -257,6 +257,7 @@ class node final : public any_node, private node_storage<node<Transport, Storage
     cluster_ = g.raft.cluster.value();
     g.raft.incarnation = found_.log.incarnation;
     g.raft.boot = found_.log.boot;
+    g.live.relied_on_until = &detail::relied_on_until(found_.log.incarnation);
     g.raft.seed = g.raft.self.value() ^ found_.log.incarnation.value() ^ (found_.log.boot << 20);
     // The transport has links to these; the links to those that are no members any more are given up.
     peers_.begin_with(options_.members.ids());

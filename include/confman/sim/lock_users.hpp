@@ -103,6 +103,15 @@ class lock_users {
     std::uint64_t fence;
   };
   std::vector<letter> late_;
+  // Clients that continue to hold a lock after the member that took it for them has ended.
+  struct client_lease {
+    node_id at;
+    std::uint64_t session;
+    unsigned lock;
+    std::uint64_t fence;
+    micros until;  // true time
+  };
+  std::vector<client_lease> leases_;
   bool last_round_ = false;
 };
 

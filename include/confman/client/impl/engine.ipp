@@ -307,6 +307,7 @@ CONFMAN_DECL void client_engine::begin_closing() {
     // A session that is being opened has to be closed, too.
     if ((number == opening_ && call->link) || std::holds_alternative<protocol::close_session>(call->request))
       continue;
+    call->client_ends();
     if (calls_.contains(number)) fail(*call, client_has_ended());
   }
   // Its answer shows that the member has read what releases the locks.

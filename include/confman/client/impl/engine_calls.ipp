@@ -352,7 +352,7 @@ CONFMAN_DECL void client_engine::withdraw(client_call& call) {
   note->call = 0;
   if (!call.paged && !lasts(call)) return;  // it counts against the member's bounds until it is answered
   link->forget(call.id);
-  link->tell(call.id, protocol::cancel{});
+  if (!call.left_to_expire) link->tell(call.id, protocol::cancel{});
 }
 
 CONFMAN_DECL void client_engine::finish(client_call& call) {

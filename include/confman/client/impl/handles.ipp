@@ -45,7 +45,7 @@ CONFMAN_DECL result<std::uint64_t> client_watch::wait_until_begun() const {
 
 CONFMAN_DECL bool client_lock::still_held(std::chrono::nanoseconds margin) const noexcept {
   if (!lease_ || lease_->engine->forked()) return false;
-  if (lease_->claim.holds(detail::boot_now(), margin)) return true;
+  if (lease_->promise.holds(lease_->claim, detail::boot_now(), margin)) return true;
   detail::doubt_margin(*lease_, margin);
   return false;
 }
@@ -66,9 +66,13 @@ CONFMAN_DECL void client_lock::release() noexcept {
   const std::shared_ptr<detail::client_lease> lease = std::move(lease_);
   if (!lease) return;
   lease->released = true;
+  lease->promise.end(lease->claim);
   lease->claim.give_up();
   detail::client_engine* const engine = lease->engine.get();
-  engine->with(lease->number, [engine](detail::client_call& call) { engine->finish(call); });
+  engine->with(lease->number, [engine](detail::client_call& call) {
+    call.left_to_expire = false;
+    engine->finish(call);
+  });
 }
 
 CONFMAN_DECL failure client_lock::release_and_wait() {

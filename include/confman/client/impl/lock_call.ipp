@@ -55,9 +55,13 @@ class lock_call final : public client_call {
 
   void fail(client_engine& engine, failure why) override {
     if (!held) return reply_(std::move(why));
-    // Without its connection the member keeps its promise. With it, it is told to release the lock.
+    // Without its connection the member keeps its promise.
     if (why.code != errc::unreachable) lease_->claim.give_up();
     if (why.code != errc::stopped) warn(engine);
+  }
+
+  void client_ends() override {
+    if (held && lease_->claim.give_up_unless_working()) left_to_expire = false;
   }
 
   client_time look_after(client_engine& engine, client_time now) override {
@@ -65,6 +69,7 @@ class lock_call final : public client_call {
     if (held) {
       const boot_time boot = boot_now();
       if (!lease_->claim.holds(boot)) {
+        left_to_expire = false;
         engine.fail(*this, {errc::session_expired, "it is lost: it was not renewed in time"});
         return next;
       }
@@ -112,7 +117,8 @@ class lock_call final : public client_call {
     lease_->granted = *granted_;
     lease_->claim.sent(until);
     lease_->claim.opened(0, 0);
-    held = true;
+    if (at_risk_) lease_->promise.make(lease_->claim);
+    held = left_to_expire = true;
     repeatable = false;
     deadline = client_time::max();
     engine.saw({term_t(), log_index(granted_->revision)});

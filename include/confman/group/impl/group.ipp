@@ -17,7 +17,7 @@ CONFMAN_DECL group::group(const group_options& options, configuration bootstrap,
       clock_(core_, owner, options.live.tick),
       writes_({options.max_waiting, options.max_forwarded, options.max_forwarded_bytes}, core_, owner, gate_,
               formats_, clock_),
-      live_(core_, owner, map, reads_, options.live),
+      live_(core_, owner, map, reads_, writes_, options.live),
       snapshots_(options.snapshots, core_, owner, map, newest_snapshot, since),
       joining_(options.join, core_),
       changes_(core_),
@@ -235,6 +235,7 @@ CONFMAN_DECL bool group::pump() {
 CONFMAN_DECL void group::stop() {
   if (stopped_) return;
   stopped_ = true;
+  live_.stop();
   finish_all(errc::stopped);
 }
 

@@ -25,6 +25,36 @@ class live_sessions::confirmation final : public read_operation {
   const term_t term_;
 };
 
+// Owns itself. If it fails, keep_alive asks for it again.
+class live_sessions::revocation final : public write_operation {
+ public:
+  revocation(live_sessions& of, std::uint64_t session) : of_(of), session_(session) {}
+  void complete(std::error_code, const apply_result&) override {
+    const std::unique_ptr<revocation> self(this);
+    of_.revoking_.erase(session_);
+  }
+  void abandon() noexcept override { delete this; }
+
+ private:
+  live_sessions& of_;
+  const std::uint64_t session_;
+};
+
+CONFMAN_DECL void live_sessions::revoke(std::uint64_t id, tick_count now) {
+  constexpr std::size_t most_in_flight = 64;  // leaves room for the host's writes
+  if (revoking_.size() == most_in_flight || !revoking_.insert(id).second) return;
+  const std::string value = detail::pack_numbers({id});
+  command_view command;
+  command.kind = command_kind::live_revoke;
+  command.value = value;
+  command.author = core_.options().self;
+  auto write = std::make_unique<revocation>(*this, id);
+  write->command = encode(command);
+  write->repeatable = true;
+  write->deadline = now + 2 * tick_count{core_.options().election_ticks};
+  writes_.submit(*write.release());
+}
+
 CONFMAN_DECL shared_bytes live_sessions::begin(const std::shared_ptr<detail::live_claim>& claim) {
   claim->sent(owner_.boot_time());
   own_.add(claim);
@@ -33,8 +63,7 @@ CONFMAN_DECL shared_bytes live_sessions::begin(const std::shared_ptr<detail::liv
   command_view open;
   open.kind = command_kind::live_open;
   open.value = value;
-  open.time_to_live_ms = static_cast<std::uint64_t>(
-      std::chrono::duration_cast<std::chrono::milliseconds>(claim->time_to_live()).count());
+  open.time_to_live_ms = claim->marked_ms();
   open.author = o.self;
   open.timestamp = owner_.wall_time();
   return encode(open);
@@ -75,6 +104,7 @@ CONFMAN_DECL void live_sessions::proceed(tick_count now) {
       owner_.send(core_.envelope(by.from, std::move(answer)));
   }
   const std::optional<live_request> request = own_.next(now);
+  for (const std::uint64_t id : own_.take_revocations()) revoke(id, now);
   if (!request) return;
   const raft_options& self = core_.options();
   if (core_.leader() != self.self) return owner_.send(core_.envelope(core_.leader(), *request));

@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "confman/group/keep_alive.hpp"
 #include "confman/runtime/host_post.hpp"
 #include "confman/service/requests.hpp"
 
@@ -46,8 +47,15 @@ class lock_task final : public task {
     const std::chrono::nanoseconds left =
         lock_ && !client_.home.ended() ? lock_->left() : std::chrono::nanoseconds();
     leased_until_ = std::max(leased_until_, clock::now() + left);
-    return std::chrono::duration_cast<std::chrono::milliseconds>(left -
-                                                                 left / 16);  // for clocks that run apart
+    return detail::client_lease_within(left);
+  }
+
+  // A client of release 0.2.0 cancels a lock whose renewal was refused, although its holder may rely on the
+  // last lease. Removing the task first makes that cancellation a no-op.
+  void expire() {
+    if (!lock_) return;
+    abandon();
+    client_.remove(id);
   }
 
   void look(clock::time_point now) override {
@@ -93,9 +101,9 @@ CONFMAN_DECL void carry_out(const order& o, protocol::lock&& r) {
     return o.refuse({errc::value_too_large, "a lock's `who` has " + std::to_string(r.who.size()) +
                                                 " bytes: shorten it to " + std::to_string(max_who_bytes)});
   if (failure full = o.client.lacks(resource::locks)) return o.refuse(std::move(full));
-  // The lock's thread writes up to four entries for it, and looks at all that wait. Those entries are no
-  // requests of the connection, so only their pace keeps them from filling the map's queues.
-  const auto others = static_cast<std::int64_t>(home.used[resource::locks]);
+  // The lock's thread writes up to four entries for it. Those entries are no requests of the connection, so
+  // only their pace keeps them from filling the map's queues.
+  const auto others = std::min<std::int64_t>(static_cast<std::int64_t>(home.used[resource::locks]), 1000);
   home.share.charge_always(std::chrono::microseconds(200 + others / 4));
   const auto lock = std::make_shared<lock_task>(o);
   o.client.add(lock);
@@ -106,6 +114,7 @@ CONFMAN_DECL void carry_out(const order& o, protocol::renew_lock&& r) {
   const auto lock = std::dynamic_pointer_cast<lock_task>(o.client.find(r.lock_id));
   const std::chrono::milliseconds lease = lock ? lock->renew() : std::chrono::milliseconds();
   if (lease.count() > 0) return o.answer(protocol::lease_answer{static_cast<std::uint64_t>(lease.count())});
+  if (lock) lock->expire();
   o.refuse({errc::session_expired,
             "this connection doesn't have that lock: it was not renewed in time, or the member has lost "
             "touch with the cluster; take it anew"});
