@@ -25,13 +25,29 @@ std::string directory_name(std::string_view prefix) {
   return name;
 }
 
+void path_budget::add(std::size_t path_bytes, std::size_t at) {
+  // With these numbers, 100,000 keys of any length fit.
+  constexpr std::size_t usual_path_bytes = 128, spare_bytes = std::size_t{40} << 20;
+  ++keys_;
+  bytes_ += std::min(path_bytes, max_key_bytes);
+  if (bytes_ <= spare_bytes + usual_path_bytes * keys_ + from_.text().size()) return;
+  from_.refuse(at,
+               fmt::format("{} keys repeat long names, and take {} MiB without their values: shorten the "
+                           "names that they have in common, or divide the file",
+                           keys_, bytes_ >> 20),
+               std::errc::value_too_large);
+}
+
 void key_collector::add(std::string_view path, std::size_t at, std::string value) {
   if (const std::string problem = problem_of_path(path); !problem.empty()) from_.refuse(at, problem);
   if (all_.size() == max_keys_) refuse_too_many(from_, at, max_keys_);
-  std::string key = prefix_ + std::string(path);
+  std::string key;
+  key.reserve(prefix_.size() + path.size());
+  key.append(prefix_).append(path);
   failure bad = validate_key(key);
   if (!bad) bad = validate_value(key, value.size());
   if (bad) from_.refuse(at, bad.what);
+  paths_.add(path.size(), at);
   all_.push_back({{std::move(key), std::move(value)}, at});
 }
 
@@ -50,19 +66,21 @@ file_tree key_collector::finish() {
   return tree;
 }
 
+void sort_members(const source& from, std::span<node> members) {
+  const auto before = [](const node& a, const node& b) { return a.name < b.name; };
+  if (!std::is_sorted(members.begin(), members.end(), before))
+    std::stable_sort(members.begin(), members.end(), before);
+  const auto twice = std::adjacent_find(members.begin(), members.end(),
+                                        [](const node& a, const node& b) { return a.name == b.name; });
+  if (twice == members.end()) return;
+  from.refuse(
+      (twice + 1)->name_at,
+      fmt::format("{} is there already, in line {}: remove one of them, or put what is in them together",
+                  confman::detail::quoted(twice->name), from.line_of(twice->name_at)));
+}
+
 void sort_names(const source& from, node& part) {
-  if (part.is == node::kind::map) {
-    std::stable_sort(part.items.begin(), part.items.end(),
-                     [](const node& a, const node& b) { return a.name < b.name; });
-    const auto twice = std::adjacent_find(part.items.begin(), part.items.end(),
-                                          [](const node& a, const node& b) { return a.name == b.name; });
-    if (twice != part.items.end()) {
-      from.refuse(
-          (twice + 1)->name_at,
-          fmt::format("{} is there already, in line {}: remove one of them, or put what is in them together",
-                      confman::detail::quoted(twice->name), from.line_of(twice->name_at)));
-    }
-  }
+  if (part.is == node::kind::map) sort_members(from, part.items);
   for (node& item : part.items) sort_names(from, item);
 }
 
@@ -92,6 +110,7 @@ void add_keys(const source& from, node& part, std::string& path, key_collector& 
         if (path.size() > max_key_bytes) from.refuse(item.name_at, validate_key('/' + path).what);
         add_keys(from, item, path, keys);
         path.resize(length);
+        item = {};  // The keys can use its memory.
       }
       return;
     }
@@ -231,7 +250,8 @@ void refuse_too_many(const source& from, std::size_t at, std::size_t limit) {
 }
 
 void refuse_too_deep(const source& from, std::size_t at) {
-  from.refuse(at, fmt::format("nested more than {} deep", max_file_depth), std::errc::value_too_large);
+  from.refuse(at, fmt::format("nested more than {} deep: use fewer levels", max_file_depth),
+              std::errc::value_too_large);
 }
 
 }  // namespace confman::files::detail

@@ -2,7 +2,9 @@
 #pragma once
 
 #include <cstddef>
+#include <deque>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -36,6 +38,20 @@ struct node {
 // "/prod" and "/prod/" are the same directory.
 [[nodiscard]] std::string directory_name(std::string_view prefix);
 
+// A file names a section once, but each key in the section has a copy of that name. This class limits the
+// bytes of all paths. The readers of nested formats also use it before they build their documents.
+class path_budget {
+ public:
+  explicit path_budget(const source& from) : from_(from) {}
+  // Counts the key at offset `at`, and refuses the file if its paths take too much memory.
+  void add(std::size_t path_bytes, std::size_t at);
+
+ private:
+  const source& from_;
+  std::size_t keys_ = 0;
+  std::size_t bytes_ = 0;
+};
+
 // Gathers the keys of a file.
 class key_collector {
  public:
@@ -44,6 +60,12 @@ class key_collector {
 
   // `path` as "a/b", without the prefix. Refuses what can't be a key.
   void add(std::string_view path, std::size_t at, std::string value);
+  // These describe the keys in the order in which they were added, until finish().
+  [[nodiscard]] std::size_t size() const noexcept { return all_.size(); }
+  [[nodiscard]] std::string_view path_at(std::size_t i) const {
+    return std::string_view(all_[i].entry.key).substr(prefix_.size());
+  }
+  [[nodiscard]] std::size_t place_at(std::size_t i) const { return all_[i].at; }
   // Refuses a key that is there twice.
   [[nodiscard]] file_tree finish();
 
@@ -55,9 +77,12 @@ class key_collector {
   const source& from_;
   std::string prefix_;
   std::size_t max_keys_;
-  std::vector<found> all_;
+  path_budget paths_{from_};
+  std::deque<found> all_;
 };
 
+// Sorts the members of one map by name, and refuses a name that is there twice.
+void sort_members(const source& from, std::span<node> members);
 // Sorts the names of all maps, so that the order in a file means nothing, and refuses what is there twice.
 void sort_names(const source& from, node& part);
 
@@ -84,6 +109,9 @@ void write_value(std::string& out, const node& value, list_style style);
 void read_env(const source& from, key_collector& keys);
 void read_properties(const source& from, key_collector& keys);
 void read_ini(const source& from, key_collector& keys);
+
+// Refuses TOML that is nested too deeply or has too many values, before toml++ builds all of it.
+void check_toml_limits(const source& from, std::size_t max_items);
 
 // A value that is a list, as reading makes them; nullopt for other text.
 [[nodiscard]] std::optional<node> as_list(std::string_view value);

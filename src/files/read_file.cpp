@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <set>
 
 #include "confman/map/limits.hpp"
 #include "confman/platform/regular_file.hpp"
@@ -97,7 +98,7 @@ class directory_reader {
       : options_(options), left_(options.max_bytes), tree_{{}, directory_name(options.prefix)} {}
 
   [[nodiscard]] file_tree read(const fs::path& directory) {
-    read(directory, tree_.prefix, 1);
+    read(directory, without_links(directory), tree_.prefix, 1);
     if (tree_.entries.empty())
       throw refusal(std::errc::bad_message,
                     from_path(directory) +
@@ -109,20 +110,43 @@ class directory_reader {
   }
 
  private:
-  // `key`: what the directory stands for, with a '/' at its end.
-  void read(const fs::path& directory, const std::string& key, std::size_t depth) {
+  // It counts what is read for the first time, and what is read again because links lead to it.
+  struct repetition {
+    std::uint64_t first = 0;
+    std::uint64_t again = 0;
+  };
+
+  static fs::path without_links(const fs::path& path) {
+    std::error_code failed;
+    const fs::path real = fs::canonical(path, failed);
+    return failed ? path : real;
+  }
+
+  // Links multiply a directory as aliases multiply YAML: 30 directories can have a billion paths.
+  void refuse_repetition(const fs::path& path) const {
+    if (paths_.again <= 10'000 + 100 * paths_.first && bytes_.again <= (32u << 20) + 4 * bytes_.first) return;
+    throw refusal(std::errc::value_too_large,
+                  fmt::format("{}: links lead to the same files too often ({} paths and {} bytes were read "
+                              "again): remove links, or read the directories below one by one",
+                              from_path(path), paths_.again, bytes_.again));
+  }
+
+  // `real`: the directory's path without links. `key`: what it stands for, with a '/' at its end.
+  void read(const fs::path& directory, const fs::path& real, const std::string& key, std::size_t depth) {
     const std::error_code failed = for_each_in(directory, [&](const fs::path& path) {
       const std::string name = from_path(path.filename());
       // Editors, desktops and Kubernetes keep their own files there under such names.
       if (name.starts_with('.')) return;
       if (const std::string_view problem = problem_of_file_name(name); !problem.empty())
         throw refusal(std::errc::bad_message, fmt::format("{}: {}: rename it", from_path(path), problem));
-      read_entry(path, key + name, depth);
+      std::error_code unknown;
+      read_entry(path, fs::is_symlink(path, unknown) ? without_links(path) : real / path.filename(),
+                 key + name, depth);
     });
     if (failed) refuse_code(from_path(directory), failed);
   }
 
-  void read_entry(const fs::path& path, const std::string& key, std::size_t depth) {
+  void read_entry(const fs::path& path, const fs::path& real, const std::string& key, std::size_t depth) {
     if (++entries_ > options_.max_keys)
       throw refusal(std::errc::value_too_large,
                     fmt::format("{}: there are more than {} files: read the directories below "
@@ -131,11 +155,15 @@ class directory_reader {
     std::error_code failed;
     const fs::file_type type = type_of(path, failed);
     if (failed) refuse_code(from_path(path), failed);
+    const bool again = !seen_.insert(real.native()).second;
+    ++(again ? paths_.again : paths_.first);
+    refuse_repetition(path);
     if (type == fs::file_type::directory) {
       if (depth == max_file_depth)
-        throw refusal(std::errc::value_too_large,
-                      fmt::format("{}: nested more than {} deep", from_path(path), max_file_depth));
-      return read(path, key + '/', depth + 1);
+        throw refusal(
+            std::errc::value_too_large,
+            fmt::format("{}: nested more than {} deep: use fewer levels", from_path(path), max_file_depth));
+      return read(path, real, key + '/', depth + 1);
     }
     if (type != fs::file_type::regular)
       throw refusal(std::errc::bad_message,
@@ -147,6 +175,7 @@ class directory_reader {
           std::errc::illegal_byte_sequence,
           fmt::format("{}: the file's name isn't text in UTF-8: rename it", confman::detail::quoted(key)));
     const std::string bytes = read_bytes(from_path(path), left_, options_.max_bytes);
+    (again ? bytes_.again : bytes_.first) += bytes.size();
     tree_.entries.push_back({key, value_of_file(bytes, options_.encoding, from_path(path))});
   }
 
@@ -154,6 +183,9 @@ class directory_reader {
   std::size_t left_;
   file_tree tree_;
   std::size_t entries_ = 0;
+  std::set<fs::path::string_type> seen_;
+  repetition paths_;
+  repetition bytes_;
 };
 
 file_tree read_text(std::string_view bytes, file_format format, const read_options& options) {

@@ -71,12 +71,22 @@ class ini_reader {
     refuse_references(text);
     const std::string path = section_ + std::string(name);
     keys_.add(path, at, std::string(text));
-    const auto [first, added] = names_.try_emplace(lower(path), path, at);
-    if (!added && first->second.first != path) {
+    refuse_other_capitals(path, at);
+  }
+
+  // `path` is the key that was added last.
+  void refuse_other_capitals(const std::string& path, std::size_t at) {
+    const std::string folded = lower(path);
+    const std::size_t hash = std::hash<std::string>()(folded);
+    for (auto each = names_.lower_bound(hash); each != names_.end() && each->first == hash; ++each) {
+      const std::string_view other = keys_.path_at(each->second);
+      if (other == path) return;  // The collector refuses it later.
+      if (lower(other) != folded) continue;
       from_.refuse(at, fmt::format("some programs take {} for the same name as {} in line {}: rename one, or "
                                    "remove it",
-                                   path, first->second.first, from_.line_of(first->second.second)));
+                                   path, other, from_.line_of(keys_.place_at(each->second))));
     }
+    names_.emplace(hash, keys_.size() - 1);
   }
 
   // What Python and PHP replace, in quotes or not.
@@ -122,8 +132,9 @@ class ini_reader {
   const source& from_;
   key_collector& keys_;
   std::string section_;
-  std::map<std::string, std::pair<std::string, std::size_t>> names_;  // by small letters: path and place
-  std::size_t indent_ = std::string::npos;                            // of the line above
+  // It maps the hash of a path in lower case to the key's index, which saves two copies of each path.
+  std::multimap<std::size_t, std::size_t> names_;
+  std::size_t indent_ = std::string::npos;  // of the line above
 };
 
 }  // namespace

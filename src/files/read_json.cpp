@@ -33,11 +33,47 @@ class json_stream {
   std::size_t at_ = 0;
 };
 
+// Counts the values first, since their nodes take 50 times the memory of the shortest text.
+class json_counter : public rapidjson::BaseReaderHandler<rapidjson::UTF8<>, json_counter> {
+ public:
+  json_counter(const source& from, const json_stream& in, std::size_t max_items)
+      : from_(from), in_(in), max_items_(max_items) {}
+
+  bool Default() {
+    if (++items_ > max_items_) refuse_too_many(from_, in_.Tell(), max_items_);
+    return true;
+  }
+  bool Key(const char*, unsigned length, bool) {
+    path_ = open_.back() + length;
+    paths_.add(path_, in_.Tell());
+    return true;
+  }
+  bool StartObject() {
+    open_.push_back(path_ + 1);
+    return open_.size() <= max_file_depth && Default();  // The builder refuses the depth.
+  }
+  bool EndObject(unsigned) {
+    path_ = open_.back() - 1;
+    open_.pop_back();
+    return true;
+  }
+  bool StartArray() { return StartObject(); }
+  bool EndArray(unsigned count) { return EndObject(count); }
+
+ private:
+  const source& from_;
+  const json_stream& in_;
+  std::size_t max_items_;
+  std::size_t items_ = 0;
+  std::size_t path_ = 0;           // the bytes of the current value's path
+  std::vector<std::size_t> open_;  // the same for each open map or list, with the '/' after it
+  path_budget paths_{from_};
+};
+
 // Builds the document; RapidJSON calls it for each token.
 class json_builder {
  public:
-  json_builder(const source& from, const json_stream& in, std::size_t max_items)
-      : from_(from), in_(in), max_items_(max_items) {}
+  json_builder(const source& from, const json_stream& in) : from_(from), in_(in) {}
 
   [[nodiscard]] node take() { return std::move(root_); }
 
@@ -99,7 +135,6 @@ class json_builder {
   }
 
   bool add(node value) {
-    if (++items_ > max_items_) refuse_too_many(from_, value.at, max_items_);
     value.name = std::move(name_);
     value.name_at = open_.empty() || open_.back().is == node::kind::list ? value.at : name_at_;
     name_.clear();
@@ -130,8 +165,6 @@ class json_builder {
 
   const source& from_;
   const json_stream& in_;
-  std::size_t max_items_;
-  std::size_t items_ = 0;
   node root_;
   std::vector<node> open_;
   std::string name_;
@@ -163,8 +196,11 @@ node read_json(const source& from, const read_options& options) {
   // Iterative: what is nested deeply must not cost the stack. Numbers stay as they were written.
   constexpr unsigned flags = kParseIterativeFlag | kParseValidateEncodingFlag | kParseNumbersAsStringsFlag |
                              kParseCommentsFlag | kParseTrailingCommasFlag;
+  json_stream counted(from.text());
+  json_counter counter(from, counted, options.max_keys);
+  (void)Reader().Parse<flags>(counted, counter);  // The second pass reports errors of syntax.
   json_stream in(from.text());
-  json_builder builder(from, in, options.max_keys);
+  json_builder builder(from, in);
   Reader reader;
   const ParseResult done = reader.Parse<flags>(in, builder);
   if (done.IsError())

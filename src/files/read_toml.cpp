@@ -1,71 +1,21 @@
 #include <fmt/format.h>
 
-#include <algorithm>
-
 #include "document.hpp"
 #include "toml_library.hpp"
 
 namespace confman::files::detail {
 namespace {
 
-// toml++ bounds nested brackets, but a name such as a.a.a... makes as many tables, and destroying them takes
-// the stack. Counts the dots outside of text; those of numbers do no harm.
-void refuse_deep_names(const source& from) {
-  const std::string& text = from.text();
-  std::vector<std::size_t> outside{0};  // the dots before each open bracket
-  std::size_t dots = 0;
-  for (std::size_t i = 0; i < text.size(); ++i) {
-    switch (text[i]) {
-      case '#':
-        i = std::min(text.find('\n', i), text.size()) - 1;
-        break;
-      case '"':
-      case '\'': {
-        const char quote = text[i];
-        const bool many = text.compare(i, 3, std::string(3, quote)) == 0;
-        const std::string end = many ? std::string(3, quote) : std::string(1, quote);
-        for (i += end.size(); i < text.size() && text.compare(i, end.size(), end) != 0; ++i) {
-          if (quote == '"' && text[i] == '\\') ++i;
-          if (!many && i < text.size() && text[i] == '\n') break;  // no end: toml++ will say so
-        }
-        i += end.size() - 1;
-        for (int more = 0; many && more < 2 && i + 1 < text.size() && text[i + 1] == quote; ++more)
-          ++i;  // """"a""""
-        break;
-      }
-      case '[':
-      case '{':
-        if (outside.size() > max_file_depth) refuse_too_deep(from, i);
-        outside.push_back(dots);
-        break;
-      case ']':
-      case '}':
-        dots = outside.back();
-        if (outside.size() > 1) outside.pop_back();
-        break;
-      case ',':
-      case '\n':
-        dots = outside.back();
-        break;
-      case '.':
-        if (++dots > max_file_depth) refuse_too_deep(from, i);
-        break;
-      default:
-        break;
-    }
-  }
-}
-
 class toml_builder {
  public:
-  toml_builder(const source& from, std::size_t max_items) : from_(from), max_items_(max_items) {}
+  explicit toml_builder(const source& from) : from_(from) {}
 
   [[nodiscard]] node build(const toml::node& value, std::size_t depth = 0) {
     node made{node::kind::text, place_of(value.source().begin)};
     if (depth > max_file_depth) refuse_too_deep(from_, made.at);
-    if (++items_ > max_items_) refuse_too_many(from_, made.at, max_items_);
     if (const toml::table* const table = value.as_table()) {
       made.is = node::kind::map;
+      made.items.reserve(table->size());
       for (const auto& [name, item] : *table) {
         made.items.push_back(build(item, depth + 1));
         made.items.back().name = name.str();
@@ -73,6 +23,7 @@ class toml_builder {
       }
     } else if (const toml::array* const array = value.as_array()) {
       made.is = node::kind::list;
+      made.items.reserve(array->size());
       for (const toml::node& item : *array) made.items.push_back(build(item, depth + 1));
     } else if (const auto* const text = value.as_string()) {
       made.text = text->get();
@@ -105,9 +56,12 @@ class toml_builder {
   }
 
   const source& from_;
-  std::size_t max_items_;
-  std::size_t items_ = 0;
 };
+
+toml::table parse_with_index(std::string_view text) {
+  toml_index index;
+  return toml::parse(text);
+}
 
 const char* advice(std::string_view problem) {
   const auto has = [&](std::string_view part) { return problem.find(part) != std::string_view::npos; };
@@ -121,10 +75,9 @@ const char* advice(std::string_view problem) {
 }  // namespace
 
 node read_toml(const source& from, const read_options& options) {
-  refuse_deep_names(from);
+  check_toml_limits(from, options.max_keys);
   try {
-    const toml::table document = toml::parse(std::string_view(from.text()));
-    return toml_builder(from, options.max_keys).build(document);
+    return toml_builder(from).build(parse_with_index(from.text()));
   } catch (const toml::parse_error& error) {
     const auto [line, column] = error.source().begin;
     from.refuse(from.offset_of(line, column),

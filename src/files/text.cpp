@@ -5,6 +5,20 @@
 #include <algorithm>
 
 namespace confman::files::detail {
+namespace {
+
+// A message can quote a name or a number as long as the file. The cause and the remedy are at its ends.
+std::string without_long_middle(std::string_view what) {
+  constexpr std::size_t kept = 700;
+  if (what.size() <= 2 * kept) return std::string(what);
+  const auto boundary = [&](std::size_t at) {
+    while (at != 0 && (static_cast<unsigned char>(what[at]) & 0xc0) == 0x80) --at;
+    return at;
+  };
+  return fmt::format("{}...{}", what.substr(0, boundary(kept)), what.substr(boundary(what.size() - kept)));
+}
+
+}  // namespace
 
 std::size_t character_bytes(std::string_view text) noexcept {
   return confman::detail::decode_utf8(text).bytes;
@@ -30,12 +44,14 @@ std::string_view trimmed(std::string_view text) noexcept {
 
 source::source(std::string name, std::string text)
     : name_(std::move(name)), text_(std::move(text)), lines_{0} {
+  lines_.reserve(1 + static_cast<std::size_t>(std::count(text_.begin(), text_.end(), '\n')));
   std::size_t characters = 0;
   for (std::size_t i = 0; i < text_.size(); ++i) {
     if (text_[i] == '\n') lines_.push_back(i + 1);
     if ((static_cast<unsigned char>(text_[i]) & 0xc0) != 0x80 && characters++ % step == 0)
       marks_.push_back(i);
   }
+  ascii_ = characters == text_.size();
 }
 
 std::size_t source::characters_before(std::size_t offset) const noexcept {
@@ -54,6 +70,7 @@ std::size_t source::line_of(std::size_t offset) const noexcept {
 
 std::size_t source::offset_of(std::size_t line, std::size_t column) const noexcept {
   if (line == 0 || line > lines_.size()) return text_.size();
+  if (ascii_) return std::min(lines_[line - 1] + (column == 0 ? 0 : column - 1), text_.size());
   const std::size_t wanted = characters_before(lines_[line - 1]) + (column == 0 ? 0 : column - 1);
   if (wanted / step >= marks_.size()) return text_.size();
   std::size_t offset = marks_[wanted / step];
@@ -66,8 +83,9 @@ void source::refuse(std::size_t offset, std::string_view what, std::errc code) c
   offset = std::min(offset, text_.size());
   const std::size_t line = line_of(offset);
   const std::size_t column = 1 + characters_before(offset) - characters_before(lines_[line - 1]);
-  throw refusal(code, name_.empty() ? fmt::format("line {}, column {}: {}", line, column, what)
-                                    : fmt::format("{}:{}:{}: {}", name_, line, column, what));
+  const std::string said = without_long_middle(what);
+  throw refusal(code, name_.empty() ? fmt::format("line {}, column {}: {}", line, column, said)
+                                    : fmt::format("{}:{}:{}: {}", name_, line, column, said));
 }
 
 void source::refuse_invisible(std::size_t offset, std::string_view plain) const {

@@ -82,6 +82,7 @@ class source {
   std::string text_;
   std::vector<std::size_t> lines_;  // where each begins
   std::vector<std::size_t> marks_;  // where the characters 0, step, 2 * step, ... begin
+  bool ascii_ = false;
 };
 
 // The bytes of a file as UTF-8 with '\n' at the ends of lines, and without a byte-order mark. `encoding` as
