@@ -27,9 +27,27 @@ std::string bytes_in(const rapidjson::Value& line, const std::string& name) {
   return *std::move(bytes);
 }
 
+// RapidJSON needs up to 24 bytes for each bracket and comma, and a dump's lines have only a few.
+void refuse_many_values(std::string_view line) {
+  constexpr std::size_t most = 1000;
+  if (line.size() <= most) return;
+  std::size_t values = 0;
+  bool in_string = false;
+  for (std::size_t i = 0; i < line.size(); ++i) {
+    const char c = line[i];
+    if (c == '\\') ++i;
+    if (c == '"') in_string = !in_string;
+    if (!in_string && (c == '[' || c == '{' || c == ',') && ++values > most)
+      wrong_usage(fmt::format(
+          "the line has more than {} JSON values: write one key and its value on each line, both as strings",
+          most));
+  }
+}
+
 class dump_reader {
  public:
   void read(std::string_view text) {
+    refuse_many_values(text);
     rapidjson::Document line;
     line.Parse<rapidjson::kParseIterativeFlag | rapidjson::kParseValidateEncodingFlag>(text.data(),
                                                                                        text.size());
@@ -55,7 +73,11 @@ class dump_reader {
     if (!ended_)
       wrong_usage("the dump was cut off: its last line, {\"end\":true}, is missing. Export it again");
     files::file_tree tree{{}, directory_};
-    for (auto& [key, value] : entries_) tree.entries.push_back({key, std::move(value)});
+    tree.entries.reserve(entries_.size());
+    while (!entries_.empty()) {
+      auto entry = entries_.extract(entries_.begin());
+      tree.entries.push_back({std::move(entry.key()), std::move(entry.mapped())});
+    }
     return tree;
   }
 
@@ -69,6 +91,7 @@ class dump_reader {
     directory_ = bytes_in(line, "directory");
     if (!directory_.starts_with('/') || !directory_.ends_with('/'))
       wrong_usage("the directory must begin and end with a /");
+    require_success(validate_key(directory_));
   }
 
   std::string directory_;

@@ -29,6 +29,12 @@ using files::file_format;
 constexpr std::size_t most_file_bytes = std::size_t{2} << 30;
 constexpr std::size_t most_file_keys = 5'000'000;
 
+// The limits grow with the file, so that a small file cannot take much memory, whatever its aliases repeat.
+void limit_by_size(files::read_options& how, std::size_t file_bytes) {
+  how.max_keys = std::min(most_file_keys, 500'000 + file_bytes / 8);
+  how.max_bytes = std::min(most_file_bytes, (std::size_t{32} << 20) + 4 * file_bytes);
+}
+
 std::filesystem::path path_of(const std::string& text) {
   return value_of(detail::to_path(text));
 }
@@ -49,11 +55,15 @@ std::optional<file_format> format_of(const invocation& asked) {
 
 // The library speaks of its options, and the user has flags.
 [[noreturn]] void refuse_file(failure why) {
-  for (const std::string_view option : {"format", "encoding"}) {
-    const std::string theirs = fmt::format("the option `{}`", option);
+  constexpr std::pair<std::string_view, std::string_view> phrases[] = {
+      {"the option `format`", "--format"},
+      {"the option `encoding`", "--encoding"},
+      {", or raise the option `max_keys`", ""},
+      {", or raise the option `max_bytes`", ""},
+      {"raise the option `max_bytes`", "import the directories below one by one"}};
+  for (const auto& [theirs, ours] : phrases)
     if (const std::size_t at = why.what.find(theirs); at != std::string::npos)
-      why.what.replace(at, theirs.size(), fmt::format("--{}", option));
-  }
+      why.what.replace(at, theirs.size(), ours);
   if (why.code == std::errc::not_supported)
     throw command_error(exit_code::no, why.what + ". Nothing was written; --format dump holds everything");
   throw command_error(why);
@@ -61,12 +71,12 @@ std::optional<file_format> format_of(const invocation& asked) {
 
 files::file_tree read_tree(const invocation& asked) {
   const std::string& path = asked.arguments[0];
-  const files::read_options how{asked.directory(1), format_of(asked), asked.text("encoding"),
-                                input_name(path),   most_file_bytes,  most_file_keys};
+  files::read_options how{asked.directory(1), format_of(asked), asked.text("encoding"),
+                          input_name(path),   most_file_bytes,  most_file_keys};
   const detail::file_kind kind = path == "-" ? detail::file_kind::other : detail::kind_of_file(path);
   const bool folder = kind == detail::file_kind::directory;
   const bool stream = !folder && kind != detail::file_kind::regular;
-  const std::string text = folder ? "" : read_input(path, most_file_bytes);
+  std::string text = folder ? "" : read_input(path, most_file_bytes);
   if (text.empty() && path.ends_with(".dump")) wrong_usage(how.name + " is empty: its export has failed");
   if (is_dump(text) || asked.text("format") == "dump") {
     files::file_tree tree = value_of(from_dump(text, how.name));
@@ -79,6 +89,8 @@ files::file_tree read_tree(const invocation& asked) {
   if (asked.has("prune") && asked.arguments.size() == 1)
     wrong_usage(
         "--prune erases what the file lacks: name the DIRECTORY that the file stands for, even if it is /");
+  if (!folder) limit_by_size(how, text.size());
+  if (!stream) std::string().swap(text);  // read_file() reads its own copy.
   result<files::file_tree> tree =
       stream ? files::from_text(text, *how.format, how) : files::read_file(path, how);
   if (!tree) refuse_file(tree.error());

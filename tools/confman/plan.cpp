@@ -20,7 +20,7 @@ plan plan_import(std::vector<item> current, files::file_tree wanted, bool prune)
   for (files::file_entry& entry : wanted.entries) {
     pass_keys_before(&entry.key);
     if (now == current.end() || now->key != entry.key) {
-      changes.push_back({entry.key, std::nullopt, std::move(entry.value), 0});
+      changes.push_back({std::move(entry.key), std::nullopt, std::move(entry.value), 0});
       continue;
     }
     item& there = *now++;
@@ -30,7 +30,8 @@ plan plan_import(std::vector<item> current, files::file_tree wanted, bool prune)
                           word(entry.key) +
                               " is a lock or an announcement of a running process: take it out "
                               "of the file. Nothing was changed");
-    changes.push_back({entry.key, std::move(there.value), std::move(entry.value), there.written.revision});
+    changes.push_back(
+        {std::move(entry.key), std::move(there.value), std::move(entry.value), there.written.revision});
   }
   pass_keys_before(nullptr);
   return changes;

@@ -12,6 +12,8 @@ namespace confman::cli {
 namespace {
 
 constexpr std::size_t excerpt_bytes = 60;
+// A wider cell sticks out of its column. Otherwise one long key would add its length to every row.
+constexpr std::size_t widest_column = 120;
 
 // Calls visit(bytes, harmless) for each character, and for each byte that is part of none.
 template <class Visit>
@@ -134,7 +136,9 @@ std::string aligned(const table& rows, std::string_view indent) {
   std::vector<std::size_t> widths;
   for (const auto& row : rows) {
     widths.resize(std::max(widths.size(), row.size()), 1);
-    for (std::size_t i = 0; i + 1 < row.size(); ++i) widths[i] = std::max(widths[i], columns_of(row[i]));
+    for (std::size_t i = 0; i + 1 < row.size(); ++i)
+      if (const std::size_t width = columns_of(row[i]); width <= widest_column)
+        widths[i] = std::max(widths[i], width);
   }
   std::string out;
   for (const auto& row : rows) {
@@ -142,7 +146,7 @@ std::string aligned(const table& rows, std::string_view indent) {
     for (std::size_t i = 0; i < row.size(); ++i) {
       const std::string_view cell = row[i].empty() ? std::string_view("-") : std::string_view(row[i]);
       out += cell;
-      if (i + 1 < row.size()) out.append(widths[i] - columns_of(cell) + 2, ' ');
+      if (i + 1 < row.size()) out.append(widths[i] - std::min(widths[i], columns_of(cell)) + 2, ' ');
     }
     out += '\n';
   }

@@ -46,13 +46,14 @@ std::string take_quoted(std::string_view& rest) {
   return bytes;
 }
 
+// Stops after the fifth word, since no valid line has more than four.
 std::vector<std::string> words_of(std::string_view rest) {
   std::vector<std::string> words;
   for (;;) {
     rest.remove_prefix(std::min(rest.find_first_not_of(blanks), rest.size()));
     // "put /colour #fff" has a value, not a comment.
     const bool comment = rest.starts_with('#') && (words.empty() || rest.size() == 1 || rest[1] == ' ');
-    if (rest.empty() || comment) return words;
+    if (rest.empty() || comment || words.size() == 5) return words;
     if (rest[0] == '"' || rest[0] == '\'') {
       words.push_back(take_quoted(rest));
       continue;
@@ -120,6 +121,9 @@ result<txn_text> parse_txn(std::string_view text, std::string_view name) {
       if (words.size() == 1 && words[0] == "otherwise") {
         // Such a branch would always be taken, or never.
         if (parsed.expectations.empty()) wrong_usage("`otherwise` needs an `expect` before it");
+        if (branches.size() == max_transaction_branches)
+          wrong_usage(fmt::format("a transaction has at most {} branches: make several transactions of it",
+                                  max_transaction_branches));
         branches.emplace_back();
         continue;
       }
