@@ -1,6 +1,6 @@
 #!/bin/bash
 # Makes a certificate authority, and certificates for the members and clients of one cluster, with the openssl
-# command.
+# command of OpenSSL 3 or later.
 #
 #   make-certificates.sh [--days N] [--relay] DIRECTORY CLUSTER [WHO...]
 #
@@ -42,6 +42,11 @@ done
 [ ${#words[@]} -ge 2 ] || { usage >&2 && exit 2; }
 [[ $days =~ ^[1-9][0-9]{0,4}$ ]] || die "--days needs a number from 1 up, not '$days'"
 command -v openssl >/dev/null || die "the openssl command is missing (Debian: apt install openssl)" 1
+# LibreSSL and OpenSSL 1.1 can make the authority, but their `req` has no -CA to sign the other certificates.
+version=$(openssl version 2>/dev/null) || version=
+[[ $version =~ ^OpenSSL\ ([3-9]|[1-9][0-9]+)\. ]] ||
+  die "this needs OpenSSL 3 or later, but $(command -v openssl) is ${version:-of an unknown version}: put \
+OpenSSL 3 first in PATH (macOS: brew install openssl@3). Nothing was written" 1
 directory=${words[0]}
 cluster=${words[1]}
 [ -n "$cluster" ] || die "CLUSTER is empty: for a cluster without a name choose any, the same for all"
