@@ -81,7 +81,9 @@ std::string take_turns(confman::any_config_map& map, int threads, double seconds
       }
     });
   for (std::thread& t : all) t.join();
-  return fmt::format("{}", fmt::join(said, ""));
+  std::string joined;
+  for (const std::string& mine : said) joined += mine;
+  return joined;
 }
 
 // Writes until so many keys of live sessions are gone: when the first and the last went, and the slowest

@@ -163,6 +163,13 @@ def check_includes(report, path, lines):
             check_foreign_include(report, path, number, layer, target)
 
 
+def check_fmt_header(report, path, lines):
+    for number, line in enumerate(lines, 1):
+        if match := INCLUDE.match(line):
+            report.check(match.group(2) != 'fmt/core.h', path, number,
+                         'include <fmt/format.h>: since fmt 12.2, <fmt/core.h> lacks fmt::format')
+
+
 def column_limit(root):
     try:
         match = re.search(r'^ColumnLimit:\s*(\d+)', read(root, '.clang-format'), re.MULTILINE)
@@ -284,6 +291,7 @@ def check_tree(root):
             report.check('#pragma once' in lines, path, 1, '#pragma once is missing')
         if path.endswith(CPP):
             check_includes(report, path, lines)
+            check_fmt_header(report, path, lines)
             check_functions(report, path, text)
     check_bodies_are_compiled(report, root, paths)
     check_versions(report, root, paths)

@@ -26,7 +26,7 @@ CASES = [
      'core may include only the standard library'),
     ('clock stands beside core', {'include/confman/clock/a.hpp': header('#include "confman/core/b.hpp"')},
      'clock may not include core/b.hpp'),
-    ('clock includes fmt', {'include/confman/clock/a.hpp': header('#include <fmt/core.h>')},
+    ('clock includes fmt', {'include/confman/clock/a.hpp': header('#include <fmt/format.h>')},
      'clock may include only the standard library'),
     ('a body counts as its header',
      {'include/confman/config_map.hpp': header('#include "confman/impl/config_map_members.hpp"'),
@@ -44,7 +44,7 @@ CASES = [
     ('nobody includes check', {'include/confman/sim/a.hpp': header('#include "confman/check/b.hpp"')},
      'sim may not include check/b.hpp'),
     ('check includes RapidJSON',
-     {'include/confman/check/a.hpp': header('#include <rapidjson/document.h>\n#include <fmt/core.h>\n'
+     {'include/confman/check/a.hpp': header('#include <rapidjson/document.h>\n#include <fmt/format.h>\n'
                                             '#include <cereal/external/rapidjson/document.h>')}, None),
     ('check includes posix', {'include/confman/check/a.hpp': header('#include <unistd.h>')},
      'check may include only the standard library, fmt and RapidJSON'),
@@ -69,6 +69,8 @@ CASES = [
      'storage may not include Asio'),
     ('Asio in the driver', {'include/confman/group/group.hpp': header('#include <asio.hpp>')},
      'group may not include Asio'),
+    ('fmt/core.h in the library', {'src/a.cpp': '#include <fmt/core.h>\n'}, 'include <fmt/format.h>'),
+    ('fmt/core.h in an example', {'examples/a.hpp': header('#include <fmt/core.h>')}, 'lacks fmt::format'),
     ('quoted foreign include', {'include/confman/map/a.hpp': header('#include "b.hpp"')}, 'in full'),
     ('long file', {'src/a.cpp': '// x\n' * 601}, '601 lines'),
     ('long function', {'src/a.cpp': FUNCTION.format(body=LONG_BODY)}, 'function f has 82 lines'),
