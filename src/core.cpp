@@ -32,3 +32,4 @@
 #include "confman/core/impl/replication.ipp"
 #include "confman/core/impl/snapshots.ipp"
 #include "confman/impl/error.ipp"
+#include "confman/impl/error_text.ipp"

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "confman/config.hpp"
+#include "confman/impl/error_text.hpp"
 
 namespace confman {
 
@@ -100,9 +101,11 @@ struct failure {
   std::string what;
 
   failure() = default;
-  // A code with its sentence.
-  failure(std::error_code c, std::string w) : code(c), what(std::move(w)) {}
-  failure(errc c, std::string w) : code(make_error_code(c)), what(std::move(w)) {}
+  // Takes a code and its sentence. The sentence becomes one line of valid UTF-8 with at most 4,096 bytes, so
+  // it is safe to log: control characters and invalid bytes become hexadecimal escapes, and a longer text
+  // loses its middle.
+  failure(std::error_code c, std::string w) : code(c), what(detail::one_line(std::move(w))) {}
+  failure(errc c, std::string w) : code(make_error_code(c)), what(detail::one_line(std::move(w))) {}
   // With the code's own sentence: where there is nothing more to say.
   explicit failure(errc c) : code(make_error_code(c)), what(code.message()) {}
 

@@ -27,10 +27,7 @@ bool has_scheme(std::string_view uri) {
 
 // A stranger's text, fit for a log line.
 std::string shown(std::string_view text) {
-  std::string clean(text.substr(0, 200));
-  for (char& c : clean)
-    if (c < ' ' || c > '~') c = '?';
-  return clean;
+  return confman::detail::one_line(std::string(text), 200);
 }
 
 std::optional<std::string> decode_part(std::string_view text) {

@@ -80,7 +80,9 @@ FUZZ_TARGET(records) {
     const shared_bytes owned = shared_bytes::copy(body);
     std::string why;
     if (const auto answer = decode_apply_result(owned, &why)) {
-      fuzz::expect(encode(*answer, why).size() == owned.size(), "an answer is encoded as it came");
+      const std::string_view raw_why = owned.view().substr(encode(*answer).size());
+      fuzz::expect(encode(*answer, raw_why).size() == owned.size(), "an answer is encoded as it came");
+      fuzz::expect(why == detail::one_line(std::string(raw_why), max_reason_bytes), "its text is escaped");
       fuzz::expect(!why.empty() || encode(*answer) == owned, "to the byte, without a text");
     }
   } else if (kind == 4) {
@@ -90,7 +92,8 @@ FUZZ_TARGET(records) {
     }
   } else if (kind == 5) {
     if (const auto r = decode_refusal(body))
-      for (const char c : r->text) fuzz::expect(c >= ' ' && c != '\x7f', "a peer's text is printable");
+      for (std::string_view rest = r->text; !rest.empty(); rest.remove_prefix(detail::printable_bytes(rest)))
+        fuzz::expect(detail::printable_bytes(rest) != 0, "a peer's text is printable");
   } else {
     check_typed(body);
   }

@@ -283,7 +283,7 @@ TEST_CASE("what people write in an address' stead is told for what it is, and sh
   const std::pair<const char*, const char*> slips[] = {{"http://10.0.0.1:7401", "no URL"},
                                                        {"10.0.0.1:7401/", "no URL"},
                                                        {"10.0.0.1:7401,10.0.0.2:7401", "not a list"},
-                                                       {"10.0.0.1:7401\r", "'10.0.0.1:7401?'"}};
+                                                       {"10.0.0.1:7401\r", "'10.0.0.1:7401\\x0d'"}};
   for (const auto& [text, said] : slips) {
     CHECK(parse_address(text).error().what.find(said) != std::string::npos);
     CHECK(check_member_address(1, text).what.find(said) != std::string::npos);

@@ -170,7 +170,7 @@ TEST_CASE("an answer may say more than its code, in a format of its own") {
   const auto decoded = confman::decode_apply_result(bytes, &why);
   REQUIRE(decoded);
   CHECK(*decoded == answer);
-  CHECK(why == "upgrade?member 3");  // a peer's text goes to a log
+  CHECK(why == "upgrade\\x0amember 3");  // a peer's text goes to a log
   CHECK(encode(answer, std::string(5000, 'x')).size() == 28 + confman::max_reason_bytes);
   CHECK_FALSE(confman::decode_apply_result(bytes.slice(0, 28)));
   CHECK(confman::decode_apply_result(encode(answer), &why));

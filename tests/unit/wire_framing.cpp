@@ -263,7 +263,7 @@ TEST_CASE("a refusal carries its reason, printable and short") {
     const auto r = decode_refusal(out.str().substr(frame_header_bytes));
     REQUIRE(r);
     CHECK(r->code == code);
-    CHECK(r->text == "why?not");
+    CHECK(r->text == "why\\x0anot");
   }
   gather_buffer out;
   append_refusal_frame({errc::storage_failed, std::string(100000, 'x')}, out);

@@ -65,6 +65,7 @@ class event_gate {
 
   // Dropped after close(), and while max_waiting such calls wait.
   void pass(call what) {
+    std::visit([](auto& told) { told.what = one_line(std::move(told.what)); }, what);
     std::unique_lock lock(mutex_);
     if (closed_ || waiting_for_[what.index()] >= max_waiting) return;
     waiting_.push_back(std::move(what));

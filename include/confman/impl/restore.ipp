@@ -172,6 +172,7 @@ inline void describe(recovery_report& report, const std::string& survivor, const
       last > sure ? fmt::format("; the {} after that may never have been, and will be kept", last - sure)
                   : "",
       last);
+  report.what = one_line(std::move(report.what));
 }
 
 inline result<survived_state> load_survivor(const std::string& survivor, const std::string& copy,

@@ -62,9 +62,6 @@ namespace detail {
 // The same rule without the message: what the trie relies on.
 [[nodiscard]] CONFMAN_DECL bool is_valid_key(std::string_view key) noexcept;
 
-// `bytes` in quotes for a message: at most 64 of them, unprintable ones as \xNN.
-[[nodiscard]] CONFMAN_DECL std::string quoted(std::string_view bytes);
-
 // Why a watch of this prefix would wait in vain; nothing if it is a usual one.
 [[nodiscard]] CONFMAN_DECL failure doubt_prefix(std::string_view prefix);
 

@@ -50,7 +50,7 @@ class node_reports {
   void ended(const failure& why) {
     {
       const std::lock_guard lock(mutex_);
-      last_failure_ = why;
+      last_failure_ = failure(why.code, why.what);  // This escapes what callers have appended.
     }
     failed(detail::event_source::end, why);
   }

@@ -34,10 +34,7 @@ namespace detail {
 
 // In quotes, and harmless in a log or a terminal.
 [[nodiscard]] inline std::string shown_address(std::string_view text) {
-  std::string clean(text.substr(0, max_address_bytes));
-  std::replace_if(
-      clean.begin(), clean.end(), [](char c) { return c != ' ' && !fits_address(c); }, '?');
-  return "'" + clean + "'";
+  return quoted(text, max_address_bytes);
 }
 
 // What people write in an address' stead; null if it is none of that.

@@ -29,8 +29,9 @@ struct tls_identity {
 // For messages: "node 2 of cluster 'shop'", "client 'ann' with role 'admin' of cluster 'shop'".
 [[nodiscard]] inline std::string to_string(const tls_identity& who) {
   const std::string of = " of cluster '" + who.cluster + "'";
-  if (who.member) return "node " + std::to_string(who.member.value()) + of;
-  return (who.name.empty() ? "a client" : "client '" + who.name + "'") + " with role '" + who.role + "'" + of;
+  if (who.member) return detail::one_line("node " + std::to_string(who.member.value()) + of);
+  return detail::one_line((who.name.empty() ? "a client" : "client '" + who.name + "'") + " with role '" +
+                          who.role + "'" + of);
 }
 
 // The steps by which a running cluster changes from plain text to TLS. All members take one step before any

@@ -155,22 +155,14 @@ void CEREAL_LOAD_FUNCTION_NAME(value_reader& archive, cereal::BinaryData<T>& dat
   archive.load(static_cast<element*>(data.data), static_cast<std::size_t>(data.size) / sizeof(element));
 }
 
-// At most 40 bytes of a value, printable, for an error message.
-[[nodiscard]] inline std::string excerpt(std::string_view bytes) {
-  std::string text = "'";
-  for (const char c : bytes.substr(0, 40)) text += c >= ' ' && c <= '~' ? c : '?';
-  text += bytes.size() > 40 ? "...'" : "'";
-  return text;
-}
-
 template <class T>
 [[nodiscard]] result<T> parse_number(std::string_view bytes) {
   T value{};
   const auto [end, error] = number_from_chars(bytes.data(), bytes.data() + bytes.size(), value);
   if (error == std::errc::result_out_of_range)
-    return failure(errc::bad_value, "value " + excerpt(bytes) + " is out of the range of its type");
+    return failure(errc::bad_value, "value " + detail::quoted(bytes) + " is out of the range of its type");
   if (error != std::errc{} || end != bytes.data() + bytes.size())
-    return failure(errc::bad_value, "value " + excerpt(bytes) + " is not " +
+    return failure(errc::bad_value, "value " + detail::quoted(bytes) + " is not " +
                                         (std::is_integral_v<T> ? "an integer: digits only, no spaces"
                                                                : "a number, such as 0.25"));
   return value;
@@ -229,7 +221,7 @@ template <class T>
   } else if constexpr (std::is_same_v<T, bool>) {
     if (bytes == "true") return true;
     if (bytes == "false") return false;
-    return failure(errc::bad_value, "value " + detail::excerpt(bytes) + " is neither true nor false");
+    return failure(errc::bad_value, "value " + detail::quoted(bytes) + " is neither true nor false");
   } else if constexpr (std::is_arithmetic_v<T>) {
     return detail::parse_number<T>(bytes);
   } else {

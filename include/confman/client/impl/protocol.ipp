@@ -190,11 +190,7 @@ class reader {
     require(number > 0, "an error has no code");
     error.code = family == code_family::library ? std::error_code(number, confman_category())
                                                 : detail::from_wire_errno(number);
-    error.what = sentence.substr(0, max_sentence_bytes);
-    // It ends up in logs and terminals.
-    std::replace_if(
-        error.what.begin(), error.what.end(),
-        [](char c) { return static_cast<unsigned char>(c) < ' ' || c == '\x7F'; }, '?');
+    error.what = detail::one_line(std::string(sentence), max_sentence_bytes);
   }
 
   bounded_reader plain_;

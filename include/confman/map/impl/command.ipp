@@ -309,12 +309,7 @@ CONFMAN_DECL result<apply_result> decode_apply_result(const shared_bytes& bytes,
       codec::load<std::uint8_t>(at + 1) != 0)
     return failure(errc::bad_command, "not an answer of this map: unknown format " +
                                           std::to_string(codec::load<std::uint8_t>(at)));
-  if (why) {
-    *why = bytes.view().substr(codec::answer_bytes);
-    std::replace_if(
-        why->begin(), why->end(), [](char c) { return static_cast<unsigned char>(c) < ' ' || c == '\x7f'; },
-        '?');
-  }
+  if (why) *why = detail::one_line(std::string(bytes.view().substr(codec::answer_bytes)), max_reason_bytes);
   apply_result answer;
   if (const auto code = codec::load<std::uint16_t>(at + 2); code != 0)
     answer.code = make_error_code(static_cast<errc>(code));

@@ -11,24 +11,6 @@ CONFMAN_DECL bool is_valid_key(std::string_view key) noexcept {
          key.find('\0') == std::string_view::npos;
 }
 
-CONFMAN_DECL std::string quoted(std::string_view bytes) {
-  constexpr std::size_t shown = 64;
-  constexpr char digits[] = "0123456789abcdef";
-  std::string text = "'";
-  for (const char c : bytes.substr(0, shown)) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (byte >= 0x20 && byte < 0x7f && c != '\'' && c != '\\') {
-      text += c;
-    } else {
-      text += "\\x";
-      text += digits[byte >> 4];
-      text += digits[byte & 15];
-    }
-  }
-  text += bytes.size() > shown ? "'..." : "'";
-  return text;
-}
-
 CONFMAN_DECL failure doubt_prefix(std::string_view prefix) {
   if (prefix.empty()) return {};
   if (const failure wrong = validate_key(prefix))

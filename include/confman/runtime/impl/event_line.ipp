@@ -11,6 +11,7 @@ namespace confman::detail {
 CONFMAN_DECL void event_line::add(item&& next) {
   counts_.count(next.what);
   if (!on_log_ && !(next.is_failure && on_event_)) return;
+  next.what.what = one_line(std::move(next.what.what));
   const std::lock_guard lock(mutex_);
   if (silenced_ || (next.is_failure ? failures_ : waiting_.size()) >= max_waiting) return;
   waiting_.push_back(std::move(next));

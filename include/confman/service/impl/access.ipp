@@ -125,7 +125,7 @@ class judge {
     if (who_.role.empty())
       return {errc::not_allowed, "a client without a certificate may not " + what +
                                      "; use a certificate, or grant it in options.clients.plain->" + field};
-    return {errc::not_allowed, "role '" + who_.role + "' may not " + what +
+    return {errc::not_allowed, "role " + detail::quoted(who_.role) + " may not " + what +
                                    "; use another certificate, or grant it in options.clients.roles[\"" +
                                    who_.role + "\"]." + field};
   }
@@ -147,8 +147,8 @@ CONFMAN_DECL result<caller> identify(const client_access& access, const tls_iden
                                           ", and has no role: use a client's certificate");
   const auto found = access.roles.find(certificate->role);
   if (found == access.roles.end())
-    return failure(errc::not_allowed, "this member knows no role '" + certificate->role +
-                                          "': use another certificate, or add it to options.clients.roles");
+    return failure(errc::not_allowed, "this member knows no role " + detail::quoted(certificate->role) +
+                                          ": use another certificate, or add it to options.clients.roles");
   caller who{certificate->role, certificate->role, &found->second};
   if (!certificate->name.empty()) who.actor += "/" + certificate->name;
   if (const char* const wrong = detail::wrong_note(who.actor, {}))

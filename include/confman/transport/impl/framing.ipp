@@ -42,14 +42,6 @@ void append_frame(frame_kind kind, gather_buffer& out, F write_body) {
   return std::to_string(id.value());
 }
 
-// Text from a peer, fit for a log line.
-[[nodiscard]] inline std::string printable(std::string_view text) {
-  std::string clean(text.substr(0, 512));
-  for (char& c : clean)
-    if (c < ' ' || c == '\x7F') c = '?';
-  return clean;
-}
-
 // Whether there is a format that both read and that the cluster hasn't left behind.
 [[nodiscard]] inline failure check_formats(const hello& theirs, const hello_expectation& ours) {
   const std::string they = theirs.from ? "node " + to_text(theirs.from) + " at " + std::string(ours.where)
@@ -228,7 +220,7 @@ CONFMAN_DECL result<refusal> decode_refusal(std::string_view body) {
   a(reason, text);
   if (!a.ok()) return a.error(errc::bad_frame, "refusal");
   if (reason >= std::size(detail::refusal_reasons)) reason = 0;
-  return refusal{make_error_code(detail::refusal_reasons[reason]), detail::printable(text)};
+  return refusal{make_error_code(detail::refusal_reasons[reason]), detail::one_line(std::string(text), 512)};
 }
 
 CONFMAN_DECL failure check_hello(const hello& theirs, const hello_expectation& ours) {

@@ -145,8 +145,8 @@ CONFMAN_DECL failure tcp_session::taken(const hello& theirs) const {
   const auto member = place->second.lock();
   if (!member || member->closed() || context_->stray(member->peer_)) return {};
   return {errc::wrong_node, "node " + std::to_string(theirs.from.value()) + " runs already, at " +
-                                printable(member->peer_.address) + " (from " + member->where_ +
-                                "): give the one at " + printable(theirs.address) + " (from " + where_ +
+                                member->peer_.address + " (from " + member->where_ + "): give the one at " +
+                                theirs.address + " (from " + where_ +
                                 ") an id of its own (options.self) and an empty directory"};
 }
 
@@ -157,10 +157,10 @@ CONFMAN_DECL bool tcp_session::take_place(std::map<node_id, std::weak_ptr<tcp_se
   bool again = false;
   if (const auto older = current.lock(); older && !older->closed()) {
     if (older->peer_.incarnation != peer_.incarnation)
-      context_->report({errc::wrong_incarnation,
-                        "two data directories speak as node " + std::to_string(peer_.from.value()) +
-                            ", from " + printable(older->peer_.address) + " and " + printable(peer_.address) +
-                            ": stop one of them, or give it an id of its own"});
+      context_->report({errc::wrong_incarnation, "two data directories speak as node " +
+                                                     std::to_string(peer_.from.value()) + ", from " +
+                                                     older->peer_.address + " and " + peer_.address +
+                                                     ": stop one of them, or give it an id of its own"});
     again = older->peer_.incarnation == peer_.incarnation;
     older->close();
   }
