@@ -12,10 +12,12 @@
 #include "confman/settings/typed_value.hpp"
 #include "confman/settings/value_text.hpp"
 
+#include "confman/settings/impl/json_elements.ipp"
 #include "confman/settings/impl/json_update.ipp"
 #include "confman/settings/impl/json_value.ipp"
 #include "confman/settings/impl/pins.ipp"
 #include "confman/settings/impl/settings.ipp"
 #include "confman/settings/impl/settings_book.ipp"
 #include "confman/settings/impl/settings_survey.ipp"
+#include "confman/settings/impl/settings_writes.ipp"
 #include "confman/settings/impl/value_text.ipp"

@@ -52,7 +52,8 @@ TEST_CASE("settings get their values at once when the member has caught up, and 
   std::atomic<int> told{0};
   options o = c.options_of(1);
   o.on_event = [&](const failure& event) {
-    if (event.what.find("'/prod/app/workers' is refused, 20 stays in force: 'many'") != std::string::npos)
+    if (event.what.find("'/prod/app/workers' is refused, the last good value stays in force") !=
+        std::string::npos)
       ++told;
   };
   config_map early(o);

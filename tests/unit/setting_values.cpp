@@ -401,7 +401,8 @@ TEST_CASE("the values of a map come at once when it has caught up, and stay when
     CHECK(names(s.problems(), "two"));
     door.call(door.take({"/a"}));
     CHECK(map.told.size() == 1);
-    CHECK(names(map.told, "'/a' is refused, 1 stays in force: 'two'"));
+    CHECK(names(map.told, "'/a' is refused, the last good value stays in force: it is not a whole number"));
+    CHECK(names(s.problems(), "'/a' is refused, 1 stays in force: 'two'"));
     CHECK(*text == "old");  // erased: the default again
     CHECK(*late == 3);
     const setting<long> later{s, "/late", 0};
@@ -461,11 +462,12 @@ TEST_CASE("a member that starts while a key holds a bad value looks back for the
   CHECK(*n == 5);
   CHECK(n.explain().revision == 2);
   CHECK(n.explain().refused == "'10': the most is 9");
-  CHECK(names(map.told, "'/n' is refused, 5 stays in force"));
+  CHECK(names(map.told, "'/n' is refused, the last good value stays in force"));
+  CHECK(names(s.problems(), "'/n' is refused, 5 stays in force"));
   CHECK(*erased == 1);
   CHECK(*never == 2);
-  CHECK(
-      names(map.told, "'/never' is refused, and no earlier one is known here: the default, 2, is in force"));
+  CHECK(names(map.told, "'/never' is refused, and no earlier one is known here: the default is in force"));
+  CHECK(names(s.problems(), "known here: the default, 2, is in force"));
   CHECK(s.problems().size() == 3);
   const setting<long> later{s, "/n", 0};
   CHECK(*later == 10);

@@ -164,11 +164,11 @@ TEST_CASE("a put names every field, and keeps those that it doesn't know") {
 }
 
 TEST_CASE("what a document's form no longer has is taken out of it") {
-  CHECK(update_json(R"({"a": 1, "b": 2, "c": 3})", R"({"a":1,"b":2})", R"({"b":2})", false) ==
+  CHECK(update_json(R"({"a": 1, "b": 2, "c": 3})", R"({"a":1,"b":2})", R"({"b":2})", false).text ==
         R"({"b": 2, "c": 3})");
-  CHECK(update_json(R"({"a": 1})", R"({"a":1})", "{}", false) == "{}");
-  CHECK(update_json("{ }", "{}", R"({"a":1})", false) == R"({"a": 1 })");
-  CHECK(update_json("[ 1, 2.0 ]", "[1, 2]", "[2, 3, 4]", false) == "[ 2.0, 3, 4 ]");
+  CHECK(update_json(R"({"a": 1})", R"({"a":1})", "{}", false).text == "{}");
+  CHECK(update_json("{ }", "{}", R"({"a":1})", false).text == R"({"a": 1 })");
+  CHECK(update_json("[ 1, 2.0 ]", "[1, 2]", "[2, 3, 4]", false).text == "[ 2.0, 3, 4 ]");
 }
 
 TEST_CASE("whatever a document holds, the setting reads back what was written, and unknown fields stay") {
@@ -210,6 +210,10 @@ TEST_CASE("whatever a document holds, the setting reads back what was written, a
     } else {
       next = updated(limits, now, [&](quota& q) { q = wanted; });
       if (next == "(kept)") next = now;
+      if (next.find("was not updated") != std::string::npos) {  // Only unknown fields in the list allow that.
+        CHECK_MESSAGE(now.find(R"("x")") != std::string::npos, now);
+        continue;
+      }
     }
     CHECK_MESSAGE(read(next) == wanted, now << " became " << next);
     json_value root, y;

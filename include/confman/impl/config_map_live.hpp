@@ -74,7 +74,8 @@ class live_settings {
   // bad_value: the setting's rules refuse the value, or what T's serialize() throws; bad_option: the setting
   // doesn't follow this map. The blocking ones without `error` throw failure_exception, which says more.
 
-  // Gives a setting a value on all members.
+  // Gives a setting a value on all members. A list element that the new value doesn't clearly continue is
+  // replaced, together with its fields that this program doesn't know.
   template <class T, class CompletionToken>
   auto async_put(const setting<T>& which, std::type_identity_t<T> value, CompletionToken&& token) {
     return begin_write(plan_put(which, value), std::forward<CompletionToken>(token));
@@ -92,6 +93,8 @@ class live_settings {
   // a document that stay as they are aren't written, so that they keep their defaults. What holds for the
   // function of async_update() holds for this one: it may be called often, and must have no other effect and
   // not throw. If the key holds what can't be read or is refused, it isn't called: bad_value.
+  // Fields that this program doesn't know stay on their list element. If the result doesn't show which
+  // element that is, for example after a rename, the call writes nothing and fails with bad_value.
   template <class T, class Change, class CompletionToken>
   auto async_update(const setting<T>& which, Change change, CompletionToken&& token) {
     return begin_write(plan_update(which, std::move(change)), std::forward<CompletionToken>(token));

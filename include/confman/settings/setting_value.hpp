@@ -60,6 +60,7 @@ class setting_value {
 struct declaration {
   const void* type;  // one address for each T
   const char* environment;
+  bool secret;
   void* details;  // its default and rules
   bool (*is_like)(const setting_value& there, const void* details);
   std::unique_ptr<setting_value> (*make)(void* details);
@@ -80,9 +81,10 @@ CONFMAN_DECL void release(setting_value& value) noexcept;
 [[nodiscard]] CONFMAN_DECL failure read_text_of(const setting_value& value, std::string_view text,
                                                 setting_value::content& read);
 // The text `now` with as few changes as make its settings read `fresh` from it: see update_json().
-[[nodiscard]] CONFMAN_DECL std::string renew_text_of(const setting_value& value, std::string_view now,
-                                                     std::string_view before, const std::string& fresh,
-                                                     bool whole);
+// Errors, only if `whole` is false: bad_value, because fields that this program doesn't know would be lost.
+[[nodiscard]] CONFMAN_DECL result<std::string> renew_text_of(const setting_value& value, std::string_view now,
+                                                             std::string_view before,
+                                                             const std::string& fresh, bool whole);
 // The failure that says why not.
 [[nodiscard]] CONFMAN_DECL failure refuse_text_of(const setting_value& value, std::string_view text,
                                                   const std::string& why);

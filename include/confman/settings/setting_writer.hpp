@@ -40,11 +40,11 @@ class setting_writer {
     if (!now || !has_fields<T>()) return edit::put(fresh);
     setting_value::content seen;
     const bool readable = !read_text_of(*of_, *now, seen);
-    return edit::put(renew_text_of(*of_, *now, readable ? of_->text(*seen) : "", fresh, true));
+    return edit::put(*renew_text_of(*of_, *now, readable ? of_->text(*seen) : "", fresh, true));
   }
 
   // The same for what change(T&) makes of `now`, or of the default. Errors: bad_value, either of them is
-  // refused; without calling it, if `now` is.
+  // refused; without calling it, if `now` is. Also bad_value if unknown fields would be lost.
   template <class Change>
   [[nodiscard]] result<edit> update(std::optional<std::string_view> now, Change& change) const {
     setting_value::content seen = of_->initial();
@@ -56,10 +56,13 @@ class setting_writer {
     if (!fresh) return fresh.error();
     const std::string before = of_->text(*seen);
     if (*fresh == before) return edit::keep();
-    if constexpr (has_fields<T>())
-      return edit::put(renew_text_of(*of_, now.value_or("{}"), before, *fresh, false));
-    else
+    if constexpr (has_fields<T>()) {
+      result<std::string> merged = renew_text_of(*of_, now.value_or("{}"), before, *fresh, false);
+      if (!merged) return merged.error();
+      return edit::put(*std::move(merged));
+    } else {
       return edit::put(*std::move(fresh));
+    }
   }
 
  private:

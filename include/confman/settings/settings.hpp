@@ -28,7 +28,7 @@ enum class setting_layer : std::uint8_t {
 
 // Why a setting has its value.
 struct explanation {
-  std::string value;  // as one would write it
+  std::string value;  // as one would write it; "(secret)" if the setting is secret
   setting_layer layer = setting_layer::initial;
   std::uint64_t revision = 0;  // of the map, if the value is from there
   std::string refused;         // what the key holds now, and why it isn't in force; "" if all is well

@@ -40,6 +40,11 @@ struct setting_rules {
   std::string (*check)(const T&) = nullptr;
   // The variable that wins over the map. It is read when the setting is made, unless one like it is there.
   const char* environment = nullptr;
+  // Hides the value, the default and refused texts in events, errors, explain() and problems(). The texts of
+  // `check`, of parsers and of exceptions are hidden too, because they may quote the value. One secret
+  // declaration hides the key for all settings of the same `settings` object. The map still stores the value
+  // as it is, and get() returns it.
+  bool secret = false;
 };
 
 namespace detail {
@@ -180,7 +185,10 @@ template <class T>
     T& initial;
     const setting_rules<T>& rules;
   } own{initial, rules};
-  const declaration what{&type_mark<T>, rules.environment, &own,
+  const declaration what{&type_mark<T>,
+                         rules.environment,
+                         rules.secret,
+                         &own,
                          [](const setting_value& there, const void* d) {
                            const auto& wanted = *static_cast<const details*>(d);
                            return static_cast<const typed_value<T>&>(there).is_declared(wanted.initial,

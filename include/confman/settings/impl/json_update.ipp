@@ -3,8 +3,11 @@
 #include <cstddef>
 #include <string>
 #include <unordered_map>
+#include <unordered_set>
+#include <utility>
 #include <vector>
 
+#include "confman/settings/impl/json_elements.ipp"
 #include "confman/settings/impl/json_value.ipp"
 #include "confman/settings/json_update.hpp"
 #include "confman/settings/value_text.hpp"
@@ -51,114 +54,161 @@ class json_layout {
   std::size_t parts_ = 0;
 };
 
-// By name; of what isn't an object none.
-[[nodiscard]] inline std::unordered_map<std::string, json_value> members_of(const json_value& object) {
-  std::unordered_map<std::string, json_value> all;
-  if (object.what() != json_value::kind::object) return all;
-  for (json_value name, member; object.next(name, member);) all[name.text()] = member;
-  return all;
+// Whether the program has read the stored elements one by one, in their order. A set doesn't do that.
+[[nodiscard]] inline bool is_read_in_order(const std::vector<json_value>& stored,
+                                           const std::vector<json_value>& read) {
+  bool same = stored.size() == read.size();
+  const auto is_whole = [](const json_value& value) {
+    return value.source().find_first_not_of("0123456789") == std::string_view::npos;
+  };
+  for (std::size_t i = 0; same && i < stored.size(); ++i)
+    visit_known_parts(stored[i], read[i], [&](const json_value& one, const json_value& other) {
+      if (is_json_name(one) && is_json_name(other)) same = same && one.text() == other.text();
+      if (is_whole(one) && is_whole(other)) same = same && one.source() == other.source();
+    });
+  return same;
 }
 
-[[nodiscard]] inline std::string update_value(const json_value& source, const json_value& before,
-                                              const json_value& after, bool whole);
+// Writes the new text of one document, and notes where unknown fields could not be followed. `path` always
+// says where the values are in the document, such as "backends[2].ports".
+class json_updater {
+ public:
+  explicit json_updater(bool whole) : whole_(whole) {}
 
-[[nodiscard]] inline std::string update_object(const json_value& source, const json_value& before,
-                                               const json_value& after, bool whole) {
-  const auto old = members_of(source), seen = members_of(before), wanted = members_of(after);
-  const std::string_view all = source.source();
-  json_layout layout(source);
-  for (json_value name, value; source.next(name, value);) {
-    const auto was = seen.find(name.text()), is = wanted.find(name.text());
-    if (is == wanted.end() && was != seen.end()) {
-      layout.drop(name, value);
-      continue;
+  [[nodiscard]] std::string update(const json_value& source, const json_value& before,
+                                   const json_value& after, const std::string& path) {
+    using kind = json_value::kind;
+    const kind what = after.what();
+    const bool unchanged = before.source() == after.source();
+    if (unchanged && !whole_) return std::string(source.source());
+    if (what == kind::object && source.what() == what) return update_object(source, before, after, path);
+    if (what == kind::array && source.what() == what && before.what() == what)
+      return update_array(source, before, after, path);
+    if (unchanged) return std::string(source.source());
+    note_removed(source, before, path);
+    return add(after);
+  }
+
+  // Returns the path of a value whose unknown fields were dropped although it may still exist, or "".
+  [[nodiscard]] std::string ambiguous() const {
+    if (!ambiguous_.empty()) return ambiguous_;
+    for (const auto& [mark, path] : removed_)
+      if (added_.contains(mark)) return path;  // It may have moved to another part of the document.
+    return {};
+  }
+
+ private:
+  static constexpr std::size_t none = element_matcher::none;
+
+  [[nodiscard]] static std::string path_of(const std::string& array, std::size_t index) {
+    return array + '[' + std::to_string(index) + ']';
+  }
+  // Returns the text by which an object is recognized in another part of the document.
+  [[nodiscard]] static std::string mark_of(const json_value& object) {
+    const std::string names = json_names_of(object);
+    return names.empty() ? std::string(object.source()) : names;
+  }
+  void note_ambiguous(const std::string& path) {
+    if (ambiguous_.empty()) ambiguous_ = path;
+  }
+  void note_removed(const json_value& source, const json_value& before, const std::string& path) {
+    const auto note_part = [&](const json_value& stored, const json_value& read) {
+      note_removed(stored, read, path);
+    };
+    if (visit_known_parts(source, before, note_part)) removed_.emplace_back(mark_of(before), path);
+  }
+  void note_added(const json_value& value) {
+    if (value.what() == json_value::kind::object) added_.insert(mark_of(value));
+    for (const auto& [name, member] : members_of(value)) note_added(member);
+    for (const json_value& element : elements_of(value)) note_added(element);
+  }
+  [[nodiscard]] std::string add(const json_value& value) {
+    note_added(value);
+    return std::string(value.source());
+  }
+
+  [[nodiscard]] std::string update_object(const json_value& source, const json_value& before,
+                                          const json_value& after, const std::string& path) {
+    const auto old = members_of(source), seen = members_of(before), wanted = members_of(after);
+    if (std::string mark = mark_of(after); mark != mark_of(before)) added_.insert(std::move(mark));
+    const std::string_view all = source.source();
+    json_layout layout(source);
+    for (json_value name, value; source.next(name, value);) {
+      const auto was = seen.find(name.text()), is = wanted.find(name.text());
+      const std::string inner =
+          ((path.empty() ? path : path + '.') + name.text()).substr(0, max_json_path_bytes);
+      if (is == wanted.end() && was != seen.end()) {
+        note_removed(value, was->second, inner);
+        layout.drop(name, value);
+        continue;
+      }
+      const std::size_t begin = offset_in(all, name);
+      std::string text(all.substr(begin, offset_in(all, value) - begin));  // the name and its colon
+      if (is == wanted.end())
+        text += value.source();
+      else
+        text += update(value, was == seen.end() ? json_value() : was->second, is->second, inner);
+      layout.keep(name, value, text);
     }
-    const std::size_t begin = offset_in(all, name);
-    std::string text(all.substr(begin, offset_in(all, value) - begin));  // the name and its colon
-    if (is == wanted.end())
-      text += value.source();
-    else
-      text += update_value(value, was == seen.end() ? json_value() : was->second, is->second, whole);
-    layout.keep(name, value, text);
+    for (json_value name, value; after.next(name, value);) {
+      const std::string key = name.text();
+      if (old.contains(key)) continue;
+      const auto was = seen.find(key);
+      if (!whole_ && was != seen.end() && was->second.source() == value.source()) continue;
+      layout.add(std::string(name.source()) + ": " + add(value));
+    }
+    return layout.finish();
   }
-  for (json_value name, value; after.next(name, value);) {
-    const std::string key = name.text();
-    if (old.contains(key)) continue;
-    const auto was = seen.find(key);
-    if (!whole && was != seen.end() && was->second.source() == value.source()) continue;
-    layout.add(std::string(name.source()) + ": " + std::string(value.source()));
+
+  [[nodiscard]] std::string update_array(const json_value& source, const json_value& before,
+                                         const json_value& after, const std::string& path) {
+    const std::vector<json_value> old = elements_of(source), seen = elements_of(before),
+                                  wanted = elements_of(after);
+    if (!is_read_in_order(old, seen)) {
+      if (before.source() == after.source()) return std::string(source.source());
+      if (!wanted.empty() && has_unknown_fields(source, before)) note_ambiguous(path + "[]");
+      return add(after);
+    }
+    const element_matcher matches(old, seen, wanted);
+    if (matches.ambiguous() != none) note_ambiguous(path_of(path, matches.ambiguous()));
+    for (std::size_t i = 0; i < old.size(); ++i)
+      if (!matches.is_matched(i)) note_removed(old[i], seen[i], path_of(path, i));
+    json_layout layout(source);
+    for (std::size_t j = 0; j < wanted.size(); ++j) {
+      std::size_t i = matches.origin(j);
+      if (i == none) {
+        note_added(wanted[j]);
+        // An element without unknown fields has only its layout to pass on, so its position is enough.
+        if (old.size() == wanted.size() && !matches.is_matched(j) && !matches.has_unknown(j)) i = j;
+      }
+      const std::string text =
+          i == none ? std::string(wanted[j].source()) : update(old[i], seen[i], wanted[j], path_of(path, i));
+      if (j < old.size())
+        layout.keep(old[j], old[j], text);
+      else
+        layout.add(text);
+    }
+    for (std::size_t i = wanted.size(); i < old.size(); ++i) layout.drop(old[i], old[i]);
+    return layout.finish();
   }
-  return layout.finish();
-}
 
-[[nodiscard]] inline std::vector<json_value> elements_of(const json_value& array) {
-  std::vector<json_value> all;
-  for (json_value element; array.next(element);) all.push_back(element);
-  return all;
-}
+  const bool whole_;
+  std::string ambiguous_;
+  // These are the marks and paths of the removed objects that had unknown fields.
+  std::vector<std::pair<std::string, std::string>> removed_;
+  std::unordered_set<std::string> added_;  // These are the marks of the new objects.
+};
 
-// Which of `before` each of `after` was; before.size(): none. Equal ones first, wherever they stand. If as
-// many are left on both sides, these were changed in place.
-[[nodiscard]] inline std::vector<std::size_t> match_elements(const std::vector<json_value>& before,
-                                                             const std::vector<json_value>& after) {
-  std::unordered_map<std::string_view, std::vector<std::size_t>> places;
-  for (std::size_t i = before.size(); i-- != 0;) places[before[i].source()].push_back(i);
-  std::vector<std::size_t> was(after.size(), before.size());
-  std::vector<bool> found(before.size());
-  for (std::size_t i = 0; i < after.size(); ++i) {
-    const auto equal = places.find(after[i].source());
-    if (equal == places.end() || equal->second.empty()) continue;
-    was[i] = equal->second.back();
-    found[was[i]] = true;
-    equal->second.pop_back();
-  }
-  if (before.size() != after.size()) return was;
-  std::size_t next = 0;
-  for (std::size_t& one : was) {
-    if (one != before.size()) continue;
-    while (found[next]) ++next;
-    one = next++;
-  }
-  return was;
-}
-
-[[nodiscard]] inline std::string update_array(const json_value& source, const json_value& before,
-                                              const json_value& after, bool whole) {
-  const std::vector<json_value> old = elements_of(source), seen = elements_of(before),
-                                wanted = elements_of(after);
-  if (old.size() != seen.size()) return std::string(after.source());
-  const std::vector<std::size_t> was = match_elements(seen, wanted);
-  json_layout layout(source);
-  for (std::size_t i = 0; i < wanted.size(); ++i) {
-    const std::string text = was[i] == old.size() ? std::string(wanted[i].source())
-                                                  : update_value(old[was[i]], seen[was[i]], wanted[i], whole);
-    if (i < old.size())
-      layout.keep(old[i], old[i], text);
-    else
-      layout.add(text);
-  }
-  for (std::size_t i = wanted.size(); i < old.size(); ++i) layout.drop(old[i], old[i]);
-  return layout.finish();
-}
-
-inline std::string update_value(const json_value& source, const json_value& before, const json_value& after,
-                                bool whole) {
-  using kind = json_value::kind;
-  const kind what = after.what();
-  if (what == kind::object && source.what() == what) return update_object(source, before, after, whole);
-  if (what == kind::array && source.what() == what && before.what() == what)
-    return update_array(source, before, after, whole);
-  return std::string((before.source() == after.source() ? source : after).source());
-}
-
-CONFMAN_DECL std::string update_json(std::string_view source, std::string_view before, std::string_view after,
-                                     bool whole) {
+CONFMAN_DECL updated_json update_json(std::string_view source, std::string_view before,
+                                      std::string_view after, bool whole) {
   json_value old, seen, wanted;
   std::string why;
   if (!json_value::parse(after, wanted, why) || !json_value::parse(without_byte_order_mark(source), old, why))
-    return std::string(after);
+    return {std::string(after), {}, false};
   if (!json_value::parse(before, seen, why)) seen = {};
-  return update_value(old, seen, wanted, whole);
+  json_updater updater(whole);
+  std::string text = updater.update(old, seen, wanted, {});
+  return {std::move(text), updater.ambiguous(), has_unknown_fields(old, seen)};
 }
 
 }  // namespace confman::detail

@@ -13,7 +13,7 @@
 #include "confman/runtime/fork_mark.hpp"
 #include "confman/settings/impl/settings_book.ipp"
 #include "confman/settings/impl/settings_survey.ipp"
-#include "confman/settings/json_update.hpp"
+#include "confman/settings/impl/settings_writes.ipp"
 #include "confman/settings/setting_value.hpp"
 #include "confman/settings/settings.hpp"
 #include "confman/settings/settings_source.hpp"
@@ -47,6 +47,7 @@ CONFMAN_DECL std::shared_ptr<key_record> settings_book::record_of(std::string_vi
 CONFMAN_DECL setting_value& settings_book::declare(const setting_key& key, const declaration& what) {
   const lock guard(mutex_);
   const std::shared_ptr<key_record> record = record_of(key.text());
+  record->secret = record->secret || what.secret;
   const std::string_view variable = what.environment ? what.environment : "";
   const bool lasting = lasting_ && key.is_literal();
   calls nobody;
@@ -58,7 +59,7 @@ CONFMAN_DECL setting_value& settings_book::declare(const setting_key& key, const
     if (there->users++ == 0) {
       read_environment(*there);
       if (std::exchange(there->outdated, false)) refresh(*there, nobody);
-      if (record->values.size() > 1 || !there->ignored.empty()) tell_faults(*there);
+      if (record->values.size() > 1 || there->ignored) tell_faults(*there);
     }
     return *there->value;
   }
@@ -85,27 +86,28 @@ CONFMAN_DECL void settings_book::read_environment(kept_value& value) {
   const char* const text = std::getenv(value.variable.c_str());
   std::string why;
   content read = text ? value.value->read(text, why) : nullptr;
-  value.ignored = !text || read ? ""
-                                : value.place + ": the variable " + value.variable + " of " +
-                                      detail::quoted(value.key->key) +
-                                      " is ignored: " + detail::quoted(text) + ": " + why;
+  value.ignored.reset();
+  if (text && !read) value.ignored.emplace(text, std::move(why));
   calls nobody;
   put(value, value.environment, std::move(read), nobody);
 }
 
 // --- what is wrong ---
 
-CONFMAN_DECL std::string settings_book::difference(const kept_value& one, const kept_value& other) {
-  const std::string first = one.value->text(*one.value->initial()),
-                    second = other.value->text(*other.value->initial());
-  const std::string how = one.type != other.type ? "as different types"
-                          : first != second      ? "with different defaults, " + first + " and " + second
-                                                 : "with different rules";
+CONFMAN_DECL std::string settings_book::difference(const kept_value& one, const kept_value& other,
+                                                   audience to) {
+  const content first = one.value->initial(), second = other.value->initial();
+  std::string how = one.type != other.type ? "as different types" : "with different rules";
+  if (one.type == other.type && one.value->text(*first) != other.value->text(*second)) {
+    how = "with different defaults";
+    if (to == audience::caller)
+      how += ", " + one.key->brief(*one.value, *first) + " and " + one.key->brief(*other.value, *second);
+  }
   return one.place + " and " + other.place + " declare " + detail::quoted(one.key->key) + " " + how +
          ": each keeps its own";
 }
 
-CONFMAN_DECL std::vector<std::string> settings_book::faults_of(const kept_value& value) const {
+CONFMAN_DECL std::vector<std::string> settings_book::faults_of(const kept_value& value, audience to) const {
   std::vector<std::string> all;
   const key_record& record = *value.key;
   failure impossible = validate_key(record.key);
@@ -113,21 +115,26 @@ CONFMAN_DECL std::vector<std::string> settings_book::faults_of(const kept_value&
   if (impossible) all.push_back(value.place + ": " + impossible.what);
   const content initial = value.value->initial();
   if (const std::string why = value.value->refuse(*initial); !why.empty())
-    all.push_back(value.place + ": the default of " + detail::quoted(record.key) + ", " +
-                  value.value->text(*initial) + ", is refused by its own rules: " + why);
-  if (!value.ignored.empty()) all.push_back(value.ignored);
+    all.push_back(value.place + ": the default of " + detail::quoted(record.key) +
+                  (to == audience::log ? "" : ", " + record.brief(*value.value, *initial) + ",") +
+                  " is refused by its own rules: " + record.reason(why));
+  if (value.ignored)
+    all.push_back(value.place + ": the variable " + value.variable + " of " + detail::quoted(record.key) +
+                  " is ignored: " + record.describe(*value.ignored, to));
   // Skips unused values: their code may be in a plugin that is gone.
   const auto first = std::find_if(record.values.begin(), record.values.end(),
                                   [](const std::shared_ptr<kept_value>& one) { return one->users != 0; });
-  if (first != record.values.end() && first->get() != &value) all.push_back(difference(**first, value));
+  if (first != record.values.end() && first->get() != &value) all.push_back(difference(**first, value, to));
   for (const std::shared_ptr<followed_call>& call : value.followers)
-    if (!call->fault.empty()) all.push_back(call->fault);
+    if (call->fault)
+      all.push_back(value.place + ": a function that follows " + detail::quoted(record.key) +
+                    " threw: " + record.reason(*call->fault));
   return all;
 }
 
 CONFMAN_DECL void settings_book::tell_faults(const kept_value& value) {
   if (source_ == nullptr || value.users == 0) return;
-  for (const std::string& fault : faults_of(value))
+  for (const std::string& fault : faults_of(value, audience::log))
     if (told_.size() < max_told && told_.insert(fault).second) source_->tell(fault);
 }
 
@@ -181,11 +188,11 @@ CONFMAN_DECL void settings_book::replicate(kept_value& value, std::optional<std:
   content read = text ? value.value->read(*text, why) : nullptr;
   if (text && !read) {  // the last good one stays
     look_back(value, revision, to_call);
-    const std::string before = std::exchange(value.refused, detail::quoted(*text) + ": " + why);
-    if (source_ != nullptr && value.refused != before) source_->tell(refusal(value));
+    const auto before = std::exchange(value.refused, refused_text(*text, std::move(why)));
+    if (source_ != nullptr && value.refused != before) source_->tell(refusal(value, audience::log));
     return;
   }
-  value.refused.clear();
+  value.refused.reset();
   value.revision = revision;
   put(value, value.replicated, std::move(read), to_call);
 }
@@ -213,18 +220,23 @@ CONFMAN_DECL void settings_book::refresh(kept_value& value, calls& to_call) {
 CONFMAN_DECL explanation settings_book::explain(const kept_value& value) const {
   const lock guard(mutex_);
   const setting_layer layer = value.layer();
-  return {value.value->text(*value.best()), layer, layer == setting_layer::replicated ? value.revision : 0,
-          value.refused};
+  return {value.key->masked(value.value->text(*value.best())), layer,
+          layer == setting_layer::replicated ? value.revision : 0,
+          value.refused ? value.key->describe(*value.refused, audience::caller) : ""};
 }
 
-CONFMAN_DECL std::string settings_book::refusal(const kept_value& value) const {
-  const std::string in_force = value.value->text(*value.best());
-  const std::string key = source_ != nullptr ? source_->whole_key(value.key->key) : value.key->key;
+CONFMAN_DECL std::string settings_book::refusal(const kept_value& value, audience to) const {
+  const key_record& record = *value.key;
+  const bool is_default = value.layer() == setting_layer::initial;
+  std::string in_force = is_default ? "the default" : "the last good value";
+  if (to == audience::caller) {
+    const std::string text = record.brief(*value.value, *value.best());
+    in_force = is_default ? in_force + ", " + text + "," : text;
+  }
+  const std::string key = source_ != nullptr ? source_->whole_key(record.key) : record.key;
   return value.place + ": the value of " + detail::quoted(key) + " is refused, " +
-         (value.layer() == setting_layer::initial
-              ? "and no earlier one is known here: the default, " + in_force + ", is in force: "
-              : in_force + " stays in force: ") +
-         value.refused;
+         (is_default ? "and no earlier one is known here: " + in_force + " is" : in_force + " stays") +
+         " in force: " + record.describe(*value.refused, to);
 }
 
 CONFMAN_DECL failure settings_book::set(std::string_view key, std::string_view text) {
@@ -244,7 +256,7 @@ CONFMAN_DECL failure settings_book::set(std::string_view key, std::string_view t
       value->outdated = value->users == 0;
       if (value->outdated) continue;
       replicate(*value, text, 0, to_call);
-      if (!value->refused.empty()) refused = {errc::bad_value, refusal(*value)};
+      if (value->refused) refused = {errc::bad_value, refusal(*value, audience::caller)};
     }
   }
   run(to_call);
@@ -322,16 +334,15 @@ CONFMAN_DECL void followed_call::end() noexcept {
 CONFMAN_DECL void settings_book::run(const calls& to_call) {
   for (const std::shared_ptr<followed_call>& call : to_call) {
     const kept_value& value = *call->of();
-    std::string fault;
+    std::optional<std::string> fault;
     try {
       call->run();
     } catch (...) {
-      fault = value.place + ": a function that follows " + detail::quoted(value.key->key) +
-              " threw: " + what_was_thrown();
+      fault = one_line(what_was_thrown(), max_refusal_bytes);
     }
     const lock guard(mutex_);
     call->fault = std::move(fault);
-    if (!call->fault.empty()) tell_faults(value);
+    if (call->fault) tell_faults(value);
   }
 }
 
@@ -504,27 +515,6 @@ CONFMAN_DECL std::string_view key_of(const setting_value& value) noexcept {
 
 CONFMAN_DECL std::shared_ptr<const setting_value> keep(const setting_value& value) {
   return {value.kept->shared_from_this(), &value};
-}
-
-CONFMAN_DECL failure refuse_text_of(const setting_value& value, std::string_view text,
-                                    const std::string& why) {
-  return {errc::bad_value, value.kept->place + ": the setting " + detail::quoted(value.kept->key->key) +
-                               " can't be " + detail::quoted(text) + ": " + why};
-}
-
-CONFMAN_DECL failure read_text_of(const setting_value& value, std::string_view text,
-                                  setting_value::content& read) {
-  std::string why;
-  const std::lock_guard lock(mutex_of_books());
-  read = value.read(text, why);
-  return read ? failure() : refuse_text_of(value, text, why);
-}
-
-CONFMAN_DECL std::string renew_text_of(const setting_value& value, std::string_view now,
-                                       std::string_view before, const std::string& fresh, bool whole) {
-  std::string text = update_json(now, before, fresh, whole);
-  setting_value::content read;  // a map that couldn't be read may have left keys behind
-  return !read_text_of(value, text, read) && value.text(*read) == fresh ? text : fresh;
 }
 
 CONFMAN_DECL void begin_override(setting_value& value, const void* id, setting_value::content with) {

@@ -4,6 +4,7 @@
 #include <condition_variable>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -26,6 +27,26 @@ namespace confman::detail {
 struct key_record;
 class followed_call;
 
+// The text of a check or an exception is shortened to this many bytes.
+inline constexpr std::size_t max_refusal_bytes = 1024;
+
+// This is a text that a setting has refused. It is masked only when it is shown, because a later declaration
+// can make the key secret.
+struct refused_text {
+  std::string quoted;
+  std::string why;
+  std::size_t hash = 0;  // It covers the whole text, whereas `quoted` has only the start.
+
+  refused_text(std::string_view text, std::string reason)
+      : quoted(detail::quoted(text)),
+        why(one_line(std::move(reason), max_refusal_bytes)),
+        hash(std::hash<std::string_view>()(text)) {}
+  friend bool operator==(const refused_text&, const refused_text&) = default;
+};
+
+// Says who reads a message. Events go to the log of every process, so they quote no value of any setting.
+enum class audience : unsigned char { log, caller };
+
 // A value with the layers that it comes from. The book's lock guards all of it.
 struct kept_value : std::enable_shared_from_this<kept_value> {
   using content = setting_value::content;
@@ -44,17 +65,17 @@ struct kept_value : std::enable_shared_from_this<kept_value> {
   std::shared_ptr<settings_book> book;
   std::shared_ptr<key_record> key;
   const void* type = nullptr;
-  std::string place;      // file and line of its first declaration
-  std::string variable;   // of the environment; "" for none
-  std::string ignored;    // why that variable's text isn't in force
-  std::size_t users = 0;  // settings, subscriptions and overrides
-  bool lasting = false;   // stays for readers when nobody uses it any more
-  bool outdated = false;  // its key has changed while nobody used it
+  std::string place;                    // file and line of its first declaration
+  std::string variable;                 // of the environment; "" for none
+  std::optional<refused_text> ignored;  // that variable's text, if it isn't in force
+  std::size_t users = 0;                // settings, subscriptions and overrides
+  bool lasting = false;                 // stays for readers when nobody uses it any more
+  bool outdated = false;                // its key has changed while nobody used it
   content environment, replicated;
   std::vector<std::pair<const void*, content>> overrides;  // the last one wins
   const pinnable* shown = nullptr;
-  std::uint64_t revision = 0;  // of `replicated`, or at which the key wasn't there
-  std::string refused;         // the text of the key, and why it isn't in force
+  std::uint64_t revision = 0;           // of `replicated`, or at which the key wasn't there
+  std::optional<refused_text> refused;  // the text of the key, if it isn't in force
   setting_calls followers;
 
   [[nodiscard]] setting_layer layer() const noexcept {
@@ -73,6 +94,20 @@ struct key_record {
   std::string key;
   std::vector<std::shared_ptr<kept_value>> values;
   std::optional<std::string> text;  // from settings::set()
+  bool secret = false;              // It stays set once any declaration has asked for it.
+
+  // Every value, and every text that may be derived from one, passes through one of these before it is shown.
+  [[nodiscard]] std::string masked(std::string value) const { return secret ? "(secret)" : std::move(value); }
+  [[nodiscard]] std::string reason(std::string why) const {
+    return secret ? "the reason is hidden, because the setting is secret" : std::move(why);
+  }
+  [[nodiscard]] std::string describe(const refused_text& refused, audience to) const {
+    return (to == audience::log ? "" : masked(refused.quoted) + ": ") + reason(refused.why);
+  }
+  // Returns a value in a form that fits into a sentence.
+  [[nodiscard]] std::string brief(const setting_value& of, const pinnable& value) const {
+    return masked(one_line(of.text(value), 64));
+  }
 };
 
 // One call at a time: a change that comes meanwhile has the thread that calls do so once more. The first call
@@ -89,7 +124,7 @@ class followed_call {
   CONFMAN_DECL void end() noexcept;
   [[nodiscard]] const std::shared_ptr<kept_value>& of() const noexcept { return of_; }
 
-  std::string fault;  // what the last change's call threw, as a sentence; the lock of the books guards it
+  std::optional<std::string> fault;  // what the last change's call threw; the lock of the books guards it
 
  private:
   // `now`: the thread that must be the caller for this one to call.
@@ -163,13 +198,14 @@ class settings_book : public std::enable_shared_from_this<settings_book> {
   // Its first user comes.
   CONFMAN_DECL void read_environment(kept_value& value);
   // Why `other` doesn't share the value of `one`.
-  [[nodiscard]] CONFMAN_DECL static std::string difference(const kept_value& one, const kept_value& other);
+  [[nodiscard]] CONFMAN_DECL static std::string difference(const kept_value& one, const kept_value& other,
+                                                           audience to);
   // What is wrong with the program where it uses that value, a sentence each.
-  [[nodiscard]] CONFMAN_DECL std::vector<std::string> faults_of(const kept_value& value) const;
+  [[nodiscard]] CONFMAN_DECL std::vector<std::string> faults_of(const kept_value& value, audience to) const;
   // Tells the source, once each.
   CONFMAN_DECL void tell_faults(const kept_value& value);
   CONFMAN_DECL void tell_all_faults();
-  [[nodiscard]] CONFMAN_DECL std::string refusal(const kept_value& value) const;
+  [[nodiscard]] CONFMAN_DECL std::string refusal(const kept_value& value, audience to) const;
   // The value that the key has now, from wherever this book has it.
   CONFMAN_DECL void refresh(kept_value& value, calls& to_call);
   CONFMAN_DECL void replicate(kept_value& value, std::optional<std::string_view> text, std::uint64_t revision,

@@ -36,7 +36,7 @@ CONFMAN_DECL std::string settings_book::undeclared(std::string_view key) const {
     const std::string& known = value->key->key;
     if (key.starts_with(known + "/"))  // a file makes a key of each field of a struct
       return none + detail::quoted(known) + " is one key, so write all of it as one text, such as " +
-             detail::quoted(value->value->text(*value->value->initial()));
+             value->key->masked(detail::quoted(value->value->text(*value->value->initial())));
     const auto alike = std::mismatch(key.begin(), key.end(), known.begin(), known.end()).first - key.begin();
     if (alike > most_alike) {
       most_alike = alike;
@@ -74,9 +74,10 @@ CONFMAN_DECL std::vector<std::string> settings_book::problems() const {
   const lock guard(mutex_);
   std::vector<std::string> all;
   for (const std::shared_ptr<kept_value>& value : in_use()) {
-    if (!value->refused.empty()) all.push_back(refusal(*value));
-    for (std::string& fault : faults_of(*value)) all.push_back(std::move(fault));
+    if (value->refused) all.push_back(refusal(*value, audience::caller));
+    for (std::string& fault : faults_of(*value, audience::caller)) all.push_back(std::move(fault));
   }
+  for (std::string& problem : all) problem = one_line(std::move(problem));
   std::sort(all.begin(), all.end());
   all.erase(std::unique(all.begin(), all.end()), all.end());
   return all;
