@@ -1,4 +1,4 @@
-// The story of docs/guide/coordination.md on simulated members: a holder is paused between its look at the
+// The story of docs/develop/locks.md on simulated members: a holder is paused between its look at the
 // lock and its write. Each step waits for the one before, so the story depends on no seed and no timing.
 #include <doctest/doctest.h>
 
@@ -153,7 +153,7 @@ std::string story_of_a_pause(std::uint64_t seed) {
 TEST_CASE("a lock without a fence") {
   const std::string story = story_of_a_pause(1);
   std::fputs(story.c_str(), stdout);
-  std::ifstream file(SIM_SCRIPTS "/../../../docs/guide/coordination.md");
+  std::ifstream file(SIM_SCRIPTS "/../../../docs/develop/locks.md");
   const std::string guide(std::istreambuf_iterator<char>(file), {});
   CHECK_MESSAGE(guide.find(story) != std::string::npos, "the guide shows another output");
   for (std::uint64_t seed = 2; seed <= 10; ++seed) CHECK(story_of_a_pause(seed) == story);  // whoever leads
