@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Extracts the C++ blocks of README.md and docs/guide/*.md, so that none is shown that was not compiled.
+"""Extracts the C++ blocks of README.md and of all other Markdown files, so that the tests can compile them.
 
     tests/readme.py DIRECTORY
 
@@ -7,13 +7,15 @@ A block with a main() is written to DIRECTORY/NAME_N.cpp, to be compiled. In REA
 a part of a file that the build compiles, named in a comment before it: <!-- from: examples/quickstart.cpp -->
 In a guide it may also be the body of a function that has a `map` and `options` (all of those of one guide are
 written to one file), or a sketch, if the comment before it says so: <!-- sketch -->
-docs/guide/errors.md lists every errc, with its number and text as they are in the sources.
+docs/reference/errors.md lists every errc, with its number and text as they are in the sources.
 """
 
-import glob
 import os
 import re
 import sys
+
+sys.dont_write_bytecode = True  # The import must leave nothing in the source tree.
+from tidy import KEPT_AS_WRITTEN, source_files  # noqa: E402
 
 BLOCK = re.compile(r'(?:<!--\s*(?:from:\s*(\S+)|(sketch))\s*-->\s*\n)?^```(?:cpp|c\+\+)\n(.*?)^```$',
                    re.MULTILINE | re.DOTALL)
@@ -48,7 +50,7 @@ def body(number, line, page, code):
 class Page:
     def __init__(self, root, name, target):
         self.root, self.name, self.target = root, name, target
-        self.stem = re.sub(r'\W', '_', os.path.splitext(os.path.basename(name))[0]).lower()
+        self.stem = re.sub(r'\W', '_', os.path.splitext(name)[0]).lower()
         self.programs = self.quotes = self.failed = 0
         self.bodies = []
 
@@ -86,8 +88,9 @@ class Page:
             self.write(BEFORE_BODIES + '\n' + '\n'.join(self.bodies) + '\nint main() {}\n')
         if self.programs == 0 and not guide:
             self.finding(1, 'shows no program, a ```cpp block with int main(: nothing would be compiled')
-        print(f'{self.name}: {self.programs} programs, {len(self.bodies)} bodies, {self.quotes} quotes, '
-              f'{self.failed} findings')
+        if self.programs or self.quotes or self.failed:
+            print(f'{self.name}: {self.programs} programs, {len(self.bodies)} bodies, {self.quotes} quotes, '
+                  f'{self.failed} findings')
         return self.failed
 
 
@@ -107,12 +110,12 @@ def errors_of(root):
 
 
 def check_errors(root):
-    """How many rows of docs/guide/errors.md are missing, wrong or of an error that there isn't."""
-    with open(os.path.join(root, 'docs/guide/errors.md'), encoding='utf-8') as file:
+    """How many rows of docs/reference/errors.md are missing, wrong or of an error that there isn't."""
+    with open(os.path.join(root, 'docs/reference/errors.md'), encoding='utf-8') as file:
         rows = re.findall(r'^\| (\d+) \| `(\w+)` \|[^|]*\| (.*) \|$', file.read(), re.MULTILINE)
     wrong = set(rows) ^ set(errors_of(root))
     for number, name, text in sorted(wrong, key=str):
-        print(f'docs/guide/errors.md: {number} {name}: not the same here and in the sources: {text}')
+        print(f'docs/reference/errors.md: {number} {name}: not the same here and in the sources: {text}')
     return len(wrong)
 
 
@@ -120,8 +123,9 @@ def main():
     root = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
     target = sys.argv[1]
     os.makedirs(target, exist_ok=True)
-    guides = sorted(glob.glob('docs/guide/*.md', root_dir=root))
-    failed = sum(Page(root, name, target).extract() for name in ['README.md', *guides]) + check_errors(root)
+    pages = [path for path in source_files(root)
+             if path.endswith('.md') and not path.startswith(KEPT_AS_WRITTEN)]
+    failed = sum(Page(root, name, target).extract() for name in pages) + check_errors(root)
     return 1 if failed else 0
 
 

@@ -36,6 +36,8 @@ run_programs() {  # preset
 stage_tidy() {
   python3 tests/tidy.py --self-test
   python3 tests/tidy.py
+  python3 tests/links.py --self-test
+  python3 tests/links.py
   python3 tests/mutants/self_test.py
   python3 tests/mutants/instrument.py --check
 }
@@ -148,6 +150,7 @@ stage_readme() {
   cmake -S tests/consumer/readme -B "$build/consumer/readme" -G Ninja -DCMAKE_PREFIX_PATH="$prefix" \
     -DSNIPPETS="$PWD/$build/readme"
   cmake --build "$build/consumer/readme" --parallel "$jobs"
+  run_counted tutorial python3 tests/tutorial.py "$prefix" "$build/tutorial"
 }
 
 # Programs written against released versions, and data that those stored.
@@ -265,9 +268,9 @@ stage_clang_tidy() {
     xargs -0 -n 1 -P "$jobs" "$(command -v clang-tidy-14 || command -v clang-tidy)" --quiet -p "$build/asan"
 }
 
-# The reference of the headers: a warning is an error.
+# This builds the API reference and the site that includes it. A warning is an error.
 stage_reference() {
-  ./docs/reference.sh
+  ./docs/site.sh
 }
 
 usual_stages=(tidy shell reference release processes suites scripts sim exhaustive install pkg_config readme
