@@ -24,6 +24,7 @@ IMAGES = {'.svg', '.png'}
 LANGUAGES = {'.hpp': 'cpp', '.ipp': 'cpp', '.cpp': 'cpp', '.py': 'python', '.sh': 'sh', '.toml': 'toml',
              '.yaml': 'yaml', '.yml': 'yaml'}
 CODE_OR_LINK = re.compile(r'^ *```.*?^ *```$|`[^`\n]+`|\]\((?!\w+:)([^)#\s]+)', re.MULTILINE | re.DOTALL)
+INDEX_ROW = re.compile(r'^\| \[(.+?)\]\((.+?)\) \| (.+) \|$', re.MULTILINE)
 API_BUTTON = '[Open the API reference](../../api/index.html){ .md-button .md-button--primary }'
 
 Navigation = list[dict[str, 'str | Navigation']]
@@ -94,7 +95,7 @@ def navigation(pages: list[Path]) -> Navigation:
     entries: Navigation = []
     for section in re.split(r'^## ', read(INDEX), flags=re.MULTILINE)[1:]:
         entries = []
-        for title, link in re.findall(r'^\| \[(.+?)\]\((.+?)\)', section, re.MULTILINE):
+        for title, link, _ in INDEX_ROW.findall(section):
             page = resolve(INDEX, link)
             listed.add(page)
             entries.append({title: str(page)})
@@ -110,9 +111,11 @@ def navigation(pages: list[Path]) -> Navigation:
 def api_entries() -> Iterator[dict[str, str]]:
     """Yields a search entry for each class and namespace, and for each distinct name in it."""
     def entry(location: str, title: str, element: ElementTree.Element) -> dict[str, str]:
-        parts = [*element.findall('briefdescription'), *element.findall('detaileddescription')]
-        summary = ' '.join(''.join(text for part in parts for text in part.itertext()).split())
-        return {'location': location, 'title': html.escape(title), 'text': html.escape(summary[:200])}
+        # A match in a title ranks far higher. Plain names such as `leader` stay out of the titles, or they
+        # would displace the manual from the results.
+        brief = ''.join(text for part in element.findall('briefdescription') for text in part.itertext())
+        text = f'{title.rpartition("::")[2]} - {" ".join(brief.split())}'
+        return {'location': location, 'title': html.escape(title), 'text': html.escape(text)}
 
     for path in sorted((DOXYGEN / 'xml').glob('*.xml')):
         compound = ElementTree.parse(path).find('compounddef')
@@ -120,23 +123,32 @@ def api_entries() -> Iterator[dict[str, str]]:
             continue
         if not (DOXYGEN / 'html' / f'{path.stem}.html').exists():
             continue
-        page = f'api/{path.stem}.html'
-        yield entry(page, f'{compound.findtext("compoundname")} (API)', compound)
+        page, scope = f'api/{path.stem}.html', compound.findtext('compoundname', '')
+        yield entry(page, scope, compound)
+        yield entry(f'{page}#details', scope, compound)  # The theme shows the first section as the page.
         seen = set()
         for member in compound.iter('memberdef'):
             name = member.findtext('name', '')
             if name not in seen and member.get('prot') == 'public':
                 seen.add(name)
-                yield entry(f'{page}#{member.get("id", "").rpartition("_1")[2]}', name, member)
+                yield entry(f'{page}#{member.get("id", "").rpartition("_1")[2]}', f'{scope}::{name}', member)
+
+
+def location_of(page: Path) -> str:
+    return str(page.with_name('index.html') if page.name == 'README.md' else page.with_suffix('.html'))
 
 
 def complete_search(pages: list[Path]) -> None:
     """Adds the API reference to the search index, and removes the listings of source files from it."""
     path = SITE / 'search/search_index.json'
     index = json.loads(path.read_text(encoding='utf-8'))
-    wanted = {str(page.with_name('index.html') if page.name == 'README.md' else page.with_suffix('.html'))
-              for page in pages}
+    wanted = {location_of(page) for page in pages}
     index['docs'] = [doc for doc in index['docs'] if doc['location'].partition('#')[0] in wanted]
+    # The theme searches a page's own title but shows its first heading, so the title can carry keywords.
+    keywords = {location_of(resolve(INDEX, link)): f'{title} {contents}'
+                for title, link, contents in INDEX_ROW.findall(read(INDEX))}
+    for doc in index['docs']:
+        doc['title'] = keywords.get(doc['location'], doc['title'])
     index['docs'] += api_entries()
     path.write_text(json.dumps(index), encoding='utf-8')
 
