@@ -25,6 +25,7 @@ LANGUAGES = {'.hpp': 'cpp', '.ipp': 'cpp', '.cpp': 'cpp', '.py': 'python', '.sh'
              '.yaml': 'yaml', '.yml': 'yaml'}
 CODE_OR_LINK = re.compile(r'^ *```.*?^ *```$|`[^`\n]+`|\]\((?!\w+:)([^)#\s]+)', re.MULTILINE | re.DOTALL)
 INDEX_ROW = re.compile(r'^\| \[(.+?)\]\((.+?)\) \| (.+) \|$', re.MULTILINE)
+FLOWCHART = re.compile(r'```mermaid\nflowchart([^`]*)')
 API_BUTTON = '[Open the API reference](../../api/index.html){ .md-button .md-button--primary }'
 
 Navigation = list[dict[str, 'str | Navigation']]
@@ -77,7 +78,8 @@ def markdown_for(path: Path, page: Path) -> str:
         names = sorted(name for name in os.listdir(ROOT / path) if not name.startswith(('.', '__')))
         text = f'# {path}\n\n' + ''.join(f'- [`{name}`]({name})\n' for name in names)
     elif path.suffix == '.md':
-        text = read(path)
+        # The theme's version of Mermaid fails on some flowcharts, and prints <b> tags as text.
+        text = FLOWCHART.sub(lambda match: '```mermaid\ngraph' + re.sub('</?b>', '', match[1]), read(path))
     else:
         code = (ROOT / path).read_text(encoding='utf-8', errors='replace').rstrip()
         return f'# {path}\n\n~~~~~~{LANGUAGES.get(path.suffix, "text")}\n{code}\n~~~~~~\n'
