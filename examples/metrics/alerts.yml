@@ -1,5 +1,5 @@
 # Alerts for a cluster of confman: name this file in Prometheus's rule_files. One job is one cluster.
-# docs/guide/monitoring.md says what they mean; `promtool test rules alerts_test.yml` tests them.
+# docs/operate/monitoring.md says what they mean; `promtool test rules alerts_test.yml` tests them.
 groups:
   - name: confman
     rules:

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the runbooks of docs/guide/operations.md on real processes: brings each failure about, looks for what
+# Runs the runbooks of docs/operate/runbooks.md on real processes: brings each failure about, looks for what
 # the guide says is seen, and types the guide's commands.
 #
 #   runbooks_test.sh [--verbose] [RUNBOOK...]     such as full_disk; --verbose shows commands and answers

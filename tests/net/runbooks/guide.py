@@ -1,4 +1,4 @@
-"""Reads docs/guide/operations.md: each section is a list of steps, in the order of the page.
+"""Reads docs/operate/runbooks.md: each section is a list of steps, in the order of the page.
 
   a table "where | what you see"    Signs
   a block ```console                Commands: "machine$ command", and below it lines that it must print
@@ -14,7 +14,7 @@ from cluster import require
 STEP = re.compile(r"^```(\w*)\n(.*?)^```$|^\| where \| what you see \|\n\|---\|---\|\n((?:\|[^\n]*\n)+)",
                   re.MULTILINE | re.DOTALL)
 PROMPT = re.compile(r"(desk|node\d)[$#] (.*?)(?:  +# (.*))?")
-BEGINNING = "operations"  # the section before the first runbook
+BEGINNING = "runbooks"  # the section before the first runbook
 
 
 @dataclass

@@ -19,7 +19,7 @@ from operator_on_call import Operator  # noqa: E402
 from place import place  # noqa: E402
 from writer import Writer  # noqa: E402
 
-GUIDE = os.path.join(ROOT, "docs/guide/operations.md")
+GUIDE = os.path.join(ROOT, "docs/operate/runbooks.md")
 RUNBOOKS = {function.__name__: function for function in runbooks.ALL}
 SIDE_BY_SIDE = 4
 SKIPPED = 77
