@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Measures a cluster while one thing grows, prints the numbers, and draws them as docs/growth-NAME.svg.
+# Measures a cluster while one thing grows, prints the numbers, and draws them as docs/evaluate/growth-NAME.svg.
 #
 #   benchmarks/growth.sh [--rounds N] [--seconds S] [--most N] [--directory DIR] [--output DIR] [NAME...]
 #
@@ -20,7 +20,7 @@ declare -A heading=(
 )
 options=(--rounds 3)
 seconds=0.4
-output=docs
+output=docs/evaluate
 names=()
 while [ $# -gt 0 ]; do
   case "$1" in

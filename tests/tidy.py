@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks the tree for what the compiler does not: layering, sizes, format, habits.
+"""Checks the tree for what the compiler does not: layering, sizes, format, habits, reference pages.
 
     tests/tidy.py              checks the repository; prints file:line: message; exits 1 on a finding
     tests/tidy.py --self-test  proves on small bad inputs that every rule can fail
@@ -15,6 +15,7 @@ import sys
 
 sys.dont_write_bytecode = True  # before the import: the checks leave nothing in the source tree
 import tidy_functions  # noqa: E402
+import tidy_reference  # noqa: E402
 
 MAX_FILE_LINES = 600
 MAX_FUNCTION_LINES = 70
@@ -288,14 +289,17 @@ def check_tree(root):
     check_bodies_are_compiled(report, root, paths)
     check_versions(report, root, paths)
     check_overlay(report, root, paths)
+    for finding in tidy_reference.checks(paths, lambda path: read(root, path)):
+        report.check(*finding)
     check_format(report, root, paths)
     return report, len(paths)
 
 
 def main():
     if sys.argv[1:] == ['--self-test']:
+        import tidy_reference_self_test
         import tidy_self_test
-        return tidy_self_test.run(check_tree)
+        return tidy_self_test.run(check_tree) | tidy_reference_self_test.run()
     root = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
     report, files = check_tree(root)
     for finding in report.findings:

@@ -27,9 +27,9 @@ if [ -n "$unknown" ]; then
   exit 1
 fi
 # shellcheck disable=SC2016  # the backquotes are Markdown's
-sed -n 's/^| `\(confman_[a-z_]*\)` .*/\1/p' docs/guide/monitoring.md | sort >"$directory/listed"
+sed -n 's/^| `\(confman_[a-z_]*\)` .*/\1/p' docs/reference/metrics.md | sort >"$directory/listed"
 if ! diff "$directory/listed" "$directory/names"; then
-  echo "error: the table of docs/guide/monitoring.md (<) differs from a member's metrics (>)" >&2
+  echo "error: the table of docs/reference/metrics.md (<) differs from a member's metrics (>)" >&2
   exit 1
 fi
 echo "metrics: $(wc -l <"$directory/names") families pass promtool, and the guide lists them all"

@@ -1,0 +1,47 @@
+"""Runs each check of tidy_reference.py on a page that is right and on pages that are wrong."""
+
+import tidy_reference
+
+Files = dict[str, str]
+
+
+def lock_options(fields: str, rows: str) -> Files:
+    return {'include/confman/runtime/lock_options.hpp': f'struct lock_options {{\n{fields}\n}};\n',
+            tidy_reference.OPTIONS: f'## Locks\n{rows}\n'}
+
+
+def limit(cell: str) -> Files:
+    return {'include/confman/map/limits.hpp': 'inline constexpr std::size_t most = 3ull << 20;\n',
+            tidy_reference.LIMITS: f'| size | {cell} <!-- map/limits.hpp most --> |\n'}
+
+
+def json_field(text: str) -> Files:
+    return {'tools/confman/a.cpp': 'json_line().number("age", 1);\n',
+            tidy_reference.COMMAND_LINE: f'## JSON output\n{text}\n'}
+
+
+# (files, a part of the one expected message; None: no finding)
+CASES = [
+    (lock_options('std::chrono::seconds ttl{120};', '| `ttl` | 2 min | |'), None),
+    (lock_options('std::chrono::seconds ttl{120};', '| `ttl` | 120 ms | |'), '120 ms here, but 120000'),
+    (lock_options('bool a = true;\nbool b{};', '| `a` | true | |'), 'b is missing here'),
+    (lock_options('', '| `a` | true | |'), 'a is true here, but missing'),
+    (lock_options('char* a[2];', ''), 'not parsed'),
+    (limit('3 MiB'), None),
+    (limit('3 KiB'), 'most is 3 KiB here'),
+    (json_field('`age`'), None),
+    (json_field('`size`'), 'the JSON field age'),
+]
+
+
+def run() -> int:
+    failed = 0
+    for files, expected in CASES:
+        checks = tidy_reference.checks(list(files), files.__getitem__)
+        findings = [message for good, _, _, message in checks if not good]
+        good = not findings if expected is None else len(findings) == 1 and expected in findings[0]
+        if not good:
+            failed += 1
+            print(f'self-test: {files}: expected {expected!r}, got {findings}')
+    print(f'reference self-test: {len(CASES) - failed} passed, {failed} failed')
+    return 1 if failed else 0
