@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Measures a cluster while one thing grows, prints the numbers, and draws them as docs/evaluate/growth-NAME.svg.
+# Measures a cluster while one thing grows, prints the numbers, and draws docs/evaluate/growth-NAME.svg.
 #
 #   benchmarks/growth.sh [--rounds N] [--seconds S] [--most N] [--directory DIR] [--output DIR] [NAME...]
 #
