@@ -210,7 +210,7 @@ CONFMAN_DECL void client_engine::log(severity how, const failure& what) {
   const bool of_security =
       what.code == errc::bad_certificate || what.code == errc::tls_mismatch || what.code == errc::not_allowed;
   call_host([gate = log_, told = event{how, of_security ? event_kind::security : event_kind::client,
-                                       what.code, what.what}] {
+                                       what.code, detail::one_line(what.what)}] {
     --gate->waiting;
     const std::lock_guard lock(gate->mutex);
     try {
