@@ -79,7 +79,7 @@ struct live_cluster : driven_cluster {
     test_write w;
     w.command = encode(commit);
     (*this)[1]->submit(w);
-    pass(100ms);
+    settle();
     REQUIRE(w.ended_with({}));
   }
   void cut(std::uint64_t id) {
@@ -370,6 +370,15 @@ TEST_CASE("a promised margin outlasts a stop, and the next run of the data direc
     c.pass(100ms);
     CHECK_FALSE(c[2]->ending_live_sessions());
     c[2].restart();
+  }
+  SUBCASE("the next run hears of a leader before it has applied the revocation") {
+    for (int i = 0; i < 1000; ++i) c.put_owned(*o, "/filler");
+    c[2]->end_live_sessions();
+    c.pass(100ms);
+    c[2].restart();
+    c[1].tick(10);
+    for (const message& m : c[1].transport.sent)
+      if (m.to == node_id(2)) (void)c[2]->receive(message(m));
   }
   SUBCASE("the session is closed by somebody else") {
     o->claim->give_up();

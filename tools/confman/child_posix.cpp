@@ -146,10 +146,15 @@ child_end run_child(const std::vector<std::string>& command, const std::vector<s
   bool lost = false, told_to_end = false;
   for (int kills = 0, waits = 0; kills < most_kills;) {
     const caught_signal signal = next_signal(20ms);
-    told_to_end |= signal.number == SIGHUP || signal.number == SIGINT || signal.number == SIGQUIT ||
-                   signal.number == SIGTERM;
-    if (is_to_pass_on(signal) && how) signal_descendants(signal.number);
-    if (is_to_pass_on(signal) && !how) ::kill(child, signal.number);
+    told_to_end |= signal.number == SIGINT || signal.number == SIGQUIT || signal.number == SIGTERM;
+    if (how) {
+      // Background jobs of a shell script ignore Ctrl-C, and daemons never receive it.
+      if (signal.from_terminal) signal_descendants(SIGTERM);
+      if (is_to_pass_on(signal)) signal_descendants(signal.number);
+    } else if (is_to_pass_on(signal)) {
+      (void)running_descendants();  // see track_descendants()
+      ::kill(child, signal.number);
+    }
     const bool has_children = collect_children(child, how);
     track_descendants();
     // A command that was interrupted has left nothing behind on purpose.

@@ -214,6 +214,9 @@ child_end run_child(const std::vector<std::string>& command, const std::vector<s
   bool done = false, lost = false;
   for (int waits = 0; !lost && (!done || has_processes(job.get()));) {
     if (done) ::Sleep(20);
+    // Ctrl-C does not reach a process without a console. One that came before the command ended does not
+    // count.
+    if (interruption.exchange(false) && done) end_job(job.get());
     if (done && ++waits == 50)
       tell("confman: the command has ended; keeping the lock until the processes that it started end, too");
     done = ::WaitForSingleObject(process.get(), 20) == WAIT_OBJECT_0;

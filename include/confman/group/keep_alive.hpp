@@ -101,6 +101,7 @@ class keep_alive {
   const group_owner& owner_;
   const map_state& map_;
   const live_options options_;
+  const log_index recovered_;  // the end of the log that the earlier runs have left
   const std::shared_ptr<std::atomic<bool>> news_ = std::make_shared<std::atomic<bool>>(true);
   struct begun {
     std::shared_ptr<detail::live_claim> claim;

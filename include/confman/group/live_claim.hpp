@@ -137,8 +137,8 @@ class margin_promise {
  public:
   // As live_claim::holds(), and records the promise.
   [[nodiscard]] bool holds(live_claim& claim, boot_time now, boot_time margin) noexcept {
+    if (margin.count() <= 0 || made_.load(std::memory_order_acquire)) return claim.holds(now, margin);
     if (!claim.holds(now, margin)) return false;
-    if (margin.count() <= 0 || made_.load(std::memory_order_acquire)) return true;
     make(claim);
     return claim.holds(now, margin);  // the claim may have been given up before the work was counted
   }

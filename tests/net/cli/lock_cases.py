@@ -86,6 +86,12 @@ def case_the_lock_stays_until_the_descendants_end(c):
         c("lock", key, code=1).says("nobody")
 
 
+def case_the_terminal_can_end_a_background_job(c):
+    shown = c.terminal("lock", "/job", "--", "sh", "-c", "sleep 60 &")
+    shown.expect("keeping the lock").type("\x03").end(0)
+    c("lock", "/job", code=1).says("nobody")
+
+
 def case_a_daemon_does_not_keep_the_lock(c):
     process, (daemon,) = hold(c, "/daemon", "setsid sh -c 'echo $$; exec sleep 60' &")
     equal(process.wait(PATIENCE), 0)

@@ -15,6 +15,7 @@ CONFMAN_DECL keep_alive::keep_alive(const raft_core& core, const group_owner& ow
       owner_(owner),
       map_(map),
       options_(options),
+      recovered_(core.log().last_index()),
       number_(first_request(core.options().boot, core.options().incarnation)) {}
 
 CONFMAN_DECL void keep_alive::add(std::shared_ptr<detail::live_claim> claim) {
@@ -105,6 +106,9 @@ CONFMAN_DECL bool keep_alive::find_unwanted(tick_count now) {
   if (!started_) started_ = owner_.boot_time();
   std::erase_if(lost_, [this](const auto& session) { return !map_.live().find(session.first); });
   check_again_ = never;
+  const tick_count soon = now + std::max<tick_count>(core_.options().election_ticks / 4, 1);
+  // An entry that is not applied yet may revoke a session of an earlier run.
+  const bool replays = map_.applied().index < std::min(recovered_, core_.log().last_index());
   // A keep-alive renews all sessions of the directory. Without a revocation, a member that restarts again and
   // again would keep a client's lock for ever.
   const bool renews = !open_.empty() || !opening_.empty();
@@ -115,9 +119,11 @@ CONFMAN_DECL bool keep_alive::find_unwanted(tick_count now) {
     if (s.directory != core_.options().incarnation || s.id > known) continue;
     if (open_.contains(s.id)) {
       if (needs_revocation_at_stop(s)) to_revoke_.push_back(s.id);
+    } else if (replays) {
+      check_again_ = soon;
     } else if (is_relied_on(s)) {
       if ((renews && !s.revoked) || needs_revocation_at_stop(s)) to_revoke_.push_back(s.id);
-      check_again_ = now + std::max<tick_count>(core_.options().election_ticks / 4, 1);
+      check_again_ = soon;
     } else {
       unwanted_.push_back(s.id);
     }
