@@ -92,12 +92,14 @@ class node final : public any_node, private node_storage<node<Transport, Storage
       if (started) started->complete(refused);
       return finished.complete(refused);
     }
+    // The queue may clear started_ as soon as prepared_ is set.
+    const bool blocks = started != nullptr;
     run_ = &finished;
     run_owner_ = std::move(owner);
     started_ = std::move(started);
     post([this] { open(); });
     prepared_ = true;
-    const bool waits = !started_ && !options_.own_callbacks && !wanted_;
+    const bool waits = !blocks && !options_.own_callbacks && !wanted_;
     if (waits && detail::post_to_host(host_, [weak = weak_from_this()] {
           if (const auto self = weak.lock()) self->begin();
         }))
