@@ -1,5 +1,4 @@
 // The contents of a reader's map, and the age that it states.
-#include "confman/storage/memory_file_system.hpp"
 #include "reader/feed_world.hpp"
 
 namespace feed_test {
@@ -20,12 +19,6 @@ std::string taken(process& p, watch_id watch) {
     more = batch.more;
   }
   return all;
-}
-
-saved_state through_a_file(const state_to_save& what) {
-  memory_file_system fs;
-  REQUIRE(!save_state(fs, "/d", what));
-  return *std::move(*load_state(fs, "/d", what.prefix, 1 << 30));
 }
 
 TEST_CASE("a reader gets the cluster's records as they are, and its watches each change") {

@@ -15,6 +15,7 @@
 
 #include "confman/reader/member_feed.hpp"
 #include "confman/reader/reader_core.hpp"
+#include "confman/storage/memory_file_system.hpp"
 #include "confman/transaction.hpp"
 #include "unit/map_entries.hpp"
 
@@ -290,6 +291,12 @@ inline core_options from(std::vector<std::string> sources, std::string prefix = 
   options.sources = std::move(sources);
   options.prefix = std::move(prefix);
   return options;
+}
+
+inline saved_state through_a_file(const state_to_save& what) {
+  memory_file_system fs;
+  REQUIRE(!save_state(fs, "/d", what));
+  return *std::move(*load_state(fs, "/d", what.prefix, 1 << 30));
 }
 
 }  // namespace feed_test

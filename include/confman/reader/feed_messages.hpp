@@ -39,6 +39,11 @@ struct cluster_identity {
     if (id && other.id) return id != other.id;
     return !name.empty() && !other.name.empty() && name != other.name;
   }
+  // Returns whether `other` is known to be this cluster. An unknown identity confirms nothing.
+  [[nodiscard]] bool confirms(const cluster_identity& other) const noexcept {
+    if (id && other.id) return id == other.id;
+    return !name.empty() && name == other.name;
+  }
   // This label keeps the gossip of two clusters apart.
   [[nodiscard]] CONFMAN_DECL cluster_id in_gossip() const noexcept;
   friend bool operator==(const cluster_identity&, const cluster_identity&) = default;

@@ -21,7 +21,7 @@ namespace confman::readers {
 
 struct core_options {
   std::vector<std::string> sources;  // addresses of members or relays; at least one
-  std::string cluster;               // empty: that of the first source
+  std::string cluster;               // empty: that of the first of `sources` to answer
   std::string prefix = "/";          // what validate_key() accepts
   // How long a source may hold a request, 1 ms to 1 min. The other times of a search are multiples of it, so
   // all readers of a cluster should have the same, and no shorter one than their sources.
@@ -81,6 +81,9 @@ struct core_status {
   failure problem;          // why there is no fresh source; nothing while there is one
 };
 
+// The first answer from an address in core_options::sources pins the reader's cluster, even if it is a
+// refusal. Any other address may have passed to another cluster, so its answers must match the pin.
+//
 // A reader never goes back. So if its cluster is restored or founded anew, it keeps its state, reports
 // other_history and grows old. After a restart it takes the new cluster's state, whatever it had saved.
 //
@@ -123,7 +126,8 @@ class reader_core {
   [[nodiscard]] CONFMAN_DECL instant next_time() const noexcept;
 
   [[nodiscard]] CONFMAN_DECL core_status status() const;
-  // Two parts of the status, cheap enough for each call.
+  // These parts of the status are cheap enough for each call.
+  [[nodiscard]] const cluster_identity& cluster() const noexcept { return cluster_; }
   [[nodiscard]] std::uint64_t revision() const noexcept { return mirror_.revision(); }
   [[nodiscard]] std::optional<instant> fresh_as_of() const noexcept { return fresh_as_of_; }
   // Null unless this is a relay that has a state.
@@ -179,6 +183,11 @@ class reader_core {
   [[nodiscard]] CONFMAN_DECL failure objection(const link& from, const feed_answer& answer,
                                                instant now) const;
   CONFMAN_DECL void note(const failure& why);
+  // The cluster.
+  [[nodiscard]] CONFMAN_DECL bool is_configured(const std::string& address) const noexcept;
+  [[nodiscard]] CONFMAN_DECL bool may_pin(const std::string& address) const noexcept;
+  CONFMAN_DECL void pin(const link& from, const feed_answer& answer);
+  [[nodiscard]] CONFMAN_DECL std::error_code other_cluster_code(const std::string& address) const;
   [[nodiscard]] CONFMAN_DECL instant silent_at() const noexcept;
   // The search for another.
   CONFMAN_DECL void hear_candidate(link from, const feed_answer& answer, instant now);
@@ -217,6 +226,7 @@ class reader_core {
   bool running_ = false;
   instant due_ = instant::max();
   cluster_identity cluster_;
+  std::string pinned_by_;  // the configured address that named cluster_; empty if none has
   std::optional<instant> fresh_as_of_;
   instant advanced_{0};  // when the mirror got its revision
   bool from_disk_ = false;

@@ -73,8 +73,9 @@ CONFMAN_DECL void reader_core::on_lost(link_id source, const failure& why, insta
   const auto c = std::find_if(candidates_.begin(), candidates_.end(), is_it);
   if (c == candidates_.end() && !(source_ && is_it(*source_))) return;
   const std::string& address = c != candidates_.end() ? c->address : source_->address;
-  const failure told(why ? why.code : make_error_code(errc::unreachable),
-                     why.what.find(address) != std::string::npos ? why.what : address + ": " + why.what);
+  failure told(why ? why.code : make_error_code(errc::unreachable),
+               why.what.find(address) != std::string::npos ? why.what : address + ": " + why.what);
+  if (told.code == errc::wrong_cluster) told.code = other_cluster_code(address);
   book_.failed(address, now + options_.heartbeat / 4);
   if (c != candidates_.end()) {
     candidates_.erase(c);
@@ -88,7 +89,7 @@ CONFMAN_DECL void reader_core::on_lost(link_id source, const failure& why, insta
 CONFMAN_DECL void reader_core::ask(link& to, bool first, instant now) {
   feed_request request;
   request.number = to.number = ++last_number_;
-  request.cluster = cluster_;
+  request.cluster = first && may_pin(to.address) ? cluster_identity{options_.cluster, {}} : cluster_;
   request.prefix = options_.prefix;
   request.revision = mirror_.revision();
   request.page = first ? 0 : mirror_.next_page();
@@ -176,8 +177,38 @@ CONFMAN_DECL void reader_core::on_published(instant now) {
   if (relay_) relay_->changed = true;
 }
 
+CONFMAN_DECL bool reader_core::is_configured(const std::string& address) const noexcept {
+  return std::find(options_.sources.begin(), options_.sources.end(), address) != options_.sources.end();
+}
+
+// Until the reader has a state, the address that set the pin may change it. For example, a relay of a cluster
+// that was restored under a new name has been restarted there.
+CONFMAN_DECL bool reader_core::may_pin(const std::string& address) const noexcept {
+  return mirror_.revision() == 0 && (pinned_by_.empty() ? is_configured(address) : address == pinned_by_);
+}
+
+CONFMAN_DECL void reader_core::pin(const link& from, const feed_answer& answer) {
+  const cluster_identity& theirs = answer.cluster;
+  if (!may_pin(from.address) || theirs == cluster_identity{}) return;
+  if (!options_.cluster.empty() && theirs.name != options_.cluster) return;
+  cluster_ = theirs;
+  // A relay without a state may know only the name, which any configured address may complete.
+  pinned_by_ = theirs.id || answer.revision != 0 ? from.address : std::string();
+}
+
+// wrong_cluster tells the operator to act, and stops the reader's writes. A referral that is merely out of
+// date needs neither: its source is just no longer reachable at that address.
+CONFMAN_DECL std::error_code reader_core::other_cluster_code(const std::string& address) const {
+  const std::vector<std::string> known = book_.members();
+  const bool was_member =
+      mirror_.revision() != 0 && std::find(known.begin(), known.end(), address) != known.end();
+  return is_configured(address) || was_member ? errc::wrong_cluster : errc::unreachable;
+}
+
 CONFMAN_DECL void reader_core::learn_from(const link& from, const feed_answer& answer, instant now) {
-  if (answer.cluster.contradicts(cluster_)) return;
+  if (!cluster_.confirms(answer.cluster)) return;
+  // A fresh answer proves that this cluster runs, so the saved state of another one must not be published.
+  if (saved_ && is_fresh(answer) && saved_->cluster.contradicts(answer.cluster)) saved_.reset();
   if (!answer.others.empty() || from.first)
     book_.answered(from.address, static_cast<std::uint32_t>(answer.path.size()));
   for (const gossip::source& other : answer.others) {
@@ -197,7 +228,7 @@ CONFMAN_DECL bool reader_core::is_fresh(const feed_answer& answer) const noexcep
 }
 
 CONFMAN_DECL failure reader_core::objection(const link& from, const feed_answer& answer, instant now) const {
-  const auto refused = [&](errc code, const std::string& why) {
+  const auto refused = [&](std::error_code code, const std::string& why) {
     return failure(code, "the source " + from.address + " " + why);
   };
   if (answer.said == verdict::other_cluster || answer.cluster.contradicts(cluster_) ||
@@ -205,9 +236,11 @@ CONFMAN_DECL failure reader_core::objection(const link& from, const feed_answer&
     const auto named = [](const cluster_identity& c) {
       return c.name.empty() ? "one without a name" : "'" + c.name + "'";
     };
-    return refused(errc::wrong_cluster, "is of another cluster, " + named(answer.cluster) +
-                                            ", than this reader's, " + named(cluster_));
+    return refused(other_cluster_code(from.address), "is of another cluster, " + named(answer.cluster) +
+                                                         ", than this reader's, " + named(cluster_));
   }
+  if (!cluster_.confirms(answer.cluster) && !is_configured(from.address))
+    return refused(errc::busy, "does not know its cluster yet");
   if (answer.revision < mirror_.revision() && answer.age_us &&
       readers::fresh_as_of(from.asked, now, answer.held_us, *answer.age_us) > advanced_)
     return refused(errc::history_lost, "shows that its cluster is at revision " +

@@ -163,6 +163,7 @@ CONFMAN_DECL instant reader_core::search_due(instant now) const noexcept {
 }
 
 CONFMAN_DECL void reader_core::hear_candidate(link from, const feed_answer& answer, instant now) {
+  pin(from, answer);
   learn_from(from, answer, now);
   if (!from.overdue) patient_ = 1;
   if (from.overdue) observe(from, answer, now);  // else most of the time was that of connecting
