@@ -81,6 +81,13 @@ failure meaning_of(int reason, const std::string& in_words, const tls_identity& 
   }
 }
 
+// OpenSSL accepts a certificate without an extended key usage for every purpose (RFC 5280, 4.2.1.12). A relay
+// is trusted with all keys, so its authority must have granted serverAuth explicitly.
+bool grants_server_auth(X509* certificate) {
+  return (X509_get_extension_flags(certificate) & EXFLAG_XKUSAGE) != 0 &&
+         (X509_get_extended_key_usage(certificate) & XKU_SSL_SERVER) != 0;
+}
+
 class channel final : public secure_channel {
  public:
   channel(std::shared_ptr<const current_credentials> current, security::side which)
@@ -160,6 +167,13 @@ class channel final : public secure_channel {
                                             "': correct the address or the certificate"};
     else if (side_ == security::side::dials && !found->who.member)
       broken_ = {errc::bad_certificate, is_of + ", and no member's: correct the address or the certificate"};
+    else if (side_ == security::side::dials_source && !found->who.member &&
+             !grants_server_auth(X509_STORE_CTX_get0_cert(check)))
+      broken_ = {errc::bad_certificate,
+                 is_of +
+                     ", which is neither a member nor a relay: correct the address, or issue the relay's "
+                     "certificate with the extended key usages serverAuth and clientAuth "
+                     "(make-certificates.sh --relay)"};
     if (broken_) {
       X509_STORE_CTX_set_error(check, X509_V_ERR_CERT_REJECTED);
       return false;

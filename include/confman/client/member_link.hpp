@@ -77,6 +77,8 @@ class member_link : public std::enable_shared_from_this<member_link> {
   // Of the answer that is arriving.
   [[nodiscard]] std::size_t arriving_bytes() const noexcept { return arriving_; }
   [[nodiscard]] const protocol::welcome& welcome() const noexcept { return welcome_; }
+  // Returns whom the peer's certificate names, or null without TLS.
+  [[nodiscard]] const tls_identity* peer() const noexcept { return stream_.peer(); }
 
   known_member& member;
   // The owner's.

@@ -59,10 +59,12 @@ class reader_links final : public member_link::listener, public std::enable_shar
   // Null: that is no address.
   [[nodiscard]] CONFMAN_DECL peer* open(const std::string& address, readers::link_id source);
   [[nodiscard]] CONFMAN_DECL peer_map::iterator find(readers::link_id source);
+  [[nodiscard]] CONFMAN_DECL failure check_role(const tls_identity* source) const;
   CONFMAN_DECL peer_map::iterator drop(peer_map::iterator which);
 
   const asio::io_context::executor_type executor_;
   const std::string cluster_;
+  const decltype(client_access::roles) roles_;
   const std::shared_ptr<security> tls_;
   const std::shared_ptr<name_lookup> names_;
   receiver* to_;  // null: stopped

@@ -39,6 +39,7 @@ CONFMAN_DECL reader_links::reader_links(const asio::io_context::executor_type& o
                                         receiver& to)
     : executor_(on),
       cluster_(o.cluster),
+      roles_(o.clients.roles),
       tls_(o.tls ? std::make_shared<security_of_reader>(o.tls) : nullptr),
       names_(std::make_shared<name_lookup>(on, host_lookup())),
       to_(&to) {}
@@ -96,10 +97,28 @@ CONFMAN_DECL void reader_links::tell(const gossip::envelope& what) {
   to->link->flush();
 }
 
+// The handshake has checked that a client's certificate may serve. Some authorities grant that to every
+// certificate, so a reader that knows the roles checks the role too. Roles without any relay among them only
+// list this relay's own readers, and say nothing about other roles.
+CONFMAN_DECL failure reader_links::check_role(const tls_identity* source) const {
+  if (!source || source->member) return {};
+  const auto is_relay = [](const auto& role) { return role.second.relay; };
+  const auto listed = roles_.find(source->role);
+  if (listed != roles_.end() ? is_relay(*listed) : std::none_of(roles_.begin(), roles_.end(), is_relay))
+    return {};
+  return {errc::bad_certificate,
+          "its certificate is that of " + to_string(*source) +
+              ", and that role is not a relay: correct the address, or set `relay` for "
+              "the role in reader_options.clients"};
+}
+
 CONFMAN_DECL void reader_links::on_answer(member_link& from, protocol::answer&& answer) {
   peer& there = *peers_.at(&from);
   there.heard_at = std::chrono::steady_clock::now();
-  if (std::holds_alternative<protocol::welcome>(answer.body)) return;
+  if (std::holds_alternative<protocol::welcome>(answer.body)) {
+    if (failure refused = check_role(from.peer())) on_lost(from, std::move(refused));
+    return;
+  }
   const auto* const carried = std::get_if<protocol::carried_answer>(&answer.body);
   if (answer.error) return on_lost(from, std::move(answer.error));
   if (!carried || !from.find(answer.id))

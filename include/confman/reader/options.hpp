@@ -22,7 +22,8 @@ struct reader_options {
   // Of any members or relays, at least one: "host:port" or "[ipv6]:port". They name further sources, and
   // the members to which writes go.
   std::vector<std::string> addresses{};
-  // Sources of another options.cluster are refused. Empty: the cluster of the first source.
+  // Sources of another options.cluster are refused. If this is empty, the first of `addresses` to answer
+  // decides the cluster, and the sources that it names must belong to the same one.
   std::string cluster{};
   // The reader holds the keys that begin with this, and behaves as if there were no others. End it with '/'.
   std::string prefix = "/";
@@ -38,7 +39,8 @@ struct reader_options {
   // Where other readers reach the relay, if not at `listen`: that may be "0.0.0.0:7402". Port 0: the one at
   // which it listens.
   std::string advertise{};
-  // Whom a relay feeds, and with which keys: give it what the members have in options.clients.
+  // Whom a relay feeds, and with which keys: give it what the members have in options.clients. With TLS,
+  // any reader that has these roles also refuses a source whose role lacks `relay`.
   client_access clients{};
 
   // If the reader has found no fresh source so long after its start, it is ready with what it has or gets:

@@ -55,5 +55,66 @@ TEST_CASE("readers: with TLS a role gets only what it may read, and only a relay
   CHECK_HAS(validate(as("client-tier", "/", relaying({member}))).what, "has no roles");
 }
 
+TEST_CASE("readers: a source must be a member, or have the certificate and the role of a relay") {
+  const temporary_directory files;
+  for (const std::string who : {"billing", "--relay tier monitor"})
+    REQUIRE(run_in_shell(files.path(), "'" MAKE_CERTIFICATES "' . test " + who));
+  const auto certificate = [&](const std::string& stem) {
+    return *load_tls({files / (stem + ".crt"), files / (stem + ".key"), files / "ca.crt"});
+  };
+  for (const auto& [stem, name] :
+       {std::pair("bare-client", "client/tier"), std::pair("bare-member", "member/1")})
+    REQUIRE(run_in_shell(
+        files.path(),
+        std::string("openssl req -x509 -config /dev/null -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes "
+                    "-subj /CN=bare -CA ca.crt -CAkey ca.key -addext basicConstraints=CA:FALSE -keyout ") +
+            stem + ".key -out " + stem + ".crt -addext subjectAltName=URI:confman://test/" + name));
+  client_access access;
+  access.roles["billing"] = {.read = {"/"}};
+  access.roles["tier"] = {.read = {"/"}, .relay = true};
+  const auto as = [&](const std::string& stem, reader_options o, const client_access& known = {}) {
+    o.tls = certificate(stem);
+    o.clients = known;
+    return o;
+  };
+  // This member's certificate has no extended key usage: its name is enough.
+  served_cluster cluster(1, [&](options& o) {
+    o.tls = certificate("bare-member");
+    o.clients = access;
+    o.clients.roles["monitor"] = access.roles["tier"];  // so that the impostor has a state to offer
+  });
+  cluster[1].put("/rate", "1");
+  const auto relay_with = [&](const std::string& stem) {
+    return ready_reader(as(stem, relaying({cluster.address(1)}), access));
+  };
+
+  const ready_reader bare = relay_with("bare-client");
+  const failure no_usage = refusal_of(as("client-billing", reading({bare.status().address})));
+  CHECK_ENDS(no_usage, errc::bad_certificate);
+  CHECK_HAS(no_usage.what, "neither a member nor a relay");
+
+  const ready_reader monitor = relay_with("client-monitor");
+  client_access listing_monitor;
+  listing_monitor.roles["monitor"] = {};
+  for (const client_access& known : {access, listing_monitor}) {
+    const failure no_role = refusal_of(as("client-billing", reading({monitor.status().address}), known));
+    CHECK_ENDS(no_role, errc::bad_certificate);
+    CHECK_HAS(no_role.what, "that role is not a relay");
+  }
+
+  const ready_reader tier = relay_with("client-tier");
+  client_access own_readers;
+  own_readers.roles["billing"] = access.roles["billing"];
+  for (const client_access& known : {client_access(), own_readers, access})
+    CHECK(gets(ready_reader(as("client-billing", reading({tier.status().address}), known)), "/rate", "1"));
+
+  // A client accepts none of these certificates as a member's.
+  for (const ready_reader* relay : {&bare, &monitor, &tier}) {
+    client_options o = patient({relay->status().address});
+    o.tls = certificate("client-billing");
+    CHECK_ENDS(client(o).members().error(), errc::bad_certificate);
+  }
+}
+
 }  // namespace
 }  // namespace confman::testing
