@@ -25,6 +25,7 @@
 #include "confman/group/impl/cluster_clock.ipp"
 #include "confman/group/impl/cluster_format.ipp"
 #include "confman/group/impl/forwarding.ipp"
+#include "confman/group/impl/founding_guard.ipp"
 #include "confman/group/impl/group.ipp"
 #include "confman/group/impl/group_snapshots.ipp"
 #include "confman/group/impl/group_writes.ipp"

@@ -11,6 +11,7 @@
 #include "confman/group/cluster_clock.hpp"
 #include "confman/group/cluster_format.hpp"
 #include "confman/group/disk_watch.hpp"
+#include "confman/group/founding_guard.hpp"
 #include "confman/group/group_owner.hpp"
 #include "confman/group/group_snapshots.hpp"
 #include "confman/group/group_writes.hpp"
@@ -41,6 +42,9 @@ struct group_options {
   // Every member there can be reads this format. The group writes it from its first leader on, whoever is
   // away.
   format_number assured_format = oldest_format;
+  // Before a majority founds the cluster, it waits up to this many ticks for each other voter to answer or to
+  // be unreachable. With 0 a founder neither waits nor abstains, which suits a unanimous first election.
+  tick_count founding_wait = 0;
 };
 
 // Free of I/O, threads and clocks: under Asio it is a server, under the simulator the same code is a
@@ -105,7 +109,12 @@ class group {
   CONFMAN_DECL void unreachable(node_id peer);
 
   // This peer runs, and refuses the node as one that it doesn't know.
-  void unknown_to(node_id peer) { missed_.unknown_to(peer, now_); }
+  void unknown_to(node_id peer) {
+    missed_.unknown_to(peer, now_);
+    founding_.unknown_to(peer);
+  }
+  // A member of another cluster answers at this peer's address.
+  void other_cluster_at(node_id peer) { founding_.other_cluster_at(peer); }
 
   // A member, this node itself too, was reached at this address, which isn't the one that the log has for it.
   // The leader corrects the log as soon as no other change is under way; the others remember it in case they
@@ -243,6 +252,7 @@ class group {
   joining joining_;
   member_changes changes_;
   missed_members missed_;
+  detail::founding_guard founding_;
   std::vector<cluster_operation*> transfers_;
   tick_count now_ = 0;
   bool write_in_flight_ = false;

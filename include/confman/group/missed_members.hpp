@@ -10,6 +10,7 @@
 #include "confman/config.hpp"
 #include "confman/core/raft_core.hpp"
 #include "confman/error.hpp"
+#include "confman/group/founding_guard.hpp"
 #include "confman/group/operation.hpp"
 
 namespace confman {
@@ -20,11 +21,13 @@ class missed_members {
   // This peer runs, and doesn't count this node among the members.
   void unknown_to(node_id peer, tick_count now) { refused_[peer] = now; }
 
-  // Why there is no leader, as far as silent voters explain it; else nothing.
-  [[nodiscard]] CONFMAN_DECL failure explain(const raft_core& core, tick_count now) const;
+  // Why there is no leader, as far as silent or refusing voters explain it; else nothing.
+  [[nodiscard]] CONFMAN_DECL failure explain(const raft_core& core, const detail::founding_guard& founding,
+                                             tick_count now) const;
 
   // The same, once a while, as an event: call it at every tick.
-  [[nodiscard]] CONFMAN_DECL failure report(const raft_core& core, tick_count now);
+  [[nodiscard]] CONFMAN_DECL failure report(const raft_core& core, const detail::founding_guard& founding,
+                                            tick_count now);
 
  private:
   static constexpr tick_count first_report = 10;  // election timeouts

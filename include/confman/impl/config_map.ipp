@@ -47,6 +47,8 @@ CONFMAN_DECL node_options translate(const options& o) {
   r.max_pending_reads = o.max_pending_requests;
   r.max_cached_bytes = o.log_cache_bytes;
   r.first_election_by_majority = o.first_election_by_majority;
+  // This outlasts the TCP transport's limits for connecting and for the hello together.
+  if (o.first_election_by_majority) n.group.founding_wait = ticks(std::chrono::seconds(5), n.tick);
   snapshot_policy& s = n.group.snapshots;
   s.log_bytes = o.snapshot_log_bytes;
   s.log_entries = o.snapshot_log_entries;

@@ -120,7 +120,7 @@ class node final : public any_node, private node_storage<node<Transport, Storage
 
   void close() override {
     reports_.begin_closing(options_.own_callbacks);
-    if (state_ == state::idle) {
+    if (state idle = state::idle; state_.compare_exchange_strong(idle, state::stopped)) {
       map().watches().close();
       ready_.end(errc::stopped);
     } else {
@@ -276,6 +276,7 @@ class node final : public any_node, private node_storage<node<Transport, Storage
     handlers.on_event = [this](const failure& what) { reports_.failed(source::transport, what); };
     handlers.on_news = [this](const event& what) { reports_.log(what); };
     handlers.on_unknown_here = [this](node_id peer) { group_->unknown_to(peer); };
+    handlers.on_other_cluster = [this](node_id peer) { group_->other_cluster_at(peer); };
     handlers.on_address = [this](node_id peer, const std::string& address) {
       count_time();
       group_->heard_at(peer, address);

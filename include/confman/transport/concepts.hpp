@@ -55,6 +55,8 @@ struct transport_handlers {
   std::function<void(node_id)> on_unknown_here;
   // For the log alone, since nothing has failed: a certificate was renewed, say.
   std::function<void(const event&)> on_news{};
+  // A member of another cluster answers at this peer's address.
+  std::function<void(node_id)> on_other_cluster{};
 };
 
 // A transport that has addresses to listen at, and makes sure that only members of one cluster meet.

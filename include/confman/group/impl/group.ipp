@@ -21,6 +21,7 @@ CONFMAN_DECL group::group(const group_options& options, configuration bootstrap,
       snapshots_(options.snapshots, core_, owner, map, newest_snapshot, since),
       joining_(options.join, core_),
       changes_(core_),
+      founding_(core_, options.founding_wait),
       disk_(options.raft.election_ticks) {
   formats_.follow(map_.format(), owner_);
   tell_stamp();
@@ -42,6 +43,7 @@ CONFMAN_DECL tick_count group::quiet_ticks() const {
   if (core_.role() == role::leader &&
       (write_in_flight_ || snapshots_.sending() || moved_.due(core_) || formats_.waits(map_.format())))
     return 1;
+  if (founding_.holds_votes()) return 1;
   tick_count quiet = core_.quiet_ticks();
   if (writes_.waiting() + reads_.size() + cluster_operations() != 0)
     quiet = std::min(quiet, expiry_interval - now_ % expiry_interval);
@@ -75,6 +77,10 @@ CONFMAN_DECL std::error_code group::receive(message&& m) {
       std::holds_alternative<snapshot_piece_response>(m.body))
     return receive_snapshot(std::move(m));
   const node_id from = m.from;
+  if (!founding_.admit(m, now_)) {
+    missed_.heard(from, now_);
+    return {};
+  }
   const std::error_code error = core_.step(std::move(m));
   if (!error) missed_.heard(from, now_);
   if (!error && from == core_.leader()) {
@@ -148,6 +154,7 @@ CONFMAN_DECL void group::unreachable(node_id peer) {
   if (!running()) return;
   core_.unreachable(peer);
   snapshots_.unreachable(peer);
+  founding_.unreachable(peer);
   if (peer != core_.leader()) return;
   writes_.leader_unreachable();
 }
@@ -187,7 +194,7 @@ CONFMAN_DECL void group::submit(cluster_operation& operation) {
         return operation.complete(
             {errc::change_in_flight, "the members are just agreeing on a newer format: retry in a moment"},
             {});
-      if (const failure alone = missed_.explain(core_, now_))
+      if (const failure alone = missed_.explain(core_, founding_, now_))
         return operation.complete({errc::not_leader, "change of members: " + alone.what}, {});
       return changes_.submit(operation);
     }
@@ -241,13 +248,14 @@ CONFMAN_DECL void group::stop() {
 CONFMAN_DECL void group::tick_once() {
   clock_.tick(++now_);
   if (!running()) return;
+  for (message& vote : founding_.release(now_)) (void)core_.step(std::move(vote));
   core_.tick();
   formats_.raise(core_, map_.format(), now_);
   if (const failure f = gate_.notice()) owner_.on_event(f);
   snapshots_.tick(now_);
   watch_disk();
   ask_to_join();
-  if (const failure alone = missed_.report(core_, now_)) owner_.on_event(alone);
+  if (const failure alone = missed_.report(core_, founding_, now_)) owner_.on_event(alone);
   correct_addresses();
   if (now_ % expiry_interval == 0) expire();
 }
@@ -257,6 +265,7 @@ CONFMAN_DECL void group::pump_once() {
   notice_members();  // the owner needs a new member's address before the first message to it
   for (message& m : work.messages) {
     clock_.tell(m);
+    founding_.sent(m, now_);
     owner_.send(std::move(m));
   }
   for (const entry_fetch& f : work.fetches) owner_.fetch(f);

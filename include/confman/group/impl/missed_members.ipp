@@ -4,7 +4,9 @@
 
 namespace confman {
 
-CONFMAN_DECL failure missed_members::explain(const raft_core& core, tick_count now) const {
+CONFMAN_DECL failure missed_members::explain(const raft_core& core, const detail::founding_guard& founding,
+                                             tick_count now) const {
+  if (failure abstains = founding.explain()) return abstains;
   const configuration& members = core.members();
   const tick_count patience = 4 * tick_count{core.options().election_ticks};
   const std::vector<member> missed = silent(members, core.options().self, now, patience);
@@ -37,7 +39,8 @@ CONFMAN_DECL failure missed_members::explain(const raft_core& core, tick_count n
               "cluster of what this member has"};
 }
 
-CONFMAN_DECL failure missed_members::report(const raft_core& core, tick_count now) {
+CONFMAN_DECL failure missed_members::report(const raft_core& core, const detail::founding_guard& founding,
+                                            tick_count now) {
   if (core.leader() || !core.members().is_voter(core.options().self)) {
     next_ = 0;
     return {};
@@ -45,7 +48,7 @@ CONFMAN_DECL failure missed_members::report(const raft_core& core, tick_count no
   if (next_ == 0) next_ = now + first_report * core.options().election_ticks;
   if (now < next_) return {};
   next_ = now + later_reports * core.options().election_ticks;
-  return explain(core, now);
+  return explain(core, founding, now);
 }
 
 CONFMAN_DECL std::vector<member> missed_members::silent(const configuration& members, node_id self,

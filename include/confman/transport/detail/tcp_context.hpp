@@ -64,8 +64,8 @@ class tcp_context : public std::enable_shared_from_this<tcp_context> {
   [[nodiscard]] CONFMAN_DECL bool stray(const hello& theirs) const;
   // Calls on_unreachable later, once for all calls of this turn.
   CONFMAN_DECL void unreachable(node_id peer);
-  // Calls on_unknown_here later.
-  CONFMAN_DECL void unknown_to(node_id peer);
+  // Calls on_unknown_here or on_other_cluster later, if `why` is one of these refusals.
+  CONFMAN_DECL void refused_by(node_id peer, std::error_code why);
   // Calls on_address later.
   CONFMAN_DECL void found_at(node_id peer, std::string address);
   // Calls on_event later, unless the same text was reported within the last ten seconds.
@@ -86,7 +86,7 @@ class tcp_context : public std::enable_shared_from_this<tcp_context> {
 
   std::shared_ptr<const transport_handlers> handlers_;  // empty before start() and after stop()
   std::set<node_id> unreachable_;
-  std::set<node_id> unknown_to_;
+  std::map<node_id, std::error_code> refusals_;
   std::vector<failure> events_;
   std::map<node_id, std::string> found_at_;
   bool notices_scheduled_ = false;

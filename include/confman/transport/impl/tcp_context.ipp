@@ -45,9 +45,9 @@ CONFMAN_DECL bool tcp_context::stray(const hello& theirs) const {
   return owner != bound.end() && owner->second && owner->second != theirs.incarnation;
 }
 
-CONFMAN_DECL void tcp_context::unknown_to(node_id peer) {
-  if (!running()) return;
-  unknown_to_.insert(peer);
+CONFMAN_DECL void tcp_context::refused_by(node_id peer, std::error_code why) {
+  if (!running() || (why != errc::unknown_peer && why != errc::wrong_cluster)) return;
+  refusals_.insert_or_assign(peer, why);
   schedule_notices();
 }
 
@@ -79,18 +79,24 @@ CONFMAN_DECL void tcp_context::deliver_notices() {
   notices_scheduled_ = false;
   if (!running()) return;
   std::vector<failure> events;
-  std::set<node_id> peers, unknown;
+  std::set<node_id> peers;
+  std::map<node_id, std::error_code> refusals;
   std::map<node_id, std::string> addresses;
   addresses.swap(found_at_);
   events.swap(events_);
   peers.swap(unreachable_);
-  unknown.swap(unknown_to_);
+  refusals.swap(refusals_);
   for (const failure& event : events)
     if (handlers_ && handlers_->on_event) handlers_->on_event(event);
+  // Refusals come first: a founder must not take a peer that refuses it for one that is down.
+  for (const auto& [peer, why] : refusals) {
+    if (!handlers_) break;
+    const auto& handler =
+        why == errc::unknown_peer ? handlers_->on_unknown_here : handlers_->on_other_cluster;
+    if (handler) handler(peer);
+  }
   for (const node_id peer : peers)
     if (handlers_ && handlers_->on_unreachable) handlers_->on_unreachable(peer);
-  for (const node_id peer : unknown)
-    if (handlers_ && handlers_->on_unknown_here) handlers_->on_unknown_here(peer);
   for (const auto& [peer, address] : addresses)
     if (handlers_ && handlers_->on_address) handlers_->on_address(peer, address);
   if (!peers.empty()) end_batch();

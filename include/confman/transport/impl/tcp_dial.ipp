@@ -254,7 +254,7 @@ CONFMAN_DECL void tcp_dial::on_frame(const connection_ptr& c, const frame& f) {
   if (f.kind == frame_kind::refusal) {
     const result<refusal> why = decode_refusal(f.body);
     if (!why) return fail(c, {why.error().code, name(c->address) + ": " + why.error().what});
-    if (why->code == errc::unknown_peer) context_->unknown_to(plan_.peer);
+    context_->refused_by(plan_.peer, why->code);
     return fail(c, {why->code, name(c->address) + " refused this connection: " + why->text});
   }
   if (f.kind != frame_kind::welcome)
