@@ -185,7 +185,8 @@ class reader : private any_config_map {
   // --- other faces ---
 
   // For locks, other keys and the cluster. It has the reader's addresses, certificate and executor, connects
-  // with its first call, and lives as long as the reader.
+  // with its first call, and lives as long as the reader. In a callback that runs during the reader's
+  // destructor, its calls fail with errc::stopped.
   [[nodiscard]] CONFMAN_DECL confman::client& client() noexcept;
   // For functions that take an any_config_map&. What only a member can do (sessions, locks, announcements,
   // changes of the cluster, snapshots) ends with not_a_member there.

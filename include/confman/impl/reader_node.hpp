@@ -52,7 +52,7 @@ class reader_node final : private reader_with_core,
   CONFMAN_DECL ~reader_node() override;
 
   [[nodiscard]] const std::string& prefix() const noexcept { return options_.prefix; }
-  // Until close().
+  // After close() the client's calls fail with errc::stopped.
   [[nodiscard]] client& members() noexcept { return *client_; }
   [[nodiscard]] CONFMAN_DECL std::optional<std::chrono::milliseconds> age() const noexcept;
   [[nodiscard]] CONFMAN_DECL reader_status own_status() const;

@@ -192,7 +192,7 @@ CONFMAN_DECL void reader_node::stop() {
 
 CONFMAN_DECL void reader_node::close() {
   reports_.begin_closing(own_callbacks_);
-  if (state_ == state::idle) {
+  if (state idle = state::idle; state_.compare_exchange_strong(idle, state::stopped)) {
     map().watches().close();
     ready_.end(errc::stopped);
   } else {
@@ -203,7 +203,8 @@ CONFMAN_DECL void reader_node::close() {
     });
     queue_.join();
   }
-  client_.reset();
+  // The client object stays, because a callback that is still running may call reader::client().
+  client_->engine_->close();
   // Handlers of the client that came too late, and those of closed sockets: each refers to this node.
   if (const auto context = queue_.keep_alive(); state_ == state::stopped) {
     do context->restart();
@@ -399,7 +400,7 @@ CONFMAN_DECL void reader_node::settle() {
     shown_.problem = std::move(seen.problem);
     shown_.readers = seen.readers;
   }
-  if (relay_ && of_relay_.cluster.empty()) of_relay_.cluster = seen.cluster.name;
+  if (relay_ && of_relay_.cluster.empty() && seen.revision != 0) of_relay_.cluster = seen.cluster.name;
   const readers::instant anything_from = started_at_ + options_.start_timeout;
   const bool will_do = seen.fresh_as_of >= started_at_ || (now >= anything_from && seen.revision != 0);
   if (read_operation* const catching_up = will_do ? ready_.next_read(0, true) : nullptr)
