@@ -3,6 +3,7 @@
 
 #include <array>
 #include <atomic>
+#include <cerrno>
 #include <chrono>
 #include <cstdint>
 #include <deque>
@@ -29,6 +30,10 @@
 #include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
+#endif
+#if defined(__linux__)
+#include <sys/prctl.h>
+#include <sys/syscall.h>
 #endif
 
 namespace platform_threads_test {
@@ -63,7 +68,9 @@ bool stays(const std::atomic<bool>& freed) {
   return true;
 }
 
-TEST_CASE("the writer of an epoch frees nothing that a reader has") {
+// `meanwhile` runs on the writer's thread before each publication. Returns whether all was well.
+template <class Meanwhile>
+bool epochs_survive_a_race(Meanwhile meanwhile) {
   std::array<std::atomic<bool>, 1024> freed{};  // by epoch
   epoch_domain epochs;
   epochs.publish(&freed[1], 1);
@@ -78,22 +85,28 @@ TEST_CASE("the writer of an epoch frees nothing that a reader has") {
     epoch_domain::leave(slot);
     return good;
   };
-  CHECK(race(read, [&] {
-          if (const std::uint64_t next = epochs.current() + 1; next - oldest < freed.size()) {
-            freed[next % freed.size()].store(false, std::memory_order_relaxed);
-            epochs.publish(&freed[next % freed.size()], next);
-          }
-          collect();
-        }) == 0);
-  collect();
-  CHECK(oldest == epochs.current());
+  const int wrong = race(read, [&] {
+    meanwhile();
+    if (const std::uint64_t next = epochs.current() + 1; next - oldest < freed.size()) {
+      freed[next % freed.size()].store(false, std::memory_order_relaxed);
+      epochs.publish(&freed[next % freed.size()], next);
+    }
+    collect();
+  });
+  for (const auto end = steady::now() + 5s; oldest != epochs.current() && steady::now() < end;) collect();
+  return wrong == 0 && oldest == epochs.current();
+}
+
+TEST_CASE("the writer of an epoch frees nothing that a reader has") {
+  CHECK(epochs_survive_a_race([] {}));
 }
 
 struct marked_value : pinnable {
   std::atomic<bool> freed{true};
 };
 
-TEST_CASE("a setting's value isn't freed while it is pinned") {
+template <class Meanwhile>
+bool pins_survive_a_race(Meanwhile meanwhile) {
   static std::array<marked_value, 16> values;  // the last ones wait for whoever retires a value next
   const auto fresh = [&]() -> std::shared_ptr<marked_value> {
     for (marked_value& value : values)
@@ -107,21 +120,69 @@ TEST_CASE("a setting's value isn't freed while it is pinned") {
     return stays(static_cast<const marked_value*>(held.get())->freed);
   };
   int lacking = 0;
-  CHECK(race(read, [&] {
-          std::shared_ptr<marked_value> next = fresh();
-          if (!next) return void(++lacking);
-          place.store(next.get());
-          retire(std::exchange(current, std::move(next)));
-        }) == 0);
-  CHECK(lacking == 0);
+  const int wrong = race(read, [&] {
+    meanwhile();
+    std::shared_ptr<marked_value> next = fresh();
+    if (!next) return void(++lacking);
+    place.store(next.get());
+    retire(std::exchange(current, std::move(next)));
+  });
+  return wrong == 0 && lacking == 0;
 }
 
+TEST_CASE("a setting's value isn't freed while it is pinned") {
+  CHECK(pins_survive_a_race([] {}));
+}
+
+#if defined(__linux__) && defined(CONFMAN_USES_BARRIER)
+// Makes membarrier(2) fail on this thread and on those that it starts. An emulator may have no seccomp.
+bool refuse_barrier() {
+  constexpr std::uint16_t load_word = 0x20, jump_if_equal = 0x15, give = 0x06;
+  constexpr std::uint32_t with_errno = 0x0005'0000, allow = 0x7fff'0000;
+  // These are the structures of <linux/filter.h>, which musl lacks.
+  struct instruction {
+    std::uint16_t code;
+    std::uint8_t if_true, if_false;
+    std::uint32_t operand;
+  };
+  const instruction filter[] = {{load_word, 0, 0, 0},
+                                {jump_if_equal, 0, 1, SYS_membarrier},
+                                {give, 0, 0, with_errno | EPERM},
+                                {give, 0, 0, allow}};
+  const struct {
+    unsigned short size;
+    const instruction* first;
+  } program{4, filter};
+  constexpr unsigned long mode_filter = 2;
+  return ::prctl(PR_SET_NO_NEW_PRIVS, 1UL, 0UL, 0UL, 0UL) == 0 &&
+         ::prctl(PR_SET_SECCOMP, mode_filter, &program) == 0;
+}
+
+TEST_CASE("memory is freed, and not too early, when a sandbox takes the barrier away amid reads") {
+  const auto refuse_soon = [writes = 0]() mutable {
+    if (++writes == 50 && refuse_barrier() && fence_all_threads()) ::_exit(2);
+  };
+  // The switch is final, so it happens in a child.
+  const auto exit_status_of = [](const auto& succeeds) {
+    const pid_t child = ::fork();
+    if (child == 0) ::_exit(succeeds() ? 0 : 1);
+    int status = -1;
+    ::waitpid(child, &status, 0);
+    return status;
+  };
+  CHECK(exit_status_of([&] { return epochs_survive_a_race(refuse_soon); }) == 0);
+  CHECK(exit_status_of([&] { return pins_survive_a_race(refuse_soon); }) == 0);
+}
+#endif
+
 TEST_CASE("readers of settings stay on their short path where the system has no barrier") {
-  if (system_has_barrier && !has_process_barrier()) return;  // refused: each read needs the long one
   const marked_value value;
   const pin_slot place{&value};
   const pin first(place);
   CHECK(pins_of_this_thread != nullptr);
+#if defined(CONFMAN_SYSTEM_HAS_BARRIER)
+  if (!has_process_barrier()) return;  // a sandbox or Wine refuses it
+#endif
   CHECK(has_process_barrier() == uses_barrier);
 }
 

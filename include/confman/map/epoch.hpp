@@ -52,8 +52,8 @@ class slot_table {
 //   in 1..k-1
 // Either the writer sees the slot, or the reader's load of `published` comes after the writer's fence and
 // gets state k or a later one. A reader that read epoch k sees state k or a later one, so its slot never
-// claims too much. With the asymmetric fence the reader's is free and the writer's is fence_all_threads();
-// otherwise both use seq_cst accesses. Thread safety: enter() and leave() any thread, the rest the writer's.
+// claims too much. The fences are the two sides of an asymmetric_fence.
+// Thread safety: enter() and leave() any thread, the rest the writer's.
 class epoch_domain {
  public:
   CONFMAN_DECL epoch_domain();
@@ -84,8 +84,8 @@ class epoch_domain {
   }
 
   // The smallest epoch in which a thread may be reading, current() if none is. What was replaced in an epoch
-  // up to this one is no longer seen by guards. Costs a system call. 0 if the kernel refuses the fence: frees
-  // nothing.
+  // up to this one is no longer seen by guards. Costs a system call. It is 0, which frees nothing, for a
+  // moment after the kernel has begun to refuse the process barrier.
   [[nodiscard]] CONFMAN_DECL std::uint64_t oldest_reader() const noexcept;
 
  private:
@@ -95,7 +95,7 @@ class epoch_domain {
   alignas(128) std::atomic<const void*> published_{nullptr};
   std::atomic<std::uint64_t> epoch_{1};
   std::uint64_t id_;  // never used twice in a process
-  bool asymmetric_;
+  mutable asymmetric_fence fence_;
   std::shared_ptr<slot_table> slots_;
 };
 
@@ -110,15 +110,7 @@ inline thread_local constinit remembered_slot slots_of_this_thread[remembered_sl
 inline reader_slot* epoch_domain::enter() const {
   const remembered_slot& remembered = slots_of_this_thread[id_ % remembered_slots];
   reader_slot* const slot = remembered.domain == id_ ? remembered.slot : find_slot();
-  if (slot->depth++ == 0) {
-    const std::uint64_t epoch = epoch_.load(std::memory_order_acquire);
-    if (uses_barrier && asymmetric_) {
-      slot->epoch.store(epoch, std::memory_order_release);
-      std::atomic_signal_fence(std::memory_order_seq_cst);
-      return slot;
-    }
-    slot->epoch.store(epoch, std::memory_order_seq_cst);
-  }
+  if (slot->depth++ == 0) fence_.announce(slot->epoch, epoch_.load(std::memory_order_acquire));
   return slot;
 }
 

@@ -37,10 +37,10 @@ struct alignas(128) pin_slots {
   pin_slot slots[count]{};
   std::atomic<bool> taken{false};
   pin_slots* next = nullptr;
+  const asymmetric_fence* fence = nullptr;  // the one of retire()
 };
 
-// Null until the thread's first read, and where pin_in() counts on a barrier that the kernel refuses. Plain
-// data: no initialisation on access, nothing to destroy.
+// Null until the thread's first read. Plain data: no initialisation on access, nothing to destroy.
 [[CONFMAN_SHARED]] inline thread_local constinit pin_slots* pins_of_this_thread = nullptr;
 
 // A value that stays while `slot` says so; without a slot it counts its readers.
@@ -60,24 +60,14 @@ CONFMAN_DECL void unpin_counted(const pinnable* value) noexcept;
 // sequentially consistent store.
 CONFMAN_DECL void retire(std::shared_ptr<const pinnable> old) noexcept;
 
-// Says in `slot` that this thread reads `value`, to which `from` pointed a moment ago. False: no longer.
-// Either this thread sees what has replaced the value, or retire() sees the slot.
-[[nodiscard]] inline bool pin_in(pin_slot& slot, const pin_slot& from, const pinnable* value) noexcept {
-  if constexpr (uses_barrier) {
-    slot.store(value, std::memory_order_release);
-    std::atomic_signal_fence(std::memory_order_seq_cst);  // retire() has all threads execute the real one
-  } else {
-    slot.store(value, std::memory_order_seq_cst);
-  }
-  return from.load(std::memory_order_seq_cst) == value;
-}
-
 [[nodiscard]] inline pinned_value pin_now(const pin_slot& from) noexcept {
   if (pin_slots* const mine = pins_of_this_thread; mine != nullptr) [[likely]] {
     pin_slot& slot = mine->slots[0];
     if (slot.load(std::memory_order_acquire) == nullptr) [[likely]] {
       const pinnable* const value = from.load(std::memory_order_acquire);
-      if (pin_in(slot, from, value)) [[likely]]
+      // Either this thread sees what has replaced the value, or retire() sees the slot.
+      mine->fence->announce(slot, value);
+      if (from.load(std::memory_order_seq_cst) == value) [[likely]]
         return {value, &slot};
       slot.store(nullptr, std::memory_order_release);
     }

@@ -104,15 +104,14 @@ class thread_slots {
   return first + last.fetch_add(1, std::memory_order_relaxed) + 1;
 }
 
-CONFMAN_DECL epoch_domain::epoch_domain()
-    : id_(next_domain_id()), asymmetric_(has_process_barrier()), slots_(std::make_shared<slot_table>()) {}
+CONFMAN_DECL epoch_domain::epoch_domain() : id_(next_domain_id()), slots_(std::make_shared<slot_table>()) {}
 
 CONFMAN_DECL epoch_domain::~epoch_domain() {
   slots_->closed.store(true, std::memory_order_relaxed);
 }
 
 CONFMAN_DECL std::uint64_t epoch_domain::oldest_reader() const noexcept {
-  if (asymmetric_ && !fence_all_threads()) return 0;
+  if (!fence_.try_synchronize()) return 0;
   return std::min(slots_->oldest(), current());
 }
 

@@ -1,6 +1,8 @@
 #pragma once
 
 #include <atomic>
+#include <chrono>
+#include <thread>
 
 #include "confman/platform/process_barrier.hpp"
 #include "confman/platform/windows.hpp"
@@ -60,5 +62,20 @@ CONFMAN_DECL bool fence_all_threads() noexcept {
 }
 
 #endif
+
+CONFMAN_DECL bool asymmetric_fence::try_synchronize() noexcept {
+  if (barrier_.load(std::memory_order_relaxed)) {
+    if (fence_all_threads()) return true;
+    barrier_.store(false, std::memory_order_seq_cst);
+    draining_ = true;
+    drained_at_ = std::chrono::steady_clock::now() + drain_time;
+  }
+  if (draining_ && std::chrono::steady_clock::now() >= drained_at_) draining_ = false;
+  return !draining_;
+}
+
+CONFMAN_DECL void asymmetric_fence::synchronize() noexcept {
+  while (!try_synchronize()) std::this_thread::yield();
+}
 
 }  // namespace confman::detail

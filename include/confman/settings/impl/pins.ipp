@@ -27,8 +27,7 @@ struct pin_domain {
     return *instance;
   }
 
-  // Whether the kernel can make all threads execute a fence.
-  const bool fences_all = has_process_barrier();
+  alignas(128) asymmetric_fence fence;  // every read loads it, so it shares no cache line with the mutex
 
   [[nodiscard]] bool is_read(const pinnable* value) const noexcept {
     if (value->holds_.load(std::memory_order_acquire) != 0) return true;
@@ -57,7 +56,7 @@ struct pin_domain {
       value->retired_ = std::move(old);
       value->next_ = waiting;
       waiting = value;
-      if (fences_all && !fence_all_threads()) return;  // then the next call frees it
+      fence.synchronize();
       for (pinnable** at = &waiting; *at != nullptr;) {
         pinnable* const one = *at;
         if (is_read(one)) {
@@ -84,6 +83,7 @@ struct pin_domain {
     auto* const fresh = new (std::nothrow) pin_slots;
     if (fresh == nullptr) return nullptr;
     fresh->taken.store(true, std::memory_order_relaxed);
+    fresh->fence = &fence;
     fresh->next = all;
     return all = fresh;
   }
@@ -110,8 +110,7 @@ CONFMAN_DECL pinned_value pin_elsewhere(const pin_slot& from) noexcept {
   pin_slots* mine = nullptr;
   if (end_of_pins* const at_end = end_of_pins::ended ? nullptr : object_of_this_thread<end_of_pins>()) {
     if (at_end->slots == nullptr) at_end->slots = domain.take_slots();
-    mine = at_end->slots;
-    if (domain.fences_all || !system_has_barrier) pins_of_this_thread = mine;
+    pins_of_this_thread = mine = at_end->slots;
   }
   for (std::size_t i = 0; mine != nullptr && i < pin_slots::count; ++i) {
     pin_slot& slot = mine->slots[i];
