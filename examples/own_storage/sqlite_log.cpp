@@ -1,6 +1,7 @@
 #include "sqlite_log.hpp"
 
 #include <algorithm>
+#include <filesystem>
 #include <utility>
 
 using confman::errc;
@@ -85,7 +86,13 @@ confman::result<std::unique_ptr<sqlite_log>> sqlite_log::open(const std::string&
                                                               confman::recovered_log& found) {
   // Unlike std::filesystem this also syncs the directory above, or a loss of power could take all of it.
   if (failure f = confman::native_file_system().make_directory(directory)) return f;
-  std::unique_ptr<sqlite_log> log(new sqlite_log(directory + "/log.sqlite"));
+  // SQLite would let everybody read a new database. This one is private, and its journal gets the same mode.
+  // Closing a database that exists could drop the locks that this process has on it (fcntl(2)).
+  const std::string path = directory + "/log.sqlite";
+  if (std::error_code unknown; !std::filesystem::exists(path, unknown))
+    if (const auto made = confman::native_file_system().open_file(path, confman::open_mode::create); !made)
+      return made.error();
+  std::unique_ptr<sqlite_log> log(new sqlite_log(path));
   if (failure f = log->claim(options)) return f;
   if (failure f = log->load(found)) return f;
   return log;

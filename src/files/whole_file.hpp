@@ -23,10 +23,10 @@ namespace confman::files::detail {
 // What `path` names in the end, also if nothing is there yet: links are followed, a '/' at the end is gone.
 [[nodiscard]] std::filesystem::path place_of(const std::string& path);
 
-// Both take a path from place_of(). What was there gives the new file its owner and its rights. They return
-// when the disk has everything.
+// Both take a path from place_of(). What was there gives its replacement its owner and its rights; what is
+// new is for its owner alone. They return when the disk has everything.
 void replace_file(const std::filesystem::path& path, std::string_view bytes);
-// A file for each key. The directory must be new or empty; who couldn't look into it can't read the files.
+// A file for each key. The directory must be new or empty; the files are for its owner alone.
 // Refuses keys whose names the file system takes for one.
 void replace_directory(const std::filesystem::path& path, const written_tree& tree);
 

@@ -158,8 +158,8 @@ void write_bytes(const descriptor& file, std::string_view bytes, const fs::path&
   }
 }
 
-[[nodiscard]] int create(const fs::path& path, mode_t mode) {
-  return ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
+[[nodiscard]] int create(const fs::path& path) {
+  return ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 }
 
 }  // namespace
@@ -196,8 +196,7 @@ void replace_file(const fs::path& path, std::string_view bytes) {
     throw refusal(std::errc::invalid_argument, path.string() + std::string(no_regular_file));
   const descriptor directory(open_directory(path.parent_path()), path.parent_path());
   const fs::path temporary = temporary_name(path);
-  // Nobody else may open it before it has the old one's mode.
-  const int made = create(temporary, old ? 0600 : 0666);
+  const int made = create(temporary);
   if (made < 0) refuse_beside(path);
   const descriptor file(made, path);
   unfinished whole(temporary);
@@ -210,10 +209,9 @@ void replace_file(const fs::path& path, std::string_view bytes) {
 
 void replace_directory(const fs::path& path, const written_tree& tree) {
   const std::optional<struct stat> old = status_of(path);
-  const mode_t mode = old ? old->st_mode & 0777 : 0777;
   const descriptor parent(open_directory(path.parent_path()), path.parent_path());
   const fs::path temporary = temporary_name(path);
-  if (::mkdir(temporary.c_str(), old ? 0700 : 0777) != 0) refuse_beside(path);
+  if (::mkdir(temporary.c_str(), 0700) != 0) refuse_beside(path);
   unfinished whole(temporary);
   if (old) take_access(descriptor(open_directory(temporary), path), *old, path);
   std::set<fs::path> directories{temporary};
@@ -228,10 +226,10 @@ void replace_directory(const fs::path& path, const written_tree& tree) {
     for (const fs::path& part : name.parent_path()) {
       directory /= part;
       if (!directories.insert(directory).second) continue;
-      made(::mkdir(directory.c_str(), mode));
+      made(::mkdir(directory.c_str(), 0700));
       if (old) take_owner(descriptor(open_directory(directory), path / name), *old, path);
     }
-    const descriptor file(made(create(temporary / name, mode & 0666)), path / name);
+    const descriptor file(made(create(temporary / name)), path / name);
     if (old) take_owner(file, *old, path);
     write_bytes(file, entry.from->value + '\n', path / name);
     // On macOS this ends at the drive's cache, which the directories' syncs then empty once for all files.

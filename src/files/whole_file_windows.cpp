@@ -71,11 +71,15 @@ struct unfinished {
 
 // The owner, the access control list and the attributes of what is replaced. The new file has them from its
 // first moment. ReplaceFile() would copy them, too, but a crash amid its steps leaves the name without a
-// file.
+// file. Where nothing is replaced, the rights are private.
 class rights {
  public:
-  rights(const std::wstring& place, const fs::path& path) : attributes_(::GetFileAttributesW(place.c_str())) {
-    if (!exists()) return;
+  rights(const std::wstring& place, const fs::path& path, calls::private_kind kind)
+      : attributes_(::GetFileAttributesW(place.c_str())) {
+    if (!exists()) {
+      require(calls::private_rights(with_owner_, kind), path);
+      return;
+    }
     calls::handle old;
     require(
         calls::open(old, place, READ_CONTROL, calls::share_all, OPEN_EXISTING, FILE_FLAG_BACKUP_SEMANTICS),
@@ -94,7 +98,7 @@ class rights {
   [[nodiscard]] DWORD give_to(Make make) const {
     SECURITY_ATTRIBUTES security{sizeof security, with_owner_.get(), FALSE};
     const DWORD error = make(&security);
-    if (error != ERROR_INVALID_OWNER && error != ERROR_PRIVILEGE_NOT_HELD) return error;
+    if (!exists() || (error != ERROR_INVALID_OWNER && error != ERROR_PRIVILEGE_NOT_HELD)) return error;
     security.lpSecurityDescriptor = without_owner_.get();
     return make(&security);
   }
@@ -230,7 +234,7 @@ void replace_file(const fs::path& path, std::string_view bytes) {
   if (type_of(path, missing) != fs::file_type::regular && !missing)
     throw refusal(std::errc::invalid_argument, from_path(path) + std::string(no_regular_file));
   const std::wstring place = extended(path), temporary = temporary_name(place);
-  const rights old(place, path);
+  const rights old(place, path, calls::private_kind::new_file);
   if (old.attributes(FILE_ATTRIBUTE_READONLY) != 0)
     require(ERROR_ACCESS_DENIED, path, ": it is read-only, which `attrib -r` ends");
   calls::handle file;
@@ -248,15 +252,17 @@ void replace_file(const fs::path& path, std::string_view bytes) {
 
 void replace_directory(const fs::path& path, const written_tree& tree) {
   const std::wstring place = extended(path), temporary = temporary_name(place);
-  const rights old(place, path);
+  const rights old(place, path, calls::private_kind::directory);
   if (old.attributes(FILE_ATTRIBUTE_REPARSE_POINT) != 0)  // place_of() has followed the links
     throw refusal(std::errc::device_or_resource_busy,
                   from_path(path) + ": a mount point can't be replaced: name a new directory in it");
-  // The files inherit their rights from it.
   const DWORD error = old.give_to(
       [&](auto* security) { return calls::error_unless(::CreateDirectoryW(temporary.c_str(), security)); });
   require(error, path, error == ERROR_ACCESS_DENIED ? needs_its_directory : "");
   unfinished whole(temporary);
+  calls::local_memory of_files;
+  require(calls::private_rights(of_files, calls::private_kind::new_file), path);
+  SECURITY_ATTRIBUTES private_file{sizeof private_file, of_files.get(), FALSE};
   std::set<std::wstring> directories{temporary};
   for (const written_entry& entry : tree) {
     const fs::path name = path_of(entry.path).make_preferred();
@@ -277,7 +283,7 @@ void replace_directory(const fs::path& path, const written_tree& tree) {
     // Where a directory has the name, CreateFileW() would say "access denied".
     made(::GetFileAttributesW(at.c_str()) != INVALID_FILE_ATTRIBUTES
              ? DWORD{ERROR_FILE_EXISTS}
-             : create(file, at, nullptr, old.attributes(FILE_ATTRIBUTE_ENCRYPTED)));
+             : create(file, at, &private_file, old.attributes(FILE_ATTRIBUTE_ENCRYPTED)));
     write_bytes(std::move(file), entry.from->value + '\n', path / name);
   }
   for (const std::wstring& directory : directories) sync_names(directory, FILE_ADD_FILE, path);

@@ -221,6 +221,22 @@ TEST_CASE("the disk has all bytes of each file when writing ends") {
 #endif
 
 #if !defined(_WIN32)
+TEST_CASE("new files are their owner's alone, also in a directory that everybody may read") {
+  const scratch dir;
+  const auto mode = [&](const std::string& name) {
+    return static_cast<int>(fs::status(dir / name).permissions());
+  };
+  const mode_t usual = ::umask(0);
+  fs::create_directory(dir / "open");
+  CHECK_FALSE(write_file(dir / "a.env", {{{"/A", "x"}}}));
+  CHECK_FALSE(write_file(dir / "open", {{{"/a", "x"}, {"/b/c", "x"}}}));
+  CHECK_FALSE(write_file(dir / "new/", {{{"/a", "x"}}}));
+  ::umask(usual);
+  for (const char* name : {"a.env", "open/a", "open/b/c", "new/a"}) CHECK(mode(name) == 0600);
+  for (const char* name : {"open/b", "new"}) CHECK(mode(name) == 0700);
+  CHECK(mode("open") == 0777);
+}
+
 TEST_CASE("what is written into a private directory stays private") {
   const scratch dir;
   const auto mode = [&](const std::string& name) { return fs::status(dir / name).permissions(); };

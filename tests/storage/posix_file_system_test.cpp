@@ -218,6 +218,31 @@ TEST_CASE("a data directory is its user's alone, the ones above it are not") {
   CHECK(static_cast<mode_t>(shared) == (0777 & ~usual));
 }
 
+TEST_CASE("a lock restricts the library's files, follows no link, and passes over another user's files") {
+  const scratch dir;
+  const auto mode = [&](const char* name) {
+    return static_cast<int>(std::filesystem::status(dir / name).permissions());
+  };
+  const char* const ours[] = {"log-0001", "spare-0002", "snapshot-1.tmp", "group-3-1-snapshot-1",
+                              "reader.state.new"};
+  const auto make = [&](const char* name) {
+    std::ofstream(dir / name) << "x";
+    REQUIRE(::chmod((dir / name).c_str(), 0666) == 0);
+  };
+  for (const char* name : ours) make(name);
+  make("notes");
+  std::filesystem::create_symlink("notes", dir / "log-0003");
+  std::filesystem::permissions(dir.path(), std::filesystem::perms::all);
+  const auto as_another_user = [](const std::string& path) {
+    if (::geteuid() != 0 || ::setuid(65534) != 0 || ::access(path.c_str(), W_OK) != 0) return 0;
+    return posix_file_system().lock(path + "/LOCK") ? 0 : 1;
+  };
+  CHECK(exit_status(as_another_user, dir.path()) == 0);
+  REQUIRE(posix_file_system().lock(dir / "LOCK"));
+  for (const char* name : ours) CHECK(mode(name) == 0600);
+  CHECK(mode("notes") == 0666);
+}
+
 TEST_CASE("a backup may be read-only, a file of a locked directory may not") {
   const scratch dir;
   std::filesystem::permissions(dir.path(), std::filesystem::perms::all);

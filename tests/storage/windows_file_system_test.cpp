@@ -278,14 +278,25 @@ TEST_CASE("after a failed flush in a locked directory nothing there is synced un
   CHECK_FALSE(fs.sync(log));
 }
 
-TEST_CASE("a new data directory gives no rights to other users") {
+TEST_CASE("a new data directory, a new file and a locked directory's log give no rights to other users") {
   const scratch dir;
   windows_file_system fs;
   REQUIRE_FALSE(fs.make_directory(dir / "shared/data"));
+  std::string path = dir / "shared/data";
+  SUBCASE("directory") {}
+  SUBCASE("new file") {
+    REQUIRE(fs.open_file(path = dir / "shared/backup", confman::open_mode::create));
+  }
+  SUBCASE("file of an older version") {
+    path = dir / "shared/log-0001";
+    calls::handle old;
+    REQUIRE(calls::open(old, *extended_path(path), GENERIC_WRITE, calls::share_all, CREATE_NEW, 0) == 0);
+    REQUIRE(fs.lock(dir / "shared/LOCK"));
+  }
   std::vector<std::uint64_t> descriptor(1024);
   DWORD bytes = 0;
-  REQUIRE(::GetFileSecurityW(extended_path(dir / "shared/data")->c_str(), DACL_SECURITY_INFORMATION,
-                             descriptor.data(), 8 * 1024, &bytes));
+  REQUIRE(::GetFileSecurityW(extended_path(path)->c_str(), DACL_SECURITY_INFORMATION, descriptor.data(),
+                             8 * 1024, &bytes));
   wchar_t* text = nullptr;
   REQUIRE(::ConvertSecurityDescriptorToStringSecurityDescriptorW(descriptor.data(), SDDL_REVISION_1,
                                                                  DACL_SECURITY_INFORMATION, &text, nullptr));

@@ -26,10 +26,10 @@ struct write_options {
 
 // The same into a file, which is replaced as a whole or not at all, and keeps its owner, group, mode and
 // access control list (on Windows: its owner only if the process may give files away). A link stays: the file
-// that it names is written. Pipes and devices are refused. A directory must be new or empty, and gets files
-// that only those can read who may look into it; a path that ends with '/' names one. Errors: as to_text(),
-// errc::bad_option, and the system's own codes. Blocks until the disk has everything; may be called from any
-// thread.
+// that it names is written. Pipes and devices are refused. A new file is readable by its owner alone. A
+// directory must be new or empty, and keeps its own rights; the files in it are readable by their owner
+// alone. A path that ends with '/' names a directory. Errors: as to_text(), errc::bad_option, and the
+// system's own codes. Blocks until the disk has everything; may be called from any thread.
 [[nodiscard]] failure write_file(const std::string& path, const file_tree& tree,
                                  const write_options& options = {});
 

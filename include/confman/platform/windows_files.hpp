@@ -92,11 +92,13 @@ inline constexpr DWORD share_all = FILE_SHARE_READ | FILE_SHARE_WRITE | FILE_SHA
 // Nobody can rename or remove what is open like this.
 inline constexpr DWORD keep_name = FILE_SHARE_READ | FILE_SHARE_WRITE;
 
-// Without security attributes no child process inherits the handle.
+// No child process inherits the handle. `rights` is the security descriptor of a new file; without one the
+// file inherits from its directory.
 inline DWORD open(handle& into, const std::wstring& path, DWORD access, DWORD share, DWORD disposition,
-                  DWORD flags) {
+                  DWORD flags, PSECURITY_DESCRIPTOR rights = nullptr) {
+  SECURITY_ATTRIBUTES security{sizeof security, rights, FALSE};
   return outlast_others([&]() -> DWORD {
-    const HANDLE opened = ::CreateFileW(path.c_str(), access, share, nullptr, disposition, flags, nullptr);
+    const HANDLE opened = ::CreateFileW(path.c_str(), access, share, &security, disposition, flags, nullptr);
     if (opened == INVALID_HANDLE_VALUE) return ::GetLastError();
     into.reset(opened);
     return 0;
@@ -149,9 +151,15 @@ inline DWORD list(const std::wstring& directory, std::vector<std::wstring>& name
   return error == ERROR_NO_MORE_FILES ? 0 : error;
 }
 
-// For the user of this process, and for the system and administrators, who can take any file anyway. Files in
-// it inherit that; nothing is inherited from above.
-inline DWORD make_private_directory(const std::wstring& path) {
+enum class private_kind {
+  new_file,
+  old_file,   // its owner may be another user, and keeps access
+  directory,  // its files inherit the rights
+};
+
+// Makes a security descriptor for the user of this process, and for the system and administrators, who can
+// take any file anyway. It inherits nothing from the directory above.
+inline DWORD private_rights(local_memory& into, private_kind kind) {
   HANDLE token = nullptr;
   if (!::OpenProcessToken(::GetCurrentProcess(), TOKEN_QUERY, &token)) return ::GetLastError();
   const handle closes(token);
@@ -164,12 +172,40 @@ inline DWORD make_private_directory(const std::wstring& path) {
   wchar_t* sid = nullptr;
   if (!::ConvertSidToStringSidW(user.head.User.Sid, &sid)) return ::GetLastError();
   const local_memory frees_sid(sid);
-  const std::wstring rights = L"D:P(A;OICI;FA;;;SY)(A;OICI;FA;;;BA)(A;OICI;FA;;;" + std::wstring(sid) + L")";
-  SECURITY_ATTRIBUTES security{sizeof security, nullptr, FALSE};
-  if (!::ConvertStringSecurityDescriptorToSecurityDescriptorW(rights.c_str(), SDDL_REVISION_1,
-                                                              &security.lpSecurityDescriptor, nullptr))
+  const std::wstring allow = kind == private_kind::directory ? L"(A;OICI;FA;;;" : L"(A;;FA;;;";
+  std::wstring text = L"D:P" + allow + L"SY)" + allow + L"BA)" + allow + sid + L")";
+  if (kind == private_kind::old_file) text += allow + L"S-1-3-4)";  // OWNER RIGHTS
+  PSECURITY_DESCRIPTOR made = nullptr;
+  if (!::ConvertStringSecurityDescriptorToSecurityDescriptorW(text.c_str(), SDDL_REVISION_1, &made, nullptr))
     return ::GetLastError();
-  const local_memory frees_descriptor(security.lpSecurityDescriptor);
+  into.reset(made);
+  return 0;
+}
+
+// Opens a file for reading and writing. If it is missing, it is created with private_rights().
+inline DWORD open_private(handle& into, const std::wstring& path) {
+  local_memory rights;
+  if (const DWORD error = private_rights(rights, private_kind::new_file)) return error;
+  return open(into, path, GENERIC_READ | GENERIC_WRITE, share_all, OPEN_ALWAYS, FILE_ATTRIBUTE_NORMAL,
+              rights.get());
+}
+
+// Restricts a file that exists, and follows no link.
+inline DWORD make_private(const std::wstring& path) {
+  local_memory rights;
+  if (const DWORD error = private_rights(rights, private_kind::old_file)) return error;
+  handle file;
+  if (const DWORD error = open(file, path, WRITE_DAC | FILE_READ_ATTRIBUTES, share_all, OPEN_EXISTING,
+                               FILE_FLAG_OPEN_REPARSE_POINT))
+    return error;
+  return error_unless(::SetKernelObjectSecurity(
+      file.get(), DACL_SECURITY_INFORMATION | PROTECTED_DACL_SECURITY_INFORMATION, rights.get()));
+}
+
+inline DWORD make_private_directory(const std::wstring& path) {
+  local_memory rights;
+  if (const DWORD error = private_rights(rights, private_kind::directory)) return error;
+  SECURITY_ATTRIBUTES security{sizeof security, rights.get(), FALSE};
   if (!::CreateDirectoryW(path.c_str(), &security)) return ::GetLastError();
   (void)::SetFileAttributesW(path.c_str(), FILE_ATTRIBUTE_NOT_CONTENT_INDEXED);  // keeps the indexer out
   return 0;

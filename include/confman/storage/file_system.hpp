@@ -96,6 +96,9 @@ class descriptor_patience {
 // share the instance, too. Paths are UTF-8, of any length, with either kind of slash; others fail with
 // bad_option, as does a colon in a name. A call waits up to five seconds for a file that another program
 // holds, such as a virus scanner. Only NTFS promises that sync_directory() makes names durable.
+//
+// New files are for the user of this process, the system and the administrators alone. lock() restricts the
+// library's files in its directory in the same way, where it can; their owners keep access.
 class windows_file_system {
  public:
   // The system reads a page from the disk before it changes a part of it, unless its cache has it.
@@ -168,6 +171,9 @@ using native_file_system = windows_file_system;
 // directory has to share the instance, too. The directory of a lock stays open as long as the lock: syncing
 // its names needs no free descriptor, and what is done to files in it is done there, even if its path leads
 // to another directory by now, where another process may have its files.
+//
+// New files have the mode 0600. lock() takes the rights of group and others from the library's files in its
+// directory, where it can.
 class posix_file_system {
  public:
   // The kernel reads a block from the disk before it changes a part of it, unless its page cache has it.

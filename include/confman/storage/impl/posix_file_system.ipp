@@ -105,7 +105,7 @@ inline bool no_descriptor(int error) noexcept {
 inline int open_patiently(const char* operation, const std::string& path, int at, const std::string& name,
                           int flags) {
   for (;;) {
-    int descriptor = ::openat(at, name.c_str(), flags | O_CLOEXEC, 0666);
+    int descriptor = ::openat(at, name.c_str(), flags | O_CLOEXEC, 0600);
     // A server that has closed its standard streams may go on writing to them: never into a file of ours.
     if (descriptor >= 0 && descriptor <= STDERR_FILENO) {
       const int above = ::fcntl(descriptor, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
@@ -120,6 +120,19 @@ inline int open_patiently(const char* operation, const std::string& path, int at
     errno = error;
     return -1;
   }
+}
+
+// Versions up to 0.2.0 left a file's mode to the umask. A failure is no reason to refuse the directory: the
+// file may be another user's, or the file system may have no modes.
+inline void make_private(int directory, const std::string& name) {
+  struct stat info {};
+  if (::fstatat(directory, name.c_str(), &info, AT_SYMLINK_NOFOLLOW) != 0) return;
+  if (!S_ISREG(info.st_mode) || (info.st_mode & 0077) == 0) return;
+  // fchmodat() would follow a link that has taken the file's place meanwhile.
+  const int file = ::openat(directory, name.c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+  if (file < 0) return;
+  (void)::fchmod(file, info.st_mode & 0700);
+  ::close(file);
 }
 
 inline bool holds_more_than(const std::string& directory, const std::string& name) {
@@ -272,6 +285,9 @@ CONFMAN_DECL result<posix_file_system::file> posix_file_system::lock(const std::
   locked_.hold(parent, directory);
   opened.directory_ = directory;
   opened.locked_by_ = ::getpid();
+  if (const result<std::vector<std::string>> names = list_directory(parent))
+    for (const std::string& each : *names)
+      if (detail::holds_values(each)) detail::make_private(held, each);
   return opened;
 }
 

@@ -5,11 +5,21 @@
 #include <chrono>
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <thread>
 
 #include "confman/error.hpp"
 
 namespace confman::detail {
+
+// Whether the library keeps values in the file of this name in a data directory: a segment of the log, a
+// spare one, a snapshot (also a partition's, or a partial one), or a reader's state. Other files may be the
+// host's.
+inline bool holds_values(std::string_view name) noexcept {
+  for (const std::string_view prefix : {"log-", "spare-", "group-"})
+    if (name.starts_with(prefix) && name.find_first_of("0123456789") == prefix.size()) return true;
+  return name.starts_with("snapshot-") || name.starts_with("reader.state");
+}
 
 inline std::string at_offset(const std::string& path, std::uint64_t offset) {
   return path + " at offset " + std::to_string(offset);

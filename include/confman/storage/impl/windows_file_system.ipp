@@ -213,8 +213,8 @@ CONFMAN_DECL result<windows_file_system::file> windows_file_system::open_file(co
   if (!place) return place.error();
   calls::handle opened;
   const auto attempt = [&](DWORD access = GENERIC_READ | GENERIC_WRITE) {
-    return calls::open(opened, *place, access, calls::share_all,
-                       mode == open_mode::create ? OPEN_ALWAYS : OPEN_EXISTING, FILE_ATTRIBUTE_NORMAL);
+    if (mode == open_mode::create) return calls::open_private(opened, *place);
+    return calls::open(opened, *place, access, calls::share_all, OPEN_EXISTING, FILE_ATTRIBUTE_NORMAL);
   };
   // Scanners also cause an "access denied" that passes, as does a removal that waits for their handle. In a
   // locked directory a failure would stop the node; elsewhere somebody waits to hear of a missing right.
@@ -285,6 +285,13 @@ CONFMAN_DECL result<windows_file_system::file> windows_file_system::lock(const s
   taken.directory_ = directory;
   locked_.hold(parent, directory);
   calls::finish_removals(directory->place_);
+  // Versions up to 0.2.0 let files inherit the rights of a directory that existed. A failure is no reason to
+  // refuse the directory: FAT has no rights.
+  std::vector<std::wstring> names;
+  (void)calls::list(directory->place_, names);
+  for (const std::wstring& name : names)
+    if (detail::holds_values(detail::from_utf16(name)))
+      (void)calls::make_private(calls::inside(directory->place_, name));
   return taken;
 }
 
