@@ -15,8 +15,8 @@ add_custom_command(OUTPUT page_files.cpp DEPENDS ${page} embed_page.cmake VERBAT
 # Most of the time of each of these would go into the headers of Asio and the map: they are compiled together.
 set(handlers http_admin.cpp http_api.cpp http_past.cpp http_read.cpp http_write.cpp repeated_write.cpp)
 set(others ask_leader.cpp confmand.cpp http_server.cpp watch_stream.cpp)
-set(small http_request.cpp json.cpp log.cpp percent.cpp problem.cpp settings.cpp surroundings.cpp
-          wording.cpp)
+set(small http_request.cpp json.cpp log.cpp percent.cpp precondition.cpp problem.cpp settings.cpp
+          surroundings.cpp wording.cpp)
 add_executable(confmand ${handlers} ${others} ${small} config_file.cpp http_wire.cpp page_files.cpp)
 set_target_properties(confmand PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
 foreach(group handlers others small)

@@ -230,6 +230,7 @@ void http_api::on_leader(const call& c, std::function<confman::failure()> change
                          std::function<void()> done) {
   if (sent_to_leader(c)) return;
   administrators_.require_room();
+  require_condition(c->req, find_route(c->req.target).what == resource::members);
   const auto error = std::make_shared<confman::failure>();
   administrators_.run(
       c, [error, change = std::move(change)] { *error = change(); },
@@ -289,6 +290,7 @@ void http_api::transfer(const call& c) {
 void http_api::snapshot(const call& c) {
   allow_parameters(c->req, {});
   administrators_.require_room();
+  require_condition(c->req, false);
   const auto take = [this, c] {
     const confman::result<confman::version> at = map_.take_snapshot();
     if (!at) throw problem_with_text(at.error());
@@ -304,6 +306,7 @@ void http_api::backup(const call& c) {
                       "this node takes no backups: start it with --backup-dir");
   const std::string name = file_name_parameter(c->req, "name");
   const std::string path = settings_.backup_directory + "/" + name;
+  require_condition(c->req, false);
   const auto written = [c, name, path](std::error_code error, confman::version at) {
     std::error_code unknown;
     if (error == errc::bad_option && !std::filesystem::exists(path, unknown))

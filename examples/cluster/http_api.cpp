@@ -119,6 +119,7 @@ void http_api::complete(response& res) const {
 
 void http_api::handle(const call& c) {
   const request& req = c->req;
+  check_name(req, settings_.http_names);
   const route r = find_route(req.target);
   const page_file* const file = r.what == resource::none ? find_page_file(req.path()) : nullptr;
   if (r.what == resource::none && !file)
@@ -139,7 +140,7 @@ void http_api::handle(const call& c) {
   if (!req.reads() && settings_.read_only)
     throw own_problem(403, "read_only", "This server changes nothing",
                       "this node was started with --read-only: ask another, or use the command line");
-  if (!req.reads()) check_origin(req, settings_.http_names);
+  if (!req.reads()) check_origin(req);
   dispatch(r, c);
 }
 

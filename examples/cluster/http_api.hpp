@@ -11,6 +11,7 @@
 #include "http_request.hpp"
 #include "http_server.hpp"
 #include "json.hpp"
+#include "precondition.hpp"
 #include "repeated_write.hpp"
 #include "settings.hpp"
 #include "watch_stream.hpp"

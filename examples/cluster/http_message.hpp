@@ -20,7 +20,8 @@ struct request {
   std::string method;
   std::string target;                              // path and query, as they were sent
   std::multimap<std::string, std::string> params;  // of the query, decoded
-  // Names in lower case. Those without a value are left out, and the lines of a list are joined.
+  // Names in lower case. The lines of a list are joined. A header without a value is left out, unless its
+  // presence alone means something.
   std::multimap<std::string, std::string> headers;
   std::string body;
   bool keep_alive = false;

@@ -63,8 +63,8 @@ std::string json_of(const confman::difference& d, bool keys_only) {
 struct way_back {
   selection which;
   std::uint64_t to = 0;
-  std::optional<std::uint64_t> seen;      // of the map
-  std::optional<std::uint64_t> expected;  // of the one key
+  std::optional<std::uint64_t> seen;  // of the map
+  condition expected;                 // of the one key
   note noted;
 };
 
@@ -76,8 +76,9 @@ way_back wanted_way_back(const request& req) {
   if (!noted) throw bad_request("actor= is missing: the history is to tell who went back");
   const condition wanted = wanted_condition(req);
   way_back way{wanted_keys(req, directory_parameter), revision_parameter(req, "to"),
-               number_parameter(req, "seen"), wanted.revision, *noted};
-  if (wanted.exists || (way.expected && !way.which.one_key) || (!way.seen && !way.expected))
+               number_parameter(req, "seen"), wanted, *noted};
+  const bool names_revisions = (wanted.match && !wanted.match->any) || wanted.only_revision();
+  if ((!wanted.empty() && !way.which.one_key) || (!way.seen && !names_revisions))
     throw bad_request(
         "say what you have seen, so that no newer change is undone: seen=REVISION of the map, or for one key "
         "If-Match: \"REVISION\" or If-None-Match: *");
@@ -94,7 +95,7 @@ confman::transaction revert_key(const confman::config_map& map, const way_back& 
   const std::string& key = way.which.path;
   const auto was = required(map.at(way.to)).get(key), is = map.get(key);
   const std::uint64_t revision = is ? is->modify_revision() : 0;
-  if (way.expected.value_or(revision) != revision) {
+  if (!way.expected.allows(revision)) {
     problem p = changed_meanwhile(key);
     p.current_revision = revision;
     throw p;

@@ -101,12 +101,9 @@ void http_api::get_key(const route& r, const call& c) {
 void http_api::send_value(const call& c, const std::string& key,
                           const std::optional<confman::map_entry>& entry) {
   if (!entry) throw own_problem(404, "key_not_found", "There is no such key", "there is no key " + key);
-  const std::string etag = etag_of(entry->modify_revision());
-  if (has_already(c->req, etag))
-    c->res.status = 304;
-  else
-    c->res.set_content(lend(*entry), "application/octet-stream");
-  c->res.headers["ETag"] = etag;
+  c->res.headers["ETag"] = etag_of(entry->modify_revision());
+  if (std::optional<problem> refusal = apply_condition(c->req, c->res)) throw *std::move(refusal);
+  if (c->res.status != 304) c->res.set_content(lend(*entry), "application/octet-stream");
   c->res.headers["Confman-Create-Revision"] = std::to_string(entry->create_revision());
   c->res.headers["Confman-Key-Version"] = std::to_string(entry->key_version());
   c->res.headers["Confman-Written-At"] = to_string(entry->at());
@@ -213,6 +210,8 @@ void http_api::open_watch(const call& c, const watch_streams::wish& wanted) {
     full.retry_after_seconds = 5;
     throw full;
   }
+  if (std::optional<problem> refusal = apply_condition(c->req, c->res)) throw *std::move(refusal);
+  if (c->res.status == 304) return c->send();
   watches_.open(c, wanted);
 }
 

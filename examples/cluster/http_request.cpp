@@ -1,10 +1,9 @@
 #include "http_request.hpp"
 
-#include <arpa/inet.h>
-
 #include <algorithm>
 #include <charconv>
 
+#include "../http_host.hpp"
 #include "confman/map/limits.hpp"
 #include "confman/transport/address.hpp"
 #include "percent.hpp"
@@ -159,24 +158,24 @@ std::optional<note> wanted_note(const request& req) {
   return std::nullopt;
 }
 
-void check_origin(const request& req, const std::vector<std::string>& names) {
+void check_name(const request& req, const std::vector<std::string>& names) {
+  const auto header = [&req](std::string_view name) {
+    return req.has_header(name) ? std::optional(req.header(name)) : std::nullopt;
+  };
+  if (http_host::browser_uses_foreign_name(header, names))
+    throw own_problem(403, "cross_origin", "A page of another origin may not do this",
+                      "this server doesn't know itself as '" + req.header("Host").substr(0, 300) +
+                          "': open the page by its address, or add the name to --http-names");
+}
+
+void check_origin(const request& req) {
   const std::string site = req.header("Sec-Fetch-Site"), origin = lower_case(req.header("Origin"));
   if (site.empty() && origin.empty()) return;  // no browser
-  const auto refusal = [](std::string why) {
-    return own_problem(403, "cross_origin", "A page of another origin may change nothing", std::move(why));
-  };
   const std::string host = lower_case(req.header("Host"));
   // Browsers send Sec-Fetch-Site to localhost and over TLS only; it holds behind a proxy that rewrites Host.
   if (site.empty() ? origin != "http://" + host && origin != "https://" + host : site != "same-origin")
-    throw refusal("the request comes from the page of '" + origin + "': open this server's own page");
-  // Anybody can let a name of theirs point here, and is then of the same origin.
-  std::string name = host.substr(0, host.rfind(':'));
-  if (host.starts_with('[')) return;  // an address of IPv6
-  in_addr numeric{};
-  if (name == "localhost" || ::inet_pton(AF_INET, name.c_str(), &numeric) == 1) return;
-  if (std::find(names.begin(), names.end(), name) == names.end())
-    throw refusal("this server doesn't know itself as '" + name +
-                  "': open the page by its address, or add the name to --http-names");
+    throw own_problem(403, "cross_origin", "A page of another origin may not do this",
+                      "the request comes from the page of '" + origin + "': open this server's own page");
 }
 
 std::string to_string(confman::version v) {
@@ -196,30 +195,6 @@ freshness wanted_freshness(const request& req) {
       throw bad_request("at_least='" + *text + "' is not TERM:INDEX, as X-Confman-Version gives it");
   }
   return wanted;
-}
-
-condition wanted_condition(const request& req) {
-  const bool match = req.has_header("If-Match");
-  const bool none = req.has_header("If-None-Match");
-  if (match && none) throw bad_request("If-Match and If-None-Match can't both be asked of one write");
-  if (none) {
-    if (trimmed(req.header("If-None-Match")) != "*")
-      throw bad_request("a write knows only 'If-None-Match: *', the key must not exist");
-    return {0, false};
-  }
-  if (!match) return {};
-  const std::string header = req.header("If-Match");
-  const std::string_view tag = trimmed(header);
-  if (tag == "*") return {std::nullopt, true};
-  std::optional<std::uint64_t> revision;
-  if (tag.size() > 2 && tag.front() == '"' && tag.back() == '"')
-    revision = to_number(tag.substr(1, tag.size() - 2));
-  if (!revision || *revision == 0 || req.count_header("If-Match") > 1)
-    throw bad_request(
-        "If-Match: " + header +
-        " is neither * nor one revision in double quotes, such as If-Match: \"42\" (the ETag of an answer); "
-        "lists and weak tags are not understood");
-  return {revision, false};
 }
 
 std::optional<confman::once> wanted_once(const request& req) {
@@ -338,19 +313,6 @@ std::optional<std::uint64_t> last_event_id(const request& req) {
   const auto revision = to_number(trimmed(header));
   if (!revision) throw bad_request("Last-Event-ID: " + header + " is not a revision, the id of an event");
   return revision;
-}
-
-bool has_already(const request& req, std::string_view etag) {
-  const std::string header = req.header("If-None-Match");
-  std::string_view rest = header;
-  while (!rest.empty()) {
-    std::string_view tag = rest.substr(0, rest.find(','));
-    rest.remove_prefix(std::min(rest.size(), tag.size() + 1));
-    tag = trimmed(tag);
-    if (tag.substr(0, 2) == "W/") tag.remove_prefix(2);
-    if (tag == "*" || tag == etag) return true;
-  }
-  return false;
 }
 
 }  // namespace demo

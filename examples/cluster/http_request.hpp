@@ -74,9 +74,11 @@ struct note {
 };
 [[nodiscard]] std::optional<note> wanted_note(const request& req);
 
-// Throws if a browser sends this for a page that isn't this server's own. `names`: those by which a browser
-// may call this server, in lower case, beside its numeric addresses and localhost.
-void check_origin(const request& req, const std::vector<std::string>& names);
+// Throws if a browser calls this server by a name that is not its own. `names` are its own, in lower case,
+// beside numeric addresses and localhost.
+void check_name(const request& req, const std::vector<std::string>& names);
+// Throws if a browser sends this for a page of another origin.
+void check_origin(const request& req);
 
 // "12:3456"
 [[nodiscard]] std::string to_string(confman::version v);
@@ -87,14 +89,6 @@ struct freshness {
 };
 // ?consistency=local|linearizable and ?at_least=TERM:INDEX
 [[nodiscard]] freshness wanted_freshness(const request& req);
-
-// What has to hold for a write to be done.
-struct condition {
-  // If-Match: "REVISION"; 0 for If-None-Match: *, the key must not exist.
-  std::optional<std::uint64_t> revision;
-  bool exists = false;  // If-Match: *, the key must exist
-};
-[[nodiscard]] condition wanted_condition(const request& req);
 
 // Idempotency-Key: SESSION-SEQUENCE[-ACKNOWLEDGED]; nothing without the header.
 [[nodiscard]] std::optional<confman::once> wanted_once(const request& req);
@@ -109,8 +103,5 @@ struct condition {
 
 // The revision of the last event that a reconnecting client has seen.
 [[nodiscard]] std::optional<std::uint64_t> last_event_id(const request& req);
-
-// Whether If-None-Match names this entity tag: then a reader has the value already.
-[[nodiscard]] bool has_already(const request& req, std::string_view etag);
 
 }  // namespace demo

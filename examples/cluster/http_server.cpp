@@ -6,6 +6,7 @@
 #include <asio/post.hpp>
 
 #include "http_connection.hpp"
+#include "precondition.hpp"
 
 namespace demo {
 
@@ -37,6 +38,7 @@ problem no_room(const std::string& why) {
 
 void describe(const problem& p, const request& req, response& res) {
   res.status = p.status;
+  res.has_length = true;
   if (p.retry_after_seconds > 0) res.headers["Retry-After"] = std::to_string(p.retry_after_seconds);
   if (p.current_revision.value_or(0) != 0) res.headers["ETag"] = etag_of(*p.current_revision);
   res.set_content(piece_of(to_json(p, req.target)), "application/problem+json");
@@ -398,6 +400,9 @@ void connection::wrote(std::size_t bytes) {
 // --- an exchange ---
 
 void exchange::send() {
+  // Preconditions count only for a request that would succeed without them (RFC 9110, 13.2.1).
+  if (!answered_ && req.reads() && res.status / 100 == 2)
+    if (const std::optional<problem> refusal = apply_condition(req, res)) describe(*refusal, req, res);
   if (!std::exchange(answered_, true)) from_->send(req, std::move(res));
 }
 

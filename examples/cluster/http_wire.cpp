@@ -11,6 +11,7 @@
 #include <boost/beast/http/empty_body.hpp>
 #include <boost/beast/http/message.hpp>
 
+#include "../http_host.hpp"
 #include "percent.hpp"
 #include "problem.hpp"
 
@@ -83,6 +84,20 @@ void read_query(request& req) {
   }
 }
 
+// RFC 9112, 3.2. The authority of a target in absolute form takes the header's place.
+void settle_host(request& req, const std::optional<std::string>& authority) {
+  if (!req.has_header("Host") && !req.version_1_0)
+    throw bad_request("Host is missing: HTTP/1.1 requires it; send this server's name or address in it");
+  if (!http_host::host_of(req.header("Host")))
+    throw bad_request("Host is malformed: write HOST or HOST:PORT");
+  if (!authority) return;
+  if (http_host::host_of(*authority).value_or("").empty())
+    throw bad_request(
+        "the URL in the request line is malformed: write http://HOST:PORT/PATH, or the path alone");
+  req.headers.erase("host");
+  req.headers.emplace("host", *authority);
+}
+
 // Refuses headers that Beast accepts, but with which this server would misunderstand the request.
 void check_headers(const request& req) {
   // Beast takes an unknown coding for no body, and would read the body as the next request.
@@ -133,7 +148,7 @@ class request_reader::parser final : public body_parser<true> {
   explicit parser(request& req) : body_parser(req.body), request_(req) {}
 
   std::size_t fields = 0;
-  std::string authority;  // if the target has one
+  std::optional<std::string> authority;  // if the target has one
 
  private:
   void on_request_impl(http::verb, beast_text method, beast_text target, int version, beast_error&) override {
@@ -153,10 +168,11 @@ class request_reader::parser final : public body_parser<true> {
     if (is_header_done()) return;  // a trailer must not change what was asked
     if (++fields > max_headers)
       throw bad_request("a request may have " + std::to_string(max_headers) + " headers");
-    if (value.empty()) return;
     std::string lower = lower_case(view_of(name));
+    const bool of_tags = lower == "if-match" || lower == "if-none-match";
+    if (value.empty() && !of_tags && lower != "host" && lower != "accept-language") return;
     const auto earlier = request_.headers.find(lower);
-    if (earlier == request_.headers.end() || (lower != "if-match" && lower != "if-none-match"))
+    if (earlier == request_.headers.end() || !of_tags)
       request_.headers.emplace(std::move(lower), view_of(value));
     else
       (earlier->second += ", ") += view_of(value);
@@ -215,10 +231,7 @@ request_reader::progress request_reader::feed_head(std::string_view& bytes) {
   if (error) refuse(error, max_body_bytes_);
   held_.clear();
   check_headers(request_);
-  if (!parser_->authority.empty()) {
-    request_.headers.erase("host");
-    request_.headers.emplace("host", parser_->authority);
-  }
+  settle_host(request_, parser_->authority);
   // A proxy of HTTP/1.0 knows no chunks, and may see another end of the body (RFC 9112, 6.1).
   request_.keep_alive = parser_->keep_alive() && !(request_.version_1_0 && parser_->chunked());
   read_query(request_);

@@ -33,7 +33,7 @@ struct http_api::write_job {
   [[nodiscard]] bool puts() const { return c->req.method == "PUT"; }
   // The write expects the key's revision of the moment, and is tried again if that has passed. A transaction
   // doesn't tell the revision that it replaced, so a write with a note needs that, too.
-  [[nodiscard]] bool follows_key() const { return wanted.exists || (noted && !wanted.revision); }
+  [[nodiscard]] bool follows_key() const { return !wanted.only_revision() && (noted || !wanted.empty()); }
 };
 
 void http_api::write(const route& r, const call& c) {
@@ -43,15 +43,13 @@ void http_api::write(const route& r, const call& c) {
   if (flag_parameter(req, "redirect") && redirected(c, map_.status())) return;
   const job w = std::make_shared<write_job>(
       write_job{c, r.key, wanted_condition(req), wanted_once(req), wanted_note(req)});
-  if (w->wanted.exists && w->token)
-    throw bad_request(
-        "If-Match: * can't be repeated exactly once, it stands for the revision of the moment: name the "
-        "revision beside an Idempotency-Key");
   if (w->noted && w->token)
     throw bad_request("actor= can't be combined with an Idempotency-Key: make it safe to repeat by If-Match");
-  if (!w->puts() && w->wanted.revision == 0u)
-    throw bad_request("DELETE with If-None-Match would only erase what is not there");
-  w->follows_key() ? write_at_current(w) : attempt(w, w->wanted.revision);
+  if (w->follows_key() && w->token)
+    throw bad_request(
+        "this If-Match or If-None-Match can't be repeated exactly once, since it names no single revision: "
+        "beside an Idempotency-Key, send If-Match with one revision, or If-None-Match: *");
+  w->follows_key() ? write_at_current(w) : attempt(w, w->wanted.only_revision());
 }
 
 // Goes on as if an attempt had failed and told the key's revision.
@@ -103,7 +101,7 @@ void http_api::submit_noted(const job& w, std::uint64_t expected) {
 
 void http_api::attempted(const job& w, std::error_code error, const write_result& result) {
   const bool differs = error == errc::compare_failed;
-  if (differs && w->follows_key() && !(w->wanted.exists && result.previous_revision == 0)) {
+  if (differs && w->follows_key() && w->wanted.allows(result.previous_revision)) {
     if (w->attempts == max_attempts) throw problem_of(errc::busy, "others write this key all the time");
     return attempt(w, result.previous_revision);
   }
@@ -117,7 +115,7 @@ void http_api::attempted(const job& w, std::error_code error, const write_result
 
 void http_api::check_repeated(const job& w, std::error_code error, const write_result& result) {
   const auto check = [this, w, error, result] {
-    asked_write asked{w->key, std::nullopt, w->wanted.revision};
+    asked_write asked{w->key, std::nullopt, w->wanted.only_revision()};
     if (w->puts()) asked.value = w->c->req.body;
     if (repeated_.answers_another(asked, !error, result))
       throw own_problem(422, "idempotency_key_reused", "The Idempotency-Key belongs to another request",
@@ -158,6 +156,7 @@ void http_api::open_session(const call& c) {
   if (time_to_live == 0 || time_to_live > confman::max_session_ttl_ms)
     throw bad_request("ttl_ms=" + std::to_string(time_to_live) + " is not from 1 to " +
                       std::to_string(confman::max_session_ttl_ms));
+  require_condition(c->req, false);
   auto done = after_write(c, [c, time_to_live](std::error_code error, const write_result& opened) {
     if (error) throw problem_of(error);
     c->res.status = 201;
@@ -171,6 +170,7 @@ void http_api::open_session(const call& c) {
 void http_api::use_session(const route& r, const call& c) {
   allow_parameters(c->req, {});
   if (r.id == 0) throw bad_request("session 0 is none: POST /v1/sessions opens one");
+  require_condition(c->req, false);
   const bool keeps = c->req.method == "POST";
   auto done = after_write(c, [c, id = r.id, keeps](std::error_code error, const write_result& result) {
     if (error) throw problem_of(error);

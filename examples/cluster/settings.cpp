@@ -364,7 +364,7 @@ const char* usage() noexcept {
   --history-bytes N        memory for replaced values, for history and roll back (16777216; 0: none)
 
   --read-only              refuse every HTTP request that changes something
-  --http-names LIST        further host names by which a browser may call this server to change something
+  --http-names LIST        further host names by which a browser may call this server
   --max-connections N      how many HTTP connections may be open; health and metrics have some more (10000)
   --max-watches N          how many of them may be watches (5000)
   --idle-timeout-ms N      how long a connection may be without a request (600000)

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "../http_host.hpp"
 #include "confman/files/read_file.hpp"
 #include "confman/setting.hpp"
 #include "confman/tls.hpp"
@@ -33,6 +34,7 @@ struct process_file {
   confman::setting<std::string> first_values{all, "/first_values", "/etc/parcels/parcels.yaml"};
   confman::setting<std::string> http_host{all, "/http/host", "127.0.0.1"};
   confman::setting<int> http_port{all, "/http/port", 8080, {.min = 1, .max = 65535}};
+  confman::setting<std::vector<std::string>> http_names{all, "/http/names", {}};
 };
 
 void grant_roles(confman::client_access& clients) {
@@ -77,7 +79,10 @@ confman::result<deployment> read_deployment(const std::string& path) {
   if (!tls) return tls.error();
   options.tls = *tls;
   grant_roles(options.clients);
-  return deployment{options, *file.http_host, *file.http_port, *file.first_values};
+  std::vector<std::string> names = *file.http_names;
+  names.push_back(*file.http_host);
+  for (std::string& name : names) name = http_host::host_of(name).value_or(name);
+  return deployment{options, *file.http_host, *file.http_port, names, *file.first_values};
 }
 
 }  // namespace parcels

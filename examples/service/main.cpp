@@ -40,7 +40,7 @@ confman::failure serve(confman::config_map& map, const deployment& here, const e
   const std::string address = fmt::format("{}:{}", here.http_host, here.http_port);
   std::atomic<bool> leaving{false};
   httplib::Server server;
-  add_routes(server, map, leaving);
+  add_routes(server, map, here, leaving);
   server.set_keep_alive_timeout(1);  // an idle connection holds up the end for so many seconds
   server.set_socket_options(
       [](int socket) {  // the default, SO_REUSEPORT, would let two processes share a port

@@ -4,6 +4,7 @@
 
 #include <atomic>
 #include <string>
+#include <vector>
 
 #include "confman/config_map.hpp"
 #include "confman/files/file_tree.hpp"
@@ -29,7 +30,8 @@ struct deployment {
   confman::options member;
   std::string http_host;
   int http_port = 0;
-  std::string first_values;  // the path of parcels.yaml
+  std::vector<std::string> http_names;  // by which a browser may call this process, in lower case
+  std::string first_values;             // the path of parcels.yaml
 };
 confman::result<deployment> read_deployment(const std::string& path);
 
@@ -47,8 +49,9 @@ void run_nights(confman::config_map& map, const confman::term_of_office& office)
 
 // --- routes.cpp, page.cpp ---
 
-// `map` and `leaving` must be there for as long as the server listens.
-void add_routes(httplib::Server& server, confman::config_map& map, const std::atomic<bool>& leaving);
+// `map`, `here` and `leaving` must be there for as long as the server listens.
+void add_routes(httplib::Server& server, confman::config_map& map, const deployment& here,
+                const std::atomic<bool>& leaving);
 std::string status_page(const confman::config_map& map);
 
 }  // namespace parcels

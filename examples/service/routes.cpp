@@ -8,7 +8,9 @@
 #include <optional>
 #include <string>
 #include <system_error>
+#include <utility>
 
+#include "../http_host.hpp"
 #include "confman/prometheus.hpp"
 #include "confman/setting.hpp"
 #include "parcels.hpp"
@@ -71,6 +73,24 @@ void book(confman::config_map& map, const Request& request, Response& response) 
   answer(response, 201, std::to_string(*cents));
 }
 
+// Checks Host before `handler` runs. A pre-routing handler would leave a refused request's body unread, and
+// cpp-httplib would take that for the next request.
+httplib::Server::Handler checked(const deployment& here, httplib::Server::Handler handler) {
+  return [&here, handler = std::move(handler)](const Request& request, Response& response) {
+    const auto header = [&request](const char* name) {
+      return request.has_header(name) ? std::optional(request.get_header_value(name)) : std::nullopt;
+    };
+    const std::size_t hosts = request.get_header_value_count("Host");
+    if (hosts > 1 || (hosts == 0 && request.version != "HTTP/1.0") ||
+        !http_host::host_of(request.get_header_value("Host")))
+      return answer(response, 400, "a request needs one Host header with HOST or HOST:PORT");
+    if (http_host::browser_uses_foreign_name(header, here.http_names))
+      return answer(response, 403,
+                    "this name is not the service's: use its address, or add the name to http.names");
+    handler(request, response);
+  };
+}
+
 std::string metrics_text(const confman::config_map& map) {
   std::string text = confman::to_prometheus(map.metrics());
   const auto add = [&](const char* name, const char* type, const char* help, auto value) {
@@ -88,20 +108,24 @@ std::string metrics_text(const confman::config_map& map) {
 
 }  // namespace
 
-void add_routes(httplib::Server& server, confman::config_map& map, const std::atomic<bool>& leaving) {
+void add_routes(httplib::Server& server, confman::config_map& map, const deployment& here,
+                const std::atomic<bool>& leaving) {
   server.set_payload_max_length(4096);
   server.set_default_headers({{"X-Content-Type-Options", "nosniff"},
                               {"Content-Security-Policy", "default-src 'none'; style-src 'unsafe-inline'"}});
-  server.Get("/quote", quote);
-  server.Put("/parcels/([A-Za-z0-9-]{1,32})", [&](const Request& q, Response& r) { book(map, q, r); });
-  server.Get("/ready", [&](const Request&, Response& r) {
+  const auto get = [&](const char* path, httplib::Server::Handler handler) {
+    server.Get(path, checked(here, std::move(handler)));
+  };
+  get("/quote", quote);
+  server.Put("/parcels/([A-Za-z0-9-]{1,32})",
+             checked(here, [&](const Request& q, Response& r) { book(map, q, r); }));
+  get("/ready", [&](const Request&, Response& r) {
     leaving ? answer(r, 503, "leaving") : answer(r, 200, fmt::format("version {}", version));
   });
-  server.Get("/metrics", [&](const Request&, Response& r) {
+  get("/metrics", [&](const Request&, Response& r) {
     r.set_content(metrics_text(map), std::string(confman::prometheus_content_type));
   });
-  server.Get(
-      "/", [&](const Request&, Response& r) { r.set_content(status_page(map), "text/html; charset=utf-8"); });
+  get("/", [&](const Request&, Response& r) { r.set_content(status_page(map), "text/html; charset=utf-8"); });
 }
 
 }  // namespace parcels

@@ -42,6 +42,14 @@ says '<td>429 &lt;b&gt;Bob&lt;/b&gt;</td>' "${get[@]}" "$url/"
 says $'200 bytes\n400' "${put[@]}" -d 'label=two%0Alines' "$url/parcels/other"
 for grams in '' 0 1.5 99999999999; do says $'grams=1200\n400' "${get[@]}" "$url/quote?grams=$grams"; done
 says $'so heavy a parcel\n422' "${get[@]}" "$url/quote?grams=10001"
+browser=(-H 'Accept-Language: en' -H 'Host: rebound.example')
+for path in '' metrics 'quote?grams=300'; do
+  says $'http.names\n403' "${get[@]}" "${browser[@]}" "$url/$path"
+done
+says $'http.names\n403' "${put[@]}" "${browser[@]}" -d label=Eve "$url/parcels/rebound"
+says $'429\n200' "${get[@]}" -H 'Accept-Language: en' "$url/quote?grams=300"
+says $'429\n200' "${get[@]}" -H 'Host: any.example' "$url/quote?grams=300"
+says $'HOST:PORT\n400' "${get[@]}" -H 'Host:' "$url/"
 if command -v promtool >/dev/null; then curl -fsS --noproxy '*' "$url/metrics" | promtool check metrics; fi
 
 echo 'night: {every: 24}' >bad.yaml

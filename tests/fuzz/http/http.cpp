@@ -9,6 +9,7 @@
 #include "cluster/http_wire.hpp"
 #include "cluster/json.hpp"
 #include "cluster/percent.hpp"
+#include "cluster/precondition.hpp"
 #include "cluster/problem.hpp"
 #include "fuzz/target.hpp"
 
@@ -81,14 +82,20 @@ demo::request made_up_request(fuzz::input& in) {
 void check_request(const demo::request& request) {
   either([&] { fuzz::expect(demo::prefix_parameter(request).starts_with('/'), "a prefix has its slash"); });
   either([&] { (void)demo::wanted_note(request); });
-  either([&] { demo::check_origin(request, {"a"}); });
+  either([&] { demo::check_name(request, {"a"}); });
+  either([&] { demo::check_origin(request); });
   either([&] { demo::allow_parameters(request, {"add", "limit"}); });
   either([&] { (void)demo::number_parameter(request, "limit"); });
   either([&] { (void)demo::flag_parameter(request, "flag"); });
   either([&] { (void)demo::wanted_freshness(request); });
-  either([&] { (void)demo::wanted_condition(request); });
+  either([&] {
+    const demo::condition wanted = demo::wanted_condition(request);
+    if (const auto only = wanted.only_revision())
+      fuzz::expect(wanted.allows(*only) && !wanted.allows(*only + 1), "a condition allows its only revision");
+  });
   either([&] { (void)demo::last_event_id(request); });
-  (void)demo::has_already(request, "\"4\"");
+  demo::response answer{200, {{"ETag", "\"4\""}}, {}};
+  (void)demo::apply_condition(request, answer);
   either([&] {
     const std::string name = demo::file_name_parameter(request, "name");
     fuzz::expect(!name.empty() && name.front() != '.' && name.find('/') == std::string::npos &&
@@ -111,10 +118,10 @@ void check_request(const demo::request& request) {
 constexpr std::size_t max_body_bytes = 40;
 
 // Pieces that connections are made of.
-constexpr std::array lines{"GET /v1/kv?prefix=/a+b%2F&limit=%zz&&=& HTTP/1.1\r\n",
-                           "PUT /v1/kv/a HTTP/1.1\r\n",
+constexpr std::array lines{"GET /v1/kv?prefix=/a+b%2F&limit=%zz&&=& HTTP/1.1\r\nHost: a\r\n",
+                           "PUT /v1/kv/a HTTP/1.1\r\nHost: a\r\n",
                            "POST /v1/members?add=4,[::1]:1 HTTP/1.0\r\n",
-                           "PUT /a HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n",
+                           "PUT /a HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n",
                            "Content-Length: 5\r\n",
                            "Content-Length: 41\r\n",
                            "Transfer-Encoding: chunked\r\n",

@@ -150,7 +150,7 @@ def bodies_come_as_clients_send_them(c):
     parts = [bytes([n]) * (MAX_VALUE_BYTES // 7) for n in range(7)]
     c.ask(1, "PUT", "/v1/kv/sent/b", iter(parts)).expect(201)
     require(c.ask(2, "GET", "/v1/kv/sent/b?consistency=linearizable").body == b"".join(parts), "chunks")
-    chunked = (b"PUT /v1/kv/sent/c HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n"
+    chunked = (b"PUT /v1/kv/sent/c HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n"
                b'2;x=y\r\ncd\r\n0\r\nIf-Match: "1"\r\n\r\n')
     last = b"GET /v1/kv/sent/c?consistency=linearizable HTTP/1.0\r\n\r\n"
     with c.connect(1, put("/v1/kv/sent/a", 1) + b"x\r\n" + chunked + last) as connection:
@@ -160,7 +160,7 @@ def bodies_come_as_clients_send_them(c):
 
 @case
 def malformed_requests_end_their_connection(c):
-    start = b"PUT /v1/kv/malformed HTTP/1.1\r\n"
+    start = b"PUT /v1/kv/malformed HTTP/1.1\r\nHost: x\r\n"
     chunked = start + b"Transfer-Encoding: chunked\r\n\r\n"
     for sent in (start + b"Transfer-Encoding: gzip\r\n\r\n", start + b"Content-Length: -1\r\n\r\n",
                  start + b"Content-Length: 1\r\nContent-Length: 2\r\n\r\n",
@@ -217,8 +217,7 @@ def requests_that_would_be_misunderstood_are_refused(c):
     c.ask(1, "PUT", key, b"89", Content_Range="bytes 8-9/10").expect_problem(400, "bad_request")
     c.ask(1, "PUT", key, b"\x1f\x8b", Content_Encoding="gzip").expect_problem(415, "encoding_unsupported")
     c.ask(1, "GET", key + "?revision=1&revision=2").expect_problem(400, "bad_request")
-    for more in ("Host: y\r\n", f'If-Match: {tag}\r\nIf-Match: "1"\r\n',
-                 "Idempotency-Key: 1-1\r\nIdempotency-Key: 1-2\r\n"):
+    for more in ("Host: y\r\n", "Idempotency-Key: 1-1\r\nIdempotency-Key: 1-2\r\n"):
         c.send(1, put(key, 0, more)).expect(400)
     equal(c.send(1, get("http://x" + key)).expect(200).body, b"0123456789", "the value, asked as of a proxy")
     c.send(1, get(key)[:-2] + f'If-None-Match: "1"\r\nIf-None-Match: {tag}\r\n\r\n'.encode()).expect(304)

@@ -16,6 +16,7 @@ import traceback
 
 import cluster_cases
 import connection_cases
+import guard_cases
 import page_cases
 import start_cases
 import stream_cases
@@ -176,12 +177,10 @@ def if_match_star_means_that_the_key_exists(c):
 @case
 def conditions_that_are_not_understood_are_refused(c):
     key = "/v1/kv/conditions"
-    for headers in ({"If_Match": '"1", "2"'}, {"If_Match": 'W/"1"'}, {"If_Match": "1"}, {"If_Match": '"0"'},
-                    {"If_Match": '"1x"'}, {"If_None_Match": '"1"'},
-                    {"If_Match": '"1"', "If_None_Match": "*"}):
+    for headers in ({"If_Match": "1"}, {"If_Match": '"1" "2"'}, {"If_Match": '*, "1"'}, {"If_Match": '"1'},
+                    {"If_Match": 'w/"1"'}, {"If_None_Match": "1"}, {"If_None_Match": "W/"}):
         said = c.ask(1, "PUT", key, b"x", **headers).expect_problem(400, "bad_request")
         require("If-" in said["detail"], "a detail without the header's name:", said["detail"])
-    c.ask(1, "DELETE", key, If_None_Match="*").expect_problem(400, "bad_request")
     c.ask(1, "GET", key + "?consistency=linearizable").expect_problem(404, "key_not_found")
 
 
@@ -433,7 +432,7 @@ def main():
         print(__doc__, file=sys.stderr)
         return 2
     cases = (CASES + page_cases.CASES + cluster_cases.CASES + stream_cases.CASES + connection_cases.CASES +
-             start_cases.CASES)
+             guard_cases.CASES + start_cases.CASES)
     cases = [case for case in cases if case.__name__ in sys.argv[2:] or len(sys.argv) == 2]
     directory = tempfile.mkdtemp(prefix="confman-http-")
     passed, failed = run(sys.argv[1], directory, cases)
