@@ -28,8 +28,11 @@ p::answer there_and_back(const p::answer& sent) {
   std::string bytes;
   p::append_answer(bytes, sent);
   CHECK(bytes.size() == p::answer_bytes(sent));
+  // The status of 0.2.0 ends before its last field.
+  const auto* const status = std::get_if<p::status_answer>(&sent.body);
+  const std::size_t older_size = !status ? 0 : bytes.size() - (status->plain_beyond_loopback ? 2 : 1);
   for (std::size_t size = frame_header_bytes; size < bytes.size(); ++size)
-    REQUIRE_FALSE(p::decode_answer(frame_of(bytes.substr(0, size))));
+    REQUIRE(static_cast<bool>(p::decode_answer(frame_of(bytes.substr(0, size)))) == (size == older_size));
   result<p::answer> got = p::decode_answer(frame_of(bytes + "of a later version"));
   REQUIRE(got);
   return *std::move(got);
@@ -111,6 +114,8 @@ TEST_CASE("clients' protocol: answers keep entries, metrics and errors") {
   status.metrics.events.back().back() = 5;
   status.metrics.failure_tolerance = -1;
   CHECK((std::get<p::status_answer>(there_and_back({1, true, {}, status}).body).metrics == status.metrics));
+  status.plain_beyond_loopback = true;
+  CHECK(std::get<p::status_answer>(there_and_back({1, true, {}, status}).body).plain_beyond_loopback.value());
 }
 
 TEST_CASE("clients' protocol: errors of the system have the numbers of Linux on every platform") {

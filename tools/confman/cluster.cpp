@@ -8,6 +8,9 @@
 #include <thread>
 
 #include "confman/client.hpp"
+#include "confman/transport/address.hpp"
+#include "confman/transport/detail/name_lookup.hpp"
+#include "confman/transport/detail/tcp_context.hpp"
 #include "exit_code.hpp"
 #include "text.hpp"
 #if defined(CONFMAN_CLI_TLS)
@@ -149,6 +152,21 @@ void forget_past_slowness(client& through, survey& all) {
   }
 }
 
+// A member of 0.2.0 doesn't say where it listens. The address at which it has answered, and its address in
+// the cluster, are what can be known.
+bool seems_beyond_loopback(const member_report& r) {
+  const auto beyond = [](const asio::ip::address& ip) { return !detail::unmapped(ip).is_loopback(); };
+  if (const result<host_port> reached = parse_address(r.address))
+    if (const result<host_addresses> found = detail::look_up_host(reached->host))
+      if (std::any_of(found->begin(), found->end(), beyond)) return true;
+  const member* const self = r.node.members.find_member(r.node.id);
+  const result<host_port> own = parse_address(self ? self->address : r.address);
+  if (!own || !self || self->address == r.address) return false;
+  // This name isn't looked up: it may be known in the cluster's network alone.
+  const std::optional<asio::ip::address> ip = detail::numeric_address(own->host);
+  return ip ? beyond(*ip) : own->host != "localhost";
+}
+
 // Returns read(). The library tells its caller to wait until the member has caught up, but a member that has
 // answered a linearizable read has: nobody has written that revision.
 template <class Read>
@@ -171,12 +189,14 @@ struct cluster::state {
       : addresses(asked.addresses()),
         revision(asked.number("revision")),
         stale(asked.has("stale")),
+        uses_tls(asked.has("ca")),
         freshness(stale ? local : linearizable),
         through(options_of(asked)) {}
 
   const std::vector<std::string> addresses;
   const std::optional<std::uint64_t> revision;
   const bool stale;
+  const bool uses_tls;
   const consistency freshness;
   client through;
   client_watch watch;
@@ -360,6 +380,9 @@ survey cluster::ask_members() {
 
 survey cluster::ask_all() {
   survey all = ask_members();
+  for (member_report& r : all.reports)
+    if (!r.silent && !r.plain_beyond_loopback)
+      r.plain_beyond_loopback = !state_->uses_tls && seems_beyond_loopback(r);
   align_hashes(state_->through, all);
   all.now =
       std::chrono::duration_cast<std::chrono::seconds>(std::chrono::system_clock::now().time_since_epoch());

@@ -324,4 +324,16 @@ std::vector<finding> examine(const survey& all) {
   return examination(all).run();
 }
 
+std::vector<std::string> warnings(const survey& all) {
+  std::vector<std::string> exposed;
+  for (const node_id id : all.members().ids())
+    if (const member_report* r = all.answer_of(id); r && r->plain_beyond_loopback.value_or(false))
+      exposed.push_back(node(id));
+  if (exposed.empty()) return {};
+  return {
+      fmt::format("{} {} clients without TLS beyond loopback: values travel unencrypted, and nothing proves "
+                  "who connects. Set up TLS, or listen at 127.0.0.1",
+                  listed(exposed), exposed.size() == 1 ? "serves" : "serve")};
+}
+
 }  // namespace confman::cli

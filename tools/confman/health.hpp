@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -24,6 +25,8 @@ struct member_report {
   std::uint64_t hash_revision = 0;
   confman::metrics figures{};
   bool hides_hash = false;  // the client may not read all keys
+  // Whether other machines may connect without TLS. Nothing: the member is too old to say.
+  std::optional<bool> plain_beyond_loopback{};
 };
 
 // All that was answered. At least one report isn't silent.
@@ -53,5 +56,8 @@ struct finding {
 
 // At least one finding for each check, in the order of check_names.
 [[nodiscard]] std::vector<finding> examine(const survey& all);
+
+// What an operator should know although the cluster is healthy. These change no exit code.
+[[nodiscard]] std::vector<std::string> warnings(const survey& all);
 
 }  // namespace confman::cli

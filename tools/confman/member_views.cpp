@@ -53,6 +53,7 @@ void add_state(json_line& json, const survey& all, node_id id) {
   json.number("keys", r->figures.keys).number("map_bytes", r->figures.map_bytes);
   json.number("log_bytes", r->figures.log_bytes).number("snapshot_bytes", r->figures.snapshot_bytes);
   json.number("clients", r->figures.client_connections).text("version", r->version);
+  json.boolean("plain_beyond_loopback", r->plain_beyond_loopback.value_or(false));
 }
 
 std::vector<std::string> status_row(const survey& all, node_id id) {
@@ -97,11 +98,15 @@ std::string members_view(const configuration& members, node_id leader, bool json
 std::string status_view(const survey& all, bool json) {
   std::vector<finding> problems = examine(all);
   std::erase_if(problems, [](const finding& f) { return f.is != finding::result::problem; });
+  const std::vector<std::string> warned = warnings(all);
   if (json) {
     json_line line;
     line.text("cluster", all.best().cluster)
         .number("leader", id_or_null(all.leader() ? all.best().node.id : node_id()));
     add_findings(line, "problems", problems);
+    line.array("warnings");
+    for (const std::string& text : warned) line.object().text("text", text).end();
+    line.end();
     line.array("members");
     for (const node_id id : all.members().ids()) {
       add_member(line.object(), all.members(), id);
@@ -113,8 +118,9 @@ std::string status_view(const survey& all, bool json) {
   table rows{
       {"ID", "ADDRESS", "ROLE", "TERM", "REVISION", "LAG", "KEYS", "MAP", "LOG", "SNAPSHOT", "VERSION"}};
   for (const node_id id : all.members().ids()) rows.emplace_back(status_row(all, id)).resize(rows[0].size());
-  std::string out = aligned(rows) + (problems.empty() ? "" : "\n");
+  std::string out = aligned(rows) + (problems.empty() && warned.empty() ? "" : "\n");
   for (const finding& f : problems) out += printable(f.text) + '\n';
+  for (const std::string& text : warned) out += "warning: " + text + '\n';
   return out;
 }
 

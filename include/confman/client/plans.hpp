@@ -44,6 +44,12 @@ using entry_plan = client_plan<std::optional<map_entry>>;
 [[nodiscard]] CONFMAN_DECL entry_plan plan_holder(std::string_view key);
 [[nodiscard]] CONFMAN_DECL client_plan<member_status> plan_status(which_member of,
                                                                   std::optional<std::uint64_t> hash_at);
+// The command line also needs what member_status has no field for.
+struct full_status : member_status {
+  std::optional<bool> plain_beyond_loopback;  // as in protocol::status_answer
+};
+[[nodiscard]] CONFMAN_DECL client_plan<full_status> plan_full_status(which_member of,
+                                                                     std::optional<std::uint64_t> hash_at);
 [[nodiscard]] CONFMAN_DECL client_plan<version> plan_change(std::vector<member_change> changes, bool force);
 [[nodiscard]] CONFMAN_DECL client_plan<no_result> plan_transfer(std::uint64_t to);
 [[nodiscard]] CONFMAN_DECL client_plan<version> plan_snapshot(which_member of);

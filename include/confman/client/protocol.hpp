@@ -167,6 +167,8 @@ struct status_answer {
   std::uint64_t keys = 0;  // at that revision
   std::uint64_t oldest_revision = 0;
   confman::metrics metrics{};
+  // Whether other machines may connect without TLS. Members up to 0.2.0 do not send it.
+  std::optional<bool> plain_beyond_loopback{};
 };
 
 // Of change_members, transfer_leadership and take_snapshot; also with errors.

@@ -15,6 +15,14 @@ template <class A, class T>
 requires std::is_empty_v<T>
 void fields(A&, T&) {}
 
+// Whether a reader is at the end of an older version's answer, which lacks the fields that were added since.
+bool ends_here(const auto& a) {
+  if constexpr (requires { a.state(); })
+    return a.state().complete();
+  else
+    return false;
+}
+
 // --- parts
 
 void fields(auto& a, freshness& x) {
@@ -127,6 +135,7 @@ void fields(auto& a, lease_answer& x) {
 }
 void fields(auto& a, status_answer& x) {
   a(x.node, x.cluster, x.build, x.ready, x.state_hash, x.hash_revision, x.keys, x.oldest_revision, x.metrics);
+  if (!ends_here(a)) a(x.plain_beyond_loopback);
 }
 void fields(auto& a, cluster_answer& x) {
   a(x.at, x.leader, x.leader_address);

@@ -231,6 +231,7 @@ class client_service final : public part_of_map,
 CONFMAN_DECL tcp_options any_config_map::options_of_tcp() {
   tcp_options tcp = detail::translate_tcp(options_);
   tcp.tls = options_.tls;
+  tcp.warn_without_tls = options_.clients.enabled;
   tcp.counters = connections_ = std::make_shared<connection_counters>();
   const auto clients = std::make_shared<detail::client_service>(*this, connections_);
   clients_ = clients;

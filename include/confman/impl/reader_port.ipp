@@ -8,6 +8,7 @@
 #include "confman/transport/address.hpp"
 #include "confman/transport/detail/name_lookup.hpp"
 #include "confman/transport/detail/tcp_context.hpp"
+#include "confman/transport/detail/tcp_listener.hpp"
 #include "confman/transport/stream.hpp"
 
 namespace confman::detail {
@@ -41,7 +42,11 @@ CONFMAN_DECL failure relay_port::listen(const std::string& address) {
   std::error_code error;
   for (const asio::ip::address& each : *found) {
     error = open_at({each, wanted.port});
-    if (!error) return await(), failure();
+    if (!error) {
+      if (const auto warning = plain_text_warning({each, port_}, server_.settings.tls.get()))
+        server_.report(warning->severity, warning->kind, warning->code, warning->what);
+      return await(), failure();
+    }
     if (error == asio::error::address_in_use) return {errc::address_in_use, where + port_is_taken()};
   }
   if (error == asio::error::access_denied)

@@ -76,6 +76,8 @@ struct tcp_options {
   // between start() and the return of stop(), which waits for it: it must neither block nor throw. Empty:
   // clients get a refusal frame with not_allowed.
   std::function<void(native_socket descriptor)> on_client{};
+  // Logs one warning if the port accepts connections without TLS at an address beyond loopback.
+  bool warn_without_tls = true;
 };
 
 }  // namespace confman

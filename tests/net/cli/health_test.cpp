@@ -180,5 +180,16 @@ TEST_CASE("cli: states, disks, bounds, certificates and versions") {
   }
 }
 
+TEST_CASE("status warns of members without TLS beyond loopback, and calls the cluster healthy") {
+  made_up c;
+  CHECK(status_view(c, false).find("TLS") == std::string::npos);
+  c.of(1).plain_beyond_loopback = c.of(3).plain_beyond_loopback = true;
+  const std::string warning = "node 1 and node 3 serve clients without TLS beyond loopback";
+  CHECK(status_view(c, false).find("\nwarning: " + warning) != std::string::npos);
+  CHECK(status_view(c, true).find(R"("healthy":true,"problems":[],"warnings":[{"text":")" + warning) !=
+        std::string::npos);
+  CHECK(c.said().empty());
+}
+
 }  // namespace
 }  // namespace confman::cli

@@ -157,33 +157,45 @@ CONFMAN_DECL entry_plan plan_holder(std::string_view key) {
 
 // --- the cluster
 
+// `Status` is member_status or full_status.
+template <class Status>
 class status_call final : public client_call {
  public:
-  status_call(std::optional<std::uint64_t> hash_at, shared_reply<member_status> reply)
+  status_call(std::optional<std::uint64_t> hash_at, shared_reply<Status> reply)
       : client_call(call_kind::local_read, protocol::status{hash_at}, "status"), reply_(std::move(reply)) {}
+
+  [[nodiscard]] static client_plan<Status> plan(which_member of, std::optional<std::uint64_t> hash_at) {
+    return plan_by<Status>([of = std::move(of), hash_at](client_engine& engine, std::uint64_t number,
+                                                         const shared_reply<Status>& reply) {
+      auto call = std::make_shared<status_call>(hash_at, reply);
+      call->target = of;
+      engine.submit(number, std::move(call), validate_target(of));
+    });
+  }
 
   void take(client_engine& engine, protocol::answer&& answer, client_time) override {
     const std::string address = link->member.address;
     engine.finish(*this);
     if (answer.error) return reply_(std::move(answer.error));
     auto& said = std::get<protocol::status_answer>(answer.body);
-    reply_({},
-           {std::move(said.node), address, std::move(said.cluster), std::move(said.build), said.ready,
-            said.state_hash, said.hash_revision, said.keys, said.oldest_revision, std::move(said.metrics)});
+    reply_({}, full_status{{std::move(said.node), address, std::move(said.cluster), std::move(said.build),
+                            said.ready, said.state_hash, said.hash_revision, said.keys, said.oldest_revision,
+                            std::move(said.metrics)},
+                           said.plain_beyond_loopback});
   }
   void fail(client_engine&, failure why) override { reply_(std::move(why)); }
 
  private:
-  const shared_reply<member_status> reply_;
+  const shared_reply<Status> reply_;
 };
 
 CONFMAN_DECL client_plan<member_status> plan_status(which_member of, std::optional<std::uint64_t> hash_at) {
-  return plan_by<member_status>([of = std::move(of), hash_at](client_engine& engine, std::uint64_t number,
-                                                              const shared_reply<member_status>& reply) {
-    auto call = std::make_shared<status_call>(hash_at, reply);
-    call->target = of;
-    engine.submit(number, std::move(call), validate_target(of));
-  });
+  return status_call<member_status>::plan(std::move(of), hash_at);
+}
+
+CONFMAN_DECL client_plan<full_status> plan_full_status(which_member of,
+                                                       std::optional<std::uint64_t> hash_at) {
+  return status_call<full_status>::plan(std::move(of), hash_at);
 }
 
 [[nodiscard]] inline client_plan<version> plan_cluster(single_request what) {

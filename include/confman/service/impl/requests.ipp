@@ -176,6 +176,7 @@ inline void carry_out(const order& o, protocol::status&& r) {
   told.keys = then->size();
   told.oldest_revision = state.oldest_revision();
   told.metrics = home.map().measure();
+  told.plain_beyond_loopback = home.counters.plain_beyond_loopback.load();
   o.answer(std::move(told));
 }
 

@@ -20,6 +20,10 @@
 
 namespace confman::detail {
 
+// The warning for a port that other machines may use without TLS; nothing for any other. `tls` may be null.
+[[nodiscard]] CONFMAN_DECL std::optional<event> plain_text_warning(const asio::ip::tcp::endpoint& port,
+                                                                   const security* tls);
+
 // The listen address may be a name: then it is looked up, which nobody waits for longer than a moment, and
 // the port is taken as soon as the name is known.
 //
@@ -64,6 +68,7 @@ class tcp_listener : public std::enable_shared_from_this<tcp_listener> {
   void look_up();
   void look_up_later(const failure& why);
   void open_entrance();
+  void note_plain_text();
 
   std::shared_ptr<tcp_context> context_;
   host_port wanted_;

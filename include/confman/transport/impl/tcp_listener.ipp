@@ -21,6 +21,18 @@ namespace confman::detail {
 // The host's loop is held up for at most that: /etc/hosts and a name server nearby answer sooner.
 inline constexpr std::chrono::milliseconds own_name_patience{200};
 
+CONFMAN_DECL std::optional<event> plain_text_warning(const asio::ip::tcp::endpoint& port,
+                                                     const security* tls) {
+  if (unmapped(port.address()).is_loopback() || (tls && tls->stage() == tls_stage::only)) return std::nullopt;
+  return event{severity::warning,
+               event_kind::security,
+               {},
+               "the port " + endpoint_text(port) +
+                   " accepts connections without TLS beyond loopback: values travel unencrypted, and nothing "
+                   "proves who connects. " +
+                   (tls ? "Go on to the TLS stage 'only'" : "Set up TLS") + ", or listen at 127.0.0.1"};
+}
+
 CONFMAN_DECL tcp_listener::tcp_listener(std::shared_ptr<tcp_context> context)
     : context_(std::move(context)), timer_(context_->executor) {}
 
@@ -127,7 +139,19 @@ CONFMAN_DECL void tcp_listener::start(tcp_entrance::member_handler accepted) {
   if (places_.empty()) look_up();
 }
 
+// It looks at the bound addresses, since a name may stand for loopback, or be resolved after the start.
+CONFMAN_DECL void tcp_listener::note_plain_text() {
+  for (const asio::ip::tcp::endpoint& place : places_) {
+    std::optional<event> warning = plain_text_warning(place, context_->options.tls.get());
+    if (!warning || context_->counters->plain_beyond_loopback.exchange(true)) continue;
+    if (context_->options.warn_without_tls)
+      asio::post(context_->executor,
+                 [context = context_, news = *std::move(warning)] { context->tell(news); });
+  }
+}
+
 CONFMAN_DECL void tcp_listener::open_entrance() {
+  note_plain_text();
   auto open = [to = entrance_, ready = std::exchange(unopened_, {})]() mutable {
     to->accept_at(std::move(ready));
   };

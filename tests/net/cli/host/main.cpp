@@ -40,6 +40,7 @@ int main(int argc, char** argv) {
   options.self = std::stoull(given.at("self"));
   options.directory = given.at("directory");
   options.cluster = given["cluster"];
+  options.listen = given["listen"];
   options.history_bytes = std::stoull(given["history"]);
   options.max_state_bytes = std::stoull(given["max_state"]);
   options.join = options.join_as_learner = given.contains("join");
