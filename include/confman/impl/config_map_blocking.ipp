@@ -33,6 +33,28 @@ CONFMAN_DECL void tell_host(const any_node& node, const std::shared_ptr<event_ga
                      [events, mistake = std::move(mistake)] { events->report_mistake(mistake); });
 }
 
+CONFMAN_DECL watch_end_function report_watch_end(std::weak_ptr<any_node> node,
+                                                 std::weak_ptr<event_gate> events,
+                                                 std::weak_ptr<event_quota> quota, std::string name) {
+  return [node = std::move(node), events = std::move(events), quota = std::move(quota),
+          name = std::move(name)](const change_batch& last) {
+    const std::shared_ptr<any_node> of = node.lock();
+    const std::shared_ptr<event_quota> limit = quota.lock();
+    if (!of || !limit || of->forked() || of->closing()) return;
+    failure why = last.error;
+    if (why.code == errc::stopped) {
+      const failure fault = of->last_failure();
+      if (!fault) return;
+      why.what = "the map has failed (" + fault.what + ")";
+    }
+    failure ended = watch_ended(name, why, last.through);
+    if (!limit->admit(ended.what, std::chrono::steady_clock::now())) return;
+    (void)post_to_host(of->executor(), [events, ended = std::move(ended)] {
+      if (const std::shared_ptr<event_gate> gate = events.lock()) gate->report(ended);
+    });
+  };
+}
+
 }  // namespace detail
 
 CONFMAN_DECL any_config_map::any_config_map(options o, bool own_callbacks)

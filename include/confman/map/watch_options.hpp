@@ -13,7 +13,8 @@ struct watch_options {
   std::vector<std::string> keys{};      // exactly these
   std::vector<std::string> prefixes{};  // every key that begins with one of them; "/": every key
   // Where to go on: the `through` of the last batch that you have dealt with, also of another member or
-  // before a restart. Nothing: from now on.
+  // before a restart. Nothing: from now on. On a map or a reader, a watch that has `after` and not
+  // every_change also resumes by itself when its buffer overflows, so it never ends with watch_lagged.
   std::optional<std::uint64_t> after{};
   // For those who need each single change, such as an audit: where these aren't known any more, the watch
   // ends with compacted. Otherwise it tells the difference and goes on.

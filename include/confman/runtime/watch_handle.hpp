@@ -4,6 +4,7 @@
 #include <asio/any_io_executor.hpp>
 #include <asio/associated_executor.hpp>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string_view>
@@ -25,6 +26,9 @@ inline constexpr across_snapshots_t across_snapshots{};
 namespace detail {
 
 class calling_watch;
+
+// Receives the last batch of a watch that has ended with an error, just before the consumer does.
+using watch_end_function = std::function<void(const change_batch& last)>;
 
 // The function of a watch, whatever its type.
 class change_listener {
@@ -84,6 +88,7 @@ struct watch_target {
   asio::any_io_executor executor;
   std::unique_ptr<change_listener> listener;
   std::shared_ptr<void> context;
+  watch_end_function on_end{};
 
   template <class Batch, class OnChange>
   [[nodiscard]] static watch_target of(const any_node& node, OnChange on_change,

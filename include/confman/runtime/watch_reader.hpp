@@ -20,6 +20,7 @@
 #include "confman/runtime/bound_handler.hpp"
 #include "confman/runtime/host_post.hpp"
 #include "confman/runtime/owned_context.hpp"
+#include "confman/runtime/watch_handle.hpp"
 
 namespace confman {
 
@@ -178,10 +179,10 @@ class watch_reader {
 
   // Waits for the next changes: all that there are, up to about a thousand. Precondition: this wasn't moved
   // from. Signature: void(std::error_code, watch_batch). What nobody asks for waits within the bounds of
-  // options.watch_buffer_*; beyond them the watch ends. Errors: those with which a watch ends (watch_lagged,
-  // compacted, revision_in_future, stopped, process_forked, bad_option, key_*): after the last changes, each
-  // time, and also as batch.error, which says more; busy: another next() waits; operation_aborted.
-  // Cancellation: any type; the changes are there for the next call.
+  // options.watch_buffer_*; beyond them the watch ends, unless it resumes (see watch_options::after). Errors:
+  // those with which a watch ends (watch_lagged, compacted, revision_in_future, stopped, process_forked,
+  // bad_option, key_*): after the last changes, each time, and also as batch.error, which says more; busy:
+  // another next() waits; operation_aborted. Cancellation: any type; the changes are there for the next call.
   template <class CompletionToken = asio::default_completion_token_t<executor_type>>
   auto next(CompletionToken&& token = CompletionToken()) {
     if (own_) (void)own_->start();
@@ -199,7 +200,8 @@ namespace detail {
 // `own`: of a map with a thread of its own for callbacks, which begins with the first next().
 [[nodiscard]] CONFMAN_DECL watch_reader start_reader(std::shared_ptr<any_node> node,
                                                      const watch_options& what,
-                                                     std::shared_ptr<owned_context> own);
+                                                     std::shared_ptr<owned_context> own,
+                                                     watch_end_function on_end);
 
 }  // namespace detail
 }  // namespace confman

@@ -14,18 +14,20 @@
 #include "confman/config.hpp"
 #include "confman/map/watch.hpp"
 #include "confman/runtime/any_node.hpp"
+#include "confman/runtime/watch_handle.hpp"
 
 namespace confman::detail {
 
 // Begins and ends the watch. Thread safety: begin() once, before anything else; the rest from any thread.
 class watch_source : public std::enable_shared_from_this<watch_source> {
  public:
-  watch_source() = default;
+  explicit watch_source(watch_end_function on_end = {}) noexcept : on_end_(std::move(on_end)) {}
   CONFMAN_DECL virtual ~watch_source();
   watch_source(const watch_source&) = delete;
   watch_source& operator=(const watch_source&) = delete;
 
   CONFMAN_DECL void begin(std::string_view prefix, std::optional<std::uint64_t> after, bool past_snapshots);
+  // With `after` and without every_change, the watch resumes by itself when its buffer has overflowed.
   CONFMAN_DECL void begin(const watch_options& what);
   // Nothing is delivered after this; something may be on its way on another thread.
   CONFMAN_DECL void end() noexcept;
@@ -36,7 +38,7 @@ class watch_source : public std::enable_shared_from_this<watch_source> {
   [[nodiscard]] bool ended() const noexcept { return ended_.load(std::memory_order_acquire); }
   // Where the map's callbacks run; in a child process that is another executor.
   [[nodiscard]] virtual asio::any_io_executor host() const noexcept = 0;
-  // What there is, perhaps nothing. After an error that again.
+  // What there is, perhaps nothing. After an error that again. Only one thread may take at a time.
   [[nodiscard]] CONFMAN_DECL watch_batch take();
 
   // There may be something to take. On any thread, also the map's writer's.
@@ -58,6 +60,8 @@ class watch_source : public std::enable_shared_from_this<watch_source> {
   // either the revision is there, or this cluster has never had it.
   enum class step : std::uint8_t { catch_up, confirm };
 
+  // Replaces a watch that has lagged by one that begins after `last.through`, and clears the error.
+  CONFMAN_DECL void resume(map_reader& from, watch_batch& last);
   CONFMAN_DECL void ask(step which);
   // On the member's queue, or within begin() or the end of a map that never ran.
   CONFMAN_DECL void answered(step which, std::error_code code);
@@ -72,8 +76,9 @@ class watch_source : public std::enable_shared_from_this<watch_source> {
   std::atomic<std::uint64_t> id_{0};  // a change may be announced before the watch was added
   std::atomic<bool> ended_{false};
   std::atomic<bool> has_refused_{false};
-  watch_batch refused_;  // then the only one
-  std::unique_ptr<const watch_options> ahead_;
+  watch_batch refused_;                         // then the only one
+  std::unique_ptr<const watch_options> asked_;  // null unless the watch names a revision
+  watch_end_function on_end_;
 };
 
 // Connects a watch with the member that it watches.

@@ -13,6 +13,7 @@
 #include "confman/map/key_prefix.hpp"
 #include "confman/map/limits.hpp"
 #include "confman/map/watch_options.hpp"
+#include "confman/runtime/watch_events.hpp"
 #include "confman/runtime/watch_handle.hpp"
 #include "confman/runtime/watch_reader.hpp"
 
@@ -24,6 +25,13 @@ class event_gate;
 
 // Tells on_event and on_log of a mistake in a call that can't return one.
 CONFMAN_DECL void tell_host(const any_node& node, const std::shared_ptr<event_gate>& events, failure mistake);
+
+// Returns the function that tells on_event and on_log when the watch `name` ends with an error. It does
+// nothing after an orderly stop, or once the map has destroyed `quota`.
+[[nodiscard]] CONFMAN_DECL watch_end_function report_watch_end(std::weak_ptr<any_node> node,
+                                                               std::weak_ptr<event_gate> events,
+                                                               std::weak_ptr<event_quota> quota,
+                                                               std::string name);
 
 }  // namespace detail
 
@@ -44,6 +52,9 @@ class watching {
   // skip the changes up to it by watching after it, once the map is ready(): before, this member may not have
   // got so far, and the watch ends with revision_in_future; one of watch_options waits. Several prefixes go
   // into watch_options, see below.
+  //
+  // When a watch of any form delivers an error, on_event and on_log get a warning, too (at most 20 in a
+  // minute). They get none after an orderly stop, or in the child of a fork().
   template <class OnChange>
   [[nodiscard]] watch_handle watch(key_prefix prefix, OnChange on_change) const {
     return begin(prefix, std::nullopt, std::move(on_change));
@@ -67,17 +78,18 @@ class watching {
   // a snapshot, the watch goes on with the difference (batch.from_snapshot), or with all that there is
   // (batch.anew). If this member hasn't reached that revision yet, or the map doesn't run yet, the watch
   // waits until it has caught up; one that the cluster has never had, such as from before a restore(), begins
-  // anew. Errors in the last batch: watch_lagged, stopped, process_forked; bad_option, key_* (there can't be
-  // such keys); with every_change compacted, and revision_in_future (the cluster has never had it).
+  // anew. Errors in the last batch: watch_lagged (only without `after`, or with every_change), stopped,
+  // process_forked; bad_option, key_* (there can't be such keys); with every_change compacted, and
+  // revision_in_future (the cluster has never had it).
   template <class OnChange, std::same_as<watch_options> What = watch_options>  // so that {} is still a prefix
   [[nodiscard]] watch_handle watch(What what, OnChange on_change) const {
     doubt(what);
-    return detail::start_watch(self().node_, what, target<watch_batch>(std::move(on_change)));
+    return detail::start_watch(self().node_, what, target<watch_batch>(what, std::move(on_change)));
   }
   // The same without a function: `co_await reader.next(token)`.
   [[nodiscard]] watch_reader watch(const watch_options& what) const {
     doubt(what);
-    return detail::start_reader(self().node_, what, self().owned_);
+    return detail::start_reader(self().node_, what, self().owned_, on_end(what));
   }
 
  protected:
@@ -102,13 +114,22 @@ class watching {
   [[nodiscard]] watch_handle begin(std::string_view prefix, std::optional<std::uint64_t> after_revision,
                                    OnChange&& on_change, bool over_snapshots = false) const {
     doubt(prefix);
-    return detail::start_watch(self().node_, prefix, after_revision,
-                               target<change_batch>(std::forward<OnChange>(on_change)), over_snapshots);
+    return detail::start_watch(
+        self().node_, prefix, after_revision,
+        target<change_batch>({.prefixes = {std::string(prefix)}}, std::forward<OnChange>(on_change)),
+        over_snapshots);
   }
   template <class Batch, class OnChange>
-  [[nodiscard]] detail::watch_target target(OnChange on_change) const {
-    return detail::watch_target::of<Batch>(*self().node_, std::move(on_change), context());
+  [[nodiscard]] detail::watch_target target(const watch_options& what, OnChange on_change) const {
+    auto made = detail::watch_target::of<Batch>(*self().node_, std::move(on_change), context());
+    made.on_end = on_end(what);
+    return made;
   }
+  [[nodiscard]] detail::watch_end_function on_end(const watch_options& what) const {
+    return detail::report_watch_end(self().node_, self().events_, end_events_, detail::watch_name(what));
+  }
+
+  const std::shared_ptr<detail::event_quota> end_events_ = std::make_shared<detail::event_quota>();
 };
 
 }  // namespace confman

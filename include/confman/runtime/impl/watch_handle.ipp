@@ -16,7 +16,9 @@ namespace detail {
 class calling_watch : public watch_source {
  public:
   explicit calling_watch(watch_target&& target)
-      : strand_(asio::make_strand(target.executor)), listener_(std::move(target.listener)) {}
+      : watch_source(std::move(target.on_end)),
+        strand_(asio::make_strand(target.executor)),
+        listener_(std::move(target.listener)) {}
 
  private:
   // If the executor refuses the call, it is told nothing more of this watch.

@@ -15,6 +15,8 @@ namespace confman::detail {
 // In a child process the mutex may be locked for ever, and isn't touched.
 class read_watch : public watch_source, public pulled_watch {
  public:
+  explicit read_watch(watch_end_function on_end) noexcept : watch_source(std::move(on_end)) {}
+
   [[nodiscard]] asio::any_io_executor executor() const noexcept override { return host(); }
   [[nodiscard]] std::uint64_t next_number() noexcept override { return ++last_; }
 
@@ -71,7 +73,7 @@ class read_watch : public watch_source, public pulled_watch {
       }
       watch_batch batch = take();
       // The error comes alone, so that a coroutine, which gets it as an exception, has had the changes.
-      const bool ends_later = batch.error && !batch.changes.empty();
+      const bool ends_later = batch.error && (!batch.changes.empty() || batch.anew);
       if (ends_later) {
         batch.error = {};
         batch.restart_at = 0;
@@ -137,8 +139,8 @@ class read_watch : public watch_source, public pulled_watch {
 };
 
 CONFMAN_DECL watch_reader start_reader(std::shared_ptr<any_node> node, const watch_options& what,
-                                       std::shared_ptr<owned_context> own) {
-  auto watch = std::make_shared<watch_at<read_watch>>(std::move(node));
+                                       std::shared_ptr<owned_context> own, watch_end_function on_end) {
+  auto watch = std::make_shared<watch_at<read_watch>>(std::move(node), std::move(on_end));
   watch->begin(what);
   return {std::move(watch), std::move(own)};
 }

@@ -58,9 +58,9 @@ CONFMAN_DECL void watch_source::begin(const watch_options& what) {
   refused_.through = what.after.value_or(0);
   map_reader* const from = map();
   if (from == nullptr) return refuse(failure(errc::process_forked));
+  if (what.after) asked_ = std::make_unique<const watch_options>(what);
   result<watch_id> added = begin_watch(*from, what, limits(), notification());
   if (added || added.error().code != errc::revision_in_future) return settle(added);
-  ahead_ = std::make_unique<const watch_options>(what);
   ask(step::catch_up);
 }
 
@@ -71,11 +71,29 @@ CONFMAN_DECL void watch_source::end() noexcept {
 }
 
 CONFMAN_DECL watch_batch watch_source::take() {
-  if (has_refused_.load(std::memory_order_acquire)) return refused_;
   watch_batch batch;
   map_reader* const from = map();
-  if (const watch_id id = this->id(); id && from != nullptr) from->watches().take(id, changes_at_once, batch);
+  if (has_refused_.load(std::memory_order_acquire)) {
+    batch = refused_;
+  } else if (const watch_id id = this->id(); id && from != nullptr) {
+    from->watches().take(id, changes_at_once, batch);
+    // Such a consumer already has to handle a difference and `anew`, and would resume in the same way.
+    if (batch.error.code == errc::watch_lagged && asked_ && !asked_->every_change) resume(*from, batch);
+  }
+  if (batch.error && on_end_ && !ended()) std::exchange(on_end_, nullptr)(batch);
   return batch;
+}
+
+// The consumer has taken the whole buffer by now, so a stalled one never holds more than that.
+CONFMAN_DECL void watch_source::resume(map_reader& from, watch_batch& last) {
+  watch_options what = *asked_;
+  what.after = refused_.through = last.through;
+  const watch_id lagged = id();
+  constexpr bool caught_up = true;
+  settle(begin_watch(from, what, limits(), notification(), caught_up));
+  from.watches().remove(lagged);
+  last.error = {};
+  last.more = true;
 }
 
 CONFMAN_DECL void watch_source::ask(step which) {
@@ -94,7 +112,7 @@ CONFMAN_DECL void watch_source::answered(step which, std::error_code code) {
   (void)post_to_host(
       host(), host_task(shared_from_this(), [](watch_source& self) {
         constexpr bool caught_up = true;
-        self.settle(begin_watch(*self.map(), *self.ahead_, self.limits(), self.notification(), caught_up));
+        self.settle(begin_watch(*self.map(), *self.asked_, self.limits(), self.notification(), caught_up));
       }));
 }
 
