@@ -253,9 +253,14 @@ class client {
   }
   // These three tell the difference where the single changes aren't known any more, unless
   // watch_options::every_change. A difference, or all keys anew, comes in one batch.
+  //
+  // The across_snapshots form never gets `anew`. It lists the prefix when it begins and keeps a copy, from
+  // which it derives the erases that no member remembers. Above 16 MiB the copy keeps only the keys, and such
+  // an erase has an empty value. If the copy is incomplete when it is needed (the keys exceed
+  // max_result_bytes, or the gap directly follows an interrupted listing), the watch ends with compacted.
   template <class OnChange>
   [[nodiscard]] client_watch watch(key_prefix prefix, across_snapshots_t, OnChange on_change) {
-    return watch_with<change_batch>(below(prefix, std::nullopt, false), std::move(on_change));
+    return watch_with<change_batch>(below(prefix, std::nullopt, false), std::move(on_change), true);
   }
   template <class OnChange, std::same_as<watch_options> What = watch_options>  // so that {} is still a prefix
   [[nodiscard]] client_watch watch(What what, OnChange on_change) {
@@ -358,13 +363,15 @@ class client {
   }
   template <class Batch, class OnChange>
   // NOLINTNEXTLINE(performance-unnecessary-value-param): it is moved, in a call that the check can't resolve
-  [[nodiscard]] client_watch watch_with(watch_options what, OnChange on_change) {
+  [[nodiscard]] client_watch watch_with(watch_options what, OnChange on_change, bool derives_erases = false) {
     const executor_type executor = asio::get_associated_executor(on_change, executor_);
     return begin_watch(std::move(what), executor,
-                       std::make_shared<detail::listening_function<Batch, OnChange>>(std::move(on_change)));
+                       std::make_shared<detail::listening_function<Batch, OnChange>>(std::move(on_change)),
+                       derives_erases);
   }
   [[nodiscard]] CONFMAN_DECL client_watch begin_watch(watch_options what, const executor_type& executor,
-                                                      std::shared_ptr<detail::change_listener> listener);
+                                                      std::shared_ptr<detail::change_listener> listener,
+                                                      bool derives_erases);
   [[nodiscard]] CONFMAN_DECL static watch_options below(std::string_view prefix,
                                                         std::optional<std::uint64_t> after,
                                                         bool every_change);

@@ -53,6 +53,8 @@ class client_call {
   virtual void fail(client_engine& engine, failure why) = 0;
   // Now and then while it is sent; returns when it has to be called again at the latest.
   virtual client_time look_after(client_engine&, client_time) { return client_time::max(); }
+  // The engine calls this instead while the call waits for a member.
+  virtual client_time look_while_waiting(client_engine&, client_time) { return client_time::max(); }
 
   // The cluster was founded anew, and the call is at no member: what it has learned of the old one is void.
   virtual void cluster_replaced(client_engine&) {}

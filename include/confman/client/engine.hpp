@@ -26,6 +26,7 @@
 #include "confman/client/plan.hpp"
 #include "confman/config.hpp"
 #include "confman/runtime/owned_context.hpp"
+#include "confman/runtime/watch_events.hpp"
 
 namespace confman::detail {
 
@@ -72,7 +73,10 @@ class client_engine final : public client_door,
   // Runs where the client's callbacks run.
   CONFMAN_DECL void call_host(std::function<void()> work) noexcept;
   // Tells client_options.on_log.
-  CONFMAN_DECL void log(severity how, const failure& what);
+  CONFMAN_DECL void log(severity how, const failure& what, event_kind kind = event_kind::client);
+
+  // These limit the events about watches that have ended, and about those that wait for a member.
+  event_quota ended_watches, waiting_watches;
 
  private:
   using link_pointer = std::shared_ptr<member_link>;

@@ -32,7 +32,7 @@ class client_feed : public std::enable_shared_from_this<client_feed> {
   virtual ~client_feed() = default;
 
   // --- the owner ---
-  CONFMAN_DECL void begin(watch_options what);
+  CONFMAN_DECL void begin(watch_options what, bool derives_erases = false);
   CONFMAN_DECL void end() noexcept;
   [[nodiscard]] CONFMAN_DECL result<std::uint64_t> wait_until_begun();
 
@@ -61,9 +61,10 @@ class client_feed : public std::enable_shared_from_this<client_feed> {
   std::optional<result<std::uint64_t>> beginning_;
 };
 
+// `derives_erases`: the watch has one prefix and no revision, and its consumer never gets `anew`.
 [[nodiscard]] CONFMAN_DECL std::shared_ptr<client_feed> start_calling_feed(
     std::shared_ptr<client_engine> engine, watch_options what, const asio::any_io_executor& executor,
-    std::shared_ptr<change_listener> listener);
+    std::shared_ptr<change_listener> listener, bool derives_erases);
 [[nodiscard]] CONFMAN_DECL std::shared_ptr<pulled_watch> start_pulled_feed(
     std::shared_ptr<client_engine> engine, watch_options what, const asio::any_io_executor& executor);
 

@@ -55,7 +55,8 @@ struct client_options {
   // lost can be sent again for so long.
   std::chrono::milliseconds session_time_to_live{300'000};
 
-  // Told when a member fails, when it serves again, and when the cluster was founded anew. Runs where the
+  // Told when a member fails, when it serves again, and when the cluster was founded anew. It also gets a
+  // warning when a watch ends with an error, or has had no member for request_timeout. Runs where the
   // client's callbacks run, one call at a time, and never after the destructor has returned. Events are
   // dropped while 1,024 wait.
   std::function<void(const event&)> on_log{};

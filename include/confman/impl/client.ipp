@@ -202,9 +202,11 @@ CONFMAN_DECL watch_options client::below(std::string_view prefix, std::optional<
 }
 
 CONFMAN_DECL client_watch client::begin_watch(watch_options what, const executor_type& executor,
-                                              std::shared_ptr<detail::change_listener> listener) {
+                                              std::shared_ptr<detail::change_listener> listener,
+                                              bool derives_erases) {
   if (owned_) (void)owned_->start();
-  return client_watch(detail::start_calling_feed(engine_, std::move(what), executor, std::move(listener)));
+  return client_watch(
+      detail::start_calling_feed(engine_, std::move(what), executor, std::move(listener), derives_erases));
 }
 
 CONFMAN_DECL watch_reader client::watch(const watch_options& what) {

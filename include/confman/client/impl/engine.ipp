@@ -204,21 +204,21 @@ CONFMAN_DECL void client_engine::call_host(std::function<void()> work) noexcept 
   }
 }
 
-CONFMAN_DECL void client_engine::log(severity how, const failure& what) {
+CONFMAN_DECL void client_engine::log(severity how, const failure& what, event_kind kind) {
   if (!log_->on_log || log_->waiting >= log_gate::max_waiting) return;
   ++log_->waiting;
   const bool of_security =
       what.code == errc::bad_certificate || what.code == errc::tls_mismatch || what.code == errc::not_allowed;
-  call_host([gate = log_, told = event{how, of_security ? event_kind::security : event_kind::client,
-                                       what.code, what.what}] {
-    --gate->waiting;
-    const std::lock_guard lock(gate->mutex);
-    try {
-      if (!gate->closed) gate->on_log(told);
-    } catch (const std::exception&) {
-      return;  // a log that fails must not end the host's loop
-    }
-  });
+  call_host(
+      [gate = log_, told = event{how, of_security ? event_kind::security : kind, what.code, what.what}] {
+        --gate->waiting;
+        const std::lock_guard lock(gate->mutex);
+        try {
+          if (!gate->closed) gate->on_log(told);
+        } catch (const std::exception&) {
+          return;  // a log that fails must not end the host's loop
+        }
+      });
 }
 
 CONFMAN_DECL void client_engine::admit(const call_pointer& call) {

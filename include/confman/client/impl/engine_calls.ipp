@@ -93,6 +93,7 @@ CONFMAN_DECL void client_engine::look_at_sent(client_call& call, outlook& look) 
 CONFMAN_DECL void client_engine::look_at_waiting(client_call& call, outlook& look) {
   if (look.now >= call.deadline) return time_is_up(call);
   look.wake_by(call.deadline);
+  look.wake_by(call.look_while_waiting(*this, look.now));
   look.writes_wait = look.writes_wait || call.holds_writes;
   if (look.now < call.not_before) return look.wake_by(call.not_before);
   const bool named = call.target.id || !call.target.address.empty();

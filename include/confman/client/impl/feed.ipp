@@ -2,34 +2,53 @@
 #pragma once
 
 #include <asio/error.hpp>
+#include <chrono>
+#include <new>
+#include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
 #include "confman/client/feed.hpp"
 #include "confman/client/watch_position.hpp"
+#include "confman/client/watched_keys.hpp"
 #include "confman/map/limits.hpp"
 #include "confman/runtime/host_post.hpp"
 
 namespace confman::detail {
 
+// A watch that derives erases first lists its prefix, and then watches after the revision of that list.
 class watch_call final : public client_call {
  public:
-  watch_call(watch_options wanted, std::string name, std::shared_ptr<client_feed> feed)
-      : client_call(call_kind::watch, protocol::watch{std::move(wanted)}, std::move(name)),
-        feed_(std::move(feed)) {}
+  watch_call(watch_options wanted, std::string name, std::shared_ptr<client_feed> feed, bool derives_erases)
+      : client_call(call_kind::watch, protocol::watch{}, std::move(name)),
+        wanted_(std::move(wanted)),
+        feed_(std::move(feed)) {
+    paged = derives_erases;
+  }
 
   void admitted(client_engine& engine) override {
-    position_ = watch_position(asked().after, engine.seen().index.value());
-    holds_writes = !asked().after;
-    for (const std::string& prefix : asked().prefixes)
+    position_ = watch_position(wanted_.after, engine.seen().index.value());
+    holds_writes = !wanted_.after;
+    if (lists()) keys_.emplace(engine.options().max_result_bytes);
+    for (const std::string& prefix : wanted_.prefixes)
       if (const failure mistake = doubt_prefix(prefix)) engine.log(severity::warning, mistake);
   }
   void prepare(client_time) override {
-    asked().after = position_.resume();
+    wanted_.after = position_.resume();
     owes_more_ = false;
+    if (lists())
+      request = protocol::list{.prefix = wanted_.prefixes.front(),
+                               .start_after = keys_->last_key(),
+                               .keys_only = !keys_->keeps_values()};
+    else
+      request = protocol::watch{wanted_};
   }
 
   void take(client_engine& engine, protocol::answer&& answer, client_time now) override {
+    if (!answer.error) served(engine);
+    if (!answer.error && lists())
+      return take_page(engine, std::get<protocol::list_page>(answer.body), answer.last, now);
     auto* const body = std::get_if<protocol::watch_answer>(&answer.body);
     watch_batch batch = body ? std::move(body->batch) : watch_batch();
     batch.error = answer.error;
@@ -37,18 +56,9 @@ class watch_call final : public client_call {
     const std::optional<std::uint64_t> before = position_.after();
     const bool goes_on = position_.take(std::move(batch), ready);
     if (position_.after() != before) search = {};  // from here on any member may do again
-    if (answer.error) {
-      engine.finish(*this);
-    } else if (deadline != client_time::max()) {
-      deadline = patient_until = client_time::max();
-      holds_writes = false;
-      feed_->begun(*position_.after());
-    }
-    for (watch_batch& each : ready) {
-      if (!each.changes.empty()) engine.saw({each.changes.back().at.term, log_index(each.through)});
-      feed_->push(std::move(each));
-    }
-    if (answer.error) return;
+    if (!answer.error) note_begun();
+    if (!hand_over(engine, std::move(ready))) return;
+    if (keys_ && position_.after() != before) keys_->passed(*position_.after());
     if (position_.kept_bytes() > engine.options().max_result_bytes)
       return engine.fail(*this, {errc::value_too_large,
                                  "the difference is larger than client_options.max_result_bytes: raise that, "
@@ -58,12 +68,27 @@ class watch_call final : public client_call {
     owes_more_ = true;
     ask_for_more();
   }
-  void fail(client_engine&, failure why) override { feed_->push(position_.last(std::move(why))); }
+  void fail(client_engine& engine, failure why) override { end(engine, position_.last(std::move(why))); }
   void cluster_replaced(client_engine& engine) override {
-    if (!position_.forget() || !asked().every_change) return;
+    if (!position_.forget() || !wanted_.every_change) return;
     engine.fail(*this, {errc::compacted,
                         "the cluster was founded anew, and has none of the old one's changes: read the keys, "
                         "and watch after their revision"});
+  }
+
+  // A watch that has begun waits without a deadline. Its consumer could mistake that for a lack of changes.
+  client_time look_while_waiting(client_engine& engine, client_time now) override {
+    if (!has_begun()) return client_time::max();
+    if (!warn_at_) warn_at_ = now + engine.options().request_timeout;
+    if (now < *warn_at_) return *warn_at_;
+    warn_at_ = client_time::max();
+    failure notice(last ? last.code : make_error_code(errc::unreachable),
+                   watch_name(wanted_) + " gets no changes, because no member serves it" +
+                       (last ? " (" + last.what + ")" : "") +
+                       "; it keeps trying; check that the members run and have room for more watches");
+    warned_ = engine.waiting_watches.admit(notice.what, now);
+    if (warned_) engine.log(severity::warning, notice, event_kind::lag);
+    return client_time::max();
   }
 
   void ask_for_more() {
@@ -73,14 +98,77 @@ class watch_call final : public client_call {
   }
 
  private:
-  [[nodiscard]] watch_options& asked() { return std::get<protocol::watch>(request).what; }
+  [[nodiscard]] bool lists() const noexcept { return paged; }
+  [[nodiscard]] bool has_begun() const noexcept { return deadline == client_time::max(); }
 
+  void note_begun() {
+    if (has_begun()) return;
+    deadline = patient_until = client_time::max();
+    holds_writes = false;
+    feed_->begun(*position_.after());
+  }
+  void served(client_engine& engine) {
+    warn_at_.reset();
+    if (std::exchange(warned_, false))
+      engine.log(severity::info, {std::error_code(), watch_name(wanted_) + " has resumed"}, event_kind::lag);
+  }
+
+  void take_page(client_engine& engine, const protocol::list_page& page, bool is_last, client_time now) {
+    const std::uint64_t revision = page.at.index.value();
+    if (!position_.after()) position_ = watch_position(revision, revision);
+    keys_->add_page(page.entries, revision);
+    search = {};
+    tries = 0;
+    if (is_last || !keys_->keeps_keys()) {
+      paged = false;
+      return engine.take_back(*this, now);
+    }
+    note_begun();  // the client's writes must not wait for a long listing
+    if (std::get<protocol::list>(request).keys_only == keys_->keeps_values())
+      return engine.take_back(*this, now);  // the listing continues without values
+    link->tell(id, protocol::more{});
+  }
+
+  // Passes the batches to the consumer. Returns false if the watch has ended.
+  [[nodiscard]] bool hand_over(client_engine& engine, std::vector<watch_batch>&& ready) {
+    for (watch_batch& each : ready) {
+      if (!each.changes.empty()) engine.saw({each.changes.back().at.term, log_index(each.through)});
+      if (keys_) keys_->follow(each);
+      if (each.error) {
+        engine.finish(*this);
+        end(engine, std::move(each));
+        return false;
+      }
+      if (!keys_ || !each.changes.empty()) feed_->push(std::move(each));
+    }
+    return true;
+  }
+
+  // This runs on the caller's thread if the engine has refused the watch.
+  void end(client_engine& engine, watch_batch&& batch) {
+    try {
+      if (batch.error.code != asio::error::operation_aborted && !engine.closed()) {
+        failure why = batch.error;
+        if (why.what.starts_with(what + ": ")) why.what.erase(0, what.size() + 2);
+        why = watch_ended(watch_name(wanted_), why, batch.through);
+        if (engine.ended_watches.admit(why.what, std::chrono::steady_clock::now()))
+          engine.log(severity::warning, why);
+      }
+    } catch (const std::bad_alloc&) {  // NOLINT(bugprone-empty-catch): the consumer still needs its error
+    }
+    feed_->push(std::move(batch));
+  }
+
+  watch_options wanted_;
   const std::shared_ptr<client_feed> feed_;
   watch_position position_{std::nullopt, 0};
+  std::optional<watched_keys> keys_;
+  std::optional<client_time> warn_at_;  // empty while a member serves the watch
+  bool warned_ = false;
   bool owes_more_ = false;
 };
 
-CONFMAN_DECL void client_feed::begin(watch_options what) {
+CONFMAN_DECL void client_feed::begin(watch_options what, bool derives_erases) {
   failure wrong;
   if (what.keys.empty() && what.prefixes.empty())
     wrong = {errc::bad_option, "a watch needs at least one key or prefix; the prefix \"/\" is every key"};
@@ -90,7 +178,9 @@ CONFMAN_DECL void client_feed::begin(watch_options what) {
   const std::string name =
       wrong ? "watch"
             : "watch " + detail::quoted(what.prefixes.empty() ? what.keys.front() : what.prefixes.front());
-  engine_->submit(number_, std::make_shared<watch_call>(std::move(what), name, shared_from_this()), wrong);
+  engine_->submit(number_,
+                  std::make_shared<watch_call>(std::move(what), name, shared_from_this(), derives_erases),
+                  wrong);
 }
 
 CONFMAN_DECL void client_feed::end() noexcept {
@@ -254,9 +344,10 @@ class pulled_feed final : public client_feed, public pulled_watch {
 CONFMAN_DECL std::shared_ptr<client_feed> start_calling_feed(std::shared_ptr<client_engine> engine,
                                                              watch_options what,
                                                              const asio::any_io_executor& executor,
-                                                             std::shared_ptr<change_listener> listener) {
+                                                             std::shared_ptr<change_listener> listener,
+                                                             bool derives_erases) {
   auto feed = std::make_shared<calling_feed>(std::move(engine), executor, std::move(listener));
-  feed->begin(std::move(what));
+  feed->begin(std::move(what), derives_erases);
   return feed;
 }
 
