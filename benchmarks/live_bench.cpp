@@ -90,13 +90,16 @@ std::string see_them_end(confman::any_config_map& map, int count) {
   const auto begin = bench::clock::now();
   std::atomic<int> gone{0};
   std::atomic<double> first{0}, last{0};
+  std::atomic<bool> ended{false};
   const confman::watch_handle watch = map.watch("/live/", [&](const confman::change_batch& batch) {
+    if (batch.error) ended = true;
     last = bench::microseconds_since(begin) / 1e6;
     if (gone == 0) first = last.load();
     gone += static_cast<int>(batch.changes.size());
   });
   double slowest = 0;
   while (gone < count && last < 60) {
+    if (ended) throw std::runtime_error("the watch of /live/ has ended before all keys were gone");
     const auto start = bench::clock::now();
     map.put("/beside", "v");
     slowest = std::max(slowest, bench::microseconds_since(start));

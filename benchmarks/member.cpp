@@ -81,6 +81,7 @@ class obedient_member {
     std::atomic<std::size_t> failures{0};
     std::mutex mutex;
     samples ages;
+    confman::failure stamps_ended;
   };
 
   void note(samples& latencies, bool good, double latency) {
@@ -204,6 +205,7 @@ class obedient_member {
     watches_.push_back(map_.watch("/stamp", [seen = seen_](const confman::change_batch& batch) {
       const auto now = static_cast<double>(shared_microseconds());
       const std::lock_guard lock(seen->mutex);
+      if (batch.error) seen->stamps_ended = batch.error;
       for (const confman::change& c : batch.changes)
         seen->ages.values.push_back(now - std::stod(std::string(c.entry.value())));
     }));
@@ -212,6 +214,8 @@ class obedient_member {
 
   std::string stamps() {
     const std::lock_guard lock(seen_->mutex);
+    if (const confman::failure why = std::exchange(seen_->stamps_ended, {}))
+      throw std::runtime_error(why.what);
     samples ages = std::exchange(seen_->ages, {});
     if (ages.values.empty()) throw std::runtime_error("the watch has seen no write");
     return fmt::format("{} {}", ages.percentile(0.5), ages.percentile(0.99));

@@ -79,6 +79,7 @@ struct observed_reader {
   void observe() {
     need(map.wait_until_ready(120s));
     watch = map.watch("/change", confman::across_snapshots, [this](const confman::change_batch& batch) {
+      if (batch.error) return void(std::fprintf(stderr, "%s\n", batch.error.what.c_str()));
       told_at = now();
       revision = static_cast<double>(batch.last);
     });

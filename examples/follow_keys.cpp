@@ -2,6 +2,7 @@
 //   cd build/release/examples && ./follow_keys     # a cluster of one member; Ctrl-C ends it
 #include <asio.hpp>
 #include <ctime>
+#include <exception>
 #include <fstream>
 #include <iostream>
 
@@ -32,7 +33,8 @@ int main() {
   asio::signal_set signals(io, SIGINT, SIGTERM);
   signals.async_wait([&](std::error_code, int) { map.stop(); });
   map.async_run([&](std::error_code) { signals.cancel(); });
-  asio::co_spawn(io, follow(map), asio::detached);  // ends with the map
+  // next() throws when the watch ends. If the map has not simply stopped, on_event prints the cause.
+  asio::co_spawn(io, follow(map), [&](const std::exception_ptr&) { map.stop(); });
   map.async_put("/jobs/" + std::to_string(std::time(nullptr)), "new", asio::detached);
   io.run();
 }

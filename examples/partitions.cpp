@@ -5,7 +5,9 @@
 #include <future>
 #include <iostream>
 #include <memory>
+#include <stdexcept>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "confman/partitioned_map.hpp"
@@ -54,11 +56,15 @@ int main() try {
 
   // The list says where it was read, so the watch misses nothing.
   const auto told = std::make_shared<std::promise<std::string>>();
-  const auto watch = map.watch("/accounts/bob", map.list("/accounts/bob").versions,
-                               [told](const confman::partitioned_batch& batch) {
-                                 if (!batch.changes.empty())
-                                   told->set_value(std::string(batch.changes.back().entry.value()));
-                               });
+  const auto watch =
+      map.watch("/accounts/bob", map.list("/accounts/bob").versions,
+                [told, done = false](const confman::partitioned_batch& batch) mutable {
+                  if ((batch.changes.empty() && !batch.error) || std::exchange(done, true)) return;
+                  if (batch.changes.empty())
+                    told->set_exception(std::make_exception_ptr(std::runtime_error(batch.error.what)));
+                  else
+                    told->set_value(std::string(batch.changes.back().entry.value()));
+                });
 
   check(map.drain(1));  // host 1 goes on taking calls, and its watch goes on
   pay(map, "/accounts/alice", "/accounts/bob", 30);

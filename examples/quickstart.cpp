@@ -32,8 +32,10 @@ int main(int argc, char** argv) {
     if (error) std::cerr << "ended: " << map.last_failure().what << "\n";
     signals.cancel();  // nothing is left to wait for
   });
-  auto watch = map.watch("/billing/", [](const confman::change_batch& batch) {  // in order, no gap
+  // With `after`, the watch continues when the map loads a snapshot, or when this function falls behind.
+  auto watch = map.watch({.prefixes = {"/billing/"}, .after = 0}, [](const confman::watch_batch& batch) {
     for (const confman::change& c : batch.changes) std::cout << c.key() << " changed\n";
+    if (batch.error) std::cerr << "the watch has ended: " << batch.error.what << "\n";
   });
   asio::co_spawn(io, use(map), [](std::exception_ptr failed) {
     try {

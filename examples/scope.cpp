@@ -30,6 +30,7 @@ int main() {
   const auto follows = billing.watch("/", [](const confman::scoped_batch& batch) {
     for (const auto& c : batch.changes)
       if (c.key() == "/rate") std::cout << "billing's rate: " + std::string(c.entry.value()) + "\n";
+    if (batch.error && batch.error.code != confman::errc::stopped) std::cerr << batch.error.what + "\n";
   });
   set_rate(billing, "5");
   set_rate(search, "100");

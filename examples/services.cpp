@@ -21,7 +21,10 @@ int main(int argc, char** argv) {
   // There as long as this process is; also before the map runs.
   const confman::failure wrong = map.announce("/services/billing/" + self, "10.0.0." + self + ":8080");
   if (wrong) return std::cerr << wrong.what << "\n", 1;
-  const auto follows = map.watch("/services/billing/", [&map](const confman::change_batch&) {
+  // With `after`, the watch continues when the map loads a snapshot, or when this function falls behind.
+  const confman::watch_options services{.prefixes = {"/services/billing/"}, .after = 0};
+  const auto follows = map.watch(services, [&map](const confman::change_batch& batch) {
+    if (batch.error) return;                            // the map has stopped; on_event reports a failure
     const auto there = map.list("/services/billing/");  // on any member, without a message
     std::string line = std::to_string(there.size()) + " serve billing:";
     for (const auto& service : there) line += " " + std::string(service.value());
