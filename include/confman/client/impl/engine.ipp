@@ -204,13 +204,13 @@ CONFMAN_DECL void client_engine::call_host(std::function<void()> work) noexcept 
   }
 }
 
-CONFMAN_DECL void client_engine::log(severity how, const failure& what) {
+CONFMAN_DECL void client_engine::log(severity how, const failure& what, event_kind kind) {
   if (!log_->on_log || log_->waiting >= log_gate::max_waiting) return;
   ++log_->waiting;
   const bool of_security =
       what.code == errc::bad_certificate || what.code == errc::tls_mismatch || what.code == errc::not_allowed;
-  call_host([gate = log_, told = event{how, of_security ? event_kind::security : event_kind::client,
-                                       what.code, detail::one_line(what.what)}] {
+  call_host([gate = log_,
+             told = event{how, of_security ? event_kind::security : kind, what.code, one_line(what.what)}] {
     --gate->waiting;
     const std::lock_guard lock(gate->mutex);
     try {
