@@ -51,6 +51,8 @@ class client_engine final : public client_door,
   [[nodiscard]] CONFMAN_DECL failure run_aside(std::function<void()> work);
   // Members that a reader's sources have named. The client may dial them when it has no connection.
   CONFMAN_DECL void hear_of(std::vector<std::string> members);
+  // Sets the cluster of the reader that owns this client. New connections to any other one are refused.
+  CONFMAN_DECL void pin(std::string name, cluster_id id);
   // Ends all calls. When it returns the thread has ended, unless it is called there. Once.
   CONFMAN_DECL void close();
 
@@ -136,6 +138,8 @@ class client_engine final : public client_door,
   CONFMAN_DECL void on_answer(member_link& from, protocol::answer&& answer) override;
   CONFMAN_DECL void on_lost(member_link& which, failure why) override;
   CONFMAN_DECL void welcomed(member_link& from, const protocol::welcome& welcome, client_time now);
+  [[nodiscard]] CONFMAN_DECL bool is_of_other_cluster(const known_member& who,
+                                                      const protocol::welcome& welcome) const;
   [[nodiscard]] CONFMAN_DECL bool heard(member_link& from, bool fit, client_time now);
   CONFMAN_DECL void learn(const member_link& from, const configuration& members, client_time now);
   CONFMAN_DECL void begin_afresh(const member_link& at, client_time now);
@@ -164,10 +168,13 @@ class client_engine final : public client_door,
   failure last_failure_;
   std::list<helper> helpers_;
   std::vector<std::string> heard_of_;
+  std::string pinned_name_;
+  cluster_id pinned_id_;
 
   // The thread's.
   asio::any_io_executor host_;
   std::string cluster_;
+  cluster_id cluster_id_;
   member_roster roster_;
   // These two are made by the thread: the first timer opens descriptors that a fork must not share.
   std::optional<asio::steady_timer> timer_;

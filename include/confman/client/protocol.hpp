@@ -78,6 +78,7 @@ struct welcome {
   std::uint64_t election_timeout_ms = 0;
   std::uint64_t request_timeout_ms = 0;  // how long a write or read may take there
   std::uint64_t idle_timeout_ms = 0;     // a client that sends nothing for so long is closed: ping before
+  cluster_id id{};                       // identifies the cluster; relays and members of 0.2.0 give none
 };
 
 // The incarnations of those members that are bound to a data directory.

@@ -92,6 +92,9 @@ void fields(auto& a, metrics& x) {
 void fields(auto& a, welcome& x) {
   a(x.version, x.member, x.leader, x.cluster, x.build, x.role, x.ready, x.members, x.max_value_bytes,
     x.max_requests, x.max_request_bytes, x.election_timeout_ms, x.request_timeout_ms, x.idle_timeout_ms);
+  if constexpr (requires { a.state(); })
+    if (a.state().remaining() < sizeof(std::uint64_t)) return;  // the welcome of 0.2.0 ends here
+  a(x.id);
 }
 void fields(auto& a, pong& x) {
   a(x.leader, x.revision, x.ready, x.directories);

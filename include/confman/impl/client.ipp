@@ -71,7 +71,7 @@ CONFMAN_DECL client::~client() {
     detail::keep_for_ever(std::move(owned_));
     return;
   }
-  engine_->close();
+  if (!engine_->closed()) engine_->close();  // a reader closes its client before it destroys it
   if (!owned_) return;
   // Not until it has no work: an operation whose handler runs elsewhere, perhaps on this very thread, counts
   // as that.

@@ -79,6 +79,8 @@ CONFMAN_DECL any_config_map::~any_config_map() {
     detail::keep_for_ever(std::move(owned_));
   } else {
     if (clients_) clients_->end();  // first: a client may be about to take the first lock
+    // A callback that is still running must not start the first lock desk, because nothing would end it.
+    std::call_once(locks_made_, [] {});
     // A lock() before the map ran has started the desk's thread alone, and that may be in the parent.
     if (locks_ && locks_->forked()) detail::keep_for_ever(std::exchange(locks_, nullptr));
     if (locks_) locks_->end();

@@ -27,6 +27,10 @@ CONFMAN_DECL std::shared_ptr<detail::lock_desk> any_config_map::locks() {
     locks_ = made;
   });
   auto desk = std::static_pointer_cast<detail::working_desk>(locks_);
+  if (!desk) {  // The destructor has begun. An ended desk answers every request with errc::stopped.
+    desk = std::make_shared<detail::working_desk>(*this, [](const failure&) {});
+    desk->end();
+  }
   desk->start_if_overdue();
   return desk;
 }

@@ -99,6 +99,8 @@ class reader_node final : private reader_with_core,
   CONFMAN_DECL void drain();
   // After each input of the core.
   CONFMAN_DECL void settle();
+  // Makes the client refuse members of other clusters than the core's.
+  CONFMAN_DECL void pin_client();
   CONFMAN_DECL void wake_by(readers::instant due, readers::instant now);
 
   // --- any_node, mail_receiver
@@ -157,6 +159,7 @@ class reader_node final : private reader_with_core,
   readers::instant started_at_{0}, leaves_by_{0};
   std::shared_ptr<void> observes_certificate_;
   std::string last_refusal_;
+  readers::cluster_identity cluster_of_client_;
   bool broken_ = false;
   native_file_system files_;
   std::optional<native_file_system::file> lock_;

@@ -389,6 +389,7 @@ CONFMAN_DECL void reader_node::settle() {
   if (state_ == state::leaving && links_)
     return links_->gossips() && now < leaves_by_ ? wake_by(leaves_by_, now) : finish({});
   if (state_ != state::running) return;
+  pin_client();
   readers::core_status seen = core_.status();
   if (seen.fresh_as_of) fresh_as_of_.store(seen.fresh_as_of->count(), std::memory_order_release);
   {
@@ -408,6 +409,12 @@ CONFMAN_DECL void reader_node::settle() {
   if (!ready() && now < anything_from) wake_by(anything_from, now);
   wake_by(waiting_.look(ready() ? seen.fresh_as_of : std::nullopt, now), now);
   wake_by(core_.next_time(), now);
+}
+
+CONFMAN_DECL void reader_node::pin_client() {
+  if (cluster_of_client_ == core_.cluster()) return;
+  cluster_of_client_ = core_.cluster();
+  client_->engine_->pin(cluster_of_client_.name, cluster_of_client_.id);
 }
 
 // The timer is only ever brought forward: most deadlines move on before they are reached.
@@ -452,6 +459,7 @@ CONFMAN_DECL void reader_node::accept_cancel(std::uint64_t operation) {
 
 CONFMAN_DECL void reader_node::on_feed(readers::link_id source, const readers::feed_answer& answer) {
   core_.on_answer(source, answer, service::feed_time());
+  pin_client();  // before the client hears of any address
   // The first write may come when all members of reader_options.addresses have been replaced.
   if (!answer.others.empty()) client_->engine_->hear_of(core_.members());
   settle();

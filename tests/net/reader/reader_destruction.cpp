@@ -1,6 +1,7 @@
 // A callback may use its reader, client or map while the destructor waits for that callback.
 #include "net/reader/harness.hpp"
 
+#include "confman/lock.hpp"
 #include "confman/setting.hpp"
 
 namespace confman::testing {
@@ -46,7 +47,7 @@ void use_ended_client(client& c, int& stopped) {
   c.async_lock("/lock", count_stopped{&stopped});
 }
 
-// Makes four asynchronous calls.
+// Makes five asynchronous calls.
 void use_ended_map(any_config_map& map, int& stopped) {
   settings late;
   const setting<int> rate(late, "/rate", 1);
@@ -54,6 +55,9 @@ void use_ended_map(any_config_map& map, int& stopped) {
   (void)map.watch("/", [](const change_batch&) {});
   (void)map.list("/");
   (void)map.metrics();
+  (void)map.announce("/here", "1");
+  (void)elected(map, "/job", 60s, [](const term_of_office&) {});
+  map.async_lock("/lock", count_stopped{&stopped});
   map.stop();
   map.async_put("/late", "1", count_stopped{&stopped});
   map.async_read_barrier(linearizable, count_stopped{&stopped});
@@ -73,7 +77,7 @@ TEST_CASE("destruction: a callback may use a reader and its client") {
         use_ended_client(map.client(), stopped);
         use_ended_map(map.as_map(), stopped);
       });
-  CHECK(stopped == 8);
+  CHECK(stopped == 9);
 }
 
 TEST_CASE("destruction: a callback may use a client") {
@@ -102,7 +106,7 @@ TEST_CASE("destruction: a callback may use a map, and cannot start one that neve
   SUBCASE("the map has never run") {}
   int stopped = 0;
   use_during_destructor(std::move(owner), has_ended, [&](config_map& map) { use_ended_map(map, stopped); });
-  CHECK(stopped == 4);
+  CHECK(stopped == 5);
 }
 
 }  // namespace

@@ -30,6 +30,23 @@ CONFMAN_DECL std::vector<call_pointer> client_engine::calls_at(const member_link
   return found;
 }
 
+CONFMAN_DECL void client_engine::pin(std::string name, cluster_id id) {
+  const std::lock_guard lock(mutex_);
+  pinned_name_ = std::move(name);
+  pinned_id_ = id;
+}
+
+// A learned address may have passed to another cluster. Only a configured address can lead a client to a new
+// cluster, and none can lead a reader's client away from the reader's.
+CONFMAN_DECL bool client_engine::is_of_other_cluster(const known_member& who,
+                                                     const protocol::welcome& welcome) const {
+  if (who.from == known_member::origin::named) return false;
+  const std::lock_guard lock(mutex_);
+  if (pinned_id_ && welcome.id) return welcome.id != pinned_id_;
+  if (pinned_id_ || !pinned_name_.empty()) return welcome.cluster != pinned_name_;
+  return who.from == known_member::origin::learned && cluster_id_ && welcome.id && welcome.id != cluster_id_;
+}
+
 CONFMAN_DECL void client_engine::welcomed(member_link& from, const protocol::welcome& welcome,
                                           client_time now) {
   // A member that was dialed before the first one had told the name was asked for any cluster.
@@ -38,6 +55,10 @@ CONFMAN_DECL void client_engine::welcomed(member_link& from, const protocol::wel
                                                    ", which answered first: correct the address, and set "
                                                    "client_options.cluster"});
   known_member& who = from.member;
+  if (is_of_other_cluster(who, welcome))
+    return on_lost(from, {errc::wrong_cluster,
+                          "it belongs to another cluster than this client: correct the address, or restart "
+                          "this process if the cluster was replaced"});
   const bool fit = welcome.leader && welcome.ready;
   using identity = member_roster::identity;
   const bool named = who.from == known_member::origin::named;
@@ -50,6 +71,7 @@ CONFMAN_DECL void client_engine::welcomed(member_link& from, const protocol::wel
                     "give each cluster a name of its own"});
   from.unidentified = is == identity::unknown;
   from.of_cluster = !named && !from.unidentified;
+  if (from.of_cluster && welcome.id) cluster_id_ = welcome.id;
   roster_.welcomed(who, welcome.member);
   roster_.heard(who, fit, now);
   learn(from, welcome.members, now);

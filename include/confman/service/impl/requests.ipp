@@ -60,6 +60,7 @@ CONFMAN_DECL result<protocol::welcome> make_welcome(server& home, const caller& 
   w.member = node_id(o.self);
   w.leader = now.leader;
   w.cluster = o.cluster;
+  if (!home.is_relay()) w.id = home.map().cluster();
   w.build = CONFMAN_VERSION_STRING;
   w.role = who.role;
   w.ready = home.source.ready();
