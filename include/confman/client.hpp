@@ -38,6 +38,7 @@ using write_result = apply_result;  // as in config_map.hpp
 namespace detail {
 class client_engine;
 class reader_node;
+struct command_line;
 }  // namespace detail
 
 // What is said here differs from config_map; the rest is as config_map.hpp has it. docs/guide/client.md
@@ -353,6 +354,7 @@ class client {
 
  private:
   friend class detail::reader_node;
+  friend struct detail::command_line;
 
   using edit_function =
       std::function<std::optional<detail::client_plan<write_result>>(const std::optional<map_entry>&)>;

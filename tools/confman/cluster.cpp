@@ -8,6 +8,7 @@
 #include <thread>
 
 #include "confman/client.hpp"
+#include "confman/client/replies.hpp"
 #include "confman/transport/address.hpp"
 #include "confman/transport/detail/name_lookup.hpp"
 #include "confman/transport/detail/tcp_context.hpp"
@@ -16,6 +17,14 @@
 #if defined(CONFMAN_CLI_TLS)
 #include "confman/tls.hpp"
 #endif
+
+// What the command line asks of a client beyond its public interface.
+struct confman::detail::command_line {
+  static std::pair<failure, full_status> status(client& through, const std::string& address,
+                                                std::optional<std::uint64_t> hash_at) {
+    return wait_for(through.engine_, plan_full_status(address, hash_at));
+  }
+};
 
 namespace confman::cli {
 namespace {
@@ -90,11 +99,11 @@ std::vector<member_report> ask_each(client& through, const std::set<std::string>
   std::vector<std::future<member_report>> waiting;
   for (const std::string& address : addresses)
     waiting.push_back(std::async(std::launch::async, [&through, address, hash_at]() -> member_report {
-      const result<member_status> s = through.status(address, hash_at);
-      if (!s) return {address, s.error()};
-      member_report r{address,          {},        s->node, s->cluster, s->build, s->state_hash,
-                      s->hash_revision, s->metrics};
-      r.hides_hash = s->state_hash == 0 && s->keys != 0;
+      const auto [error, s] = detail::command_line::status(through, address, hash_at);
+      if (error) return {address, error};
+      member_report r{address, {}, s.node, s.cluster, s.build, s.state_hash, s.hash_revision, s.metrics};
+      r.hides_hash = s.state_hash == 0 && s.keys != 0;
+      r.plain_beyond_loopback = s.plain_beyond_loopback;
       return r;
     }));
   std::vector<member_report> reports;

@@ -15,6 +15,16 @@ def problems(c, check):
     return " ".join(f["text"] for f in found if f["check"] == check and f["result"] == "problem")
 
 
+def case_status_warns_of_a_port_without_tls(c):
+    equal(c("status", "--json").json()["warnings"], [])
+    with c.another("exposed", (1,)) as exposed:
+        exposed.start(listen=exposed.addresses[1].replace("127.0.0.1", "0.0.0.0"))
+        eventually(lambda: exposed("put", "/a", "1", code=None).code == 0, "the member serves")
+        exposed("status").prints("warning: node 1 serves clients without TLS beyond loopback")
+        equal(exposed("status", "--json").json()["members"][0]["plain_beyond_loopback"], True)
+        exposed("check", "--skip", "disk,spare")
+
+
 def case_status_and_check(c):
     c.put("/a", "1")
     rows = c("status", "-a", c.addresses[c.followers()[0]]).rows()
