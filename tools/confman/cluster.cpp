@@ -13,6 +13,7 @@
 #include "confman/transport/detail/name_lookup.hpp"
 #include "confman/transport/detail/tcp_context.hpp"
 #include "exit_code.hpp"
+#include "terminal.hpp"
 #include "text.hpp"
 #if defined(CONFMAN_CLI_TLS)
 #include "confman/tls.hpp"
@@ -56,6 +57,11 @@ client_options options_of(const invocation& asked) {
     wrong_usage("--timeout must be between 10ms and 1h");
   o.connect_timeout = std::min(o.connect_timeout, o.request_timeout);
   o.session_time_to_live = std::max(o.session_time_to_live, 2 * o.request_timeout);
+  // Without these lines a watch looks the same during an outage as while nothing changes.
+  if (asked.command && asked.command->name == "watch")
+    o.on_log = [](const event& e) {
+      if (e.kind == event_kind::lag) tell("confman: " + e.what);
+    };
   require_success(validate(o));
   return o;
 }

@@ -189,6 +189,19 @@ def case_members_fail(c):
     equal(c.value("/f/never"), None)
 
 
+def case_a_watch_reports_an_outage(c):
+    with c.another("outage", [1]).start() as one:
+        one.put("/o/before", "1")
+        watch = one.spawn("watch", "/o/", "--count", 1, "--timeout", "2s")
+        require("watching after revision" in next_line(watch.stderr))
+        one.kill(1)
+        require("no member serves it" in next_line(watch.stderr))
+        one.start()
+        require("has resumed" in next_line(watch.stderr))
+        eventually(lambda: one("put", "/o/after", "2", code=None).code == 0, "a write")
+        require(b"/o/after" in watch.communicate(timeout=PATIENCE)[0])
+
+
 def case_without_transactions(c):
     """The third member has never been there, so that nobody knows what it reads."""
     with c.another("young", [1, 2, 3], majority=1, max_state=20000).start(1, 2) as young:
