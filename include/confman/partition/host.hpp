@@ -113,8 +113,9 @@ class host {
   [[nodiscard]] std::uint32_t partitions() const noexcept {
     return static_cast<std::uint32_t>(shards().shards.size());
   }
-  // Once since the start, this host has been in the shard map, and each replica that stays here and wasn't
-  // moving in has known a leader and applied what that one had committed; and the cluster's time is known.
+  // Once since the start, all of this was true: the host was in the shard map, and voted on it if a vote was
+  // free. Each replica that the map assigned to it was a voter, and had applied what a leader had committed.
+  // The cluster's time was known.
   [[nodiscard]] CONFMAN_DECL bool ready() const noexcept;
   // Nothing was heard of this host for a little more than an election timeout, or its link is broken.
   [[nodiscard]] CONFMAN_DECL bool silent(node_id peer) const noexcept;

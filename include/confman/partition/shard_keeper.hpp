@@ -77,8 +77,8 @@ class shard_keeper {
     term_t proof_term;
     std::optional<shard> arrived;  // the group has the members that stay in this
     bool proved = false;
-    keeper_read first_read;  // for ready()
-    bool needs_first_read = false;
+    keeper_read first_read;                      // for ready()
+    std::optional<std::uint32_t> first_read_by;  // the generation of the replica that made it
   };
 
   // --- the shard map: impl/shard_keeper.ipp ---
@@ -90,6 +90,8 @@ class shard_keeper {
   [[nodiscard]] std::uint64_t take_ticket() noexcept { return ++tickets_; }
   void refresh();
   void become_ready();
+  [[nodiscard]] bool has_caught_up(partition_id partition);
+  [[nodiscard]] bool awaits_directory_vote() const;
   void end_edit();
   void edit();
   void tend_hosts(shard_map& next) const;
@@ -138,7 +140,6 @@ class shard_keeper {
   std::uint64_t tickets_ = 1;  // the first is for ready()
   std::uint64_t reading_ = 0;
   std::uint64_t fresh_ = 0;
-  bool first_reads_chosen_ = false;
   bool ready_ = false;
 
   keeper_write edit_;

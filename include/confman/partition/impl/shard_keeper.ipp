@@ -123,24 +123,42 @@ CONFMAN_DECL void shard_keeper::refresh() {
   call(*directory_, read_);
 }
 
+// An operator takes the next host down when this one is ready, so every vote that it should have must count.
 CONFMAN_DECL void shard_keeper::become_ready() {
   if (ready_ || fresh_ == 0 || !map_.find(self())) return;
-  const bool choose = !std::exchange(first_reads_chosen_, true);
-  bool all = true;
-  groups_.for_each([&](hosted_replica& r) {
-    if (r.is_directory()) return;
-    steering& s = steering_of(r.id.group);
-    if (choose) s.needs_first_read = r.votes();
-    const bool ended = std::exchange(s.first_read.ended, false);
-    if (r.leaving || (ended && !s.first_read.outcome)) s.needs_first_read = false;
-    if (!s.needs_first_read) return;
-    all = false;
-    if (ended)
-      waits_ = true;
-    else if (!s.first_read.waits)
-      call(r, s.first_read);
-  });
+  bool all = !awaits_directory_vote();
+  for (partition_id p = 0; p < map_.shards.size(); ++p) {
+    const shard_replica* const place = map_.shards[p].find(self());
+    if (place && !place->leaving && !has_caught_up(p)) all = false;
+  }
   ready_ = all && groups_.knows_time();
+}
+
+// The replica here is a committed voter, and has completed a linearizable read since this host started.
+CONFMAN_DECL bool shard_keeper::has_caught_up(partition_id partition) {
+  hosted_replica* const r = groups_.find(group_of(partition));
+  if (!r) return false;
+  if (!r->serving || r->core().change_under_way()) return waits_ = true, false;
+  steering& s = steering_of(r->id.group);
+  if (s.first_read.waits) return false;
+  if (s.first_read_by == r->id.generation && !s.first_read.outcome) return true;
+  if (std::exchange(s.first_read.ended, false)) return waits_ = true, false;  // the next turn tries again
+  s.first_read_by = r->id.generation;
+  call(*r, s.first_read);
+  return false;
+}
+
+CONFMAN_DECL bool shard_keeper::awaits_directory_vote() const {
+  const auto active = [this](node_id id) {
+    return map_.find(id) && map_.find(id)->state == host_state::active;
+  };
+  if (!active(self())) return false;
+  const raft_core& core = directory_->core();
+  if (directory_->votes()) return core.change_under_way();
+  const std::vector<member>& voters = core.members().incoming;
+  const auto count =
+      std::count_if(voters.begin(), voters.end(), [&](const member& m) { return active(m.id); });
+  return static_cast<std::size_t>(count) < groups_.options().directory_voters;
 }
 
 // --- changing the map ---
