@@ -125,8 +125,10 @@ class partitioned_map {
   // once; the end comes within an election timeout and the disk write that is under way.
   void stop() { node_->stop(); }
 
-  // Whether this host knows the shard map, and its replicas have caught up since it started. Before that a
-  // local read may not find a key that exists. Stays true. Never blocks.
+  // Whether this host knows the shard map, and every replica that the map assigns to it votes and has caught
+  // up since the host started. So a host that joins is ready when its share has arrived, and the next host
+  // may then be taken down. Before that a local read may not find a key that exists. Stays true. Never
+  // blocks.
   [[nodiscard]] bool ready() const noexcept { return node_->ready(); }
   // Completes when ready() is true; there is no deadline. Signature: void(std::error_code). Errors: stopped,
   // process_forked, operation_aborted. Cancellation: any type.
@@ -153,7 +155,8 @@ class partitioned_map {
 
   // The key's partition. Until the shard map is known it goes by the number that the map was made with.
   [[nodiscard]] CONFMAN_DECL partition_id partition_of(std::string_view key) const noexcept;
-  // Whether get(key) reads this process's memory at the moment.
+  // Whether get(key) reads this process's memory at the moment. It doesn't while the replica here is behind
+  // something that this host has already answered.
   [[nodiscard]] CONFMAN_DECL bool is_local(std::string_view key) const noexcept;
 
   // --- writes: durable on a majority of the partition's replicas when they complete ---
@@ -233,10 +236,14 @@ class partitioned_map {
   // is_local(key), it reads this process's memory, takes no lock and can't fail: always, once the map is
   // ready(), if the cluster has no more hosts than replicas. Otherwise it blocks while it asks a host that
   // has the partition, and throws failure_exception with the errors of reads.
+  //
+  // Reads are monotonic: while this object lives, no read returns an older state than an earlier read did, or
+  // misses a write that this host has acknowledged. No read misses a change that a watch here has reported
+  // either, except in a cluster with no more hosts than replicas while this host is cut off from the leader.
   [[nodiscard]] CONFMAN_DECL std::optional<map_entry> get(std::string_view key) const;
 
-  // Reads a key. local: any replica's state, this host's if it has one, with the writes that this host has
-  // answered; linearizable: after every write acknowledged anywhere before this call began; at_least(): after
+  // Reads a key. local: any replica's state, this host's if it has one, and monotonic as above;
+  // linearizable: after every write acknowledged anywhere before this call began; at_least(): after
   // these versions. Signature: void(std::error_code, std::optional<map_entry>); no entry without an error:
   // there is no such key. Errors: those of every read, see the class.
   template <class CompletionToken>
@@ -304,7 +311,9 @@ class partitioned_map {
   // wherever that is, until the handle is destroyed. Each partition's changes come in order, without gap or
   // duplicate, also across moves and lost hosts; where no replica knows them any more, batch.anew or
   // batch.from_snapshot says so. It runs on on_change's associated executor (by default the map's), one call
-  // at a time, and must not throw. A batch with an error is the last.
+  // at a time, and must not throw. A batch with an error is the last, and any error but stopped also raises
+  // a warning event. If a replica falls behind, the watch continues at another within a few seconds. If no
+  // majority of the replicas answers for about ten seconds, a warning event says so and the watch waits.
   //
   // From now on: it tells of all writes that begin on this host after the call. Of a partition on other hosts
   // it may miss what those write before one has heard of the watch: to miss nothing, list() first, and watch

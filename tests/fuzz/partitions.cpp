@@ -224,6 +224,7 @@ struct watching_host {
     feeds.look_at_all(now += std::chrono::milliseconds(300));
     feeds.tick(now);
     legs.tick(now);
+    legs.check(now);
   }
   static void sendable(const detail::watch_message& m) {
     fuzz::expect(static_cast<bool>(detail::decode_watch_message(detail::encode_watch_message(m).view())),

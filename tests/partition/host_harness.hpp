@@ -18,6 +18,7 @@
 #include "confman/core/random.hpp"
 #include "confman/partition/host.hpp"
 #include "confman/partition/host_disk.hpp"
+#include "confman/partition/replica_table.hpp"
 #include "confman/storage/memory_file_system.hpp"
 
 namespace confman::testing {
@@ -59,7 +60,10 @@ class test_host final : public host_owner {
   void on_failed(const failure& why) override { failed = why; }
   void on_serving(partition_id partition, const std::shared_ptr<map_state>& state) override {
     serving[partition] = state;
+    table->serve(partition, state);
   }
+  void on_shard_map(const shard_map& map) override { table->set_shards(map); }
+  void on_rest(partition_id partition, bool rests) override { table->set_resting(partition, rests); }
 
   const node_id id;
   host_cluster& cluster;
@@ -77,7 +81,8 @@ class test_host final : public host_owner {
   tick_count ticked_at = 0;  // by the cluster's clock
 
   std::map<partition_id, std::shared_ptr<map_state>> serving;
-  std::chrono::microseconds cluster_time{0};  // less boot_time()
+  std::unique_ptr<detail::replica_table> table;  // of the present process
+  std::chrono::microseconds cluster_time{0};     // less boot_time()
   std::vector<failure> events;
   failure failed;
   node_id refused_by;
@@ -133,6 +138,7 @@ class host_cluster {
     REQUIRE_MESSAGE(opened, opened.error().what);
     h.disk = *std::move(opened);
     h.ticked_at = now_;
+    h.table = std::make_unique<detail::replica_table>();
     h.process.emplace(options_of(h, found), std::move(found.replicas), h);
     h.driver = plan_.make_driver ? plan_.make_driver(h) : std::make_unique<host_driver>(*h.process);
   }

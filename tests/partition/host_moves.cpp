@@ -347,3 +347,31 @@ TEST_CASE("host: changes that several hosts ask for at once are all made") {
   for (partition_id p = 0; p < 4; ++p) CHECK(!c[p + 1]->find(group_of(p)));
   c.check_placement();
 }
+
+TEST_CASE("host: one that joins is ready only when the cluster survives the loss of another host") {
+  called_cluster c({.partitions = 8, .tune = [](host_options& o) { o.max_moves = 1; }});
+  c.calm_down();
+  c.delay = [](const message&) { return tick_count{1}; };
+  for (const std::uint64_t id : {3u, 2u}) {
+    CAPTURE(id);
+    c.wipe(id);
+    for (partition_id p = 0; p < 8; ++p) REQUIRE(c.run_until([&] { return !c.await(c.put(1, p)); }, 3));
+    REQUIRE(!c.await(c.begin(1, host_change(shard_action::remove, id))));
+    c[id].joins = true;
+    c.start(id);
+    REQUIRE(c.run_until([&] { return c[id]->ready(); }));
+    for (partition_id p = 0; p < 8; ++p) CHECK(c[id]->serves(p));
+    CHECK(hosts_of(c).is_voter(node_id(id)));
+  }
+  c.calm_down();
+  c.check_placement();
+}
+
+TEST_CASE("host: it tells its owner which replicas rest") {
+  called_cluster c({.partitions = 2});
+  c.calm_down();
+  CHECK(c[3].table->rests(0));
+  c.isolate(3);
+  c.step(200);
+  CHECK(!c[3].table->rests(0));
+}

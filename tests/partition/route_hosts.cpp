@@ -15,7 +15,9 @@ class routing_driver final : public testing::host_driver {
               [&h] {
                 return std::chrono::duration_cast<std::chrono::microseconds>(h.boot_time()) + h.cluster_time;
               }),
-        routes({.seed = h.cluster.random.next()}, *h.process, clock) {}
+        routes({.seed = h.cluster.random.next()}, *h.process, clock) {
+    routes.share_floors(h.table->floors());
+  }
 
   void tick(tick_count passed) override { routes.tick(passed); }
   bool pump() override { return routes.pump(); }
@@ -30,16 +32,18 @@ class routing_driver final : public testing::host_driver {
 struct routed_cluster {
   static constexpr std::uint32_t partitions = 4;
 
-  explicit routed_cluster(std::uint32_t replicas = 3)
-      : hosts({.hosts = 4,
+  explicit routed_cluster(std::uint32_t replicas = 3, std::uint64_t founders = 4)
+      : hosts({.hosts = founders,
                .partitions = partitions,
                .replicas = replicas,
                .make_driver = [](testing::test_host& h) { return std::make_unique<routing_driver>(h); }}) {
     hosts.calm_down();
   }
 
-  asked& begin(std::uint64_t on, route_kind kind, std::string key, std::string value) {
+  asked& begin(std::uint64_t on, route_kind kind, std::string key, std::string value,
+               route_freshness freshness = route_freshness::stale) {
     asked& a = all.emplace_back();
+    a.request.freshness = freshness;
     a.fill(kind, std::move(key), std::move(value));
     a.deadline = hosts.at(on).now() + 500;
     static_cast<routing_driver&>(*hosts[on].driver).routes.submit(a);
@@ -48,6 +52,25 @@ struct routed_cluster {
   [[nodiscard]] std::optional<map_entry> entry_of(const std::string& key) {
     const group_id group = group_of(partition_of(key, partitions));
     return hosts[hosts.leader(group)]->state(group)->get(key);
+  }
+  const asked& wait(const asked& a) {
+    REQUIRE(hosts.run_until([&] { return a.answer.has_value(); }));
+    return a;
+  }
+  // Reads a key that exists, as partitioned_map::get(key) does.
+  [[nodiscard]] std::string plain_get(std::uint64_t on, const std::string& key) {
+    std::optional<map_entry> found;
+    if (!hosts[on].table->get(key, found))
+      found = wait(begin(on, route_kind::get, key, {})).answer->entries.at(0);
+    return std::string(found.value().value());
+  }
+  [[nodiscard]] bool is_local(std::uint64_t on, const std::string& key) {
+    std::optional<map_entry> unused;
+    return hosts[on].table->get(key, unused);
+  }
+  // The replica of partition 0 on this host gets no more entries. The host's other messages still arrive.
+  void starve(std::uint64_t id) {
+    hosts.loses = [id](const message& m) { return m.to == node_id(id) && group_of(m) == group_of(0); };
   }
   [[nodiscard]] bool has_records() {
     for (testing::test_host* const h : hosts.running())
@@ -177,6 +200,55 @@ TEST_CASE("hosts: the clock of a silent voter doesn't count") {
   c.step(100);
   CHECK(c[1].cluster_time.count() == right);
   CHECK(c[2].cluster_time.count() == right);
+}
+
+TEST_CASE("routed hosts: get(key) doesn't read a replica that is behind what its host has answered") {
+  routed_cluster c;
+  const std::string key = key_in(0, c.partitions);
+  c.wait(c.begin(3, route_kind::put, key, "old"));
+  c.starve(3);
+  SUBCASE("it has acknowledged a write") {
+    REQUIRE(c.wait(c.begin(3, route_kind::put, key, "new")).succeeded());
+  }
+  SUBCASE("another replica has answered a read") {
+    c.wait(c.begin(1, route_kind::put, key, "new"));
+    REQUIRE(c.wait(c.begin(3, route_kind::get, key, {}, route_freshness::read_index)).succeeded());
+  }
+  REQUIRE(c.hosts[3]->serves(0));
+  CHECK(c.plain_get(3, key) == "new");
+  c.hosts.loses = nullptr;
+  REQUIRE(c.hosts.run_until([&] { return c.is_local(3, key); }));
+  CHECK(c.plain_get(3, key) == "new");
+}
+
+TEST_CASE("routed hosts: a read doesn't go back when the replica here has moved away") {
+  routed_cluster c;
+  const std::string key = key_in(0, c.partitions);
+  c.wait(c.begin(1, route_kind::put, key, "old"));
+  c.hosts.step(5);
+  c.starve(2);
+  c.wait(c.begin(1, route_kind::put, key, "new"));
+  c.hosts.step(5);
+  REQUIRE(c.plain_get(3, key) == "new");
+  const std::uint64_t read_at = c.hosts[3].serving[0]->revision();
+  REQUIRE(!c.hosts.await(c.hosts.begin(1, {shard_change::action::move, 0, node_id(3), node_id(4)})));
+  REQUIRE(c.hosts.run_until([&] { return !c.hosts[3]->find(group_of(0)); }));
+  CHECK(c.hosts[3].table->floors().revision(0) >= read_at);
+  c.hosts.cut(3, 1);
+  c.hosts.cut(3, 4);
+  c.hosts.step(100);
+  CHECK(c.wait(c.begin(3, route_kind::get, key, {})).code() == errc::timed_out);
+}
+
+TEST_CASE("routed hosts: where every host has every partition, get(key) stays local and misses no answer") {
+  routed_cluster c(3, 3);
+  const std::string key = key_in(0, c.partitions);
+  c.wait(c.begin(3, route_kind::put, key, "old"));
+  c.starve(3);
+  CHECK(c.wait(c.begin(3, route_kind::put, key, "new")).code() == errc::outcome_unknown);
+  CHECK(c.wait(c.begin(3, route_kind::get, key, {}, route_freshness::read_index)).code() == errc::timed_out);
+  CHECK(c.is_local(3, key));
+  CHECK(c.wait(c.begin(3, route_kind::list, "/", {})).succeeded());
 }
 
 }  // namespace route_test

@@ -457,4 +457,38 @@ TEST_CASE("transactions: no money is made or lost, whatever is lost, late or kil
   CHECK(sums > 50);
 }
 
+TEST_CASE("transactions: the versions name the entries of the commit also when a finder has completed it") {
+  world w;
+  asked& commit = w.begin(5, w.commit(three_puts("b")));
+  w.until([&] { return w.value(w.key(0)) == "b"; });
+  w.hold_messages(5);
+  w.until([&] { return three_values(w) == "bbb"; });
+  const std::uint64_t applied_at = w.entry_of(w.key(2))->modify_revision();
+  w.run(3, w.put(w.key(2), "later"));
+  w.hold_messages(0);
+  REQUIRE(w.wait(commit).succeeded());
+  CHECK(commit.answer->versions.changes_of(1) == w.entry_of(w.key(1))->modify_revision());
+  CHECK(commit.answer->versions.changes_of(2) == applied_at);
+}
+
+TEST_CASE("transactions: a local read waits for its host's commit that a partition has not applied yet") {
+  for (const bool fully_replicated : {false, true}) {
+    CAPTURE(fully_replicated);
+    world w;
+    if (fully_replicated) w.shards.hosts.resize(w.shards.replicas = world::hosts);
+    w.timeout = 100;
+    asked& commit = w.begin(4, w.commit(three_puts("b")));
+    w.until([&] { return w.value(w.key(0)) == "b"; });
+    w.leaderless = {2};
+    // A local read may not wait in a fully replicated cluster, so the commit is not acknowledged there.
+    CHECK(w.wait(commit).code() ==
+          (fully_replicated ? make_error_code(errc::outcome_unknown) : std::error_code()));
+    w.timeout = 5000;
+    asked& get = w.begin(4, w.read(route_kind::get, w.key(2), route_freshness::stale));
+    w.pass(50);
+    w.leaderless = {};
+    CHECK(values_of(w.wait(get)) == (fully_replicated ? "" : "b"));
+  }
+}
+
 }  // namespace route_test

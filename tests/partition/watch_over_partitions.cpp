@@ -49,6 +49,7 @@ class watched_hosts {
     e.type = entry_type::command;
     e.payload = encode(command);
     for (auto& [id, state] : states_) {
+      if (stale.contains(id)) continue;
       state->apply(e);
       state->publish();
     }
@@ -62,9 +63,18 @@ class watched_hosts {
     tables_[1].serve(0, states_.at(3));
     tables_[3].serve(0, nullptr);
   }
+  // The watcher's host gets a replica as well. Precondition: nothing was written yet.
+  void add_own_replica() {
+    tables_[1].serve(0, states_[1] = std::make_shared<map_state>(history_limits{100}));
+  }
+  replica_table& own_table() { return tables_[1]; }
   void run(std::chrono::milliseconds time = 0ms) {
     for (const auto end = now_ + time;; now_ += watch_legs::pause) {
       if (legs_.wants_ticks()) legs_.tick(now_);
+      if (now_ >= next_check_) {
+        next_check_ = now_ + watch_answer_interval;
+        legs_.check(now_);
+      }
       for (auto& [id, each] : feeds_) each.tick(now_);
       for (; !later_.empty(); later_.pop_front()) later_.front()();
       if (now_ >= end) return;
@@ -77,11 +87,15 @@ class watched_hosts {
   std::string keys;  // as they were told
   std::vector<partitioned_batch> batches;
   std::set<std::uint64_t> cut_off;
+  std::set<std::uint64_t> stale;  // these replicas get no entries, but their hosts answer
+  std::vector<failure> warnings;
+  std::size_t remote_messages = 0;
   bool takes = true, begun = false;
   std::size_t largest_message = 0;
 
  private:
   void send(std::uint64_t from, std::uint64_t to, const watch_message& m) {
+    if (from != to) ++remote_messages;
     if (cut_off.contains(from) || cut_off.contains(to)) return;
     later_.emplace_back([=, this, bytes = encode_watch_message(m)] {
       largest_message = std::max(largest_message, bytes.size());
@@ -96,19 +110,20 @@ class watched_hosts {
     if (takes) later_.emplace_back([this] { take(); });
   }
 
-  std::chrono::milliseconds now_{0};
+  std::chrono::milliseconds now_{0}, next_check_{0};
   std::uint64_t revision_ = 0;
   std::deque<std::function<void()>> later_;
   std::map<std::uint64_t, replica_table> tables_;
   std::map<std::uint64_t, std::shared_ptr<map_state>> states_;
   std::map<std::uint64_t, watch_feeds> feeds_;
-  watch_legs legs_{node_id(1),
-                   tables_[1],
-                   0,
-                   500ms,
-                   {[this](node_id to, watch_question&& q) { send(1, to.value(), std::move(q)); },
-                    [this](std::uint64_t, partitioned_batch&& batch) { deliver(std::move(batch)); },
-                    [this](std::uint64_t) { begun = true; }}};
+  watch_legs legs_{
+      node_id(1),
+      tables_[1],
+      0,
+      500ms,
+      {[this](node_id to, watch_question&& q) { send(1, to.value(), std::move(q)); },
+       [this](std::uint64_t, partitioned_batch&& batch) { deliver(std::move(batch)); },
+       [this](std::uint64_t) { begun = true; }, [this](const failure& what) { warnings.push_back(what); }}};
 };
 
 }  // namespace
@@ -228,4 +243,83 @@ TEST_CASE("a message about a watch that is cut short, or of another version, is 
     CHECK(decode_watch_message(std::string_view(bytes).substr(0, size)).error().code == errc::bad_frame);
   ++bytes[0];
   CHECK_FALSE(decode_watch_message(bytes));
+}
+
+TEST_CASE("a watch leaves a replica that answers but gets no entries") {
+  for (const std::uint64_t feeding : {1u, 2u}) {
+    CAPTURE(feeding);
+    watched_hosts hosts(3, 3);
+    if (feeding == 1) hosts.add_own_replica();
+    hosts.watch(std::nullopt, true);
+    hosts.put("/a");
+    hosts.run();
+    // The watch doesn't report these, and they push its last change out of the other replicas' history.
+    for (int i = 0; i < 10; ++i) hosts.put("/\xff/lock");
+    hosts.run(5s);
+    hosts.stale = {feeding};
+    hosts.put("/b");
+    hosts.run(3s);
+    CHECK(hosts.keys == "/a/b");
+    hosts.put("/c");
+    hosts.run();
+    CHECK(hosts.keys == "/a/b/c");
+    hosts.run(30s);
+    CHECK(hosts.warnings.empty());
+    CHECK(hosts.feeds(1).size() + hosts.feeds(2).size() + hosts.feeds(3).size() == 1);
+  }
+}
+
+TEST_CASE("a watch doesn't return to a stale replica when the others have forgotten the changes") {
+  for (const bool every_change : {false, true}) {
+    watched_hosts hosts(100, 1);
+    hosts.watch(std::nullopt, every_change);
+    hosts.put("/a");
+    hosts.run();
+    hosts.stale = {2};
+    for (const char* key : {"/d", "/c", "/b"}) hosts.put(key);
+    hosts.run(5s);
+    CHECK(hosts.keys == (every_change ? "/a" : "/a/a/b/c/d"));
+    CHECK((hosts.batches.back().error.code == errc::compacted) == every_change);
+  }
+}
+
+TEST_CASE("a watch warns once while it reaches no majority of the replicas, and then continues") {
+  watched_hosts hosts;
+  hosts.watch(std::nullopt);
+  SUBCASE("a stale replica answers") {
+    hosts.stale = {2};
+    hosts.cut_off = {3};
+  }
+  SUBCASE("no replica answers") {
+    hosts.cut_off = {1};
+  }
+  hosts.put("/a");
+  hosts.run(60s);
+  REQUIRE(hosts.warnings.size() == 1);
+  CHECK(hosts.warnings[0].what.find("partition 0") != std::string::npos);
+  hosts.cut_off = {};
+  hosts.run(5s);
+  CHECK(hosts.keys == "/a");
+}
+
+TEST_CASE("a watch of a resting replica on its own host sends no messages") {
+  watched_hosts hosts;
+  hosts.add_own_replica();
+  hosts.own_table().set_resting(0, true);
+  hosts.watch(std::nullopt);
+  hosts.run(30s);
+  CHECK(hosts.remote_messages == 0);
+}
+
+TEST_CASE("a watch from now on begins after what its host has seen, and later reads see what it reports") {
+  watched_hosts hosts;
+  hosts.put("/first");
+  hosts.stale = {2};
+  hosts.put("/seen");
+  hosts.own_table().floors().raise(0, 2);
+  hosts.watch(std::nullopt);
+  hosts.put("/a");
+  hosts.run();
+  CHECK(hosts.keys == "/a");
+  CHECK(hosts.own_table().floors().revision(0) == 3);
 }

@@ -182,6 +182,10 @@ CONFMAN_DECL failure partitioned_map::wait_until_ready(std::chrono::milliseconds
   const partitioned_status now = status();
   const auto leaderless = std::count_if(now.partitions.begin(), now.partitions.end(),
                                         [](const partition_status& p) { return p.here && !p.leader; });
+  std::size_t missing = 0;
+  for (partition_id p = 0; p < now.partitions.size(); ++p)
+    if (const shard_replica* const place = now.shards.shards[p].find(now.id))
+      missing += !place->leaving && !now.partitions[p].here ? 1 : 0;
   std::string why = "it is catching up; wait longer";
   const shard_host* const listed = now.shards.find(now.id);
   if (listed && listed->state == host_state::leaving && replicas_on(now.shards, now.id) == 0)
@@ -192,6 +196,11 @@ CONFMAN_DECL failure partitioned_map::wait_until_ready(std::chrono::milliseconds
         "cluster: all)?";
   else if (leaderless != 0)
     why = std::to_string(leaderless) + " of its partitions know no leader; do the other hosts run?";
+  else if (missing != 0)
+    why =
+        std::to_string(missing) +
+        " of its replicas are still being copied from other hosts; wait longer, and check that a majority of "
+        "each partition's hosts runs";
   if (const std::string refusal = node_->last_refusal(); !refusal.empty())
     why += " (the last refusal: " + refusal + ")";
   return {none_yet, "host " + std::to_string(options_.self) + " is not ready after " +
@@ -229,7 +238,12 @@ CONFMAN_DECL partition_id partitioned_map::partition_of(std::string_view key) co
 }
 
 CONFMAN_DECL bool partitioned_map::is_local(std::string_view key) const noexcept {
-  return replicas_.serves(partition_of(key));
+  try {
+    std::optional<map_entry> unused;
+    return replicas_.get(key, unused);
+  } catch (const std::bad_alloc&) {  // a thread's first read allocates
+    return false;
+  }
 }
 
 CONFMAN_DECL std::optional<map_entry> partitioned_map::get(std::string_view key) const {
@@ -322,6 +336,10 @@ CONFMAN_DECL partitioned_watch partitioned_map::begin_watch(
   refusal.error = node_that_calls()->forked() ? failure(errc::process_forked)
                                               : detail::watch_selection::check({what.keys, what.prefixes});
   const std::shared_ptr<detail::watch_service> service = refusal.error ? nullptr : node_->watches();
+  if (refusal.error && !node_->forked())
+    (void)detail::post_to_host(
+        node_->executor(),
+        [events = events_, why = detail::ended_watch(refusal.error)] { events->report_mistake(why); });
   partitioned_watch handle;
   handle.watcher_ = std::make_shared<detail::partitioned_watcher>(owned_ ? owned_->keep_alive() : nullptr,
                                                                   std::move(listener), service);

@@ -121,6 +121,7 @@ class host_node final : public any_host_node, private host_owner {
   CONFMAN_DECL void leave();
   CONFMAN_DECL void begin_stop(const failure& why);
   CONFMAN_DECL void finish_stop();
+  CONFMAN_DECL void refuse_late_calls();
 
   // --- what the host asks for, and its reports ---
   void send(message&& m) override {
@@ -139,6 +140,7 @@ class host_node final : public any_host_node, private host_owner {
   void on_stamp(std::int64_t stamp) override { clock_.start_after(hybrid_time(stamp)); }
   CONFMAN_DECL void on_replica(replica_id id, const std::shared_ptr<map_state>& map) override;
   CONFMAN_DECL void on_serving(partition_id partition, const std::shared_ptr<map_state>& map) override;
+  void on_rest(partition_id partition, bool rests) override { replicas_.set_resting(partition, rests); }
   CONFMAN_DECL void on_shard_map(const shard_map& shards) override;
   CONFMAN_DECL void on_role(replica_id id, confman::role now, term_t, node_id leader) override;
   CONFMAN_DECL void on_refused(node_id by) override;
@@ -159,6 +161,8 @@ class host_node final : public any_host_node, private host_owner {
   std::atomic<bool> wanted_{false};    // by begin()
   std::atomic<bool> asked_to_stop_{false};
   std::atomic<bool> closing_{false};    // the owner's destructor waits
+  std::atomic<bool> closed_{false};     // the queue's thread has ended
+  std::mutex late_mutex_;               // serializes refuse_late_calls()
   std::atomic<bool> cancelled_{false};  // ends the start, and the work on snapshots
   std::atomic<std::size_t> awake_{0};
   mutable std::mutex status_mutex_;  // guards the next two

@@ -32,6 +32,7 @@ CONFMAN_DECL std::shared_ptr<watch_service> host_node::make_watches() {
   };
   to.begun = [this] { post([this] { pump(); }); };
   to.broke = [this] { post([this, why = what_was_thrown(self())] { begin_stop(why); }); };
+  to.warn = [this](const failure& what) { reports_.failed(event_source::host, what); };
   const auto patience = 3 * options_.host.group.raft.election_ticks * options_.node.tick;
   return std::make_shared<watch_service>(self(), replicas_, options_.node.watch, options_.router.seed,
                                          patience, std::move(to));
@@ -72,7 +73,8 @@ CONFMAN_DECL void host_node::stop() {
 
 CONFMAN_DECL void host_node::close() {
   reports_.begin_closing(options_.node.own_callbacks);
-  if (state_ == state::idle) {
+  // A callback that runs during the destructor must not start a map that has never run.
+  if (state idle = state::idle; state_.compare_exchange_strong(idle, state::stopped)) {
     watches_->close();
     ready_.end(errc::stopped);
   } else {
@@ -82,8 +84,17 @@ CONFMAN_DECL void host_node::close() {
       state_ == state::stopped ? queue_.stop() : leave();
     });
     queue_.join();
+    closed_ = true;
+    refuse_late_calls();
   }
   reports_.end_closing();
+}
+
+// A callback may post a call just as the queue ends. Its handler keeps the executor busy until the call is
+// completed, and the map's destructor waits for that executor.
+CONFMAN_DECL void host_node::refuse_late_calls() {
+  const std::lock_guard lock(late_mutex_);
+  calls_.take();
 }
 
 CONFMAN_DECL void host_node::submit(partitioned_call& call, partitioned_request&& what) {
@@ -101,6 +112,7 @@ CONFMAN_DECL void host_node::submit(partitioned_call& call, partitioned_request&
   if (now == state::idle || now == state::stopped || asked_to_stop_) return call.fail(failure(errc::stopped));
   if (!calls_.send(call))
     call.fail({errc::busy, "options.max_pending_requests calls wait already: try again later"});
+  if (closed_) refuse_late_calls();
 }
 
 CONFMAN_DECL void host_node::when_ready(read_operation& who) {
@@ -204,6 +216,7 @@ CONFMAN_DECL void host_node::opened(const failure& error) {
   host_.emplace(o, std::exchange(found_.replicas, {}), static_cast<host_owner&>(*this));
   router_.emplace(options_.router, *host_, clock_);
   router_->set_listener(&listener_);
+  router_->share_floors(replicas_.floors());
   watches_->begin();
   transport_->require_format(2);
   transport_->start(o.group.raft.cluster, found_.incarnation, make_handlers());

@@ -1,6 +1,7 @@
 // The watches of a partitioned_map: a thread for their legs and feeds, and the way to the users' functions.
 #pragma once
 
+#include <algorithm>
 #include <asio/steady_timer.hpp>
 #include <asio/strand.hpp>
 #include <atomic>
@@ -18,6 +19,11 @@
 #include "confman/runtime/owned_context.hpp"
 
 namespace confman::detail {
+
+// Returns the event for a watch that has ended with this error.
+[[nodiscard]] inline failure ended_watch(const failure& why) {
+  return {why.code, "a watch has ended and reports no more changes: " + why.what};
+}
 
 // One watch, as its handle owns it. Thread safety: any thread.
 class partitioned_watcher : public std::enable_shared_from_this<partitioned_watcher> {
@@ -54,8 +60,9 @@ class watch_service {
   // Called on this object's thread.
   struct hooks {
     std::function<void(node_id to, shared_bytes&&)> send;
-    std::function<void()> begun;  // oldest_beginning() has changed
-    std::function<void()> broke;  // within the catch block of an exception
+    std::function<void()> begun;               // oldest_beginning() has changed
+    std::function<void()> broke;               // within the catch block of an exception
+    std::function<void(const failure&)> warn;  // a watch has ended with an error, or may be missing changes
   };
 
   watch_service(node_id self, const replica_table& replicas, watch_limits limits, std::uint64_t seed,
@@ -65,13 +72,14 @@ class watch_service {
         to_(std::move(to)),
         thread_("confman watches", to_.broke),
         timer_(thread_.get_executor()),
+        check_timer_(thread_.get_executor()),
         feeds_(self, replicas, limits,
                {[this](node_id host, watch_answer&& answer) { send(host, std::move(answer)); },
                 [this](watch_feeds::name which) { post([this, which] { feeds_.look(which, now()); }); }}),
         legs_(self, replicas, seed >> 1, patience,
               {[this](node_id host, watch_question&& question) { send(host, std::move(question)); },
                [this](std::uint64_t id, partitioned_batch&& batch) { deliver(id, std::move(batch)); },
-               [this](std::uint64_t id) { has_begun(id); }}) {}
+               [this](std::uint64_t id) { has_begun(id); }, to_.warn}) {}
 
   // Starts the thread; what was asked before waits for it.
   void begin() { (void)thread_.start(); }
@@ -85,6 +93,7 @@ class watch_service {
       legs_.end_all(stopped());
       feeds_.clear();
       timer_.cancel();
+      check_timer_.cancel();
     });
     thread_.finish();
     thread_.keep_alive()->poll();  // where the thread has never begun
@@ -172,6 +181,7 @@ class watch_service {
     asio::post(thread_.get_executor(), [this, work = std::move(work)]() mutable {
       work();
       plan_tick();
+      plan_check();
     });
   }
   void plan_tick() {
@@ -185,12 +195,23 @@ class watch_service {
       });
     });
   }
+  void plan_check() {
+    if (!legs_.wants_checks() || std::exchange(checking_, true)) return;
+    check_timer_.expires_after(watch_answer_interval);
+    check_timer_.async_wait([this](std::error_code) {
+      post([this] {
+        checking_ = false;
+        legs_.check(now());
+      });
+    });
+  }
 
   // True: all partitions are here.
   bool read_revisions(version_vector& here) const {
     const std::uint32_t count = replicas_.partitions();
     for (partition_id p = 0; p < count; ++p)
-      if (const auto map = replicas_.share(p)) here.raise(p, map->revision());
+      if (const auto map = replicas_.share(p))
+        here.raise(p, std::max(map->revision(), replicas_.floors().revision(p)));
     return count != 0 && here.entries().size() == count;
   }
   void has_begun(std::uint64_t id) {
@@ -212,6 +233,7 @@ class watch_service {
     legs_.answered(from, std::get<watch_answer>(std::move(m)), now());
   }
   void deliver(std::uint64_t id, partitioned_batch&& batch) {
+    if (batch.error && batch.error.code != errc::stopped) to_.warn(ended_watch(batch.error));
     const auto at = watchers_.find(id);
     if (at == watchers_.end()) return;
     if (auto watcher = at->second.lock()) watcher->deliver(id, std::move(batch));
@@ -228,7 +250,9 @@ class watch_service {
   std::set<std::uint64_t> beginning_;
   owned_context thread_;  // all below is its own
   asio::steady_timer timer_;
+  asio::steady_timer check_timer_;
   bool ticking_ = false;
+  bool checking_ = false;
   watch_feeds feeds_;
   watch_legs legs_;
   std::map<std::uint64_t, std::weak_ptr<partitioned_watcher>> watchers_;

@@ -43,8 +43,18 @@ struct partitioned_write_result : apply_result {
 // A commit's result: as commit_result, whose version and revision are those of `partition`.
 struct partitioned_commit_result : commit_result {
   partition_id partition = 0;  // of a commit across partitions: the one that has decided it
-  hybrid_time time;            // the latest of its changes
-  version_vector versions;     // the revision at which each of its partitions has the effect
+  hybrid_time time;            // none of its changes has a later time
+  // Holds the revision at which each of its partitions applied the commit. A read with at_least(versions)
+  // always sees the whole commit. In two cases the revision of a partition other than `partition` is not
+  // exact:
+  // - The partition did not confirm the commit within options.request_timeout. The revision is then the
+  // earlier
+  //   one at which the keys were locked, so a watch after it also reports the commit's own changes.
+  // - Another host completed the commit, and the replica that was asked could not say when: it no longer had
+  //   the entry in its watch history, ran release 0.2.0, or did not answer. The revision is then a later one.
+  // So use get() for a key's modify revision, and the versions of a list() to start a watch that misses
+  // nothing.
+  version_vector versions;
 };
 
 // Several keys as they were at one moment.

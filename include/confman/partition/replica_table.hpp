@@ -14,6 +14,7 @@
 #include "confman/config.hpp"
 #include "confman/map/epoch.hpp"
 #include "confman/map/map_reader.hpp"
+#include "confman/partition/read_floors.hpp"
 #include "confman/partition/shard_map.hpp"
 
 namespace confman::detail {
@@ -26,18 +27,28 @@ class replica_table {
   // 0 while the shard map isn't known.
   [[nodiscard]] std::uint32_t partitions() const noexcept { return count_.load(std::memory_order_acquire); }
 
-  // Reads a key without a lock. False: its partition isn't served here.
+  // Reads a key without a lock. False: its partition isn't served here, or the replica is behind floors().
   [[nodiscard]] bool get(std::string_view key, std::optional<map_entry>& found) const {
     const std::uint32_t count = partitions();
     if (count == 0) return false;
     const std::unique_ptr<reader_slot, leaving> inside(epochs_.enter());
-    const map_reader* const map = readable_[partition_of(key, count)].load();
-    if (map != nullptr) found = map->get(key);
-    return map != nullptr;
+    const partition_id partition = partition_of(key, count);
+    const map_reader* const map = readable_[partition].load();
+    if (map == nullptr) return false;
+    const read_guard view = map->read();
+    // The floor doesn't cover what a replica applies after it has stopped serving.
+    if (readable_[partition].load() != map || view.revision() < floors_.revision(partition)) return false;
+    if (floors_.locks(partition) != 0 && awaits_commit(view, partition, key)) return false;
+    found = view.get(key);
+    return true;
   }
   [[nodiscard]] bool serves(partition_id partition) const noexcept {
     return partition < partitions() && readable_[partition].load() != nullptr;
   }
+  // Whether the replica here rests. It does so only while its leader confirms that it has every entry.
+  [[nodiscard]] bool rests(partition_id partition) const noexcept { return resting_[partition].load(); }
+  // The router and the watches raise these.
+  [[nodiscard]] read_floors& floors() const noexcept { return floors_; }
   // The partition's state, to keep; null if it isn't served here.
   [[nodiscard]] CONFMAN_DECL std::shared_ptr<map_reader> share(partition_id partition) const;
   // Never null.
@@ -45,6 +56,8 @@ class replica_table {
 
   // Writer.
   CONFMAN_DECL void set_shards(const shard_map& shards);
+  // Writer.
+  void set_resting(partition_id partition, bool rests) noexcept { resting_[partition].store(rests); }
   // Writer: this state answers reads of the partition from now on; null: none does.
   CONFMAN_DECL void serve(partition_id partition, std::shared_ptr<map_reader> map);
   // Writer: whether take_unread() has anything to wait for.
@@ -57,7 +70,12 @@ class replica_table {
     void operator()(reader_slot* slot) const noexcept { epoch_domain::leave(slot); }
   };
 
+  [[nodiscard]] CONFMAN_DECL bool awaits_commit(const map_view& view, partition_id partition,
+                                                std::string_view key) const;
+
   epoch_domain epochs_;
+  mutable read_floors floors_;
+  std::array<std::atomic<bool>, max_partitions> resting_{};
   std::atomic<std::uint32_t> count_{0};
   std::array<std::atomic<const map_reader*>, max_partitions> readable_{};
   std::vector<std::pair<std::uint64_t, std::shared_ptr<map_reader>>>

@@ -10,6 +10,7 @@
 #include "confman/config.hpp"
 #include "confman/core/random.hpp"
 #include "confman/group/forwarding.hpp"
+#include "confman/partition/read_floors.hpp"
 #include "confman/partition/route_host.hpp"
 #include "confman/partition/route_messages.hpp"
 #include "confman/partition/router_options.hpp"
@@ -47,18 +48,30 @@ class route_links {
     return partition < partitions() && below.serves(partition) ? below.state(group_of(partition)) : nullptr;
   }
 
+  // --- monotonic reads ---
+
+  [[nodiscard]] read_floors& floors() noexcept { return shared_floors ? *shared_floors : own_floors_; }
+  read_floors* shared_floors = nullptr;
+  // Whether get(key) must keep reading the replica here: see is_fully_replicated().
+  [[nodiscard]] bool stays_local(partition_id partition) const noexcept {
+    return is_fully_replicated(below.shards()) && below.serves(partition);
+  }
+  // Whether a caller may see this revision now. If not, get(key) would return something older afterwards.
+  [[nodiscard]] bool may_show(partition_id partition, std::uint64_t revision) const noexcept {
+    return !stays_local(partition) || !lacks(partition, revision);
+  }
+
   // --- tries ---
 
-  // Whom to ask next: the leader, as far as that is known; for a read the replica here, if there is one.
+  // Whom to ask next: the leader, as far as that is known; for a read the replica here, if it is fresh
+  // enough.
   [[nodiscard]] CONFMAN_DECL node_id choose(const route_attempt& attempt, bool reads);
   // The attempt goes to that host now. Precondition: its deadline hasn't passed.
   [[nodiscard]] CONFMAN_DECL request_head begin(route_attempt& attempt, node_id to) const;
   // The try has failed: sets when the next one is due.
   CONFMAN_DECL void pause(route_attempt& attempt, bool timed_out);
-  // Remembers the leader, revision and stamp that a reply names.
-  CONFMAN_DECL void heard(partition_id partition, node_id leader, std::uint64_t revision, std::int64_t stamp);
-  // The highest revision that a reply has told.
-  [[nodiscard]] std::uint64_t seen(partition_id partition) { return known(partition).seen; }
+  // Remembers the leader and the stamp that a reply names.
+  CONFMAN_DECL void heard(partition_id partition, node_id leader, std::int64_t stamp);
 
   // --- batches ---
 
@@ -85,22 +98,24 @@ class route_links {
     std::uint64_t batches = 0;
     std::size_t bytes_away = 0;
   };
-  struct known_partition {
-    node_id leader;
-    std::uint64_t seen = 0;
-  };
 
   [[nodiscard]] CONFMAN_DECL peer& peer_of(node_id id);
-  [[nodiscard]] known_partition& known(partition_id partition) {
-    if (partition >= known_.size()) known_.resize(std::size_t{partition} + 1);
-    return known_[partition];
+  [[nodiscard]] node_id& known_leader(partition_id partition) {
+    if (partition >= leaders_.size()) leaders_.resize(std::size_t{partition} + 1);
+    return leaders_[partition];
+  }
+  // Whether a replica serves here and has not applied this revision.
+  [[nodiscard]] bool lacks(partition_id partition, std::uint64_t revision) const noexcept {
+    const map_state* const state = served_state(partition);
+    return state && state->applied().index.value() < revision;
   }
   CONFMAN_DECL void open(peer& p);
   CONFMAN_DECL void close(peer& p);
 
   route_receiver& receiver_;
-  std::vector<peer> peers_;  // by id
-  std::vector<known_partition> known_;
+  std::vector<peer> peers_;       // by id
+  std::vector<node_id> leaders_;  // by partition
+  read_floors own_floors_;
   forward_filter filter_;
   bool unsent_ = false;
 };

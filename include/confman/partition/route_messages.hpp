@@ -85,8 +85,8 @@ struct query_reply {
   std::uint64_t request = 0;
   node_id leader;
   std::error_code code;
-  version at;
-  std::int64_t stamp = 0;  // of that version
+  version at;  // of the state that was read; a probe of a resolved intent may name the resolving entry
+  std::int64_t stamp = 0;  // of the state that was read
   bool locked = false;     // a later lock than `locks_until` is in the way
   bool more = false;       // list: another page follows
   probe_result probed;

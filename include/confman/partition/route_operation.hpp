@@ -34,7 +34,7 @@ enum class route_kind : std::uint8_t {
 };
 
 enum class route_freshness : std::uint8_t {
-  stale,       // may lag, but not behind what this router has answered; waits for no transaction
+  stale,       // may lag, but not behind what this host has answered; see read_floors
   read_index,  // linearizable; waits for the transactions that hold the keys when it begins
   at_least,    // see route_request::versions
 };

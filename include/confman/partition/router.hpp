@@ -14,6 +14,9 @@ namespace confman {
 class host;
 class host_listener;
 class route_host;
+namespace detail {
+class read_floors;
+}
 
 // Free of I/O, threads and clocks, like the host below it. The owner gives messages and the disk's answers to
 // the host, and operations to the router. It calls tick(), quiet_ticks(), pump() and stop() of the router in
@@ -42,6 +45,9 @@ class router {
 
   // Hears all that the host tells the router, but for the router's own messages. Null: nobody does.
   CONFMAN_DECL void set_listener(host_listener* listener) noexcept;
+  // Makes the router obey and raise the floors of a replica_table instead of its own. Call it before the
+  // first operation. `floors` must outlive the router.
+  CONFMAN_DECL void share_floors(detail::read_floors& floors) noexcept;
 
   // Checks the request, too. Before the host knows the shard map, operations wait for it.
   CONFMAN_DECL void submit(route_operation& operation);

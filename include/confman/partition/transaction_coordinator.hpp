@@ -56,7 +56,9 @@ class transaction_coordinator : public std::enable_shared_from_this<transaction_
   void probed();
   void decide();
   void resolve();
+  void find_resolution(const participant& p, std::uint64_t latest);
   void resolved();
+  void acknowledge();
   // Ends without a change. What was found is true only if no lock was lost meanwhile.
   void confirm();
   void roll_back(bool home_too);

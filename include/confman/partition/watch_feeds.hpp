@@ -69,7 +69,7 @@ class watch_feeds {
 
   CONFMAN_DECL void begin(name which, const watch_question& question, time now);
   // These may end the feed.
-  CONFMAN_DECL void serve(place at, time now);
+  CONFMAN_DECL void serve(place at, time now, bool at_once = false);
   CONFMAN_DECL void send_page(place at);
   CONFMAN_DECL void end(place at);
 

@@ -7,6 +7,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <unordered_map>
 #include <utility>
 #include <vector>
@@ -23,6 +24,9 @@ namespace confman::detail {
 // difference only when no replica knows the single changes. A leg asks for more when its last batch has been
 // taken: a slow watcher holds one batch of each partition, and no more.
 //
+// A replica that is cut off from its leader looks like one without changes. So while a partition makes no
+// progress, check() asks its other replicas in turn, and the legs continue at one that is ahead.
+//
 // Free of I/O, threads and clocks: the caller says what time it is, and calls everything on one thread.
 class watch_legs {
  public:
@@ -35,6 +39,8 @@ class watch_legs {
     std::function<void(std::uint64_t watch, partitioned_batch&&)> deliver;
     // Each leg knows after which revision it tells, or the watch is gone. Once for each watch.
     std::function<void(std::uint64_t watch)> begun;
+    // Watches may be missing changes, because too few replicas answer. They continue. This hook is optional.
+    std::function<void(const failure&)> warn{};
   };
 
   // `replicas` must outlive this. `first_feed`: another one at each start of the process. `patience`: how
@@ -43,7 +49,7 @@ class watch_legs {
       : self_(self), replicas_(replicas), last_feed_(first_feed), patience_(patience), to_(std::move(to)) {}
 
   // `here`: for a watch from now on, the revisions that the replicas on this host had when it was asked for.
-  // Precondition: the keys and prefixes can be such.
+  // Preconditions: `watch` is not 0, and the keys and prefixes are valid.
   CONFMAN_DECL void add(std::uint64_t watch, partitioned_watch_options what, const version_vector& here,
                         time now);
   CONFMAN_DECL void remove(std::uint64_t watch);
@@ -59,6 +65,9 @@ class watch_legs {
   // Every `pause` while wants_ticks().
   CONFMAN_DECL void tick(time now);
   [[nodiscard]] bool wants_ticks() const noexcept { return timed_; }
+  // Call this every watch_answer_interval while wants_checks().
+  CONFMAN_DECL void check(time now);
+  [[nodiscard]] bool wants_checks() const noexcept { return !watches_.empty() || !checks_.empty(); }
 
   // Before a leg that no replica has served tries them again.
   static constexpr time pause{100};
@@ -71,12 +80,27 @@ class watch_legs {
     node_id host;            // of the feed, or of the last one
     std::uint64_t feed = 0;  // 0: none
     std::uint64_t turn = 0;
-    time due{};                // of a pause, or of another host's answer
-    std::size_t failures = 0;  // since a feed last went on
-    bool compacted = false;    // one of these was such
-    bool lenient = false;      // the feed may give differences
-    watch_batch pages;         // so far
+    time due{};                            // of a pause, or of another host's answer
+    std::size_t failures = 0;              // since a feed last went on
+    bool compacted = false;                // one of these was such
+    bool lenient = false;                  // the feed may give differences
+    watch_batch pages;                     // so far
+    bool idle = false;                     // the feed's last answer had no changes
+    std::optional<std::uint64_t> checked;  // its position at the last check()
+    std::uint64_t exists = 0;              // some replica is known to have reached this revision
+    node_id next;                          // the next feed is to begin there
   };
+  // The state of the checks of a partition that makes no progress. All watches share it.
+  struct partition_check {
+    std::uint64_t feed = 0;  // of the open question; 0: none
+    node_id asked;
+    std::uint64_t revision = 0;  // the question is whether `asked` has reached this
+    bool reached = false;
+    std::set<node_id> heard;  // the replicas that have answered in the last `rounds`
+    std::size_t rounds = 0;
+    bool warned = false;
+  };
+  static constexpr std::size_t rounds_to_warn = 10;
   struct watched {
     partitioned_watch_options what;
     version_vector here;
@@ -84,7 +108,7 @@ class watch_legs {
     bool begun = false;
   };
   struct leg_name {
-    std::uint64_t watch = 0;
+    std::uint64_t watch = 0;  // 0: the feed is that of a partition_check
     partition_id partition = 0;
   };
 
@@ -104,6 +128,16 @@ class watch_legs {
   // Those legs for which pick(leg) is true give up their feed, if they have one, and go on.
   CONFMAN_DECL void restart_if(const std::function<bool(const leg&)>& pick, time now);
 
+  // Returns the revision at which the leg waits for changes, or nothing if it needs no check.
+  [[nodiscard]] CONFMAN_DECL std::optional<std::uint64_t> waits_at(partition_id partition,
+                                                                   const leg& l) const;
+  CONFMAN_DECL void ask_another(partition_id partition, partition_check& c, node_id feeding,
+                                std::uint64_t position);
+  CONFMAN_DECL void take_check(partition_check& c, node_id from, const watch_answer& answer);
+  // Returns true once when a majority of the replicas has stopped answering.
+  [[nodiscard]] CONFMAN_DECL bool turns_silent(partition_id partition, partition_check& c) const;
+  CONFMAN_DECL void raise_floor(const partitioned_batch& batch) const;
+
   const node_id self_;
   const replica_table& replicas_;
   std::uint64_t last_feed_;
@@ -111,6 +145,7 @@ class watch_legs {
   const hooks to_;
   std::map<std::uint64_t, watched> watches_;
   std::unordered_map<std::uint64_t, leg_name> by_feed_;
+  std::map<partition_id, partition_check> checks_;
   bool timed_ = false;  // a leg may pause, or wait for another host
 };
 

@@ -164,6 +164,7 @@ CONFMAN_DECL void host_groups::wake_led_with(node_id id) {
 // later nor votes later than if it had been awake, but for the grace.
 CONFMAN_DECL void host_groups::wake(hosted_replica& r) {
   r.resting = false;
+  if (!r.is_directory()) owner_.on_rest(partition_of(r.id.group), false);
   awake_.push_back(&r);
   ++wakes;
   const tick_count rested = turn_at_ - r.raft.now();
@@ -214,6 +215,7 @@ CONFMAN_DECL void host_groups::let_rest() {
     if (r->due || r->held || r->collects || !r->raft.idle()) return false;
     r->resting = r->leads() ? leader_may_rest(*r) : follower_may_rest(*r);
     lists_stale_ = lists_stale_ || (r->resting && r->leads());
+    if (r->resting && !r->is_directory()) owner_.on_rest(partition_of(r->id.group), true);
     return r->resting;
   });
 }

@@ -2,9 +2,16 @@
 
 #include <utility>
 
+#include "confman/map/intents.hpp"
 #include "confman/partition/replica_table.hpp"
 
 namespace confman::detail {
+
+CONFMAN_DECL bool replica_table::awaits_commit(const map_view& view, partition_id partition,
+                                               std::string_view key) const {
+  const std::uint64_t lock = oldest_lock(root_of(view), key);
+  return lock != 0 && lock <= floors_.locks(partition);
+}
 
 CONFMAN_DECL std::shared_ptr<map_reader> replica_table::share(partition_id partition) const {
   const std::lock_guard lock(mutex_);
@@ -27,6 +34,7 @@ CONFMAN_DECL void replica_table::serve(partition_id partition, std::shared_ptr<m
   retired_.reserve(retired_.size() + 1);  // an exception further down would free what is being read
   {
     const std::lock_guard lock(mutex_);
+    if (kept_[partition]) floors_.raise(partition, kept_[partition]->revision());
     readable_[partition].store(map.get());
     kept_[partition].swap(map);
   }

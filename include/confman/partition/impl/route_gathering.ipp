@@ -13,13 +13,17 @@ namespace gathering {
 [[nodiscard]] inline partition_query as_fresh_as(const route_request& request, partition_id partition,
                                                  route_links& links) {
   partition_query query;
-  query.at_least = links.seen(partition);
+  query.at_least = links.floors().revision(partition);
+  // get(key) reads the replica here without raising the floor, and this query may end up at another one.
+  if (const map_state* const here = links.served_state(partition))
+    query.at_least = std::max(query.at_least, here->applied().index.value());
+  query.locks_until = links.floors().locks(partition);
   if (request.freshness == route_freshness::read_index) {
     query.linearizable = true;
     query.locks_until = partition_query::all_locks;
   } else if (request.freshness == route_freshness::at_least) {
     // A commit that couldn't reach this partition names the revision of its lock there.
-    query.locks_until = request.versions.changes_of(partition);
+    query.locks_until = std::max(query.locks_until, request.versions.changes_of(partition));
     query.at_least = std::max(query.at_least, query.locks_until);
   }
   return query;

@@ -22,9 +22,10 @@ CONFMAN_DECL node_id route_links::choose(const route_attempt& attempt, bool read
   const node_id failed = attempt.failures != 0 ? attempt.to : node_id();
   const auto promising = [&](node_id id) { return id && id != failed && id != self && !below.silent(id); };
   const node_id leader = below.leader_of(partition);
-  const bool here = below.serves(partition);
+  const bool passed_over = reads && !stays_local(partition) && lacks(partition, floors().revision(partition));
+  const bool here = below.serves(partition) && !passed_over;
   if (here && failed != self && (reads || leader == self)) return self;
-  if (!here && promising(known(partition).leader)) return known(partition).leader;
+  if (!here && promising(known_leader(partition))) return known_leader(partition);
   if (promising(leader)) return leader;
   // The replica here waits for a leader, and knows for certain that it has passed nothing on.
   if (here && failed != self) return self;
@@ -32,7 +33,7 @@ CONFMAN_DECL node_id route_links::choose(const route_attempt& attempt, bool read
   const std::size_t first = random.below(replicas.size());
   for (std::size_t i = 0; i < replicas.size(); ++i)
     if (const node_id id = replicas[(first + i) % replicas.size()].host; promising(id)) return id;
-  return here ? self : replicas[first].host;
+  return below.serves(partition) ? self : replicas[first].host;
 }
 
 CONFMAN_DECL request_head route_links::begin(route_attempt& attempt, node_id to) const {
@@ -57,11 +58,8 @@ CONFMAN_DECL void route_links::pause(route_attempt& attempt, bool timed_out) {
   if (attempt.due + way_back >= attempt.deadline) attempt.due = attempt.deadline;
 }
 
-CONFMAN_DECL void route_links::heard(partition_id partition, node_id leader, std::uint64_t revision,
-                                     std::int64_t stamp) {
-  known_partition& k = known(partition);
-  k.leader = leader;
-  k.seen = std::max(k.seen, revision);
+CONFMAN_DECL void route_links::heard(partition_id partition, node_id leader, std::int64_t stamp) {
+  known_leader(partition) = leader;
   clock.start_after(hybrid_time(stamp));
 }
 

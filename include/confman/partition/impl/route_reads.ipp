@@ -39,8 +39,13 @@ CONFMAN_DECL void route_reads::receive(node_id from, query_reply&& reply) {
                                !(reply.more && reply.entries.empty())
                          : c->query.what != query_kind::read || reply.entries.size() == c->query.keys.size();
   if (!reply.code && !whole) return void(++links_.counters.bad_messages);
-  links_.heard(c->partition, reply.leader, reply.at.index.value(), reply.stamp);
-  if (!reply.code || reply.code == errc::value_too_large) return finish(*c, std::move(reply));
+  links_.heard(c->partition, reply.leader, reply.stamp);
+  const std::uint64_t revision = reply.at.index.value();
+  if (reply.code == errc::value_too_large) return finish(*c, std::move(reply));
+  if (!reply.code && links_.may_show(c->partition, revision)) {
+    links_.floors().raise(c->partition, revision);
+    return finish(*c, std::move(reply));
+  }
   c->met_lock = reply.code == errc::lock_taken;
   links_.pause(*c, false);
 }

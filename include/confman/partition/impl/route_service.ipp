@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "confman/map/intents.hpp"
+#include "confman/map/watch.hpp"
 #include "confman/partition/route_operation.hpp"
 #include "confman/partition/route_service.hpp"
 #include "confman/partition/transaction_records.hpp"
@@ -49,6 +50,20 @@ inline void read_page(const partition_query& q, const map_view& view, query_repl
 
 [[nodiscard]] inline std::int64_t last_stamp(const map_state& state) noexcept {
   return state.stamps().started() ? state.stamps().at(state.applied().index.value()) : 0;
+}
+
+// Returns the entry that erased the intent, if the history of changes still has it, and else the view's.
+[[nodiscard]] inline version resolved_at(const map_state& state, const map_view& view,
+                                         std::string_view intent) {
+  if (view.find(intent)) return view.at();
+  // NOLINTNEXTLINE(cppcoreguidelines-pro-type-const-cast): the hub is only read
+  const watch_hub& hub = const_cast<map_state&>(state).watches();
+  std::vector<change> changes;
+  (void)hub.recall(intent, hub.floor(), view.revision(), changes);
+  const auto erased = std::find_if(changes.begin(), changes.end(), [intent](const change& c) {
+    return c.kind == change_kind::erase && c.key() == intent;
+  });
+  return erased == changes.end() ? view.at() : erased->at;
 }
 
 }  // namespace route_queries
@@ -156,6 +171,7 @@ inline bool route_service::reply(served_query& q) {
       route_queries::read_page(asked, view, answer);
     } else if (asked.what == query_kind::probe) {
       answer.probed = probe_intent(root_of(view), asked.keys[0]);
+      answer.at = route_queries::resolved_at(*state, view, asked.keys[0]);
     }
   }
   --waiting_;

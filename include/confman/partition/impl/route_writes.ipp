@@ -141,7 +141,14 @@ inline void route_writes::lost(call& c, bool timed_out) {
 inline void route_writes::finish(call& c) {
   release(c);
   const handler done = std::move(c.done);
-  const stamped_result result = c.result;
+  stamped_result result = c.result;
+  if (c.visible && links_.may_show(c.partition, result.revision)) {
+    links_.floors().raise(c.partition, result.revision);
+  } else if (c.visible && !result.code) {
+    // The deadline has passed, and get(key) would miss this write if it were acknowledged.
+    result = {};
+    result.code = errc::outcome_unknown;
+  }
   calls_.remove(c);
   done(result);
 }
@@ -266,7 +273,7 @@ CONFMAN_DECL void route_writes::receive(node_id from, const write_reply& reply) 
   call* const c = calls_.find(reply.request);
   if (!c || !c->away || c->to != from) return;
   returned(*c);
-  links_.heard(c->partition, reply.leader, reply.result.revision, reply.result.stamp);
+  links_.heard(c->partition, reply.leader, reply.result.stamp);
   if (reply.in_doubt && c->now == stage::writing) c->in_doubt = true;
   if (reply.result.revision == 0) return refused(*c, reply.result.code);
   c->failures = 0;

@@ -267,6 +267,10 @@ CONFMAN_DECL void router::set_listener(host_listener* listener) noexcept {
   parts_->listener = listener;
 }
 
+CONFMAN_DECL void router::share_floors(detail::read_floors& floors) noexcept {
+  parts_->links.shared_floors = &floors;
+}
+
 CONFMAN_DECL void router::submit(route_operation& operation) {
   parts_->submit(operation);
 }

@@ -154,7 +154,10 @@ inline void transaction_coordinator::resolve() {
                           // compare_failed: a finder has done it.
                           parts_[i].may_be_locked = result.code && result.code != errc::compare_failed;
                           if (parts_[i].may_be_locked) error_ = result.code;
-                          answer_.versions.raise(parts_[i].part.partition, result.revision);
+                          if (result.code == errc::compare_failed && done_)
+                            find_resolution(parts_[i], result.revision);
+                          else if (!result.code)
+                            answer_.versions.raise(parts_[i].part.partition, result.revision);
                           answer_.time = std::max(answer_.time, hybrid_time(result.stamp));
                           arrived(&transaction_coordinator::resolved);
                         });
@@ -162,10 +165,42 @@ inline void transaction_coordinator::resolve() {
   arrived(&transaction_coordinator::resolved);
 }
 
+// A finder has resolved the intent before the revision `latest`, and a probe names that entry. A replica that
+// has forgotten it, or runs release 0.2.0, names its current revision instead.
+inline void transaction_coordinator::find_resolution(const participant& p, std::uint64_t latest) {
+  partition_query query;
+  query.what = query_kind::probe;
+  query.at_least = latest;
+  query.keys = {intent_key(name_)};
+  ++pending_;
+  const partition_id partition = p.part.partition;
+  calls_.reads.ask(partition, std::move(query), deadline_,
+                   [this, self = shared_from_this(), partition, latest](query_reply&& reply) {
+                     const std::uint64_t named = reply.code ? latest : reply.at.index.value();
+                     answer_.versions.raise(partition, std::min(named, latest));
+                     arrived(&transaction_coordinator::resolved);
+                   });
+}
+
+// Later reads on this host must see the commit, so they wait for the locks that are left. Where get(key) may
+// not wait, the commit is not acknowledged.
+inline void transaction_coordinator::acknowledge() {
+  route_links& links = calls_.links;
+  for (std::size_t i = 1; i < parts_.size(); ++i) {
+    const partition_id partition = parts_[i].part.partition;
+    if (parts_[i].may_be_locked ? links.stays_local(partition)
+                                : !links.may_show(partition, answer_.versions.changes_of(partition)))
+      answer_.error.code = errc::outcome_unknown;
+    else if (parts_[i].may_be_locked)
+      links.floors().raise_locks(partition, parts_[i].locked_at);
+  }
+  answer();
+}
+
 // It is committed even if a partition couldn't be told. Reads that must see it wait for the lock there.
 inline void transaction_coordinator::resolved() {
   const bool answers = bool(done_);
-  if (answers) answer();
+  if (answers) acknowledge();
   deadline_ = time_to_clean_up();
   if (std::exchange(error_, {})) return answers ? resolve() : void();
   const std::string items = forget_step(name_);

@@ -33,6 +33,9 @@ CONFMAN_DECL void watch_feeds::ask(node_id from, const watch_question& question,
     at->second.asked_at = now;
     return serve(at, now);
   }
+  // This host's own feeds answer only when they have changes, unless the leg repeats its question.
+  if (at != feeds_.end() && !question.ends && from == self_ && question.turn == at->second.turn)
+    return serve(at, now, true);
   if (at != feeds_.end()) end(at);
   if (question.ends) return;
   if (question.turn == 0) return begin(which, question, now);
@@ -74,7 +77,7 @@ CONFMAN_DECL void watch_feeds::tick(time now) {
   }
 }
 
-CONFMAN_DECL void watch_feeds::serve(place at, time now) {
+CONFMAN_DECL void watch_feeds::serve(place at, time now, bool at_once) {
   feed& f = at->second;
   if (!f.asked) return;
   if (f.sent != 0) return send_page(at);
@@ -87,7 +90,7 @@ CONFMAN_DECL void watch_feeds::serve(place at, time now) {
   if (left && !batch.more && fate == feed_fate::goes_on) fate = feed_fate::gone;
   const bool news = !batch.changes.empty() || batch.anew || batch.more || fate != feed_fate::goes_on;
   const bool due = f.turn == 0 || (at->first.first != self_ && now - f.asked_at >= watch_answer_interval);
-  if (!news && !due) return;
+  if (!news && !due && !at_once) return;
   f.taken = {at->first.second, f.turn, fate, true, std::move(batch)};
   send_page(at);
 }

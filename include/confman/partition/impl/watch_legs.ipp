@@ -5,10 +5,17 @@
 #include <string>
 #include <utility>
 
+#include "confman/map/intents.hpp"
 #include "confman/map/map_state.hpp"
 #include "confman/partition/watch_legs.hpp"
 
 namespace confman::detail {
+
+// Takes the hosts in turn. Precondition: there is one.
+[[nodiscard]] inline node_id host_after(const std::vector<node_id>& hosts, node_id last) {
+  const auto at = std::find(hosts.begin(), hosts.end(), last);
+  return at == hosts.end() || std::next(at) == hosts.end() ? hosts.front() : *std::next(at);
+}
 
 CONFMAN_DECL void watch_legs::add(std::uint64_t watch, partitioned_watch_options what,
                                   const version_vector& here, time now) {
@@ -33,6 +40,7 @@ CONFMAN_DECL void watch_legs::make_legs(std::uint64_t id, watched& w, time now) 
       l.after = w.what.after->changes_of(partition);
     else if (const std::uint64_t revision = w.here.changes_of(partition))
       l.after = revision;
+    l.exists = replicas_.floors().revision(partition);
     ask({id, partition}, w, l, now);
   }
   notice_beginning(id, w);
@@ -105,8 +113,7 @@ CONFMAN_DECL void watch_legs::ask(leg_name name, const watched& w, leg& l, time 
       timed_ = true;
       return;
     }
-    const auto last = std::find(hosts.begin(), hosts.end(), l.host);
-    l.host = last == hosts.end() || std::next(last) == hosts.end() ? hosts.front() : *std::next(last);
+    l.host = l.next ? std::exchange(l.next, {}) : host_after(hosts, l.host);
     l.turn = 0;
     l.feed = ++last_feed_;
     by_feed_[l.feed] = name;
@@ -121,6 +128,11 @@ CONFMAN_DECL void watch_legs::ask(leg_name name, const watched& w, leg& l, time 
 CONFMAN_DECL void watch_legs::go_on(leg_name name, time now) {
   watched& w = watches_.at(name.watch);
   leg& l = w.legs.at(name.partition);
+  if (l.next) {
+    give_up_feed(l, true);
+    l.failures = 0;
+    return ask(name, w, l, now);
+  }
   if (l.feed != 0 && l.host != self_ && can_go_on_here(name.partition, l.after.value_or(0))) {
     give_up_feed(l, true);
     l.host = {};
@@ -148,10 +160,19 @@ CONFMAN_DECL void watch_legs::answered(node_id from, watch_answer&& answer, time
   const auto known = by_feed_.find(answer.feed);
   if (known == by_feed_.end()) return;
   const leg_name name = known->second;
+  if (name.watch == 0) return take_check(checks_.at(name.partition), from, answer);
   watched& w = watches_.at(name.watch);
   leg& l = w.legs.at(name.partition);
   if (from != l.host || answer.turn != l.turn || l.is != step::asked) return;
   watch_batch& page = answer.batch;
+  l.idle = answer.taken && page.changes.empty() && !page.anew && !page.from_snapshot;
+  if (l.idle && l.turn == 0 && page.through < l.exists && page.through <= l.after.value_or(page.through)) {
+    // This replica is behind and has nothing to give. A watch from now on must not begin in its past.
+    l.after = l.after.value_or(l.exists);
+    notice_beginning(name.watch, w);
+    give_up_feed(l, true);
+    return go_on(name, now);
+  }
   std::move(page.changes.begin(), page.changes.end(), std::back_inserter(l.pages.changes));
   std::move(page.before.begin(), page.before.end(), std::back_inserter(l.pages.before));
   if (answer.fate == feed_fate::in_part) return ask(name, w, l, now);
@@ -173,7 +194,16 @@ CONFMAN_DECL void watch_legs::answered(node_id from, watch_answer&& answer, time
   if (batch.changes.empty() && !batch.anew) return go_on(name, now);
   l.is = step::delivered;
   batch.through = reached(w);
+  raise_floor(batch);
   to_.deliver(name.watch, std::move(batch));
+}
+
+// A callback that reads the key must find the change, except where get(key) has to stay local.
+CONFMAN_DECL void watch_legs::raise_floor(const partitioned_batch& batch) const {
+  if (replicas_.serves(batch.partition) && is_fully_replicated(*replicas_.shards())) return;
+  std::uint64_t newest = batch.anew ? batch.through.changes_of(batch.partition) : 0;
+  for (const change& c : batch.changes) newest = std::max(newest, c.revision());
+  replicas_.floors().raise(batch.partition, newest);
 }
 
 CONFMAN_DECL void watch_legs::taken(std::uint64_t watch, partition_id partition, time now) {
@@ -210,6 +240,90 @@ CONFMAN_DECL void watch_legs::tick(time now) {
         return waits && now >= l.due;
       },
       now);
+}
+
+// --- replicas that fall behind ---
+
+CONFMAN_DECL std::optional<std::uint64_t> watch_legs::waits_at(partition_id partition, const leg& l) const {
+  if (l.is == step::delivered) return std::nullopt;
+  if (l.feed == 0 || l.turn == 0) return l.after.value_or(0);
+  if (l.host != self_) return l.idle ? l.after : std::nullopt;
+  const std::shared_ptr<map_reader> map = replicas_.rests(partition) ? nullptr : replicas_.share(partition);
+  return map ? std::optional(map->revision()) : std::nullopt;
+}
+
+CONFMAN_DECL void watch_legs::check(time now) {
+  std::map<partition_id, std::pair<std::uint64_t, node_id>> slowest;  // its position, and its feed's host
+  for (auto& [id, w] : watches_)
+    for (auto& [partition, l] : w.legs) {
+      const std::optional<std::uint64_t> position = waits_at(partition, l);
+      if (std::exchange(l.checked, position) != position || !position) continue;
+      partition_check& c = checks_[partition];
+      const node_id feeding = l.feed != 0 && l.turn != 0 ? l.host : node_id();
+      if (feeding) c.heard.insert(feeding);
+      if (feeding && c.reached && *position < c.revision && c.asked != feeding) {
+        l.exists = std::max(l.exists, c.revision);
+        l.next = c.asked;
+        // A feed on this host first has to say how far it has come, or the next one would begin too early.
+        feeding == self_ ? to_.ask(self_, {l.feed, l.turn}) : go_on({id, partition}, now);
+        continue;
+      }
+      const std::pair own(*position, feeding);
+      auto& least = slowest.try_emplace(partition, own).first->second;
+      if (feeding && (!least.second || own < least)) least = own;
+    }
+  std::vector<partition_id> silent;
+  for (auto at = checks_.begin(); at != checks_.end();) {
+    auto& [partition, c] = *at;
+    by_feed_.erase(std::exchange(c.feed, 0));
+    const auto waiting = slowest.find(partition);
+    if (waiting == slowest.end()) {
+      at = checks_.erase(at);
+      continue;
+    }
+    if (turns_silent(partition, c)) silent.push_back(partition);
+    ask_another(partition, c, waiting->second.second, waiting->second.first);
+    ++at;
+  }
+  if (silent.empty() || !to_.warn) return;
+  const std::string others = silent.size() == 1 ? "" : " and " + std::to_string(silent.size() - 1) + " more";
+  to_.warn({errc::timed_out,
+            "watches may be missing changes of partition " + std::to_string(silent.front()) + others +
+                ", because this host reaches no majority of the replicas; they continue when "
+                "it does: check that the other hosts run and can be reached"});
+}
+
+// A replica refuses a feed after a revision that it has not reached. Hosts of every release answer so.
+CONFMAN_DECL void watch_legs::ask_another(partition_id partition, partition_check& c, node_id feeding,
+                                          std::uint64_t position) {
+  std::vector<node_id> hosts = hosts_of(partition);
+  std::erase(hosts, feeding);
+  c.reached = false;
+  if (hosts.empty()) return;
+  c.asked = host_after(hosts, c.asked);
+  c.revision = position + 1;
+  c.feed = ++last_feed_;
+  by_feed_[c.feed] = {0, partition};
+  to_.ask(c.asked, {c.feed, 0, false, partition, {{std::string(reserved_prefix)}, {}, c.revision, true}});
+}
+
+CONFMAN_DECL void watch_legs::take_check(partition_check& c, node_id from, const watch_answer& answer) {
+  if (from != c.asked) return;
+  c.heard.insert(from);
+  c.reached = answer.taken || answer.fate == feed_fate::compacted;
+  if (answer.taken) {
+    c.revision = std::max(c.revision, answer.batch.through);
+    to_.ask(from, {c.feed, 0, true});
+  }
+  by_feed_.erase(std::exchange(c.feed, 0));
+}
+
+CONFMAN_DECL bool watch_legs::turns_silent(partition_id partition, partition_check& c) const {
+  if (++c.rounds < rounds_to_warn) return false;
+  const bool silent = 2 * c.heard.size() <= replicas_.shards()->shards[partition].replicas.size();
+  c.rounds = 0;
+  c.heard.clear();
+  return !std::exchange(c.warned, silent) && silent;
 }
 
 }  // namespace confman::detail
