@@ -229,13 +229,14 @@ void host_clients::begin(client& c, machine& on, call asked) {
 
 // --- what they are answered
 
-// Reads from memory those of the keys that the host serves.
-static void read_behind_barrier(call& c, const host& here) {
+// Reads from memory those of the keys that are local.
+static void read_behind_barrier(call& c, const machine& here) {
   c.versions = {};
   for (const std::string& key : c.keys) {
-    const partition_id partition = partition_of(key, here.partitions());
-    if (!here.serves(partition)) continue;
-    const read_guard state = here.state(group_of(partition))->read();
+    const partition_id partition = partition_of(key, here.own_host().partitions());
+    const map_state* const local = here.local_state(key);
+    if (!local) continue;
+    const read_guard state = local->read();
     c.versions.raise(partition, state.revision());
     const record* const r = state.find(key);
     c.found.push_back(r ? seen_key{key, r->modify_revision(), std::string(r->value()), r->timestamp()}
@@ -249,7 +250,7 @@ void host_clients::finish(operation& op, const route_answer* answer) {
   c.returned = stage_.now();
   c.error = answer ? answer->error : failure(errc::outcome_unknown, "its host has ended");
   if (answer) take_answer(c, *answer);
-  if (c.kind == route_kind::barrier && !c.error) read_behind_barrier(c, op.where.own_host());
+  if (c.kind == route_kind::barrier && !c.error) read_behind_barrier(c, op.where);
   // No clock is further ahead than twice the skew, and steady clocks drift.
   if (c.time > first_time_of_day + static_cast<std::int64_t>(2 * stage_.now() + 2 * stage_.p.skew))
     stage_.fail(promise::time_order, "far ahead of all clocks: " + describe(c));

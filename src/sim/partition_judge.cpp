@@ -49,6 +49,16 @@ std::string describe(const call& c) {
   return text;
 }
 
+judge::judge(std::uint32_t partitions) : partitions_(partitions), samples_(partitions) {
+  for (std::uint32_t i = 0, missing = partitions; missing != 0; ++i) {
+    std::string key = "/sample/" + std::to_string(i);
+    if (std::string& sample = samples_[partition_of(key, partitions)]; sample.empty()) {
+      sample = std::move(key);
+      --missing;
+    }
+  }
+}
+
 // --- groups
 
 void judge::on_leader(group_id group, term_t term, node_id host) {
@@ -154,6 +164,13 @@ std::uint64_t judge::place_of(const call& c, const std::string& key) const {
   return index;
 }
 
+void judge::on_local_read(node_id host, partition_id partition, std::uint64_t revision) {
+  const std::uint64_t before = std::exchange(shown_on_[host][partition], revision);
+  if (revision < before)
+    throw broken_promise(promise::fresh, fmt::format("get(key) on host {} reads partition {} at {}, after {}",
+                                                     host.value(), partition, revision, before));
+}
+
 void judge::on_call(call begun) {
   call_record& record = records_.emplace_back();
   for (const std::string& key : begun.keys) {
@@ -163,6 +180,8 @@ void judge::on_call(call begun) {
   }
   for (const std::string& key : begun.keys) {
     const partition_id partition = partition_of(key, partitions_);
+    if (begun.freshness == route_freshness::stale)
+      record.floor[key] = std::max(record.floor[key], shown_on_[begun.host][partition]);
     for (const std::uint64_t commit : owed_[key])
       if (begun.freshness == route_freshness::read_index ||
           begun.at_least.changes_of(partition) >= calls_[commit - 1].versions.changes_of(partition))
@@ -259,6 +278,8 @@ void judge::check_read(const call& c) {
 
 void judge::tell(const call& c, const std::string& key, std::uint64_t index) {
   for (told_keys* told : {&told_, &told_on_[c.host]}) (*told)[key] = std::max((*told)[key], index);
+  std::uint64_t& shown = shown_on_[c.host][partition_of(key, partitions_)];
+  shown = std::max(shown, index);
 }
 
 void judge::at_end() const {

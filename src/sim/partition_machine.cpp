@@ -101,6 +101,7 @@ void machine::start() {
   routing.resend_ticks = 2 * options.group.raft.election_ticks;
   routing.abandoned_ticks = dice_.pick(1u, 5u, 5u) * options.group.raft.election_ticks;
   own.routes = std::make_unique<router>(routing, *own.groups, own.clock);
+  own.routes->share_floors(own.replicas.floors());
   input([] {});
 }
 
@@ -227,8 +228,9 @@ void machine::pump_in(micros delay) {
 void machine::pump() {
   process_->pump_at = process::never;
   if (own_router().pump()) pump_in(1);
-  was_ready_ = was_ready_ || own_host().ready();
+  check_readiness();
   show_states();
+  read_locally();
   if (!process_->ticks.plan(own_router().quiet_ticks())) return;
   const tick_clock::time_point wake = process_->ticks.wake();
   const auto left = static_cast<std::uint64_t>(std::max<std::int64_t>((wake - steady()).count(), 0));
@@ -243,6 +245,30 @@ void machine::show_states() {
     if (std::exchange(process_->shown[replica.group], state.revision()) == state.revision()) continue;
     stage_.judged([&] { stage_.referee.on_state(id_, replica.group, state); });
   }
+}
+
+void machine::check_readiness() {
+  if (!own_host().ready() || std::exchange(process_->ready, true)) return;
+  was_ready_ = true;
+  const shard_map& map = own_host().shards();
+  for (partition_id p = 0; p < map.shards.size(); ++p)
+    if (const shard_replica* const place = map.shards[p].find(id_);
+        place && !place->leaving && !own_host().serves(p))
+      stage_.fail(promise::placed, fmt::format("host {} is ready without partition {}", id_.value(), p));
+}
+
+const map_state* machine::local_state(const std::string& key) const {
+  std::optional<map_entry> unused;
+  if (!process_->replicas.get(key, unused)) return nullptr;
+  return own_host().state(group_of(partition_of(key, own_host().partitions())));
+}
+
+// This stands for a thread that calls get(key) all the time, for a key of each partition.
+void machine::read_locally() {
+  (void)process_->replicas.take_unread();
+  for (partition_id p = 0; p < own_host().partitions(); ++p)
+    if (const map_state* const state = local_state(stage_.referee.sample_key(p)))
+      stage_.judged([&] { stage_.referee.on_local_read(id_, p, state->revision()); });
 }
 
 void machine::receive(message&& m) {
@@ -345,6 +371,7 @@ void machine::on_dropped(replica_id replica, std::shared_ptr<map_state>&&) {
 }
 
 void machine::on_shard_map(const shard_map& map) {
+  process_->replicas.set_shards(map);
   if (!stage_.traced()) return;
   std::string text;
   for (const shard_host& h : map.hosts)

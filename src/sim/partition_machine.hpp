@@ -10,6 +10,7 @@
 
 #include "confman/partition/host.hpp"
 #include "confman/partition/host_disk.hpp"
+#include "confman/partition/replica_table.hpp"
 #include "confman/partition/router.hpp"
 #include "confman/runtime/tick_clock.hpp"
 #include "confman/sim/disk.hpp"
@@ -36,6 +37,8 @@ class machine final : private host_owner {
   // These need a process.
   [[nodiscard]] host& own_host() const { return *process_->groups; }
   [[nodiscard]] router& own_router() const { return *process_->routes; }
+  // Returns the state that a plain get(key) reads, or null if it would ask another host.
+  [[nodiscard]] const map_state* local_state(const std::string& key) const;
   [[nodiscard]] hybrid_clock& clock() const { return process_->clock; }
   // The latest hybrid time that this process has answered to a write, or observed.
   [[nodiscard]] std::int64_t& latest_time() const { return process_->latest_time; }
@@ -68,6 +71,7 @@ class machine final : private host_owner {
 
     tick_clock ticks;
     hybrid_clock clock;
+    confman::detail::replica_table replicas;
     std::unique_ptr<host_disk<disk>> storage;
     std::unique_ptr<host> groups;
     std::unique_ptr<router> routes;
@@ -79,6 +83,7 @@ class machine final : private host_owner {
     std::int64_t latest_time = 0;
     micros pump_at = never;
     std::uint64_t alarms = 0;  // only the last one that was set counts
+    bool ready = false;
     bool leaving = false;
     bool failed = false;
   };
@@ -94,6 +99,9 @@ class machine final : private host_owner {
   [[nodiscard]] std::int64_t wall_time() const override;
   void on_time(std::chrono::microseconds correction) override { process_->clock.correct(correction); }
   void on_replica(replica_id replica, const std::shared_ptr<map_state>&) override;
+  void on_serving(partition_id partition, const std::shared_ptr<map_state>& state) override {
+    process_->replicas.serve(partition, state);
+  }
   void on_shard_map(const shard_map& map) override;
   void on_role(replica_id replica, role now, term_t term, node_id leader) override;
   void on_applied(replica_id replica, const entry& e, const apply_result&) override;
@@ -109,6 +117,8 @@ class machine final : private host_owner {
   void pump_in(micros delay);
   void pump();
   void show_states();
+  void read_locally();
+  void check_readiness();
   void end_if_dead();
   void resume();
   void go_on_stopping(micros latest, micros down);

@@ -186,6 +186,21 @@ TEST_CASE_FIXTURE(actors, "the judge of partitions wants all of a transaction or
   }
 }
 
+TEST_CASE_FIXTURE(actors, "the judge of partitions wants the reads of a host to be monotonic") {
+  const seen_key old = put(write());
+  const call c = write();
+  put(c);
+  SUBCASE("a plain read follows a write") {
+    end(c, 2);
+    CHECK(verdict([&] { referee.on_local_read(two, 0, 1); }) == "kept");
+    CHECK(verdict([&] { referee.on_local_read(one, 0, 1); }) == "fresh");
+  }
+  SUBCASE("a routed read follows a plain one") {
+    referee.on_local_read(one, 0, 2);
+    CHECK(verdict([&] { end(read(route_freshness::stale, {a}), 1, 0, {old}); }) == "fresh");
+  }
+}
+
 TEST_CASE_FIXTURE(actors, "the judge of partitions holds reads against the log") {
   const seen_key old = put(write());
   const call c = write();

@@ -20,7 +20,7 @@ namespace confman::sim::partitions {
 class judge {
  public:
   // For a cluster of so many partitions.
-  explicit judge(std::uint32_t partitions) : partitions_(partitions) {}
+  explicit judge(std::uint32_t partitions);
 
   // This host leads the group.
   void on_leader(group_id group, term_t term, node_id host);
@@ -29,15 +29,23 @@ class judge {
   // A replica shows this state, however it came by it.
   void on_state(node_id host, group_id group, const map_view& state) const;
 
+  // A plain get(key) on this host has read the partition at this revision.
+  void on_local_read(node_id host, partition_id partition, std::uint64_t revision);
+
   // A call begins; its id must be next_id().
   void on_call(call begun);
   // The same call with its answer.
   void on_answer(const call& ended);
   // The process of this host has ended, and with it what its router has promised of local reads.
-  void on_crash(node_id host) { told_on_.erase(host); }
+  void on_crash(node_id host) {
+    told_on_.erase(host);
+    shown_on_.erase(host);
+  }
   // All is settled: each transaction is whole or has left nothing.
   void at_end() const;
 
+  // Returns a key of the partition that no client writes.
+  [[nodiscard]] const std::string& sample_key(partition_id partition) const { return samples_.at(partition); }
   // The id for the next call.
   [[nodiscard]] std::uint64_t next_id() const noexcept { return calls_.size() + 1; }
   // All calls, by id.
@@ -81,6 +89,7 @@ class judge {
   void tell(const call& c, const std::string& key, std::uint64_t index);
 
   std::uint32_t partitions_;
+  std::vector<std::string> samples_;  // by partition
   std::map<std::pair<group_id, term_t>, node_id> leaders_;
   std::map<group_id, group_record> groups_;
   std::map<std::string, std::vector<key_change>> changes_;
@@ -88,6 +97,8 @@ class judge {
   std::deque<call_record> records_;
   told_keys told_;
   std::map<node_id, told_keys> told_on_;
+  // Holds for each host and partition the newest revision that a caller has seen there.
+  std::map<node_id, std::map<partition_id, std::uint64_t>> shown_on_;
   // Commits that were acknowledged while the key's partition had only their intent.
   std::map<std::string, std::vector<std::uint64_t>> owed_;
 };
