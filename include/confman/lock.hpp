@@ -28,8 +28,8 @@
 #include <utility>
 
 #include "confman/config_map.hpp"
-#include "confman/impl/lock_queue.hpp"
 #include "confman/live_session.hpp"
+#include "confman/map/lock_queue.hpp"
 #include "confman/runtime/lock_options.hpp"
 
 namespace confman {
@@ -201,6 +201,8 @@ struct initiate_lock {
                                                    const lock_options& how, failure& error);
 // Whether there can be such a lock.
 [[nodiscard]] CONFMAN_DECL failure check_lock_key(std::string_view key);
+// The first place in a lock's queue.
+[[nodiscard]] CONFMAN_DECL std::optional<map_entry> first_place(const map_view& now, std::string_view lock);
 
 }  // namespace detail
 

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "confman/impl/lock_queue.hpp"
+#include "confman/map/lock_queue.hpp"
 #include "confman/transaction.hpp"
 #include "unit/map_replicas.hpp"
 
@@ -211,6 +211,7 @@ TEST_CASE("the index of a lock's queue agrees with a plain list, and its scans t
   map_state map;
   const std::uint64_t ours = open(map).revision, theirs = open(map).revision;
   confman::detail::lock_queue index("/lock");
+  confman::detail::lock_holders holders;
   std::deque<std::pair<std::string, std::uint64_t>> queue;  // places, with their sessions
   std::mt19937_64 random(1);
   const auto check = [&](std::size_t position) {
@@ -224,6 +225,7 @@ TEST_CASE("the index of a lock's queue agrees with a plain list, and its scans t
         CHECK(now.find(*before)->create_revision() < now.find(queue[position].first)->create_revision());
     }
     REQUIRE(index.first(now)->key() == queue.front().first);
+    REQUIRE(holders.of(now, "/lock")->key() == queue.front().first);
   };
   constexpr std::uint64_t places = 3000;
   for (std::uint64_t n = 0; n < places; ++n) {

@@ -20,8 +20,7 @@
 #include "confman/transport/detail/socket_calls.hpp"
 
 #if !defined(CONFMAN_COMPILED)
-// Its end has the bodies of lock_for_client() and first_place(). Where a file has included it first, they
-// follow this file.
+// Its end has the body of lock_for_client(). Where a file has included it first, that follows this file.
 #include "confman/lock.hpp"
 #endif
 
@@ -169,9 +168,6 @@ class client_service final : public part_of_map,
   }
   result<transaction> revert(std::string_view what, std::uint64_t to) const override {
     return map_.revert(what, to);
-  }
-  std::optional<map_entry> holder(const map_view& now, std::string_view key) const override {
-    return first_place(now, key);
   }
 
   void read_barrier(consistency freshness, std::function<void(std::error_code)> done) override {

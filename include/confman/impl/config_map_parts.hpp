@@ -64,8 +64,6 @@ class event_gate;
 class blocking_read;
 struct cluster_answer;
 
-// The first place in a lock's queue.
-[[nodiscard]] CONFMAN_DECL std::optional<map_entry> first_place(const map_view& now, std::string_view lock);
 // Throws std::system_error if there can be no thread for the desk.
 CONFMAN_DECL void lock_for_client(const std::shared_ptr<lock_desk>& desk,
                                   const std::shared_ptr<service::lock_order>& order);

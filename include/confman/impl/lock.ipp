@@ -50,10 +50,6 @@ CONFMAN_DECL void held_lock::release() noexcept {
 
 namespace detail {
 
-CONFMAN_DECL std::string name_place(std::uint64_t session, std::uint64_t number) {
-  return fmt::format("{:016x}.{:x}", session, number);
-}
-
 CONFMAN_DECL failure check_lock_key(std::string_view key) {
   if (failure wrong = validate_key(key)) return wrong;
   if (key.ends_with('/'))

@@ -522,7 +522,7 @@ CONFMAN_DECL void working_desk::look(const waiter_ptr& who) {
     const waiter_ptr next = weak.lock();
     if (!next) return;
     // The map has ended: another watch would end the same way, at once.
-    if (batch.error && batch.error.code != errc::watch_lagged) return self.give_up(next, batch.error);
+    if (batch.error) return self.give_up(next, batch.error);
     self.look(next);
   };
   who->before = map_.watch(what, here(changed));

@@ -97,7 +97,6 @@ class served_map : public served_source {
   [[nodiscard]] virtual result<std::vector<difference>> diff(std::uint64_t from, std::uint64_t to,
                                                              std::string_view prefix) const = 0;
   [[nodiscard]] virtual result<transaction> revert(std::string_view what, std::uint64_t to) const = 0;
-  [[nodiscard]] virtual std::optional<map_entry> holder(const map_view& now, std::string_view key) const = 0;
 
   virtual void read_barrier(consistency freshness, std::function<void(std::error_code)> done) = 0;
   virtual void write(command_kind kind, std::string_view key, std::string_view value, std::uint64_t expected,

@@ -18,6 +18,7 @@
 #include <utility>
 #include <vector>
 
+#include "confman/map/lock_queue.hpp"
 #include "confman/map/watch_options.hpp"
 #include "confman/options.hpp"
 #include "confman/service/budget.hpp"
@@ -67,6 +68,7 @@ class server {
   std::shared_ptr<reader_desk> readers;  // of a member: null until the first one comes
   usage used;
   time_share share;
+  detail::lock_holders holders;
   std::weak_ptr<void> backup;  // there is one at a time
   // A request was refused for the bytes of others: until then slow requests have to give way.
   clock::time_point room_wanted_until;

@@ -155,9 +155,9 @@ inline void carry_out(const order& o, protocol::get&& r) {
 inline void carry_out(const order& o, protocol::holder&& r) {
   o.when_fresh(r.fresh, [o, key = std::move(r.key)](const failure& stale) {
     if (stale) return o.refuse(stale);
-    served_map& map = o.client.home.map();
-    const map_snapshot now = map.state().snapshot();
-    o.answer(protocol::value_answer{map.holder(now, key).value_or(map_entry()), now.at()});
+    server& home = o.client.home;
+    const map_snapshot now = home.map().state().snapshot();
+    o.answer(protocol::value_answer{home.holders.of(now, key).value_or(map_entry()), now.at()});
   });
 }
 

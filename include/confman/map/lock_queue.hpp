@@ -3,20 +3,25 @@
 
 #include <algorithm>
 #include <charconv>
+#include <cinttypes>
 #include <cstdint>
+#include <cstdio>
 #include <iterator>
 #include <map>
 #include <optional>
 #include <string>
 #include <string_view>
 
-#include "confman/config.hpp"
 #include "confman/map/map_view.hpp"
 
 namespace confman::detail {
 
 // The name of a place is the id of its live session in 16 hex digits, a dot, and a number in hex.
-[[nodiscard]] CONFMAN_DECL std::string name_place(std::uint64_t session, std::uint64_t number);
+[[nodiscard]] inline std::string name_place(std::uint64_t session, std::uint64_t number) {
+  char name[34];
+  std::snprintf(name, sizeof name, "%016" PRIx64 ".%" PRIx64, session, number);
+  return name;
+}
 
 [[nodiscard]] inline bool is_place(std::string_view name, std::uint64_t session) noexcept {
   constexpr std::size_t dot = 16;
@@ -87,6 +92,25 @@ class lock_queue {
   places places_;  // has every existing place up to `scanned_`, and this process's later ones
   std::uint64_t scanned_ = 0;
   std::uint64_t visited_ = 0;
+};
+
+// Answers repeated questions for the holders of locks, such as those of clients that release one lock in
+// turn. It keeps an index for a few long queues. Thread safety and `now`: as lock_queue.
+class lock_holders {
+ public:
+  [[nodiscard]] std::optional<map_entry> of(const map_view& now, std::string_view lock) {
+    constexpr std::size_t long_queue = 32, most_queues = 16;
+    const auto queue = queues_.try_emplace(std::string(lock), lock).first;
+    std::optional<map_entry> first = queue->second.first(now);
+    if (!first || queue->second.visited() < long_queue)
+      queues_.erase(queue);
+    else if (queues_.size() > most_queues)
+      queues_.clear();
+    return first;
+  }
+
+ private:
+  std::map<std::string, lock_queue> queues_;
 };
 
 }  // namespace confman::detail
