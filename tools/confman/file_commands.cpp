@@ -206,11 +206,11 @@ void run_backup(const invocation& asked) {
     from.flags["address"] = source.address;
   }
   hold_signals();
-  write_private_file(path, [&](const std::string& where) {  // it holds every value
+  {  // The bar must end before the summary is printed.
     progress_bar bar("backup", progress_bar::unit::bytes);
     cluster(from).backup(
-        where, [&](std::uint64_t done, std::uint64_t total) { bar.show(done, total); }, throw_if_interrupted);
-  });
+        path, [&](std::uint64_t done, std::uint64_t total) { bar.show(done, total); }, throw_if_interrupted);
+  }
   const backup_contents made = value_of(read_backup(path, nullptr));
   const std::uint64_t revision = made.meta.at.index.value();
   if (revision < source.revision) {  // the client has gone on to another member

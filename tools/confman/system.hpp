@@ -5,7 +5,6 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -42,8 +41,5 @@ void rewrite_line(std::string_view text);
 
 // Appends a file, or standard input for "-", to `bytes`. Stops early when there are more than `limit`.
 [[nodiscard]] std::error_code read_all(const std::string& path, std::size_t limit, std::string& bytes);
-
-// Has write(where) make a new file, which ends up at `path`. Only this user can read it, from its first byte.
-void write_private_file(const std::string& path, const std::function<void(const std::string&)>& write);
 
 }  // namespace confman::cli

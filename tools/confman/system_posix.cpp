@@ -130,9 +130,4 @@ std::error_code read_all(const std::string& path, std::size_t limit, std::string
   return {};
 }
 
-void write_private_file(const std::string& path, const std::function<void(const std::string&)>& write) {
-  ::umask(077);
-  write(path);
-}
-
 }  // namespace confman::cli

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <map>
-#include <random>
 #include <thread>
 
 #include "confman/platform/regular_file.hpp"
@@ -10,8 +9,7 @@
 #include "exit_code.hpp"
 #include "system.hpp"
 
-// After <windows.h>, which they need.
-#include <aclapi.h>
+// After <windows.h>, which it needs.
 #include <shellapi.h>
 
 namespace confman::cli {
@@ -60,21 +58,6 @@ std::string read_console_line() {
   }
   if (line.ends_with(L"\r\n")) line.erase(line.size() - 2, 1);
   return detail::from_utf16(std::wstring_view(line).substr(0, line.find(L'\x1a')));  // Ctrl-Z
-}
-
-// Gives the file the folder's rights as its own: inherited ones would give way to those of its next folder.
-DWORD fix_rights(std::wstring file, const std::wstring& folder) {
-  ACL* list = nullptr;
-  PSECURITY_DESCRIPTOR all = nullptr;
-  const DWORD error = ::GetNamedSecurityInfoW(folder.c_str(), SE_FILE_OBJECT, DACL_SECURITY_INFORMATION,
-                                              nullptr, nullptr, &list, nullptr, &all);
-  const calls::local_memory frees(all);
-  if (error != 0 || !list) return calls::unsupported(error) ? 0 : error;  // FAT has no rights
-  void* entry = nullptr;
-  for (DWORD i = 0; ::GetAce(list, i, &entry); ++i) static_cast<ACE_HEADER*>(entry)->AceFlags = 0;
-  return ::SetNamedSecurityInfoW(file.data(), SE_FILE_OBJECT,
-                                 DACL_SECURITY_INFORMATION | PROTECTED_DACL_SECURITY_INFORMATION, nullptr,
-                                 nullptr, list, nullptr);
 }
 
 }  // namespace
@@ -189,28 +172,6 @@ std::error_code read_all(const std::string& path, std::size_t limit, std::string
     bytes.append(part, count);
   }
   return {};
-}
-
-// A new file gets the rights of its folder, so it is made in a private one, and keeps them when it moves.
-void write_private_file(const std::string& path, const std::function<void(const std::string&)>& write) {
-  const auto require = [&](DWORD error) {
-    if (error != 0) wrong_usage(fmt::format("can't write {}: {}", path, calls::reason(error)));
-  };
-  const std::wstring place = value_of(detail::extended_path(path));
-  if (::GetFileAttributesW(place.c_str()) != INVALID_FILE_ATTRIBUTES)
-    wrong_usage(path + " exists already; name a new file, or remove that one");
-  const std::wstring folder = place + L'.' + std::to_wstring(std::random_device()()) + L".new";
-  require(calls::make_private_directory(folder));
-  const auto remove = [](const std::wstring* made) { calls::remove_tree(*made); };
-  const std::unique_ptr<const std::wstring, decltype(remove)> removes(&folder, remove);
-  const std::wstring file = calls::inside(folder, L"file");
-  write(detail::from_utf16(file));
-  require(fix_rights(file, folder));
-  require(calls::rename(file, place, false));
-  calls::handle parent;
-  require(calls::open_directory(parent, place.substr(0, place.rfind(L'\\')), FILE_ADD_FILE));
-  if (const DWORD error = calls::error_unless(::FlushFileBuffers(parent.get())); !calls::unsupported(error))
-    require(error);
 }
 
 }  // namespace confman::cli
