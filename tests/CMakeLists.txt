@@ -99,7 +99,7 @@ if(CONFMAN_SIM)
   target_link_libraries(confman_sim PRIVATE confman::sim)
   target_compile_definitions(confman_sim PRIVATE SIM_SCRIPTS="${CMAKE_CURRENT_SOURCE_DIR}/sim/scripts")
   # A core of its own that counts the marks in sim/marks.toml: the linker has it before it comes to the
-  # library's (docs/adr/0010). Written anew whenever a file of the core changes.
+  # library's (ADR 10). Written anew whenever a file of the core changes.
   find_package(Python3 3.11 COMPONENTS Interpreter QUIET)
   set(marked "${CMAKE_CURRENT_BINARY_DIR}/marked")
   if(Python3_FOUND)

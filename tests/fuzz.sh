@@ -10,7 +10,7 @@
 #     --keep                      afterwards tests/fuzz/corpus gets the fewest inputs that reach as much
 #
 # Begins with a copy of tests/fuzz/corpus in build/fuzz-run, which keeps what is found from run to run; the
-# crashes are there, too. docs/guide/fuzzing.md says what the targets check.
+# crashes are there, too. tests/fuzz/README.md says what the targets check.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source tests/lib/packages.sh

@@ -1,4 +1,4 @@
-// The prototype behind docs/studies/partitions.md: many groups as many config_maps, which share nothing.
+// The prototype behind ADR 29: many groups as many config_maps, which share nothing.
 //
 //   confman_separate_maps_study DIRECTORY GROUPS
 #include <sys/resource.h>

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The prototype behind docs/studies/readers.md: a tree of 10,000 readers as arithmetic, without confman.
+"""The prototype behind ADR 27: a tree of 10,000 readers as arithmetic, without confman.
 
 A tenth of the relays fall silent at the moment of a change. For each shape of the tree it prints how many
 readers have the change within a second, and when the 99th of 100 has it.

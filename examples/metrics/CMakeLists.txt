@@ -1,4 +1,4 @@
-# A map's events and metrics in other libraries (docs/guide/monitoring.md). Each example is built if its
+# A map's events and metrics in other libraries (docs/operate/monitoring.md). Each example is built if its
 # library is found.
 
 function(metrics_example name output)  # then libraries

@@ -1,4 +1,4 @@
-# A map whose log is an SQLite database (docs/guide/own-policies.md).
+# A map whose log is an SQLite database (docs/develop/custom-policies.md).
 add_executable(own_storage main.cpp sqlite_log.cpp)
 target_link_libraries(own_storage PRIVATE confman::confman SQLite::SQLite3)
 confman_own_target(own_storage)

@@ -1,4 +1,4 @@
-// A member's log in an SQLite database. What confman asks of it: docs/guide/own-policies.md.
+// A member's log in an SQLite database. What confman asks of it: docs/develop/custom-policies.md.
 #pragma once
 
 #include <sqlite3.h>

@@ -1,4 +1,4 @@
-# Members that talk over the host's own message bus (docs/guide/own-policies.md).
+# Members that talk over the host's own message bus (docs/develop/custom-policies.md).
 add_executable(own_transport bus_transport.cpp main.cpp)
 target_link_libraries(own_transport PRIVATE confman::confman)
 confman_own_target(own_transport)

@@ -1,4 +1,4 @@
-// Carries confman's messages over the host's bus. What confman asks of it: docs/guide/own-policies.md.
+// Carries confman's messages over the host's bus. What confman asks of it: docs/develop/custom-policies.md.
 #pragma once
 
 #include <memory>

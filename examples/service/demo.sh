@@ -8,7 +8,7 @@
 #
 # Installs the Debian packages that are missing, builds in build/service (BUILD_DIR names another build),
 # chooses free ports and a directory of its own, and removes all that it started and wrote. Exits 0 only if
-# everything held. docs/guide/service.md explains each step.
+# everything held. examples/service/README.md explains each step.
 set -euo pipefail
 
 case "$*" in

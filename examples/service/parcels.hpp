@@ -1,5 +1,5 @@
 // parcels: a shipping desk. It quotes prices, books parcels, and hands them to the carrier each night.
-// docs/guide/service.md walks through it.
+// examples/service/README.md walks through it.
 #pragma once
 
 #include <atomic>

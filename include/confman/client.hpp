@@ -41,7 +41,7 @@ class reader_node;
 struct command_line;
 }  // namespace detail
 
-// What is said here differs from config_map; the rest is as config_map.hpp has it. docs/guide/client.md
+// What is said here differs from config_map; the rest is as config_map.hpp has it. docs/develop/clients.md
 // explains it.
 //
 // Thread safety: every member function may be called from any thread, at the same time, except the

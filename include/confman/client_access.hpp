@@ -1,4 +1,4 @@
-// What a member allows the clients at its port: options.clients. docs/guide/access.md explains it.
+// What a member allows the clients at its port: options.clients. docs/operate/security.md explains it.
 #pragma once
 
 #include <chrono>

@@ -76,7 +76,7 @@ enum class lock_use : std::uint8_t {
 //
 // Another process can only have the lock after still_held() is false here. But between that question and
 // what follows it any time may pass. So whatever must not be done by two at once needs the fence, too, or a
-// transaction that expects the lock: docs/guide/coordination.md. Thread safety: as std::string. Many threads
+// transaction that expects the lock: docs/develop/locks.md. Thread safety: as std::string. Many threads
 // may call still_held() and fence() at once, but not while one releases, moves or destroys the lock.
 // Lifetime: it may outlive the map, and isn't held then.
 class held_lock {

@@ -134,7 +134,7 @@ struct peer_metrics {
 
 // How many connections this member has refused for one reason.
 struct refused_connections {
-  std::string reason;  // one of a few words, see docs/guide/monitoring.md
+  std::string reason;  // one of a few words, see docs/reference/metrics.md
   std::uint64_t count = 0;
 
   friend bool operator==(const refused_connections&, const refused_connections&) = default;

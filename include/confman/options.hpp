@@ -49,7 +49,7 @@ struct options {
   // later see async_change_members().
   std::map<std::uint64_t, std::uint8_t> priorities{};
   // The first election of a new cluster needs every member to be up, so that a wiped directory can't pass for
-  // a new one. True: a majority will do (see docs/guide/membership.md before you use it).
+  // a new one. True: a majority will do (see docs/operate/membership.md before you use it).
   bool first_election_by_majority = false;
 
   // A leader speaks at least this often. A follower that hears nothing for election_timeout to twice that

@@ -87,7 +87,7 @@ class partitioned_map {
 
   // Starts and opens nothing. Callbacks run on the executor; the host itself lives on threads of its own.
   // `o.members` are the hosts that found the cluster, and `o.cluster` must name it. Bounds on memory and on
-  // the log hold for all partitions together. docs/guide/partitions.md lists the options that don't apply.
+  // the log hold for all partitions together. docs/develop/partitions.md lists the options that don't apply.
   CONFMAN_DECL partitioned_map(executor_type executor, options o, partitioning how = {});
   template <std::derived_from<asio::execution_context> ExecutionContext>
   partitioned_map(ExecutionContext& context, options o, partitioning how = {})

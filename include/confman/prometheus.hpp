@@ -1,4 +1,4 @@
-// A member's metrics by the names and in the text format of Prometheus. docs/guide/monitoring.md lists them.
+// A member's metrics by the names and in the text format of Prometheus. docs/reference/metrics.md lists them.
 #pragma once
 
 #include <cstdint>

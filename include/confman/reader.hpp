@@ -61,7 +61,8 @@ class reader_access {
 
 // A copy of the map that a member or another reader feeds. It has no vote, and no write waits for it. It
 // shows only states that the cluster had, and never an older one than before. When its source fails it goes
-// on at another, from where it stood: watches and settings notice nothing. docs/guide/readers.md explains it.
+// on at another, from where it stood: watches and settings notice nothing. docs/develop/readers.md explains
+// it.
 //
 // The functions that have the names of any_config_map's are the same code, and config_map.hpp describes them:
 // what is said here differs. Completion, cancellation and fork() are as there.

@@ -1,4 +1,4 @@
-// TLS for members and clients, by OpenSSL. Link confman::tls (CMake option CONFMAN_TLS); docs/guide/tls.md.
+// TLS for members and clients, by OpenSSL. Link confman::tls (option CONFMAN_TLS); docs/operate/security.md.
 //
 //   auto tls = confman::load_tls({"member-1.crt", "member-1.key", "ca.crt"});
 //   if (!tls) return complain(tls.error().what);

@@ -66,7 +66,7 @@ class ConfmanConan(ConanFile):
 
     def validate(self):
         check_min_cppstd(self, 20)
-        # docs/guide/platforms.md tells which of these are tested.
+        # docs/reference/platforms.md tells which of these are tested.
         if self.settings.os not in ('Linux', 'Macos', 'Windows'):
             raise ConanInvalidConfiguration(f'confman needs Linux, macOS or Windows, not {self.settings.os}')
         if not str(self.settings.arch).startswith(('x86_64', 'armv8')) or self.settings.arch == 'armv8_32':

@@ -154,7 +154,7 @@ bool world::votes_somewhere(node_id id) const {
 // that on a node left out may be the one that the others need.
 bool world::sufficient(const std::vector<bool>& healed) const {
   const oracle& judge = shared_.judge;
-  // The first election needs every voter (docs/adr/0002).
+  // The first election needs every voter (ADR 2).
   if (!judge.committed_members()) {
     for (unsigned i = 1; i <= shared_.plan.nodes; ++i)
       if (!healed[i]) return false;

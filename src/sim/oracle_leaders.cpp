@@ -113,7 +113,7 @@ void oracle::record_vote(node_id node, term_t term, const ballot& vote) {
                   (other_directory ? "another directory of it" : text(it->second.candidate)));
 }
 
-// A majority of those who may vote have given their votes to this very directory (paper, 5.2; docs/adr/0002).
+// A majority of those who may vote have given their votes to this very directory (paper, 5.2; ADR 2).
 void oracle::check_votes(node_id node, const raft_core& core) {
   using detail::text;
   const ballot own{node, core.options().incarnation};
@@ -128,7 +128,7 @@ void oracle::check_votes(node_id node, const raft_core& core) {
 }
 
 // The directory that speaks for a voter changes like the voters do: after a commit of the leader's own term;
-// or with the first entry of a leader that all voters have elected (docs/adr/0002). Where a majority may
+// or with the first entry of a leader that all voters have elected (ADR 2). Where a majority may
 // found the cluster, leaders bind at once as long as they know of no committed configuration.
 void oracle::check_binding(node_id node, const configuration& before, log_index before_at,
                            const raft_core& core) {

@@ -7,7 +7,7 @@
 
 The tables are the *.toml beside this file. A row names a file below include/confman, a `text` that stands in
 it exactly once, and what is `wrong` in its place; white space and comments don't count. Several rows of one
-name are one mutant that breaks several places. docs/guide/mutants.md says more.
+name are one mutant that breaks several places. tests/mutants/README.md says more.
 """
 import argparse
 import os

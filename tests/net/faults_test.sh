@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# What judges the faults of real processes (run.sh, docs/guide/faults.md) is itself tried, on nodes that are
+# What judges the faults of real processes (run.sh, faults/README.md) is itself tried, on nodes that are
 # wrong on purpose. BUILD_DIR: a build of this project with the target confman_check.
 set -euo pipefail
 cd "$(dirname "$0")/../.."

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Real faults for real processes (docs/guide/faults.md): kill -9, pauses, partitions, loss of power, full and
+# Faults for real processes (tests/net/faults/README.md): kill -9, pauses, partitions, loss of power, full and
 # failing disks, under clients whose histories are judged.
 #
 #   tests/net/run.sh [--scenario NAME]... [--list] [--smoke] [--rounds N] [--nodes 3|5] [--keep] [--seed N]

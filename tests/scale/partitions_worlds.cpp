@@ -1,4 +1,4 @@
-// Simulated partitioned clusters, seed by seed: docs/guide/simulation-at-scale.md.
+// Simulated partitioned clusters, seed by seed: tests/scale/README.md.
 #include <doctest/doctest.h>
 #include <fmt/format.h>
 

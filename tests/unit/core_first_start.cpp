@@ -1,4 +1,4 @@
-// The first election of a cluster, and data directories that were wiped: docs/adr/0002.
+// The first election of a cluster, and data directories that were wiped: ADR 2.
 #include <doctest/doctest.h>
 
 #include "lib/core_harness.hpp"

@@ -1,4 +1,4 @@
-// confman, the command line: docs/guide/command-line.md.
+// confman, the command line: docs/reference/command-line.md.
 #include <fmt/format.h>
 
 #include "child.hpp"

@@ -1,4 +1,4 @@
-// The text that `confman txn` reads; docs/guide/command-line.md describes it. No I/O.
+// The text that `confman txn` reads; docs/reference/command-line.md describes it. No I/O.
 #pragma once
 
 #include <cstddef>

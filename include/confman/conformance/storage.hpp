@@ -1,4 +1,4 @@
-// Tells whether a storage does what confman needs of one: docs/guide/own-policies.md.
+// Tells whether a storage does what confman needs of one: docs/develop/custom-policies.md.
 #pragma once
 
 #include <filesystem>

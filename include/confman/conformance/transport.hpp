@@ -1,4 +1,4 @@
-// Tells whether a transport does what confman needs of one: docs/guide/own-policies.md.
+// Tells whether a transport does what confman needs of one: docs/develop/custom-policies.md.
 #pragma once
 
 // Before Asio: see config_map.hpp.

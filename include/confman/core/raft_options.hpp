@@ -32,7 +32,7 @@ struct raft_options {
   // over to; rounded up to whole election_ticks. 0: never.
   std::uint32_t priority_check_ticks = 300;
   // The first election of a cluster needs the vote of every bootstrap voter, so that a wiped data directory
-  // can't pass for a new one (docs/adr/0002). True: a majority will do. Only for a cluster that is started
+  // can't pass for a new one (ADR 2). True: a majority will do. Only for a cluster that is started
   // for the first time with some of its members down; from then on a member that is wiped together with the
   // loss of another one can cost committed entries.
   bool first_election_by_majority = false;

@@ -28,7 +28,7 @@ class votes {
 
   // What the answers amount to. A grant for an id that isn't bound to a data directory yet may come from one
   // that was wiped and has forgotten what it promised. It counts only when every voter grants, so that a
-  // voter that holds a committed entry is asked, too; or when `trusting` is set (docs/adr/0002).
+  // voter that holds a committed entry is asked, too; or when `trusting` is set (ADR 2).
   [[nodiscard]] vote_result count(const configuration& members, bool trusting) const {
     if (unanimous(members)) return vote_result::won;
     const bool refused = std::any_of(answers_.begin(), answers_.end(), [&](const auto& a) {

@@ -35,7 +35,7 @@ struct host_figures {
 };
 
 // Free of I/O, threads and clocks, like a group, and used like one: inputs first, then pump() once for all of
-// them. It works only for groups that have something to do; idle ones rest (docs/adr/0030).
+// them. It works only for groups that have something to do; idle ones rest (ADR 30).
 //
 // Operations complete inside any input; what they call back must not call an input (post it instead).
 // All deadlines are in the ticks of now(), and are noticed up to a heartbeat late.

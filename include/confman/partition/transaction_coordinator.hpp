@@ -1,4 +1,4 @@
-// Takes one transaction across partitions through its two phases: docs/adr/0031.
+// Takes one transaction across partitions through its two phases: ADR 31.
 #pragma once
 
 #include <functional>

@@ -1,5 +1,5 @@
 // A fence that one thread makes all threads of the process execute. Readers, who are many, can then do
-// without theirs (docs/memory-order.md).
+// without theirs (docs/internals/memory-order.md).
 #pragma once
 
 #include <atomic>

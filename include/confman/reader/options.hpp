@@ -1,4 +1,4 @@
-// Everything that can be set of a confman::reader. docs/guide/readers.md explains it.
+// Everything that can be set of a confman::reader. docs/develop/readers.md explains it.
 #pragma once
 
 #include <chrono>

@@ -16,7 +16,7 @@
 
 namespace confman {
 
-// `Blocks`: see storage_traits. What the functions do: docs/guide/own-policies.md.
+// `Blocks`: see storage_traits. What the functions do: docs/develop/custom-policies.md.
 template <bool Blocks>
 class any_storage {
  public:

@@ -12,7 +12,7 @@
 
 namespace confman {
 
-// See docs/guide/own-policies.md for what each function does. Those that a transport lacks do nothing.
+// See docs/develop/custom-policies.md for what each function does. Those that a transport lacks do nothing.
 class any_transport {
  public:
   any_transport() = default;

@@ -13,7 +13,7 @@ namespace confman::detail {
 // write as soon as they have an answer are served best in one round: otherwise the first one back takes a
 // sync and a message for itself, and the others wait for both. So writes wait for the end of a round, and
 // then for the callers of that round. Where callers don't come back, or rounds are long, these waits run out;
-// after a few of them nothing waits for a while (docs/adr/0020).
+// after a few of them nothing waits for a while (ADR 20).
 //
 // Has neither a clock nor a thread. `open`: writes that were taken and aren't answered. `queued`: those
 // that aren't taken yet.

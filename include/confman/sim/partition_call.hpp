@@ -12,7 +12,7 @@
 
 namespace confman::sim::partitions {
 
-// The invariants of a partitioned world: docs/guide/simulation-at-scale.md.
+// The invariants of a partitioned world: tests/scale/README.md.
 enum class promise : std::uint8_t {
   harness,  // what the world relies on, for example that a host's disk opens again
   one_leader,

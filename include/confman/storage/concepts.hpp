@@ -1,5 +1,5 @@
 // What a node asks of its storage. What these functions must do, on which threads, and what a storage of your
-// own has to keep to is in docs/guide/own-policies.md; conformance/storage.hpp checks it.
+// own has to keep to is in docs/develop/custom-policies.md; conformance/storage.hpp checks it.
 #pragma once
 
 #include <concepts>

@@ -1,5 +1,5 @@
 // What a node asks of its transport. What these functions must do, on which threads, and what a transport of
-// your own has to keep to is in docs/guide/own-policies.md; conformance/transport.hpp checks it.
+// your own has to keep to is in docs/develop/custom-policies.md; conformance/transport.hpp checks it.
 #pragma once
 
 #include <concepts>

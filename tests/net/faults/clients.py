@@ -154,7 +154,7 @@ class Client:
         return ok, out
 
     def judge(self, op, status, headers, body):
-        """What a status means: examples/cluster/README.md, Errors."""
+        """What a status means: docs/reference/http-api.md, Errors."""
         if status == 503:
             return False, None
         if status in (500, 504, 410):

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Asks three confmand processes for everything that examples/cluster/README.md promises, and checks status,
+"""Asks three confmand processes for everything that docs/reference/http-api.md promises, and checks status,
 headers and body of each answer.
 
   driver.py DIRECTORY_OF_THE_PROGRAMS [CASE...]

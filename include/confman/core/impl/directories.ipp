@@ -4,7 +4,7 @@
 // same id don't count: a directory that was wiped has forgotten what it promised, and could help to a second
 // leader of a term, or to a majority that lacks a committed entry. The first leader binds the directories
 // that elected it; later ones bind those that have acknowledged entries. Which votes count before that is in
-// votes.hpp (docs/adr/0002).
+// votes.hpp (ADR 2).
 #pragma once
 
 #include <initializer_list>

@@ -192,7 +192,7 @@ CONFMAN_DECL bool raft_core::window_open(const progress& peer) const noexcept {
 }
 
 // Learners get committed entries only. Otherwise a learner's log could be newer than that of the only voter
-// able to win; it would refuse its vote, and nobody could lead (docs/adr/0011).
+// able to win; it would refuse its vote, and nobody could lead (ADR 11).
 CONFMAN_DECL log_index raft_core::last_for(const progress& peer) const noexcept {
   return peer.is_voter ? log_.last_index() : state_.commit;
 }
@@ -200,7 +200,7 @@ CONFMAN_DECL log_index raft_core::last_for(const progress& peer) const noexcept 
 CONFMAN_DECL bool raft_core::replication_due(const progress& peer) const noexcept {
   if (peer.id == options_.self || peer.state == progress_state::snapshot || peer.fetching) return false;
   // A newcomer's log stays empty until its addition is committed. If the addition were lost after the first
-  // entries, the newcomer would look like a removed member, which must not ask to join (docs/adr/0011).
+  // entries, the newcomer would look like a removed member, which must not ask to join (ADR 11).
   if (!peer.is_voter && !configurations_.names_from(state_.commit, peer.id)) return false;
   if (peer.state == progress_state::probe) return !peer.probe_sent;
   if (peer.verify) return true;

@@ -31,7 +31,7 @@ CONFMAN_DECL void map_state::apply_live(const command_view& command, apply_resul
 // entry a microsecond, so no earlier cluster of the same origin has come that far if its clocks and ours were
 // right. Nothing here can check that. If the time is behind even what the backup knows, the base grows by
 // 2^40: beyond the cluster that made the backup, but not beyond others that were made of it. See
-// docs/adr/0018.
+// ADR 18.
 CONFMAN_DECL void map_state::open_live(const command_view& command, apply_result& answer) {
   if (live_.size() >= max_live_sessions) {
     answer.code = make_error_code(errc::busy);

@@ -1,4 +1,4 @@
-// How groups rest and wake (docs/adr/0030).
+// How groups rest and wake (ADR 30).
 //
 // A leader decides that its group rests, and puts it on a list for each follower that has all of the log.
 // Each beat names that list, and so stands for a heartbeat of every group on it. A follower rests only as
