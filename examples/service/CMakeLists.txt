@@ -1,4 +1,5 @@
-# parcels, a small service that uses all of confman (examples/service/README.md), in two versions for the upgrade.
+# parcels, a small service that uses all of confman (examples/service/README.md), in two versions for the
+# upgrade.
 
 include("${PROJECT_SOURCE_DIR}/cmake/confman-httplib.cmake")
 find_package(spdlog CONFIG QUIET)
