@@ -317,7 +317,8 @@ class partitioned_map {
   //
   // From now on: it tells of all writes that begin on this host after the call. Of a partition on other hosts
   // it may miss what those write before one has heard of the watch: to miss nothing, list() first, and watch
-  // after the list's versions.
+  // after the list's versions. This host's writes to a partition wait until one of its replicas has heard of
+  // the watch, and end with no_leader if none does within options.request_timeout.
   template <class OnChange>
   [[nodiscard]] partitioned_watch watch(key_prefix prefix, OnChange on_change) const {
     return watch(below(prefix, std::nullopt), std::move(on_change));

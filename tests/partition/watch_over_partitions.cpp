@@ -89,6 +89,7 @@ class watched_hosts {
   std::set<std::uint64_t> cut_off;
   std::set<std::uint64_t> stale;  // these replicas get no entries, but their hosts answer
   std::vector<failure> warnings;
+  std::vector<partition_id> unheard;
   std::size_t remote_messages = 0;
   bool takes = true, begun = false;
   std::size_t largest_message = 0;
@@ -123,7 +124,8 @@ class watched_hosts {
       500ms,
       {[this](node_id to, watch_question&& q) { send(1, to.value(), std::move(q)); },
        [this](std::uint64_t, partitioned_batch&& batch) { deliver(std::move(batch)); },
-       [this](std::uint64_t) { begun = true; }, [this](const failure& what) { warnings.push_back(what); }}};
+       [this](std::uint64_t) { begun = true; }, [this](const failure& what) { warnings.push_back(what); },
+       [this](std::uint64_t, std::vector<partition_id> left) { unheard = std::move(left); }}};
 };
 
 }  // namespace
@@ -171,6 +173,7 @@ TEST_CASE("a watch from now on hasn't begun until a replica has heard of it") {
   hosts.cut_off = {2};
   hosts.watch(std::nullopt);
   CHECK_FALSE(hosts.begun);
+  CHECK(hosts.unheard == std::vector<partition_id>{0});
   hosts.run(1s);
   CHECK(hosts.begun);
 }

@@ -7,10 +7,13 @@
 #include <chrono>
 #include <deque>
 #include <memory>
+#include <optional>
 #include <utility>
+#include <vector>
 
 #include "confman/impl/partitioned_map_calls.hpp"
 #include "confman/partition/host_options.hpp"
+#include "confman/partition/transaction_records.hpp"
 #include "confman/runtime/paced_intake.hpp"
 
 namespace confman::detail {
@@ -40,7 +43,8 @@ class host_intake {
   }
   // The node is destroyed.
   void discard() noexcept {
-    for (const held& each : std::exchange(held_, {})) each.call->abandon();
+    for (std::deque<held>* const list : {&held_, &overdue_})
+      for (const held& each : std::exchange(*list, {})) each.call->abandon();
     calls_.discard([](partitioned_call& call) { call.abandon(); });
   }
 
@@ -48,8 +52,11 @@ class host_intake {
   void follow_answers() { calls_.follow_answers(); }
 
   // Writes wait for the watches that were made before them, see watch_service::oldest_beginning().
-  [[nodiscard]] bool holds_writes() const noexcept { return !held_.empty(); }
+  [[nodiscard]] bool holds_writes() const noexcept { return !held_.empty() || !overdue_.empty(); }
   void release() {
+    if (!overdue_.empty() &&
+        (!running() || std::exchange(retried_at_, node_.host_->now()) != node_.host_->now()))
+      for (held& each : std::exchange(overdue_, {})) pass_on(std::move(each));
     while (!held_.empty()) {
       const held first = held_.front();
       // A partition that no host serves must not stop the writes to the others for good.
@@ -57,7 +64,7 @@ class host_intake {
       const std::uint64_t beginning = node_.watches_->oldest_beginning();
       if (running() && beginning != 0 && beginning <= first.newest_watch) return;
       held_.pop_front();
-      running() ? node_.router_->submit(*first.call) : first.call->fail(failure(errc::stopped));
+      pass_on(first);
     }
   }
 
@@ -88,6 +95,7 @@ class host_intake {
     partitioned_call* call;
     std::uint64_t newest_watch;
     tick_count until;
+    std::optional<std::vector<partition_id>> partitions{};  // that it writes to; found when they are needed
   };
 
   [[nodiscard]] bool running() const noexcept { return node_.state_ == Node::state::running; }
@@ -111,18 +119,45 @@ class host_intake {
     }
     const tick_count limit = ticks(node_.options_.node.request_timeout);
     call.deadline = now + limit;
-    if (!call.writes() || node_.watches_->oldest_beginning() == 0) return node_.router_->submit(call);
-    if (held_.size() >= capacity_) return call.fail(failure(errc::busy));
+    if (!call.writes() || !node_.watches_->any_unheard()) return node_.router_->submit(call);
+    if (held_.size() + overdue_.size() >= capacity_) return call.fail(failure(errc::busy));
     held_.push_back({&call, node_.watches_->newest(), now + limit / 2});
+  }
+  // Submits the write, unless an earlier watch would miss it. Then it waits until its deadline.
+  void pass_on(held write) {
+    partitioned_call& call = *write.call;
+    if (!running()) return call.fail(failure(errc::stopped));
+    if (!node_.watches_->any_unheard()) return node_.router_->submit(call);
+    if (!write.partitions) write.partitions = partitions_of(call.request);
+    if (write.partitions && !node_.watches_->would_miss(write.newest_watch, *write.partitions))
+      return node_.router_->submit(call);
+    if (node_.host_->now() < call.deadline) return overdue_.push_back(std::move(write));
+    call.fail(
+        {errc::no_leader,
+         "the write was not made, because an earlier watch on this host would miss it: no replica of its "
+         "partition has answered that watch in time; check that the other hosts run and can be reached"});
+  }
+  // Returns nothing while the shard map is unknown, and no partition for a commit that the router will
+  // refuse.
+  [[nodiscard]] std::optional<std::vector<partition_id>> partitions_of(const route_request& write) const {
+    const std::uint32_t count = node_.host_->partitions();
+    if (count == 0) return std::nullopt;
+    std::vector<partition_id> all;
+    if (write.kind != route_kind::commit)
+      all.push_back(partition_of(write.key, count));
+    else if (const result<std::vector<transaction_part>> parts = split_transaction(write.value, count))
+      for (const transaction_part& part : *parts) all.push_back(part.partition);
+    return all;
   }
   void end_wait(std::uint64_t id) {
     if (!node_.router_) return;
     const std::error_code aborted = asio::error::operation_aborted;
-    const auto at =
-        std::find_if(held_.begin(), held_.end(), [id](const held& h) { return h.call->id == id; });
-    if (at != held_.end()) {
+    for (std::deque<held>* const list : {&held_, &overdue_}) {
+      const auto at =
+          std::find_if(list->begin(), list->end(), [id](const held& h) { return h.call->id == id; });
+      if (at == list->end()) continue;
       partitioned_call& call = *at->call;
-      held_.erase(at);
+      list->erase(at);
       return call.fail({aborted, aborted.message()});
     }
     node_.router_->cancel(id, aborted);
@@ -136,6 +171,8 @@ class host_intake {
   const std::size_t capacity_;
   paced_intake<partitioned_call, host_intake> calls_;
   std::deque<held> held_;
+  std::deque<held> overdue_;  // these wait only for their own partitions
+  tick_count retried_at_ = 0;
 };
 
 }  // namespace confman::detail

@@ -9,8 +9,10 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <set>
 #include <utility>
+#include <vector>
 
 #include "confman/impl/partitioned_map_calls.hpp"
 #include "confman/partition/watch_feeds.hpp"
@@ -79,7 +81,10 @@ class watch_service {
         legs_(self, replicas, seed >> 1, patience,
               {[this](node_id host, watch_question&& question) { send(host, std::move(question)); },
                [this](std::uint64_t id, partitioned_batch&& batch) { deliver(id, std::move(batch)); },
-               [this](std::uint64_t id) { has_begun(id); }, to_.warn}) {}
+               [this](std::uint64_t id) { has_begun(id); }, to_.warn,
+               [this](std::uint64_t id, std::vector<partition_id> left) {
+                 note_unheard(id, std::move(left));
+               }}) {}
 
   // Starts the thread; what was asked before waits for it.
   void begin() { (void)thread_.start(); }
@@ -114,6 +119,8 @@ class watch_service {
     version_vector here;
     if (!what.after && !read_revisions(here)) {
       beginning_.insert(id);
+      unheard_[id];
+      any_unheard_ = true;
       oldest_beginning_ = *beginning_.begin();
     }
     post_open([this, id, weak = std::weak_ptr(watcher), what = std::move(what), here]() mutable {
@@ -154,7 +161,19 @@ class watch_service {
   // heard of it: a write that didn't wait for that might pass it. 0: none is.
   [[nodiscard]] std::uint64_t oldest_beginning() const noexcept { return oldest_beginning_; }
   [[nodiscard]] std::uint64_t newest() const noexcept { return newest_; }
-  // Nothing waits for the watches up to this one any more.
+  // Whether some watch is still beginning, also after stop_waiting().
+  [[nodiscard]] bool any_unheard() const noexcept { return any_unheard_; }
+  // Whether a watch up to this one would miss a write to one of these partitions.
+  [[nodiscard]] bool would_miss(std::uint64_t newest, const std::vector<partition_id>& written) {
+    const std::lock_guard lock(mutex_);
+    return std::any_of(unheard_.begin(), unheard_.upper_bound(newest), [&](const auto& watch) {
+      const auto& left = watch.second;
+      return !left || std::any_of(written.begin(), written.end(), [&](partition_id p) {
+        return std::binary_search(left->begin(), left->end(), p);
+      });
+    });
+  }
+  // From now on, the watches up to this one delay only the writes that they would miss.
   void stop_waiting(std::uint64_t id) {
     const std::lock_guard lock(mutex_);
     beginning_.erase(beginning_.begin(), beginning_.upper_bound(id));
@@ -214,9 +233,15 @@ class watch_service {
         here.raise(p, std::max(map->revision(), replicas_.floors().revision(p)));
     return count != 0 && here.entries().size() == count;
   }
+  void note_unheard(std::uint64_t id, std::vector<partition_id> left) {
+    const std::lock_guard lock(mutex_);
+    if (const auto at = unheard_.find(id); at != unheard_.end()) at->second = std::move(left);
+  }
   void has_begun(std::uint64_t id) {
     {
       const std::lock_guard lock(mutex_);
+      unheard_.erase(id);
+      any_unheard_ = !unheard_.empty();
       if (beginning_.erase(id) == 0) return;
       oldest_beginning_ = beginning_.empty() ? 0 : *beginning_.begin();
     }
@@ -245,9 +270,12 @@ class watch_service {
   std::atomic<bool> looks_{false};
   std::atomic<std::uint64_t> newest_{0};
   std::atomic<std::uint64_t> oldest_beginning_{0};
-  std::mutex mutex_;  // guards the next two, and changes of the two before
+  std::atomic<bool> any_unheard_{false};
+  std::mutex mutex_;  // guards the next three, and changes of the three before
   bool closed_ = false;
   std::set<std::uint64_t> beginning_;
+  // Holds the sorted partitions that have not heard of a watch yet, or nothing before it has its legs.
+  std::map<std::uint64_t, std::optional<std::vector<partition_id>>> unheard_;
   owned_context thread_;  // all below is its own
   asio::steady_timer timer_;
   asio::steady_timer check_timer_;

@@ -41,6 +41,8 @@ class watch_legs {
     std::function<void(std::uint64_t watch)> begun;
     // Watches may be missing changes, because too few replicas answer. They continue. This hook is optional.
     std::function<void(const failure&)> warn{};
+    // Until begun(), this names the partitions whose legs don't know yet where they begin. It is optional.
+    std::function<void(std::uint64_t watch, std::vector<partition_id>)> unheard{};
   };
 
   // `replicas` must outlive this. `first_feed`: another one at each start of the process. `patience`: how
@@ -106,6 +108,7 @@ class watch_legs {
     version_vector here;
     std::map<partition_id, leg> legs;  // none before the shard map is known
     bool begun = false;
+    std::size_t unheard = 0;  // the number of partitions in the last call of that hook
   };
   struct leg_name {
     std::uint64_t watch = 0;  // 0: the feed is that of a partition_check

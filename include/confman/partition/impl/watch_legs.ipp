@@ -47,10 +47,14 @@ CONFMAN_DECL void watch_legs::make_legs(std::uint64_t id, watched& w, time now) 
 }
 
 CONFMAN_DECL void watch_legs::notice_beginning(std::uint64_t id, watched& w) {
-  const auto begun = [](const auto& each) { return each.second.after.has_value(); };
-  if (w.begun || !std::all_of(w.legs.begin(), w.legs.end(), begun)) return;
-  w.begun = true;
-  to_.begun(id);
+  if (w.begun) return;
+  std::vector<partition_id> unheard;
+  for (const auto& [partition, l] : w.legs)
+    if (!l.after) unheard.push_back(partition);
+  w.begun = unheard.empty();
+  if (w.begun) return to_.begun(id);
+  if (std::exchange(w.unheard, unheard.size()) != unheard.size() && to_.unheard)
+    to_.unheard(id, std::move(unheard));
 }
 
 CONFMAN_DECL version_vector watch_legs::reached(const watched& w) {
@@ -261,7 +265,9 @@ CONFMAN_DECL void watch_legs::check(time now) {
       partition_check& c = checks_[partition];
       const node_id feeding = l.feed != 0 && l.turn != 0 ? l.host : node_id();
       if (feeding) c.heard.insert(feeding);
-      if (feeding && c.reached && *position < c.revision && c.asked != feeding) {
+      // Writes wait for a leg that has not begun, so it doesn't wait for a silent host when another answers.
+      const bool may_change = feeding || (!l.after && l.is == step::asked);
+      if (may_change && c.reached && *position < c.revision && c.asked != l.host) {
         l.exists = std::max(l.exists, c.revision);
         l.next = c.asked;
         // A feed on this host first has to say how far it has come, or the next one would begin too early.
