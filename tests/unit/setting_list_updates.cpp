@@ -141,6 +141,22 @@ TEST_CASE("an update fails if the program has read a list with unknown fields in
                "[{'host': 'a'}]") == refused);
 }
 
+TEST_CASE("an update fails if elements exchange a text, and another field may be their key") {
+  const std::string stored = "[{'mode': 'primary', 'port': 1, 'x': 1}, {'mode': 'backup', 'port': 2}]",
+                    before = "[{'mode': 'primary', 'port': 1}, {'mode': 'backup', 'port': 2}]";
+  CHECK(merged(stored, before, "[{'mode': 'backup', 'port': 1}, {'mode': 'primary', 'port': 2}]") == refused);
+  CHECK(merged(stored, before, "[{'mode': 'primary', 'port': 2}]") == refused);
+  CHECK(merged(stored, before, "[{'mode': 'primary', 'port': 3}, {'mode': 'backup', 'port': 2}]") ==
+        "[{'mode': 'primary', 'port': 3, 'x': 1}, {'mode': 'backup', 'port': 2}]");
+}
+
+TEST_CASE("an element that the update does not touch keeps a value that the program has read as another") {
+  CHECK(merged("[{'host': 'a', 'mode': 'draining'}, {'host': 'b', 'mode': 'on', 'load': 1}]",
+               "[{'host': 'a', 'mode': 'off'}, {'host': 'b', 'mode': 'on', 'load': 1}]",
+               "[{'host': 'a', 'mode': 'off'}, {'host': 'b', 'mode': 'on', 'load': 2}]") ==
+        "[{'host': 'a', 'mode': 'draining'}, {'host': 'b', 'mode': 'on', 'load': 2}]");
+}
+
 TEST_CASE("a put replaces the elements that it can't identify, and moves no unknown field") {
   const auto put = [](const servers& value) {
     return with_writer<servers>([&](const auto& writer) {

@@ -136,6 +136,7 @@ class element_matcher {
     match_equal();
     match_identified();
     match_inner_array();
+    doubt_exchanged();
     doubt_shifted();
     doubt_removed();
   }
@@ -249,6 +250,28 @@ class element_matcher {
         static_cast<std::size_t>(std::find(target_.begin(), target_.end(), none) - target_.begin());
     if (read_.size() == wanted_.size() && origin_[i] == none && read_[i].what() == json_value::kind::array)
       match(i, i);
+  }
+
+  // A field that differs in all elements may be the real key. So a match is ambiguous if the element has
+  // taken such a field's value from another one, and that other one is gone or the element has moved.
+  void doubt_exchanged() {
+    std::unordered_map<std::string, std::size_t> owners;
+    for (std::size_t i = 0; i < read_.size(); ++i)
+      for (const json_field& field : json_fields_of(read_[i]))
+        if (is_distinct(columns_.at(field.path))) owners[field.text()] = i;
+    const std::vector<std::size_t> target = target_;
+    for (std::size_t i = 0; i < read_.size(); ++i) {
+      if (target[i] == none) continue;
+      for (const json_field& field : json_fields_of(wanted_[target[i]])) {
+        const auto owner = owners.find(field.text());
+        if (owner == owners.end() || owner->second == i) continue;
+        const std::size_t k = owner->second;
+        if (target[k] != none && (target[i] == i || wanted_[target[k]].source() == read_[k].source()))
+          continue;
+        doubt(i);
+        doubt(k);
+      }
+    }
   }
 
   // If [1, 2] becomes [2, 3], the elements may have moved, or each may have been changed. Only an element

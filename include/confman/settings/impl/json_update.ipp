@@ -57,16 +57,24 @@ class json_layout {
 // Whether the program has read the stored elements one by one, in their order. A set doesn't do that.
 [[nodiscard]] inline bool is_read_in_order(const std::vector<json_value>& stored,
                                            const std::vector<json_value>& read) {
-  bool same = stored.size() == read.size();
+  if (stored.size() != read.size()) return false;
   const auto is_whole = [](const json_value& value) {
     return value.source().find_first_not_of("0123456789") == std::string_view::npos;
   };
-  for (std::size_t i = 0; same && i < stored.size(); ++i)
+  std::unordered_set<std::string> missed, found;  // stored and read values where the two differ
+  const auto compare = [&](std::string was, std::string is) {
+    if (was == is) return;
+    missed.insert(std::move(was));
+    found.insert(std::move(is));
+  };
+  for (std::size_t i = 0; i < stored.size(); ++i)
     visit_known_parts(stored[i], read[i], [&](const json_value& one, const json_value& other) {
-      if (is_json_name(one) && is_json_name(other)) same = same && one.text() == other.text();
-      if (is_whole(one) && is_whole(other)) same = same && one.source() == other.source();
+      if (is_json_name(one) && is_json_name(other)) compare(one.text(), other.text());
+      if (is_whole(one) && is_whole(other)) compare(std::string(one.source()), std::string(other.source()));
     });
-  return same;
+  // A value that appears nowhere else was converted, not moved: for example, an unknown enumerator.
+  return std::none_of(missed.begin(), missed.end(),
+                      [&](const std::string& was) { return found.contains(was); });
 }
 
 // Writes the new text of one document, and notes where unknown fields could not be followed. `path` always
