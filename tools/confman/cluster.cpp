@@ -380,9 +380,9 @@ survey cluster::ask_members() {
         return exit_code_of(r.silent.code) != exit_code::not_done;
       });
       if (telling != all.reports.end()) throw command_error(telling->silent);
-      std::string text = "no member answers";
-      for (const member_report& r : all.reports) text += "\n  " + r.silent.what;
-      throw command_error(failure(errc::unreachable, text));
+      failure why(errc::unreachable, "no member answers");  // the constructor would escape the line ends
+      for (const member_report& r : all.reports) why.what += "\n  " + r.silent.what;
+      throw command_error(why);
     }
     next.clear();
     for (const node_id id : all.members().ids())

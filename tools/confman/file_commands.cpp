@@ -31,7 +31,7 @@ constexpr std::size_t most_file_keys = 5'000'000;
 
 // The limits grow with the file, so that a small file cannot take much memory, whatever its aliases repeat.
 void limit_by_size(files::read_options& how, std::size_t file_bytes) {
-  how.max_keys = std::min(most_file_keys, 500'000 + file_bytes / 8);
+  how.max_keys = std::min(most_file_keys, 500'000 + file_bytes / 2);  // a value takes two bytes or more
   how.max_bytes = std::min(most_file_bytes, (std::size_t{32} << 20) + 4 * file_bytes);
 }
 
