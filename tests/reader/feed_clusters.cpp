@@ -96,6 +96,22 @@ TEST_CASE("pin: until the reader has a state, only the address that set the pin 
   CHECK(r.core->status().cluster == after);
 }
 
+TEST_CASE("pin: a fresh member overrules a relay whose cluster has ended") {
+  world w;
+  const cluster_identity after{"after", cluster_id(2)};
+  process& old = w.add_member("old", {}, {}, {"before", cluster_id(1)});
+  w.put("/a", "1");
+  w.add_relay("relay", from({"old"}));
+  w.run(3s);
+  w.kill(old);
+  w.run(60s);
+  process& r = w.add_reader("r", from({"relay", "new"}));
+  w.run(50ms);
+  w.add_member("new", {}, {}, after);
+  REQUIRE(w.within(20s, [&] { return r.map().revision() != 0; }));
+  CHECK(r.core->status().cluster == after);
+}
+
 TEST_CASE("pin: a reader does not start from another cluster's saved state while its own cluster is full") {
   world w;
   process& m = w.add_member("m", {.fan_out = 1, .max_readers = 1}, {}, {"prod", cluster_id(1)});

@@ -192,8 +192,9 @@ CONFMAN_DECL void reader_core::pin(const link& from, const feed_answer& answer) 
   if (!may_pin(from.address) || theirs == cluster_identity{}) return;
   if (!options_.cluster.empty() && theirs.name != options_.cluster) return;
   cluster_ = theirs;
-  // A relay without a state may know only the name, which any configured address may complete.
-  pinned_by_ = theirs.id || answer.revision != 0 ? from.address : std::string();
+  // Any configured address may overrule a stale source, which may be a relay of a cluster that no longer
+  // runs.
+  pinned_by_ = is_fresh(answer) ? from.address : std::string();
 }
 
 // wrong_cluster tells the operator to act, and stops the reader's writes. A referral that is merely out of
