@@ -70,6 +70,21 @@ TEST_CASE("founding: nobody waits when all members answer") {
   }
 }
 
+TEST_CASE("founding: a majority that has lost its disks does not found the cluster again beside a survivor") {
+  founders c;
+  c.lost = nullptr;
+  c.tick(founding_wait);
+  REQUIRE(c.founded());
+  for (const std::uint64_t id : {2u, 3u}) {
+    c[id].storage.log = {};
+    c[id].options.raft.incarnation = incarnation_id(1000 + id);
+    c[id].restart();
+  }
+  REQUIRE_FALSE(c.founded());
+  c.tick(10 * founding_wait);
+  CHECK_FALSE(c.founded());
+}
+
 TEST_CASE("founding: a refused founder abstains, also while the refusing member is down") {
   founders c;
   SUBCASE("the member does not know the founders") {

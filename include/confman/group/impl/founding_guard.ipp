@@ -45,6 +45,10 @@ CONFMAN_DECL bool founding_guard::admit(const message& m, tick_count now) {
   // founder.
   if (pre_vote || vote || (answer && answer->granted)) v->takes = stance::lists_us;
   if (wait_ == 0) return true;
+  // This member has the cluster's data, and knows another data directory under our id.
+  if (std::holds_alternative<refused>(m.body) || (pre_vote && pre_vote->last.index) ||
+      (vote && vote->last.index))
+    v->takes = stance::excludes_us;
   // A member that was restarted with the longer list accepts its connections for a while, and denies instead.
   if (answer && v->takes != stance::lists_us) v->takes = stance::excludes_us;
 
