@@ -97,6 +97,7 @@ class reader_node final : private reader_with_core,
   // --- turns
   CONFMAN_DECL void wake(mailbox<mail>::pushed outcome);
   CONFMAN_DECL void drain();
+  CONFMAN_DECL void refuse_late_calls();
   // After each input of the core.
   CONFMAN_DECL void settle();
   // Makes the client refuse members of other clusters than the core's.
@@ -138,6 +139,8 @@ class reader_node final : private reader_with_core,
 
   std::atomic<state> state_{state::idle};
   std::atomic<bool> prepared_{false}, wanted_{false}, asked_to_stop_{false}, closing_{false};
+  std::atomic<bool> closed_{false};  // the queue has ended
+  std::mutex late_mutex_;
   std::once_flag begun_;
   // In microseconds of boot_now().
   static constexpr std::int64_t never = INT64_MIN;

@@ -209,6 +209,7 @@ CONFMAN_DECL void reader_node::close() {
   if (const auto context = queue_.keep_alive(); state_ == state::stopped) {
     do context->restart();
     while (context->poll() != 0);
+    refuse_late_calls();
   }
   reports_.end_closing();
 }
@@ -221,7 +222,15 @@ CONFMAN_DECL std::error_code reader_node::send(mail& letter) {
   const auto outcome = mail_.push(letter);
   if (outcome == mailbox<mail>::pushed::full) return errc::busy;
   wake(outcome);
+  if (closed_) refuse_late_calls();
   return {};
+}
+
+// A callback may send a call just as the queue ends. The reader's destructor waits for its handler.
+CONFMAN_DECL void reader_node::refuse_late_calls() {
+  const std::lock_guard lock(late_mutex_);
+  closed_ = true;
+  drain();
 }
 
 CONFMAN_DECL void reader_node::send_always(mail& letter) {

@@ -131,10 +131,10 @@ class node final : public any_node, private node_storage<node<Transport, Storage
         state_ == state::leaving ? go_on_leaving() : leave();
       });
       queue_.join();
+      mail_.close();
     }
     reports_.end_closing();
   }
-
   [[nodiscard]] bool closing() const noexcept override { return closing_; }
 
   [[nodiscard]] std::error_code send(mail& letter) override {

@@ -2,8 +2,10 @@
 #pragma once
 
 #include <asio/error.hpp>
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <mutex>
 #include <system_error>
 #include <utility>
 #include <variant>
@@ -24,7 +26,10 @@ class node_mail final : private mail_receiver {
   // errc::busy: the letter was not taken.
   [[nodiscard]] std::error_code send(mail& letter) {
     letter.measure_by(&node_.requests_);
-    if (letters_.send(letter)) return {};
+    if (letters_.send(letter)) {
+      if (closed_) close();
+      return {};
+    }
     letter.measure_by(nullptr);
     node_.monitor_.mailbox_was_full();
     return errc::busy;
@@ -43,6 +48,13 @@ class node_mail final : private mail_receiver {
     node_.count_time();
     send_notices();
     return letters_.take([this](mail& letter) { letter.deliver(*this); });
+  }
+  // The queue has ended: completes the letters that came too late for it. Their handlers would keep the
+  // host's executor busy, and the map's destructor waits for that executor. Any thread.
+  void close() {
+    const std::lock_guard lock(closing_);
+    closed_ = true;
+    take();
   }
   // The node is destroyed.
   void discard() noexcept {
@@ -115,6 +127,8 @@ class node_mail final : private mail_receiver {
   detail::paced_intake<mail, node_mail> letters_;
   std::vector<message> notices_;
   bool notices_wait_ = false;
+  std::atomic<bool> closed_{false};
+  std::mutex closing_;
 };
 
 }  // namespace confman
