@@ -56,6 +56,20 @@ TEST_CASE("client: an across_snapshots watch reports the erases that its member 
                                                "difference -/w/new=4 -/w/same=2 "});
 }
 
+TEST_CASE("client: an across_snapshots watch waits until its member has room for the listing") {
+  served_cluster cluster(1, [](options& o) { o.clients.max_listings = 1; });
+  for (int i = 0; i < 8; ++i) cluster[1].put("/w/" + std::to_string(i), std::string(200'000, 'v'));
+  collected<std::string> told;
+  client occupant(patient({cluster.address(1)})), c(patient({cluster.address(1)}));
+  client_watch watch;
+  occupant.list_pages({.prefix = "/w/"}, [&](const listing&) {
+    watch = c.watch("/w/", across_snapshots, batch_lines(told));
+    std::this_thread::sleep_for(1s);  // The member refuses several tries in this time.
+    return false;
+  });
+  CHECK(watch.wait_until_begun());
+}
+
 TEST_CASE("client: an across_snapshots watch lists a large prefix over a broken connection") {
   served_cluster cluster(1, forget_quickly);
   config_map& map = cluster[1];

@@ -126,9 +126,9 @@ CONFMAN_DECL known_member* client_engine::other_member(client_call& call, outloo
   known_member* const to = roster_.besides(call.search.passed, call.search.since, look.now);
   if (!to) {
     member_search over = std::exchange(call.search, {});
-    if (over.last_word)
-      deliver(call, *std::move(over.last_word), look.now);
-    else if (call.holds_writes && call.tries >= 2)  // the client's writes must not wait until there is room
+    if (over.last_word) deliver(call, *std::move(over.last_word), look.now);
+    // The client's writes must not wait until there is room for a watch. A listing gets room soon.
+    else if (call.holds_writes && !call.paged && call.tries >= 2)
       fail(call, failure(call.last));
     else
       try_again(call, call.last, look.now);
