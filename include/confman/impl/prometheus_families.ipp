@@ -67,20 +67,20 @@ class family_list {
 };
 
 inline void add_cluster_families(family_list& f, const metrics& m) {
-  f.gauge("confman_build_info", "Always 1; the label has the version of confman.")
+  f.gauge("confman_build_info", "Always 1; the label gives the confman version.")
       .add(1, {{"version", CONFMAN_VERSION_STRING}});
   f.gauge("confman_running", "1 while this member takes part in its cluster.").add(m.running);
   f.gauge("confman_has_leader", "1 while this member knows a leader.").add(m.has_leader());
-  f.gauge("confman_is_leader", "1 while this member leads.").add(m.is_leader());
-  f.gauge("confman_term", "The current term of Raft.").add(m.term);
-  f.gauge("confman_failure_tolerance", "Healthy voters beyond a majority. Only the leader has it.")
+  f.gauge("confman_is_leader", "1 while this member is the leader.").add(m.is_leader());
+  f.gauge("confman_term", "The current Raft term.").add(m.term);
+  f.gauge("confman_failure_tolerance", "Healthy voters beyond a majority. Leader only.")
       .add_if(m.is_leader(), m.failure_tolerance);
   f.gauge("confman_members", "Members of the cluster.")
       .add(m.voters, {{"kind", "voter"}})
       .add(m.learners, {{"kind", "learner"}});
   f.counter("confman_leader_changes_total", "Terms in which this member has seen a leader.")
       .add(m.leader_changes);
-  f.counter("confman_elections_total", "Elections in which this member stood.")
+  f.counter("confman_elections_total", "Elections in which this member was a candidate.")
       .add(m.elections_won, {{"result", "won"}})
       .add(m.elections_lost, {{"result", "lost"}});
 }
@@ -90,26 +90,27 @@ inline void add_peer_families(family_list& f, const metrics& m) {
       .add_peers_if(m.counts_connections, m, &peer_metrics::connected);
   f.counter("confman_peer_sent_bytes_total", "Bytes sent to the peer.")
       .add_peers_if(m.counts_connections, m, &peer_metrics::sent_bytes);
-  f.gauge("confman_peer_healthy", "1 while the follower answers and is not lagging. Only the leader has it.")
+  f.gauge("confman_peer_healthy", "1 while the follower answers and is not lagging. Leader only.")
       .add_peers_if(m.is_leader(), m, &peer_metrics::healthy);
-  f.gauge("confman_peer_lag_entries", "Committed entries that the follower lacks. Only the leader has it.")
+  f.gauge("confman_peer_lag_entries", "Committed entries that the follower lacks. Leader only.")
       .add_peers_if(m.is_leader(), m, &peer_metrics::lag_entries);
   f.gauge("confman_peer_lag_seconds",
-          "Age of the oldest entry that the follower lacks, or of its silence. Only the leader has it.")
+          "Age of the oldest entry that the follower lacks, or time since it last answered. Leader only.")
       .add_peers_if(m.is_leader(), m, &peer_metrics::lag);
-  f.times("confman_peer_round_trip_seconds", "Time from a heartbeat of this member to its answer.")
+  f.times("confman_peer_round_trip_seconds", "Round-trip time of heartbeats to the peer.")
       .add_peers_if(true, m, &peer_metrics::round_trip);
 }
 
 inline void add_request_families(family_list& f, const metrics& m) {
-  f.counter("confman_writes_total", "Writes that were asked of this member, by how they ended.");
+  f.counter("confman_writes_total", "Writes submitted to this member, by result.");
   for (std::size_t i = 0; i < write_outcome_count; ++i)
     f.add(m.writes[i], {{"outcome", std::string(to_string(static_cast<write_outcome>(i)))}});
-  f.times("confman_write_duration_seconds", "Time of writes that ended as ok or compare_failed.")
+  f.times("confman_write_duration_seconds", "Latency of writes whose result was ok or compare_failed.")
       .add(m.write_duration);
-  f.times("confman_linearizable_read_duration_seconds", "Time of linearizable reads that succeeded.")
+  f.times("confman_linearizable_read_duration_seconds", "Latency of successful linearizable reads.")
       .add(m.linearizable_read_duration);
-  f.gauge("confman_queue_used_ratio", "How much of its bound a queue has taken; at 1 more is refused.");
+  f.gauge("confman_queue_used_ratio",
+          "Fraction of a queue's limit in use; at 1 the queue rejects new items.");
   for (std::size_t i = 0; i < queue_kind_count; ++i)
     if (const queue_use use = m.queues[i]; use.bound != 0)
       f.add(std::min(static_cast<double>(use.used) / static_cast<double>(use.bound), 1.0),
@@ -117,27 +118,28 @@ inline void add_request_families(family_list& f, const metrics& m) {
 }
 
 inline void add_state_families(family_list& f, const metrics& m) {
-  f.gauge("confman_last_index", "The last entry of this member's log.").add(m.last_index);
-  f.gauge("confman_commit_index", "The last entry that this member knows to be committed.")
-      .add(m.commit_index);
-  f.gauge("confman_applied_index", "The last entry that readers of this member see.").add(m.applied_index);
+  f.gauge("confman_last_index", "Index of the last entry in this member's log.").add(m.last_index);
+  f.gauge("confman_commit_index", "Index of the last entry known to be committed.").add(m.commit_index);
+  f.gauge("confman_applied_index", "Index of the last entry visible to reads on this member.")
+      .add(m.applied_index);
   f.times("confman_disk_sync_duration_seconds", "Time to write one batch to the log and sync it.")
       .add(m.disk_sync_duration);
-  f.gauge("confman_disk_is_slow", "1 from the warning of a slow disk until it is quick again.")
+  f.gauge("confman_disk_is_slow", "1 from a slow-disk warning until the disk is fast again.")
       .add(m.disk_is_slow);
-  f.gauge("confman_log_size_bytes", "Size of the log on disk, without reserved room.").add(m.log_bytes);
-  f.gauge("confman_snapshot_index", "The last entry that the newest snapshot contains.")
-      .add(m.snapshot_index);
+  f.gauge("confman_log_size_bytes", "Size of the log on disk, excluding preallocated space.")
+      .add(m.log_bytes);
+  f.gauge("confman_snapshot_index", "Index of the last entry in the newest snapshot.").add(m.snapshot_index);
   f.gauge("confman_snapshot_size_bytes", "Size of the newest snapshot.").add(m.snapshot_bytes);
-  f.gauge("confman_snapshot_timestamp_seconds", "When the newest snapshot was stored, since 1970.")
+  f.gauge("confman_snapshot_timestamp_seconds", "Unix time at which the newest snapshot was stored.")
       .add_if(m.snapshot_time.count() != 0, m.snapshot_time);
   f.gauge("confman_keys", "Keys in the map.").add(m.keys);
-  f.gauge("confman_map_size_bytes", "Memory of keys, values and sessions.").add(m.map_bytes);
-  f.gauge("confman_memory_bytes", "Memory beside the map; the histories share values with it.")
+  f.gauge("confman_map_size_bytes", "Memory used by keys, values and sessions.").add(m.map_bytes);
+  f.gauge("confman_memory_bytes",
+          "Memory used in addition to the map; the histories share values with the map.")
       .add(m.log_cache_bytes, {{"use", "log_cache"}})
       .add(m.history_bytes, {{"use", "history"}})
       .add(m.watch_history_bytes, {{"use", "watch_history"}});
-  f.gauge("confman_sessions", "Open sessions of the cluster.")
+  f.gauge("confman_sessions", "Open client sessions and leases in the cluster.")
       .add(m.sessions, {{"kind", "client"}})
       .add(m.live_sessions, {{"kind", "live"}});
   f.gauge("confman_watches", "Watches on this member.").add(m.watches);
@@ -149,9 +151,9 @@ inline void add_connection_families(family_list& f, const metrics& m) {
   f.gauge("confman_connections", "Open connections.")
       .add_if(m.counts_connections, m.member_connections, {{"role", "member"}})
       .add_if(m.counts_connections, m.client_connections, {{"role", "client"}});
-  f.counter("confman_connections_refused_total", "Connections that this member did not let in.");
+  f.counter("confman_connections_refused_total", "Connections that this member refused.");
   for (const refused_connections& r : m.connections_refused) f.add(r.count, {{"reason", r.reason}});
-  f.gauge("confman_certificate_expiry_timestamp_seconds", "When a certificate ends, since 1970.")
+  f.gauge("confman_certificate_expiry_timestamp_seconds", "Unix time at which a certificate expires.")
       .add_if(m.certificate_expiry.count() != 0, m.certificate_expiry, {{"use", "member"}})
       .add_if(m.authority_expiry.count() != 0, m.authority_expiry, {{"use", "authority"}});
 }
