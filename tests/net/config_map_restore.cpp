@@ -245,7 +245,7 @@ TEST_CASE_FIXTURE(with_backup,
   o = alone();
   o.directory = survivor;
   refused(survivor, o, confirmed, errc::directory_not_empty, survivor);
-  refused(directory / "nothing", alone(), confirmed, errc::bad_option, "no data directory");
+  refused(directory / "nothing", alone(), confirmed, errc::bad_option, "not a confman data directory");
   std::filesystem::create_directories(alone().directory + ".recovery/x");
   refused(survivor, alone(), confirmed, errc::directory_not_empty, ".recovery");
   std::filesystem::remove_all(alone().directory + ".recovery");

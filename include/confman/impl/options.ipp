@@ -30,7 +30,7 @@ inline failure validate_directory_names([[maybe_unused]] const std::string& dire
     if (name.ends_with(' ') || (name.ends_with('.') && name != "." && name != ".."))
       return bad_option(
           fmt::format("options.directory is '{}': on Windows a name can't end in a space or a dot, as '{}' "
-                      "does. Remove that end, or choose another name",
+                      "does. Remove that character, or choose another name",
                       directory, name));
     at = end + 1;
   }
@@ -56,7 +56,8 @@ inline failure validate_priorities(const options& o) {
   }
   if (!leads)
     return bad_option(
-        "options.priorities gives every member 0: nobody would ever lead; give at least one a higher one");
+        "options.priorities gives every member 0: no leader could be elected; give at least one member a "
+        "higher priority");
   return {};
 }
 
@@ -65,7 +66,7 @@ inline failure validate_members(const options& o) {
     return bad_option("options.members is empty: list every member of the cluster with its address");
   std::map<std::string, std::uint64_t> seen;
   for (const auto& [id, address] : o.members) {
-    if (id == 0) return bad_option("options.members: node id 0 is reserved, number the nodes from 1");
+    if (id == 0) return bad_option("options.members: node id 0 is reserved; number the members from 1");
     if (failure error = validate_address(id, address)) return error;
     if (const auto [at, added] = seen.emplace(address, id); !added)
       return bad_option(
@@ -80,15 +81,15 @@ inline failure validate_members(const options& o) {
     return bad_option(
         "options.compress_snapshots is set, but this build of confman has no zstd: build it with libzstd");
   if (!o.members.count(o.self))
-    return bad_option(
-        fmt::format("options.self is {}, which is not in options.members: set it to this node's id", o.self));
+    return bad_option(fmt::format(
+        "options.self is {}, which is not in options.members: set it to this member's id", o.self));
   if (!o.listen.empty()) {
     const result<host_port> parsed = parse_address(o.listen);
     if (!parsed || parsed->port == 0)
       return {
           errc::bad_address,
           fmt::format("options.listen is '{}'; write host:port with a port from 1 to 65535, such as "
-                      "0.0.0.0:7401, or leave it empty to listen at this node's address in options.members",
+                      "0.0.0.0:7401, or leave it empty to listen at this member's address in options.members",
                       o.listen)};
   }
   return validate_priorities(o);
@@ -121,8 +122,8 @@ inline failure validate_role(const std::string& name, const client_role& role) {
       const bool pattern = path.ends_with('*');
       if (const failure wrong = validate_key(path); wrong || pattern)
         return bad_option(fmt::format(
-            "options.clients.{}{} has {}: {}; write a path such as /billing, which has all keys below it, or "
-            "/",
+            "options.clients.{}{} has {}: {}; write a path such as /billing, which covers all keys below it, "
+            "or / for all keys",
             name, field, detail::quoted(path), pattern && !wrong ? "'*' is no wildcard here" : wrong.what));
     }
   return {};
@@ -131,10 +132,10 @@ inline failure validate_role(const std::string& name, const client_role& role) {
 inline failure validate_clients(const client_access& c) {
   for (const auto& [name, role] : c.roles) {
     if (name.empty() || name.size() > 128 || name.find('/') != std::string::npos)
-      return bad_option(fmt::format(
-          "options.clients.roles names {}, which no certificate can: a role has 1 to 128 bytes and no '/'; "
-          "clients without a certificate get options.clients.plain",
-          detail::quoted(name)));
+      return bad_option(
+          fmt::format("options.clients.roles names {}, which is not a valid role name: a role has 1 to 128 "
+                      "bytes and no '/'; clients without a certificate get options.clients.plain",
+                      detail::quoted(name)));
     if (failure error = validate_role("roles[\"" + name + "\"].", role)) return error;
   }
   if (failure error = c.plain ? validate_role("plain->", *c.plain) : failure()) return error;
@@ -201,8 +202,8 @@ inline failure validate_sizes(const options& o) {
   // With less the history would drop each change at once.
   if (constexpr std::size_t least = 16 << 10; o.history_bytes != 0 && o.history_bytes < least)
     return bad_option(
-        fmt::format("options.history_bytes is {}, which holds no change: it counts bytes; choose {} or more, "
-                    "such as 16 << 20, or 0 for no history",
+        fmt::format("options.history_bytes is {}, which is too small to hold one change: the option counts "
+                    "bytes; choose {} or more, such as 16 << 20, or 0 for no history",
                     o.history_bytes, least));
   if (o.segment_bytes % 8 != 0)
     return bad_option(fmt::format("options.segment_bytes is {}: choose a multiple of 8", o.segment_bytes));
@@ -215,7 +216,7 @@ CONFMAN_DECL failure validate(const options& o) {
   if (failure error = detail::validate_members(o)) return error;
   if (o.directory.empty())
     return detail::bad_option(
-        "options.directory is empty: name the directory in which this node keeps its log");
+        "options.directory is empty: name the directory in which this member keeps its log");
   if (o.directory.find('\0') != std::string::npos)
     return detail::bad_option("options.directory contains a NUL byte: remove it");
   if (failure error = detail::validate_directory_names(o.directory)) return error;

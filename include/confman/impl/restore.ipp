@@ -26,8 +26,8 @@ inline result<node_options> translate_new_member(const options& o, const char* w
     return failure(errc::bad_option, fmt::format("{}: {}; nothing was changed", what, why));
   };
   if (o.cluster.empty())
-    return bad("options.cluster is empty: name the new cluster, as no other is or was named");
-  if (o.join) return bad("options.join is set: this makes a new cluster, there is none to join yet");
+    return bad("options.cluster is empty: give the new cluster a name that no other cluster has ever used");
+  if (o.join) return bad("options.join is set: unset it, because this operation creates a new cluster");
   return n;
 }
 
@@ -35,7 +35,7 @@ inline failure check_directory_is_new(const std::string& directory) {
   const file_kind kind = kind_of_file(directory);
   if (kind == file_kind::missing) return {};
   if (kind != file_kind::directory)
-    return {errc::directory_not_empty, directory + " is no directory; nothing was changed"};
+    return {errc::directory_not_empty, directory + " is not a directory; nothing was changed"};
   native_file_system fs;
   const auto names = fs.list_directory(directory);
   if (!names) return names.error();
@@ -48,8 +48,8 @@ inline failure check_directory_is_new(const std::string& directory) {
 
 inline failure same_cluster(const std::string& where, const options& o) {
   return {errc::bad_option,
-          fmt::format("options.cluster is '{}', the cluster that {} comes from: two clusters would take each "
-                      "other's members for their own. Choose a new name; nothing was changed",
+          fmt::format("options.cluster is '{}', the cluster that {} comes from: members of the old and the "
+                      "new cluster would accept each other. Choose a new name; nothing was changed",
                       o.cluster, where)};
 }
 
@@ -94,7 +94,7 @@ inline result<log_format::identity> read_identity(const std::string& directory) 
   const std::string path = directory + '/' + log_format::identity_name;
   if (kind_of_file(path) != file_kind::regular)
     return failure(errc::bad_option, "recovery: '" + directory +
-                                         "' is no data directory of confman (it has no file '" +
+                                         "' is not a confman data directory (it has no file '" +
                                          log_format::identity_name + "'); nothing was changed");
   native_file_system fs;
   auto f = fs.open_file(path, open_mode::existing);
@@ -114,7 +114,7 @@ inline result<log_format::identity> read_identity(const std::string& directory) 
     case log_format::decoded::damaged:
       break;
   }
-  return failure(errc::log_damaged, path + " is damaged: this directory can't be recovered from");
+  return failure(errc::log_damaged, path + " is damaged: this directory can't be used for recovery");
 }
 
 // The name that a data directory remembers for its cluster, which may have got it later than its id.
@@ -141,9 +141,9 @@ inline result<log_place> replay(const recovered_log& found, const std::optional<
   if (from == found.entries.size()) return last;
   const bool reaches = found.base.index == log_index{} || snapshot;
   if (!reaches || found.entries[from].index != last.at.index + 1)
-    return failure(errc::log_damaged, fmt::format("the log begins at entry {}, but there is no snapshot of "
-                                                  "what came before",
-                                                  found.entries[from].index.value()));
+    return failure(errc::log_damaged,
+                   fmt::format("the log begins at entry {}, but there is no snapshot of the earlier entries",
+                               found.entries[from].index.value()));
   const std::size_t count = found.entries.size() - from;
   const std::size_t applied = map.apply_all(
       count, [&](std::size_t i) -> const entry& { return found.entries[from + i]; },
@@ -163,14 +163,13 @@ inline void describe(recovery_report& report, const std::string& survivor, const
   const std::uint64_t last = report.last.index.value();
   const std::uint64_t sure = std::min(report.known_committed.value(), last);
   report.what = fmt::format(
-      "recovery from a lost majority: '{}' (node {}, in term {}) holds {} keys, up to entry {}:{}. It knows "
-      "that entries up to {} were agreed on{}. LOST will be every write that a majority without this node "
-      "acknowledged after entry {}, even if its client was told that it succeeded. Look at the directories "
-      "of all survivors and use the one with the highest term and then entry. The other members of the old "
-      "cluster must be stopped for good: nothing of theirs can be merged later",
+      "recovery from a lost majority: '{}' (node {}, in term {}) holds {} keys, up to entry {}:{}. Entries "
+      "up to {} are known to be committed{}. Every write that a majority without this member acknowledged "
+      "after entry {} will be LOST, even if its client was told that it succeeded. Compare the directories "
+      "of all surviving members and use the one with the highest term and, among those, the highest entry. "
+      "The other members of the old cluster must be stopped permanently: their data can't be merged later",
       survivor, who.node.value(), state.term.value(), report.keys, report.last.term.value(), last, sure,
-      last > sure ? fmt::format("; the {} after that may never have been, and will be kept", last - sure)
-                  : "",
+      last > sure ? fmt::format("; the {} after that may be uncommitted, but will be kept", last - sure) : "",
       last);
   report.what = one_line(std::move(report.what));
 }
@@ -241,13 +240,13 @@ CONFMAN_DECL result<recovery_report> recover_lost_majority(const std::string& su
   if (!n) return n.error();
   if (o.members.size() != 1)
     return failure(errc::bad_option,
-                   "recovery: options.members must name this node alone; the others join "
-                   "with empty directories when it runs. Nothing was changed");
+                   "recovery: options.members must list only this member; the others join with empty "
+                   "directories once it is running. Nothing was changed");
   if (failure f = detail::check_directory_is_new(o.directory)) return f;
   if (detail::parent_directory(n->directory) == detail::without_slashes(n->directory))
     return failure(errc::bad_option, "recovery: '" + o.directory +
-                                         "' is the top of a drive, so the copy of the survivor can't be made "
-                                         "beside it: name a directory in it. Nothing was changed");
+                                         "' is the root of a drive, so the surviving member's data can't be "
+                                         "copied next to it: choose a subdirectory. Nothing was changed");
   const result<log_format::identity> who = detail::read_identity(survivor);
   if (!who) return who.error();
   if (who->group == all_groups)
@@ -265,7 +264,7 @@ CONFMAN_DECL result<recovery_report> recover_lost_majority(const std::string& su
   if (!state) return state.error();
   if (confirmation != lost_writes::i_know_that_acknowledged_writes_may_be_lost)
     return failure(errc::bad_option, state->report.what +
-                                         ". Nothing was changed: to go on, confirm with "
+                                         ". Nothing was changed: to continue, confirm with "
                                          "lost_writes::i_know_that_acknowledged_writes_may_be_lost");
   if (o.on_log) o.on_log({severity::warning, event_kind::life, errc::outcome_unknown, state->report.what});
   if (o.on_event) o.on_event({errc::outcome_unknown, state->report.what});
