@@ -68,9 +68,10 @@ CONFMAN_DECL shared_bytes encode_configuration(const configuration& members) {
 
 CONFMAN_DECL result<configuration> decode_configuration(std::string_view bytes) {
   const failure bad(errc::bad_command,
-                    "configuration entry: malformed, or of a format this build doesn't know");
+                    "configuration entry: malformed, or in a format that this build can't read");
   if (!bytes.empty() && static_cast<unsigned char>(bytes.front()) > detail::configuration_format)
-    return failure(errc::format_unsupported, "configuration entry: of a format this build doesn't know");
+    return failure(errc::format_unsupported,
+                   "configuration entry: its format is unknown to this build; upgrade confman");
   if (bytes.size() < 2 || bytes.front() != detail::configuration_format) return bad;
   configuration members;
   const auto auto_leave = static_cast<unsigned char>(bytes[1]);
@@ -93,10 +94,10 @@ CONFMAN_DECL shared_bytes encode_snapshot_meta(const snapshot_meta& meta) {
 
 CONFMAN_DECL result<snapshot_meta> decode_snapshot_meta(std::string_view bytes) {
   const failure bad(errc::snapshot_damaged,
-                    "snapshot: its description is malformed, or of a format this build doesn't know");
+                    "snapshot: its metadata is malformed, or in a format that this build can't read");
   if (!bytes.empty() && static_cast<unsigned char>(bytes.front()) > detail::configuration_format)
     return failure(errc::format_unsupported,
-                   "snapshot: its description is of a format this build doesn't know");
+                   "snapshot: its metadata has a format unknown to this build; upgrade confman");
   if (bytes.size() < 1 + 4 * 8 || bytes.front() != detail::configuration_format) return bad;
   bytes.remove_prefix(1);
   snapshot_meta meta;

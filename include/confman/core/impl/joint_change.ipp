@@ -68,13 +68,12 @@ inline std::size_t voters_that_differ(const configuration& a, const configuratio
 
 inline failure no_voter_left() {
   return {errc::last_voter,
-          "change of members: no voter would be left; add another voter before the last one goes, or in the "
-          "same change"};
+          "membership change: no voter would be left; add another voter first, or in the same change"};
 }
 
 inline failure change_while_joint() {
   return {errc::bad_change,
-          "change of members: another one is in its joint phase; leave that first, then ask again"};
+          "membership change: another change is in its joint consensus phase; retry after that phase ends"};
 }
 
 // The lowest id with more than one change, or 0.
@@ -90,11 +89,11 @@ inline node_id named_twice(std::span<const member_change> changes) {
 inline failure check_change(const configuration& current, const member_change& change) {
   using action = member_change::action;
   const node_id id = change.who.id;
-  if (!id) return {errc::bad_change, "change of members: 0 is no member's id; ids start at 1"};
+  if (!id) return {errc::bad_change, "membership change: 0 is not a valid member id; ids start at 1"};
   if (change.who.address.size() > max_address_bytes)
-    return {errc::bad_change, "change of members: the address of " + member_name(id) + " has " +
+    return {errc::bad_change, "membership change: the address of " + member_name(id) + " has " +
                                   std::to_string(change.who.address.size()) + " bytes; " +
-                                  std::to_string(max_address_bytes) + " is the most, give host:port"};
+                                  std::to_string(max_address_bytes) + " is the limit; write host:port"};
   if (change.what == action::add_voter && in_list(current.incoming, id))
     return {errc::already_a_member,
             "add voter: " + member_name(id) +
@@ -121,9 +120,9 @@ inline failure check_address(const configuration& current, const configuration& 
   for (const configuration* c : {&after, newcomer ? &current : &after})
     for (const node_id id : c->ids())
       if (id != who.id && c->find_member(id)->address == who.address)
-        return {errc::bad_address, "change of members: " + who.address + " is the address of " +
+        return {errc::bad_address, "membership change: " + who.address + " is the address of " +
                                        member_name(id) + "; give " + member_name(who.id) +
-                                       " its own, or remove the other one first"};
+                                       " its own address, or remove the other member first"};
   return {};
 }
 
@@ -137,7 +136,7 @@ inline failure check_list(const std::vector<member>& list) {
   node_id last;
   for (const member& m : list) {
     if (!m.id) return broken(1, {}, "a member's id is 0");
-    if (!(last < m.id)) return broken(1, m.id, "stands twice in one list, or the list isn't sorted by id");
+    if (!(last < m.id)) return broken(1, m.id, "appears twice in one list, or the list isn't sorted by id");
     last = m.id;
   }
   return {};
@@ -168,11 +167,11 @@ CONFMAN_DECL failure check_configuration(const configuration& c) {
 CONFMAN_DECL failure check_changes(const configuration& current, std::span<const member_change> changes) {
   if (current.joint()) return detail::change_while_joint();
   if (changes.empty())
-    return {errc::bad_change, "change of members: it is empty; name at least one member to change"};
+    return {errc::bad_change, "membership change: it is empty; name at least one member to change"};
   if (const node_id twice = detail::named_twice(changes))
     return {errc::bad_change,
-            "change of members: " + detail::member_name(twice) +
-                " is named twice; give one change for each id: what it shall be in the end"};
+            "membership change: " + detail::member_name(twice) +
+                " is named twice; give one change per id, describing the member's final state"};
   for (const member_change& change : changes)
     if (failure bad = detail::check_change(current, change)) return bad;
   const configuration after = apply_changes(current, changes);
@@ -180,9 +179,8 @@ CONFMAN_DECL failure check_changes(const configuration& current, std::span<const
   if (std::all_of(after.incoming.begin(), after.incoming.end(),
                   [](const member& m) { return m.priority == 0; }))
     return {errc::bad_change,
-            "change of members: every voter would have priority 0, so none would ever stand for election; "
-            "give " +
-                detail::member_name(after.incoming.front().id) + " or another voter a higher one"};
+            "membership change: every voter would have priority 0, so no leader could be elected; give " +
+                detail::member_name(after.incoming.front().id) + " or another voter a higher priority"};
   for (const member_change& change : changes)
     if (failure bad = detail::check_address(current, after, change)) return bad;
   return {};
@@ -198,9 +196,9 @@ CONFMAN_DECL result<configuration> enter_joint_leniently(const configuration& cu
                                                          bool auto_leave) {
   if (current.joint()) return detail::change_while_joint();
   if (current.incoming.empty())
-    return failure(errc::bad_change,
-                   "change of members: a configuration without voters can't be joint; add its first voter by "
-                   "itself");
+    return failure(
+        errc::bad_change,
+        "membership change: a configuration without voters can't be joint; add its first voter by itself");
   configuration next = current;
   next.outgoing = current.incoming;
   next.auto_leave = auto_leave;
@@ -215,7 +213,7 @@ CONFMAN_DECL result<configuration> change_one_leniently(const configuration& cur
   configuration next = apply_changes(current, changes);
   if (next.incoming.empty()) return detail::no_voter_left();
   if (const std::size_t differ = detail::voters_that_differ(current, next); differ > 1)
-    return failure(errc::bad_change, "change of members: " + std::to_string(differ) +
+    return failure(errc::bad_change, "membership change: " + std::to_string(differ) +
                                          " voters would change at once, which needs a joint phase; enter a "
                                          "joint configuration, or change one voter at a time");
   return next;

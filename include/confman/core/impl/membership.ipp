@@ -73,10 +73,10 @@ CONFMAN_DECL raft_core::change_proposed raft_core::check_majority_after(const co
   if (majority == vote_result::won) return {};
   if (majority == vote_result::pending) {
     ask_voters(*as_leader(), lately);
-    return {
-        {errc::change_in_flight, "change of members: it is being found out which voters answer; try again"},
-        {},
-        true};
+    return {{errc::change_in_flight,
+             "membership change deferred: still checking which voters are reachable; retry"},
+            {},
+            true};
   }
   std::vector<member> silent;
   for (const auto* voters : {&next.incoming, &next.outgoing})
@@ -84,10 +84,10 @@ CONFMAN_DECL raft_core::change_proposed raft_core::check_majority_after(const co
       if (is_answering(m, lately) == false && !configuration::find(silent, m.id)) silent.push_back(m);
   return {
       {errc::majority_at_risk,
-       "change of members: " + names_of(silent) + (silent.size() == 1 ? " doesn't answer" : " don't answer") +
-           ", and without them the voters would have no majority after it: nothing could be written or "
-           "changed any more. Start them first, or remove those that are gone for good before others; or "
-           "force the change, if you know that they come back"},
+       "membership change: " + names_of(silent) + (silent.size() == 1 ? " doesn't answer" : " don't answer") +
+           ", so the cluster would have no majority after the change and could accept no more writes or "
+           "membership changes. First start the unreachable members, or remove those that are permanently "
+           "lost; or force the change if you know that they will return"},
       {}};
 }
 
@@ -104,22 +104,22 @@ CONFMAN_DECL void raft_core::ask_voters(leader_role& self, std::uint32_t lately)
 CONFMAN_DECL failure raft_core::refuse_change(std::span<const member_change> changes) const {
   if (!is_leader()) {
     const member* leader = members().find_member(leader_);
-    return {errc::not_leader, "change of members: this node doesn't lead; ask the leader" +
+    return {errc::not_leader, "membership change: this member is not the leader; ask the leader" +
                                   (leader ? ", " + name_of(*leader) : std::string())};
   }
   if (transferring_to())
-    return {errc::busy, "change of members: leadership is being transferred; try again at the new leader"};
+    return {errc::busy, "membership change: leadership is being transferred; retry on the new leader"};
   if (tail_full())
-    return {errc::busy, "change of members: too many entries wait to be committed; try again later"};
+    return {errc::busy, "membership change: too many entries are waiting to be committed; retry later"};
   // Two changes at once, or one on top of what an earlier leader has left uncommitted, could give two
   // majorities that don't meet (Ongaro, "bug in single-server membership changes", raft-dev, 2015).
   if (!committed_in_term())
     return {errc::change_in_flight,
-            "change of members: this leader has not committed an entry of its term yet; try again later"};
+            "membership change: this leader has not committed an entry of its term yet; retry later"};
   if (change_under_way())
-    return {errc::change_in_flight, "change of members: another one, begun at log entry " +
+    return {errc::change_in_flight, "membership change: another change, begun at log entry " +
                                         std::to_string(members_at().value()) +
-                                        ", is under way; try again when it is done"};
+                                        ", is in progress; retry when it has finished"};
   if (failure why = check_changes(members(), changes)) return why;
   for (const member_change& c : changes)
     if (failure why = refuse_promotion(c)) return why;
@@ -131,7 +131,7 @@ CONFMAN_DECL failure raft_core::refuse_promotion(const member_change& change) co
   const member* known = members().find_member(change.who.id);
   if (change.what != member_change::action::add_voter || !known) return {};
   const progress* p = progress_of(change.who.id);
-  const std::string learner = "change of members: " + name_of(*known);
+  const std::string learner = "membership change: " + name_of(*known);
   const std::string advice = ": it stays a learner, without a vote; start it, or remove it";
   if (!p || (!p->heard && !known->incarnation))
     return {errc::learner_behind, learner + " was never reached" + advice};

@@ -28,8 +28,8 @@ namespace detail {
 [[nodiscard]] inline failure check_terms(const recovered_log& recovered) {
   const auto bad = [](const std::string& where, term_t term) {
     return failure(errc::log_damaged, where + " has term " + std::to_string(term.value()) +
-                                          ", which no node can have written there; keep the data directory "
-                                          "for analysis, and let the node join anew with an empty one");
+                                          ", which is impossible at that position; keep the data directory "
+                                          "for analysis, and let the member join again with an empty one");
   };
   term_t before = recovered.base.term;
   if (recovered.left)
@@ -51,11 +51,10 @@ namespace detail {
 }  // namespace detail
 
 CONFMAN_DECL failure snapshot_of_another_log(const snapshot_meta& snapshot) {
-  return {errc::log_diverged, "the newest snapshot, at log entry " +
-                                  std::to_string(snapshot.at.index.value()) +
-                                  ", differs from this node's log at the same place; check this "
-                                  "node's disk and memory, keep its data directory for analysis, and let "
-                                  "it join anew with an empty one"};
+  return {errc::log_diverged,
+          "the newest snapshot, at log entry " + std::to_string(snapshot.at.index.value()) +
+              ", differs from this member's log at the same index; check this member's disk and memory, keep "
+              "its data directory for analysis, and let it join again with an empty one"};
 }
 
 CONFMAN_DECL failure check_recovered(const recovered_log& recovered) {
@@ -74,15 +73,15 @@ CONFMAN_DECL failure check_recovered(const recovered_log& recovered) {
     return snapshot_of_another_log(*recovered.snapshot);
   if (!recovered.base.index) return {};
   const std::string gone = "log entries up to " + std::to_string(recovered.base.index.value()) +
-                           " were released to a snapshot, but ";
-  const std::string advice = "; restore the file, or clear the directory and let the node join anew";
-  if (!recovered.snapshot) return {errc::log_damaged, gone + "no readable snapshot is there" + advice};
+                           " were compacted into a snapshot, but ";
+  const std::string advice = "; restore the file, or clear the directory and let the member join again";
+  if (!recovered.snapshot) return {errc::log_damaged, gone + "no readable snapshot exists" + advice};
   const log_place held{recovered.snapshot->at, recovered.snapshot->hash};
   if (held.at.index < recovered.base.index)
     return {errc::log_damaged,
             gone + "the newest readable snapshot ends at " + std::to_string(held.at.index.value()) + advice};
   if (held.at.index == recovered.base.index && held != log_place{recovered.base, recovered.base_hash})
-    return {errc::log_damaged, gone + "the snapshot that ends there is of another log" + advice};
+    return {errc::log_damaged, gone + "the snapshot that ends there belongs to a different log" + advice};
   return {};
 }
 
