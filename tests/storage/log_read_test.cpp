@@ -247,7 +247,7 @@ TEST_CASE("a segment that is cut or changed under a running log is refused, for 
     CHECK(refused_as("does not match its hash"));
     for (const std::size_t left : {begin + size - 1, begin, begin - 1}) {
       REQUIRE_FALSE(fs.resize(*file, left));
-      CHECK(refused_as("has been cut"));
+      CHECK(refused_as("is truncated"));
     }
   }
 }

@@ -367,7 +367,7 @@ TEST_CASE("a directory of another cluster, group or node is refused, and nothing
   log_options options = small_options();
   options.cluster = confman::cluster_id(8);
   failure f = refusal(fs, errc::wrong_cluster, options);
-  CHECK(mentions(f, "data belongs to cluster 7, this node is set up as cluster 8"));
+  CHECK(mentions(f, "data belongs to cluster 7, but this member is configured as cluster 8"));
   options = small_options();
   options.group = confman::group_id(4);
   f = refusal(fs, errc::wrong_cluster, options);

@@ -328,7 +328,7 @@ TEST_CASE("a snapshot of another cluster or group, a newer format and a wrong na
       disk_image{{"data/snapshot-0000000000000011-0000000000000002.snap", image.at(first_path)}});
   test_store store = open_store(renamed);
   CHECK(store.newest() == nullptr);
-  CHECK(mentions(store.damaged().front(), "it is of 2:16, not of 2:17"));
+  CHECK(mentions(store.damaged().front(), "it contains the snapshot at 2:16, not the one at 2:17"));
 }
 
 TEST_CASE("compressed snapshots are smaller, or refused by a build that can't read them") {

@@ -115,8 +115,9 @@ inline constexpr std::wstring_view extended_prefix = LR"(\\?\)";
   if (full.starts_with(LR"(\\)") && !full.starts_with(extended_prefix)) full.replace(0, 1, LR"(\\?\UNC)");
   if (!full.starts_with(extended_prefix)) full.insert(0, extended_prefix);
   if (full.find(L':', extended_prefix.size() + 2) == std::wstring::npos) return full;
-  return failure(errc::bad_option, "the path " + std::string(text) +
-                                       " has a colon in a name, which Windows doesn't allow; leave it out");
+  return failure(errc::bad_option,
+                 "the path " + std::string(text) +
+                     " has a colon in a name, which Windows doesn't allow; remove the colon");
 }
 
 #else

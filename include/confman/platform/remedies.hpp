@@ -10,13 +10,13 @@ struct remedies {
   // Where limits are set: of open files, of those of a service, of threads, of memory, of files and memory.
   const char* files_tool = "ulimit -n";
   const char* files_setting = "LimitNOFILE";
-  const char* thread_limit = "ulimit -u, the container's";
-  const char* memory_limit = "ulimit -v, the container's";
+  const char* thread_limit = "ulimit -u, or the container's limit";
+  const char* memory_limit = "ulimit -v, or the container's limit";
   const char* process_limits = "ulimit -v, -n";
   // The advice when no socket can be opened.
   const char* more_files =
-      "this process needs more files at a time than it may have: raise the limit (ulimit -n, or LimitNOFILE "
-      "of systemd)";
+      "this process has reached its limit of open files: raise the limit (ulimit -n, or LimitNOFILE of "
+      "systemd)";
   const char* hosts_file = "/etc/hosts";
   const char* name_servers = "/etc/resolv.conf";  // lists them
 };
@@ -26,24 +26,23 @@ inline constexpr remedies remedy{
     .port_tool = "netstat -ano",
     .port_aside = " (Windows reserves some: netsh int ipv4 show excludedportrange tcp)",
     .files_tool = "Task Manager shows its handles",
-    .thread_limit = "of memory: its job's, the paging file",
-    .memory_limit = "its job's, the paging file",
-    .process_limits = "its job's, the paging file",
+    .thread_limit = "the job object's memory limit, or the paging file",
+    .memory_limit = "the job object's limit, or the paging file",
+    .process_limits = "the job object's limit, or the paging file",
     .more_files =
-        "Windows is out of sockets, or of ports to call from: find the process that has them (netstat -anoq)",
+        "Windows is out of sockets, or of ephemeral ports: find the process that uses them (netstat -anoq)",
     .hosts_file = "%SystemRoot%\\System32\\drivers\\etc\\hosts",
     .name_servers = "ipconfig /all"};
 #elif defined(__APPLE__)
-inline constexpr remedies remedy{
-    .port_tool = "lsof -nP -iTCP -sTCP:LISTEN",
-    .files_setting = "NumberOfFiles",
-    .thread_limit = "sysctl kern.num_taskthreads shows it",
-    .memory_limit = "ulimit -a shows them",
-    .process_limits = "ulimit -a shows them",
-    .more_files =
-        "this process needs more files at a time than it may have: raise the limit (ulimit -n, or "
-        "NumberOfFiles of launchd)",
-    .name_servers = "scutil --dns"};
+inline constexpr remedies remedy{.port_tool = "lsof -nP -iTCP -sTCP:LISTEN",
+                                 .files_setting = "NumberOfFiles",
+                                 .thread_limit = "sysctl kern.num_taskthreads shows it",
+                                 .memory_limit = "ulimit -a shows them",
+                                 .process_limits = "ulimit -a shows them",
+                                 .more_files =
+                                     "this process has reached its limit of open files: raise the limit "
+                                     "(ulimit -n, or NumberOfFiles of launchd)",
+                                 .name_servers = "scutil --dns"};
 #else
 inline constexpr remedies remedy{};
 #endif

@@ -39,7 +39,7 @@ class locked_directories {
   [[nodiscard]] failure file_not_synced(const std::string& path, failure why, bool disk_is_full) {
     if (!disk_is_full)
       note_loss(parent_directory(path),
-                {why.code, why.what + ". Other files there may have lost something with it"});
+                {why.code, why.what + ". Other files in that directory may also have lost data"});
     return why;
   }
 
@@ -61,7 +61,8 @@ class locked_directories {
     // directory, but not a backup, whose bytes are synced.
     if (done.unsupported && !held) return {};
     if (done.unsupported)
-      done.failed.what += "; this kind of file system can't do that, put the directory on a local one";
+      done.failed.what +=
+          "; this kind of file system doesn't support that: put the directory on a local file system";
     if (held) note_loss(name, done.failed);
     return done.failed;
   }

@@ -145,17 +145,17 @@ class log_directory {
     const auto bad = [](const char* what) {
       return failure(errc::bad_option, std::string("log_options: ") + what);
     };
-    if (path_.empty()) return bad("the directory is empty; name one for this node alone");
+    if (path_.empty()) return bad("the directory path is empty; name a directory that only this member uses");
     if (!options_.cluster) return bad("cluster is 0; use the cluster's id");
     if (!options_.node) return bad("node is 0; ids begin at 1");
-    if (!options_.fresh_incarnation) return bad("fresh_incarnation is 0; draw it at random");
+    if (!options_.fresh_incarnation) return bad("fresh_incarnation is 0; use a random number");
     if (options_.segment_bytes < 1024 || options_.segment_bytes > std::uint64_t{1} << 30 ||
         options_.segment_bytes % log_format::alignment != 0)
       return bad("segment_bytes must be a multiple of 8 from 1 KiB to 1 GiB");
     if (options_.max_entry_bytes > (std::uint64_t{4} << 30) - 1024)
       return bad("max_entry_bytes must be at most 4 GiB - 1 KiB");
     if (options_.begin_at && options_.begin_at->at.index > highest_index)
-      return bad("begin_at is a place that no log gets to");
+      return bad("begin_at is beyond the highest possible log index");
     return {};
   }
 
@@ -183,10 +183,9 @@ class log_directory {
       case log_format::decoded::damaged:
         return failure(errc::log_damaged,
                        path + " (" + std::to_string(bytes.size()) +
-                           " bytes) is damaged or not confman's. Nothing was changed. If this is "
-                           "the node's directory, put back this file from a copy, or remove the "
-                           "member and let it join again with an empty directory; else choose another "
-                           "directory");
+                           " bytes) is damaged or not confman's. Nothing was changed. If this is the "
+                           "member's directory, restore this file from a copy, or remove the member and let "
+                           "it join again with an empty directory; otherwise choose another directory");
       case log_format::decoded::other_version:
         return failure(errc::format_unsupported,
                        path + " has format version " + std::to_string(version) +
@@ -203,11 +202,11 @@ class log_directory {
       if (log_format::parse_name(segment_prefix, n))
         return {errc::log_damaged, path_ + " holds the log segment " + n + " but no file '" +
                                        log_format::identity_name +
-                                       "'. Nothing was changed. Restore that file from a "
-                                       "copy of the directory, or let the node join again as a new member"};
+                                       "'. Nothing was changed. Restore that file from a copy of the "
+                                       "directory, or let the member join again as a new member"};
       if (options_.begin_at && n.rfind(log_format::snapshot_prefix, 0) == 0) continue;
       if (n != log_format::lock_name && n != log_format::new_identity_name && !detail::made_by_the_system(n))
-        return {errc::bad_option, path_ + " is no confman data directory and holds other files (" + n +
+        return {errc::bad_option, path_ + " is not a confman data directory and holds other files (" + n +
                                       "). Nothing was changed. Choose an empty or new directory"};
     }
     return {};
@@ -217,7 +216,7 @@ class log_directory {
     const auto differs = [this](errc code, const char* what, std::uint64_t theirs, std::uint64_t ours,
                                 const char* where) {
       return failure(code, path_ + " belongs to " + what + " " + std::to_string(theirs) +
-                               ", this node is set up as " + what + " " + std::to_string(ours) +
+                               ", but this member is configured as " + what + " " + std::to_string(ours) +
                                ". Nothing was changed. " + where + ", or choose another directory");
     };
     if ((found.group == all_groups) != (options_.group == all_groups))
@@ -227,10 +226,10 @@ class log_directory {
                                        " can't use. Nothing was changed. Choose another directory"};
     if (found.cluster != options_.cluster)
       return differs(errc::wrong_cluster, "cluster", found.cluster.value(), options_.cluster.value(),
-                     "Set options.cluster to what it was");
+                     "Set options.cluster to its original value");
     if (found.group != options_.group)
       return differs(errc::wrong_cluster, "group", found.group.value(), options_.group.value(),
-                     "Start what wrote it");
+                     "Start the program that wrote it");
     if (found.node != options_.node)
       return differs(errc::wrong_node, "node", found.node.value(), options_.node.value(),
                      "The id is options.self: correct it");

@@ -86,7 +86,7 @@ class log_reader {
       if (!got) return got.error();
       window_ = std::move(block).freeze().slice(0, *got);
       window_at_ = offset;
-      if (count > window_.size()) return log_replay::damage(path_, offset, "the segment has been cut");
+      if (count > window_.size()) return log_replay::damage(path_, offset, "the segment is truncated");
     }
     return window_.view().substr(static_cast<std::size_t>(offset - window_at_), count);
   }
@@ -111,7 +111,7 @@ class log_reader {
   // One record; takes what it is long from `left`, the rest of the frame.
   [[nodiscard]] failure record(std::uint64_t offset, std::uint64_t& left) {
     if (left < log_format::record_head_bytes)
-      return log_replay::damage(path_, offset, "a batch holds fewer records than it says");
+      return log_replay::damage(path_, offset, "a batch holds fewer records than its header says");
     const std::size_t looked_at = std::min<std::uint64_t>(left, log_format::entry_head_bytes);
     const result<std::string_view> head = bytes(offset, looked_at);
     if (!head) return head.error();
@@ -161,7 +161,7 @@ class log_reader {
     shared_bytes::builder block(size);
     const result<std::size_t> got = fs_->read(*file_, offset, {block.data(), size});
     if (!got) return got.error();
-    if (*got != size) return log_replay::damage(path_, offset, "the segment has been cut");
+    if (*got != size) return log_replay::damage(path_, offset, "the segment is truncated");
     into = std::move(block).freeze();
     return {};
   }

@@ -46,7 +46,7 @@ template <file_system FileSystem, class GoOn>
     if (failure e = go_on()) return e;
     const result<std::size_t> got = from.read_raw(at, {piece.data(), piece.size()});
     if (!got) return got.error();
-    if (*got == 0) return confman::snapshot_format::damage(from.path(), at, "the file has been cut");
+    if (*got == 0) return confman::snapshot_format::damage(from.path(), at, "the file is truncated");
     const std::string_view bytes(piece.data(), *got);
     if (failure e = fs.write(*f, at, {&bytes, 1})) return e;
     at += *got;

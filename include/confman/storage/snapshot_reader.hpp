@@ -79,13 +79,13 @@ class snapshot_blocks {
     const result<std::size_t> got = fs_->read(*file_, 0, preamble);
     if (!got) return got.error();
     if (const auto size = snapshot_format::header_size({preamble, *got})) return *size;
-    return snapshot_format::damage(path_, 0, "it does not begin like a snapshot of confman");
+    return snapshot_format::damage(path_, 0, "it does not begin with a confman snapshot header");
   }
 
   [[nodiscard]] failure read(std::uint64_t offset, std::span<char> into) {
     const result<std::size_t> got = fs_->read(*file_, offset, into);
     if (!got) return got.error();
-    return *got == into.size() ? failure{} : bad("the file has been cut");
+    return *got == into.size() ? failure{} : bad("the file is truncated");
   }
 
   FileSystem* fs_;
@@ -147,7 +147,7 @@ class snapshot_reader {
           found.digest == footer_.digest)
         return false;
       return snapshot_format::damage(path_, size_ - snapshot_format::footer_bytes,
-                                     "the footer does not fit the blocks");
+                                     "the footer does not match the blocks");
     }
     if (head.stored_bytes == head.raw_bytes)
       std::swap(into, compressed_);
@@ -198,7 +198,8 @@ class snapshot_reader {
     const result<std::size_t> got = fs_->read(*file_, at, {bytes.data(), bytes.size()});
     if (!got) return got.error();
     if (*got == bytes.size() && snapshot_format::decode(bytes, footer_)) return {};
-    return snapshot_format::damage(path_, at, "the footer is unreadable: the file has been cut or changed");
+    return snapshot_format::damage(path_, at,
+                                   "the footer is unreadable: the file is truncated or was modified");
   }
 
   FileSystem* fs_;

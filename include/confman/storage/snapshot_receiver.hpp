@@ -32,7 +32,7 @@ class snapshot_receiver {
       return {errc::bad_frame, "a piece of " + std::to_string(bytes.size()) + " bytes at offset " +
                                    std::to_string(offset) + " of a snapshot of " +
                                    std::to_string(key_.bytes) + " bytes, of which " + std::to_string(next_) +
-                                   " are here: send the piece that follows these"};
+                                   " have arrived, is out of order or too long: send the next piece"};
     if (bytes.empty()) return {};
     if (failure f = store_->fs_->write(*file_, offset, {&bytes, 1})) return fail(f);
     next_ += bytes.size();
@@ -71,7 +71,7 @@ class snapshot_receiver {
     file_.reset();
     result<snapshot_info> made = store_->adopt(path_, std::move(info));
     if (!made) return fail(made.error());
-    failed_ = {errc::bad_option, "this snapshot was received completely"};
+    failed_ = {errc::bad_option, "this snapshot was already received completely"};
     return made;
   }
 
@@ -90,8 +90,8 @@ class snapshot_receiver {
                                                 " bytes is offered, snapshot_options.max_receive_bytes is " +
                                                 std::to_string(store.options_.max_receive_bytes));
     if (key.bytes < snapshot_format::preamble_bytes + snapshot_format::footer_bytes)
-      return failure(errc::bad_frame,
-                     "a snapshot of " + std::to_string(key.bytes) + " bytes is offered: none is so short");
+      return failure(errc::bad_frame, "a snapshot of " + std::to_string(key.bytes) +
+                                          " bytes is offered: that is too short to be valid");
     snapshot_receiver made(store, key);
     if (failure f = made.remove_others()) return f;
     result<file> f = store.fs_->open_file(made.path_, open_mode::create);
@@ -161,7 +161,8 @@ class snapshot_receiver {
     if (!found) return found.error();
     failure bad = store_->check(*found, key_.at);
     if (!bad && (found->size() != key_.bytes || found->digest() != key_.digest))
-      bad = snapshot_format::damage(path_, found->size(), "it is not the one that was offered");
+      bad = snapshot_format::damage(path_, found->size(),
+                                    "its size or checksum differs from the snapshot that was offered");
     if (!bad) bad = accept(*found);
     info = {found->meta(), found->size(), found->raw_bytes(), found->digest(), {}};
     file_ = std::move(*found).close();

@@ -223,8 +223,8 @@ class snapshot_store {
     if (f)
       unsynced_ = {errc::sync_failed,
                    f.what + ". The names of new files in " + directory_ +
-                       ", the log's too, may not be durable, and a later sync can't tell: this node has to "
-                       "stop. Check the disk, then start it again"};
+                       ", including log files, may not be durable, and a later sync can't confirm them: this "
+                       "member has to stop. Check the disk, then start it again"};
     return unsynced_;
   }
 
@@ -244,16 +244,17 @@ class snapshot_store {
   [[nodiscard]] failure check(const reader& found, version at) const {
     if (failure f = check_owner(found.header(), found.path())) return f;
     if (found.meta().at == at) return {};
-    return snapshot_format::damage(found.path(), 0,
-                                   "it is of " + text(found.meta().at) + ", not of " + text(at));
+    return snapshot_format::damage(
+        found.path(), 0,
+        "it contains the snapshot at " + text(found.meta().at) + ", not the one at " + text(at));
   }
 
   [[nodiscard]] failure check_owner(const snapshot_format::header& head, const std::string& path) const {
     const auto differs = [&path](const char* what, std::uint64_t theirs, std::uint64_t ours) {
       return failure(errc::wrong_cluster,
                      path + " is a snapshot of " + what + " " + std::to_string(theirs) +
-                         ", this node is of " + what + " " + std::to_string(ours) +
-                         ". To begin a new cluster with it, restore it into a new directory");
+                         ", but this member belongs to " + what + " " + std::to_string(ours) +
+                         ". To bootstrap a new cluster from it, restore it into a new directory");
     };
     if (head.cluster != options_.cluster)
       return differs("cluster", head.cluster.value(), options_.cluster.value());

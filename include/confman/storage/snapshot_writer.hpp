@@ -83,7 +83,7 @@ class snapshot_writer {
     result<snapshot_info> made = store_->adopt(path_, std::move(info_));
     if (!made) return fail(made.error());
     store_ = nullptr;
-    failed_ = {errc::bad_option, "this snapshot was committed"};
+    failed_ = {errc::bad_option, "this snapshot was already committed"};
     return made;
   }
 

@@ -111,7 +111,8 @@ failure log<FileSystem>::read_header(const log_format::identity& who, std::uint6
     return log_replay::damage(path, 0, "the segment header is unreadable");
   if (header.cluster != who.cluster || header.node != who.node || header.group != who.group ||
       header.incarnation != who.incarnation || header.sequence != sequence)
-    return log_replay::damage(path, 0, "the segment belongs to another log or place");
+    return log_replay::damage(path, 0,
+                              "the segment belongs to another log, or to another position in this log");
   return {};
 }
 
@@ -139,7 +140,7 @@ failure log<FileSystem>::check_unused(const std::vector<log_format::segment_head
                               replayed.last_frame() + 1))
     return {};
   return log_replay::damage(before, replayed.end().offset,
-                            "the segment does not end in a seal, though the next one is in use");
+                            "the segment has no end marker (seal), though the next one is in use");
 }
 
 template <file_system FileSystem>

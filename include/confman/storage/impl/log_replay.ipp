@@ -14,10 +14,9 @@ CONFMAN_DECL failure log_replay::damage(const std::string& path, std::uint64_t o
       errc::log_damaged,
       "log damaged: " + path + " at offset " + std::to_string(offset) + ": " + why +
           ". Nothing was changed. Check the disk (" + detail::disk_tools +
-          "); then restore this directory from a copy "
-          "taken while the node was stopped and never started since; or remove this member from the cluster "
-          "(confman members remove ID), set its directory aside, and let the node join again as a new "
-          "member, to be repaired by its peers"};
+          "); then either restore this directory from a copy, but only if the member has not run since the "
+          "copy was taken; or remove this member from the cluster (confman members remove ID), move its "
+          "directory away, and let it join again as a new member, which copies the data from its peers"};
 }
 
 CONFMAN_DECL log_replay::log_replay(const log_format::identity& who, const log_format::segment_header& first)
@@ -42,15 +41,15 @@ CONFMAN_DECL failure log_replay::begin(const std::string& path, std::string_view
       header.base.at.index.value() > most || header.start.at.index.value() > most ||
       header.capacity % log_format::alignment != 0 ||
       header.capacity < log_format::segment_header_bytes + log_format::frame_header_bytes)
-    return damage(path, 0, "the segment header has a valid checksum and impossible numbers");
+    return damage(path, 0, "the segment header has a valid checksum but invalid values");
   if (header.first_frame != expected_)
     return damage(path, 0,
                   "the segment begins with batch " + std::to_string(header.first_frame) + " where " +
-                      std::to_string(expected_) + " should come");
+                      std::to_string(expected_) + " is expected");
   if (bytes.size() != header.capacity)
     return damage(path, bytes.size(),
                   "the file has " + std::to_string(bytes.size()) + " bytes, not the " +
-                      std::to_string(header.capacity) + " it was made with: it has been cut");
+                      std::to_string(header.capacity) + " it was created with: it was truncated or resized");
   proven_ = std::max(proven_, header.synced());
   return {};
 }
@@ -79,7 +78,7 @@ CONFMAN_DECL failure log_replay::segment(const std::string& path, std::string_vi
     frame.previous = before;
     if (next != nullptr) return continues(path, *next, frame);
     return damage(path, end_.last_frame,
-                  "the segment after this one is missing: this one says that the log goes on");
+                  "the segment after this one is missing: this segment records that the log continues");
   }
 }
 
@@ -113,7 +112,7 @@ CONFMAN_DECL failure log_replay::stopped(const std::string& path, std::string_vi
                                          const log_format::segment_header* next, const std::string& why) {
   const auto lost = [&](const std::string& proof) {
     return damage(path, end_.offset,
-                  why + " where batch " + std::to_string(expected_) + " must be: " + proof +
+                  why + " where batch " + std::to_string(expected_) + " is expected: " + proof +
                       " says that it was written and synced");
   };
   if (expected_ <= proven_)
@@ -164,7 +163,8 @@ CONFMAN_DECL failure log_replay::records(const std::string& path, std::string_vi
   first_in_frame_ = {};
   for (; count != 0; --count) {
     if (body.size() - at < log_format::record_head_bytes)
-      return damage(path, offset + at, "a batch with a valid checksum holds fewer records than it says");
+      return damage(path, offset + at,
+                    "a batch with a valid checksum holds fewer records than its header says");
     const auto length = log_format::get<std::uint32_t>(body.data() + at);
     const auto kind = log_format::get<std::uint8_t>(body.data() + at + 4);
     const auto sub = log_format::get<std::uint8_t>(body.data() + at + 5);
@@ -313,7 +313,7 @@ CONFMAN_DECL failure log_replay::reset(const std::string& path, std::uint64_t of
   if (at.at.index > highest_index)
     return damage(path, offset,
                   "a reset of the log to entry " + std::to_string(at.at.index.value()) +
-                      ", a place that no log gets to");
+                      ", beyond the highest possible log index");
   entries_.clear();
   cut_left(start_.at.index + 1);
   places_.clear();

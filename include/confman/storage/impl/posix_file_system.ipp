@@ -31,14 +31,14 @@ inline std::string disk_advice(int error) {
   switch (error) {
     case ENOSPC:
     case EDQUOT:
-      return "free space on this file system (or raise the quota), then start the node again";
+      return "free space on this file system (or raise the quota), then restart the member";
     case EACCES:
     case EPERM:
     case EBADF:  // a write gets this if open_file() fell back to reading
       return "give the user that runs this process read and write permission there";
     case EROFS:
       return std::string("the file system is mounted read-only: find out why (") + posix_files::system_log +
-             "), remount it, start again";
+             "), remount it, then restart the member";
     case ENOENT:
       return "the file or directory is missing: check the configured data directory";
     case ENOTDIR:
@@ -46,13 +46,15 @@ inline std::string disk_advice(int error) {
     case EMFILE:
       return "raise the limit of open files (ulimit -n)";
     case ENFILE:
-      return std::string("the whole system has no free file left: find who holds so many, or raise ") +
+      return std::string(
+                 "the system-wide limit of open files is reached: find the process that holds them, or "
+                 "raise ") +
              posix_files::limit_of_all_files + " (sysctl)";
     case EIO:
       return std::string("the disk reports an error: check it (") + disk_tools +
-             ") and replace it if need be";
+             ") and replace it if necessary";
     default:
-      return "check the file system and its disk, then start the node again";
+      return "check the file system and its disk, then restart the member";
   }
 }
 

@@ -62,19 +62,19 @@ CONFMAN_DECL failure damage(const std::string& path, std::uint64_t offset, const
   return {errc::snapshot_damaged,
           "snapshot damaged: " + path + " at offset " + std::to_string(offset) + ": " + why +
               ". Check the disk (" + confman::detail::disk_tools +
-              "). A member gets another one from its peers when this file "
-              "and the log are removed and it joins again; a backup has to be replaced by another copy"};
+              "). On a member, remove this file and the log, and let the member join again to get a snapshot "
+              "from its peers. If this file is a backup, use another copy"};
 }
 
 CONFMAN_DECL result<std::string> encode(const header& head) {
   const shared_bytes meta = encode_snapshot_meta(head.meta);
   if (!decode_snapshot_meta(meta.view()))
-    return failure(errc::bad_option,
-                   "the description of the snapshot makes no sense: it needs a place after 0 and members "
-                   "that form a configuration");
+    return failure(
+        errc::bad_option,
+        "the snapshot's metadata is invalid: it needs a log index above 0 and a valid list of members");
   const std::size_t size = log_format::align(preamble_bytes + detail::header_fields + meta.size() + 4);
   if (size > max_header_bytes)
-    return failure(errc::value_too_large, "the description of the snapshot has " + std::to_string(size) +
+    return failure(errc::value_too_large, "the snapshot's metadata has " + std::to_string(size) +
                                               " bytes, at most " + std::to_string(max_header_bytes) +
                                               " are possible: the members' addresses are too long");
   std::string block(size, '\0');
@@ -111,19 +111,19 @@ CONFMAN_DECL result<header> decode_header(std::string_view bytes, const std::str
   std::uint32_t compressed = 0, length = 0;
   log_format::detail::reader(bytes.data() + preamble_bytes)(head.cluster)(head.group)(compressed)(length);
   if (compressed > static_cast<std::uint32_t>(compression::zstd))
-    return unsupported("is compressed in a way (" + std::to_string(compressed) +
+    return unsupported("uses a compression method (" + std::to_string(compressed) +
                        ") that this build does not know: start the confman that wrote it");
   head.compressed = static_cast<compression>(compressed);
   if (head.compressed == compression::zstd && !zstd_available())
     return unsupported(
-        "is compressed with zstd, and this build is without it: build confman with "
-        "-DCONFMAN_ZSTD=ON (Debian: libzstd-dev), or have the others write snapshots uncompressed");
+        "is compressed with zstd, and this build is without it: build confman with -DCONFMAN_ZSTD=ON "
+        "(Debian: libzstd-dev), or have the other members write snapshots uncompressed");
   if (length > bytes.size() - preamble_bytes - detail::header_fields - 4)
-    return damage(path, 0, "the header has a valid checksum and impossible numbers");
+    return damage(path, 0, "the header has a valid checksum but invalid values");
   result<snapshot_meta> meta =
       decode_snapshot_meta(bytes.substr(preamble_bytes + detail::header_fields, length));
   if (!meta && meta.error().code == errc::format_unsupported)
-    return unsupported("has a description that only a later confman reads: start the one that wrote it");
+    return unsupported("has metadata that only a newer confman can read: start the one that wrote it");
   if (!meta) return damage(path, preamble_bytes + detail::header_fields, meta.error().what);
   head.meta = *std::move(meta);
   return head;

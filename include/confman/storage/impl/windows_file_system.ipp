@@ -36,18 +36,20 @@ inline bool missing(DWORD error) noexcept {
 }
 
 inline const char* advice(DWORD error) {
-  if (no_space(error)) return "free space on this volume (or raise the quota), then start the node again";
-  if (no_handle(error)) return "Windows is short of handles or memory: find who holds so many (Task Manager)";
+  if (no_space(error)) return "free space on this volume (or raise the quota), then restart the member";
+  if (no_handle(error))
+    return "Windows is short of handles or memory: find the process that uses them (Task Manager)";
   if (missing(error)) return "the file or directory is missing: check the configured data directory";
   if (held_by_another(error))
     return "another program keeps it open (Resource Monitor shows which): exclude the directory from virus "
            "scanners, indexers and backup programs";
   switch (error) {
     case ERROR_ACCESS_DENIED:
-      return "give the account that runs this process full control there (icacls), and see that the file is "
-             "neither read-only nor kept open by another program";
+      return "give the account that runs this process full control there (icacls), and check that the file "
+             "is neither read-only nor kept open by another program";
     case ERROR_WRITE_PROTECT:
-      return "the volume is read-only: find out why (Event Viewer), make it writable, start again";
+      return "the volume is read-only: find out why (Event Viewer), make it writable, then restart the "
+             "member";
     case ERROR_DIRECTORY:
       return "a file is in the way of the directory: choose another data directory";
     case ERROR_INVALID_NAME:
@@ -64,14 +66,15 @@ inline const char* advice(DWORD error) {
       return "the file is too large or too fragmented for this volume: use NTFS without compression";
     case virus_infected:
     case virus_deleted:
-      return "a virus scanner has taken the file: exclude the directory from it, and put the file back";
+      return "a virus scanner has blocked or removed the file: exclude the directory from scanning, and "
+             "restore the file";
     case ERROR_CRC:
     case ERROR_IO_DEVICE:
     case ERROR_FILE_CORRUPT:
     case ERROR_DISK_CORRUPT:
-      return "the disk reports an error: check it (Event Viewer, chkdsk) and replace it if need be";
+      return "the disk reports an error: check it (Event Viewer, chkdsk) and replace it if necessary";
     default:
-      return "check the volume and its disk, then start the node again";
+      return "check the volume and its disk, then restart the member";
   }
 }
 
