@@ -58,7 +58,7 @@ class check_list {
     } catch (const deviation& d) {
       findings_.push_back({rule, d.expected, d.happened, why});
     } catch (const std::exception& e) {
-      findings_.push_back({rule, "what goes wrong is returned as a confman::failure",
+      findings_.push_back({rule, "errors are returned as a confman::failure",
                            std::string("an exception was thrown: ") + e.what(),
                            "an exception says neither what to do nor whether the disk can still be trusted"});
     }

@@ -53,14 +53,14 @@ struct log_content {
       return "entries up to " + std::to_string(before.value()) + " are gone, though only those before " +
              std::to_string(needed.value()) + " were released";
     if (before > last() || found.before != place(before))
-      return "the log begins after a place, entry " + std::to_string(before.value()) +
+      return "the log begins after entry " + std::to_string(before.value()) +
              ", whose term or hash isn't the one that was written";
     const std::size_t skipped = before - start.at.index;
     for (std::size_t i = 0; i < std::max(found.entries.size(), entries.size() - skipped); ++i) {
       if (i >= found.entries.size()) return name_of(entries[skipped + i]) + " is missing";
       if (skipped + i >= entries.size()) return name_of(found.entries[i]) + " is there, but was removed";
       if (found.entries[i] != entries[skipped + i])
-        return "in place of " + name_of(entries[skipped + i]) + " stands " + name_of(found.entries[i]) +
+        return "in place of " + name_of(entries[skipped + i]) + " there is " + name_of(found.entries[i]) +
                ", or its type, hash or payload differs";
     }
     if (found.state != state) return name_of(found.state) + " instead of " + name_of(state);

@@ -30,13 +30,14 @@ class storage_checks {
              "a member has promised its leader to keep these entries; a majority that forgets them loses "
              "acknowledged writes",
              [this] { kept_entries(); });
-    list.run("term and vote", "a member that forgets its vote may vote twice, and two would lead one term",
+    list.run("term and vote",
+             "a member that forgets its vote may vote twice, which could elect two leaders in one term",
              [this] { term_and_vote(); });
     list.run("truncation",
-             "another leader's entries took the place of those removed; if they come back, members apply "
-             "different writes",
+             "another leader's entries replaced the removed ones; if they come back, members apply different "
+             "writes",
              [this] { truncation(); });
-    list.run("reset", "a snapshot stands for what was before; old entries behind it would be applied twice",
+    list.run("reset", "a snapshot replaces the earlier log; old entries that reappear would be applied twice",
              [this] { reset(); });
     list.run("release",
              "entries that weren't released are in no snapshot yet: without them the state is lost",
@@ -45,7 +46,7 @@ class storage_checks {
     list.run("one thread after the other",
              "a map opens, uses and closes its storage on different threads, never at the same time",
              [this] { threads(); });
-    list.run("a long life", "steps that are right by themselves must be right together, too",
+    list.run("a long life", "operations that are correct alone must also be correct in a long sequence",
              [this] { long_life(); });
     if (subject_.durable) run_restarts(list);
     return std::move(list).take();
@@ -56,7 +57,7 @@ class storage_checks {
 
   void run_restarts(check_list& list) {
     list.run("the number of a start",
-             "requests are numbered with it: if it comes twice, a new request passes for an old one",
+             "request ids include the boot number: if it repeats, a new request is mistaken for an old one",
              [this] { starts(); });
     list.run("whose directory it is",
              "with another member's log a process votes and acknowledges in that member's name",
@@ -66,15 +67,14 @@ class storage_checks {
              [this] { one_at_a_time(); });
     if (subject_.lose_power)
       list.run("a crash",
-               "what sync() has covered was acknowledged to the cluster, and half a batch is a state that "
-               "never was",
+               "what sync() has covered was acknowledged to the cluster, and a partial batch would be a "
+               "state that never existed",
                [this] { crash(); });
     if (subject_.damage)
       list.run("a damaged disk", "one changed byte would make this member's state differ from the others'",
                [this] { damage(); });
     const char* const stop =
-        "after a failed write nobody knows what the disk holds: a second try may succeed although data is "
-        "lost";
+        "after a failed write the disk's contents are unknown: a retry may succeed although data is lost";
     if (subject_.break_writes)
       list.run("failing writes", stop, [this] { failing(subject_.break_writes, "failing writes"); });
     if (subject_.break_syncs)
@@ -87,7 +87,8 @@ class storage_checks {
     m.check_start();
     require(found.boot == 1, "the first start has boot 1", "boot is " + std::to_string(found.boot));
     require(found.incarnation == member::first_incarnation && found.cluster == member::options().cluster,
-            "a new directory gets the cluster and the fresh_incarnation of its log_options", "it has others");
+            "a new directory gets the cluster and the fresh_incarnation of its log_options",
+            "it has different values");
     const auto nothing = m.storage().read(log_index(1), log_index(9), 1000);
     require(nothing && nothing->empty(), "read() of an empty log returns no entry",
             nothing ? "it returned some" : describe(nothing.error()));
@@ -176,7 +177,7 @@ class storage_checks {
       const auto begin = all.begin() + static_cast<std::ptrdiff_t>(from - 1);
       if (*read != std::vector<entry>(begin, begin + static_cast<std::ptrdiff_t>(count)))
         deviate(call + "returns " + std::to_string(count) + " entries, from " + std::to_string(from) + " on",
-                "it returned " + std::to_string(read->size()) + ", or others");
+                "it returned " + std::to_string(read->size()) + " entries, or different ones");
     };
     expect(7, 9, 1 << 20, 3);
     expect(30, 99, 1 << 20, 1);          // to the end of the log
@@ -222,12 +223,13 @@ class storage_checks {
     };
     log_options other = member::options();
     other.cluster = cluster_id(other.cluster.value() + 1);
-    refuse(other, errc::wrong_cluster,
-           "open() for another cluster than the directory's returns errc::wrong_cluster and a text");
+    refuse(
+        other, errc::wrong_cluster,
+        "open() for another cluster than the directory's returns errc::wrong_cluster and an error message");
     other = member::options();
     other.node = node_id(other.node.value() + 1);
     refuse(other, errc::wrong_node,
-           "open() for another node than the directory's returns errc::wrong_node and a text");
+           "open() for another member than the directory's returns errc::wrong_node and an error message");
     m.open();
     m.compare();
   }
@@ -238,9 +240,10 @@ class storage_checks {
     {
       recovered_log found;
       const auto second = subject_.open(m.directory(), member::options(), found);
-      require(!second && second.error().code == errc::directory_in_use && !second.error().what.empty(),
-              "a second open() of a directory that is open returns errc::directory_in_use and a text",
-              second ? "it was opened" : "it returned " + describe(second.error()));
+      require(
+          !second && second.error().code == errc::directory_in_use && !second.error().what.empty(),
+          "a second open() of a directory that is open returns errc::directory_in_use and an error message",
+          second ? "it was opened" : "it returned " + describe(second.error()));
     }
     m.write(m.log.next({"2"}));
     m.restart();
@@ -269,7 +272,7 @@ class storage_checks {
     if (!opened) return;
     const auto read = (*opened)->read(log_index(1), log_index(4), 1000);
     require(!read && found.entries.empty(),
-            "open(), or read() of what it has left on the disk, returns an error: errc::log_damaged",
+            "open(), or read() of the entries that open() left on disk, returns an error: errc::log_damaged",
             "both returned success, though a byte of entry 2 had changed");
   }
 
@@ -283,8 +286,8 @@ class storage_checks {
       if (!first) first = m.storage().sync();
       if (!first) m.synced();
     }
-    require(first && !first.what.empty(), "append() or sync() returns an error with a text",
-            first ? "the text is empty" : "64 times both returned success");
+    require(first && !first.what.empty(), "append() or sync() returns an error with a message",
+            first ? "the message is empty" : "both returned success 64 times");
     expected_log refused = m.log;
     const failure later[] = {m.storage().append(refused.next({"too late"})), m.storage().sync()};
     for (const failure& f : later)

@@ -110,7 +110,8 @@ class storage_member {
     const auto batches = log.find(all, durable_);
     if (!batches)
       deviate(
-          "a start finds every batch that sync() covered; of later ones the first few, each of them whole",
+          "a start finds every batch that sync() covered; later batches may be missing from the end, but "
+          "none is partial",
           "compared with the state at the last sync(): " + log.history()[durable_].difference(all));
     log.go_back_to(*batches);
     synced();  // what a start finds has to stay
@@ -144,7 +145,7 @@ class storage_member {
     while (from <= last) {
       const result<std::vector<entry>> some = storage_->read(from, last, 20'000);
       if (!some) deviate("read() succeeds", "it returned " + describe(some.error()));
-      require(!some->empty(), "read() returns at least one entry where there is any",
+      require(!some->empty(), "read() returns at least one entry if any exists",
               "it returned none from entry " + std::to_string(from.value()) + " on");
       all.insert(all.end(), some->begin(), some->end());
       from = from + some->size();

@@ -24,8 +24,8 @@ class transport_checks {
 
   [[nodiscard]] std::vector<finding> run() && {
     check_list list;
-    list.run("every kind of message", "each has its part in elections, writes, reads, snapshots or joining",
-             [this] { kinds(); });
+    list.run("every kind of message",
+             "each kind is needed for elections, writes, reads, snapshots or joining", [this] { kinds(); });
     list.run("all members at once", "a cluster under load sends in all directions and lanes",
              [this] { bursts(); });
     list.run("a member that isn't there",
@@ -35,21 +35,21 @@ class transport_checks {
     list.run("a member that starts again", "members are upgraded and restarted one by one",
              [this] { restarts(); });
     list.run("a member that takes nothing",
-             "one that hangs must not cost the others their memory or their time, and the leader must know "
-             "that it has to send again",
+             "a hung member must not use up the others' memory or block them, and the leader must know that "
+             "it has to send again",
              [this] { frozen_member(); });
-    list.run("stopping", "a map destroys the transport soon after stop(), and what the handlers belong to",
+    list.run("stopping",
+             "a map destroys the transport soon after stop(), along with the objects that the handlers use",
              [this] { stopping(); });
     if (subject_.isolate && subject_.heal)
       list.run("lost connections", "networks fail, and come back", [this] { lost_connections(); });
     // What was seen in all of these.
-    list.run(
-        "order and copies",
-        "Raft repeats what is lost; but old messages that come again or late cost rejected entries, and a "
-        "write that is forwarded twice may be applied twice",
-        [this] { judge(witness_->wrong_message()); });
+    list.run("order and copies",
+             "Raft resends lost messages, but duplicated or reordered messages cause rejected entries, and a "
+             "write that is forwarded twice may be applied twice",
+             [this] { judge(witness_->wrong_message()); });
     list.run("threads and handlers",
-             "a map has no locks: everything of a member happens on its executor, one after the other",
+             "a map has no locks: all of a member's work runs sequentially on its executor",
              [this] { judge(witness_->misuse()); });
     return std::move(list).take();
   }
@@ -122,10 +122,10 @@ class transport_checks {
            "a single message between connected members arrives", name + " did not");
       require(witness_->now([&](transport_witness& w) { return same(w.samples().back(), sent); }),
               "a message arrives as it was sent, with the format that its sender reads (message::reads)",
-              name + " was changed on its way");
+              name + " was changed in transit");
     }
     wait([](transport_witness& w) { return w.batches_ended(); },
-         "on_batch_end follows on_message: only then the member acts on what it has heard",
+         "on_batch_end follows on_message: the member acts on received messages only after that call",
          "it was not called after the last message");
   }
 
@@ -158,7 +158,7 @@ class transport_checks {
                    w.times_unreachable(from.self(), to.self()) > reported;
           },
           "400 messages between connected members arrive, or on_unreachable says that some may be lost",
-          "some were lost without a word");
+          "some were lost without a call to on_unreachable");
     });
   }
 
@@ -202,7 +202,7 @@ class transport_checks {
         "queues are bounded: what exceeds them is dropped",
         "all of " + std::to_string(subject_.too_many) + " messages were kept for a member that took none");
     wait([&](transport_witness& w) { return w.times_unreachable(a->self(), b->self()) > reports_before; },
-         "on_unreachable is called when messages are dropped since a queue is full", "it was not");
+         "on_unreachable is called when messages are dropped because a queue is full", "it was not");
   }
 
   void stopping() {

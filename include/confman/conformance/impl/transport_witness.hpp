@@ -154,7 +154,7 @@ class transport_witness {
     ++s.count;
     if (m.to != self) return wrong(" arrived at another member");
     if (number == 0 || number > s.sent) return wrong(" was never sent");
-    if (!same(m, numbered(m.from, m.to, l, number))) return wrong(" was changed on its way");
+    if (!same(m, numbered(m.from, m.to, l, number))) return wrong(" was changed in transit");
     if (number == s.last) return wrong(" arrived twice");
     if (number < s.last) return wrong(" arrived after a later one, or for a second time");
     s.last = number;
