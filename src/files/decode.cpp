@@ -26,7 +26,7 @@ std::string with_line_feeds(std::string text) {
   const source so_far(name, with_line_feeds(std::move(before)));
   const std::string what = fmt::format("the byte 0x{:02X}", static_cast<unsigned char>(byte.front()));
   if (!encoding.empty())
-    so_far.refuse(so_far.text().size(), fmt::format("{} is no character of {}", what, encoding),
+    so_far.refuse(so_far.text().size(), fmt::format("{} is not a valid character in {}", what, encoding),
                   std::errc::illegal_byte_sequence);
   std::string hint;
   if (const std::optional<converted> western = to_utf8(byte, "windows-1252"); western && western->read == 1)
@@ -83,11 +83,10 @@ std::string decode(std::string_view bytes, const std::string& encoding, const st
     bytes.remove_prefix(marked->bytes.size());
     from = marked->encoding;
   } else if (const char* const guess = unmarked_utf16(bytes); guess && from.empty()) {
-    throw refusal(
-        std::errc::illegal_byte_sequence,
-        fmt::format("{}{}this looks like UTF-16 without its mark: save the file as UTF-8, or set the option "
-                    "`encoding` to \"{}\"",
-                    name, name.empty() ? "" : ": ", guess));
+    throw refusal(std::errc::illegal_byte_sequence,
+                  fmt::format("{}{}this looks like UTF-16 without a byte-order mark: save the file as UTF-8, "
+                              "or set the option `encoding` to \"{}\"",
+                              name, name.empty() ? "" : ": ", guess));
   }
   std::string text = with_line_feeds(from.empty() ? checked(bytes, name) : convert(bytes, from, name));
   if (is_plain_text(text)) return text;
@@ -97,11 +96,10 @@ std::string decode(std::string_view bytes, const std::string& encoding, const st
   const auto offset = static_cast<std::size_t>(control - text.begin());
   const auto byte = static_cast<unsigned char>(offset < text.size() ? text[offset] : '?');
   source(name, std::move(text))
-      .refuse(
-          offset,
-          fmt::format("the control character 0x{:02X}: this is no text, or damaged. Remove the character, "
-                      "or write it as the format's escape, if it has one",
-                      byte));
+      .refuse(offset,
+              fmt::format("the control character 0x{:02X} is not allowed: the file is binary or corrupt. "
+                          "Remove the character, or write it as the format's escape, if it has one",
+                          byte));
 }
 
 }  // namespace confman::files::detail

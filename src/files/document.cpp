@@ -12,8 +12,8 @@ std::string problem_of_path(std::string_view path) {
   if (path.empty()) return "a name is empty: each part of a key needs one";
   if (path.front() == '/' || path.back() == '/' || path.find("//") != std::string_view::npos) {
     return fmt::format(
-        "the name {} has an empty part: a '/' stands between two names. The option `prefix` says what "
-        "comes before all keys",
+        "the name {} has an empty part: a '/' is allowed only between two names. To put a path before all "
+        "keys, use the option `prefix`",
         confman::detail::quoted(path));
   }
   return {};
@@ -33,7 +33,7 @@ void path_budget::add(std::size_t path_bytes, std::size_t at) {
   if (bytes_ <= spare_bytes + usual_path_bytes * keys_ + from_.text().size()) return;
   from_.refuse(at,
                fmt::format("{} keys repeat long names, and take {} MiB without their values: shorten the "
-                           "names that they have in common, or divide the file",
+                           "names that they have in common, or split the file",
                            keys_, bytes_ >> 20),
                std::errc::value_too_large);
 }
@@ -58,7 +58,7 @@ file_tree key_collector::finish() {
   tree.entries.reserve(all_.size());
   for (std::size_t i = 0; i < all_.size(); ++i) {
     if (i != 0 && tree.entries.back().key == all_[i].entry.key) {
-      from_.refuse(all_[i].at, fmt::format("{} is there already, in line {}: remove one of them",
+      from_.refuse(all_[i].at, fmt::format("{} is already defined in line {}: remove one of them",
                                            tree.entries.back().key, from_.line_of(all_[i - 1].at)));
     }
     tree.entries.push_back(std::move(all_[i].entry));
@@ -73,10 +73,9 @@ void sort_members(const source& from, std::span<node> members) {
   const auto twice = std::adjacent_find(members.begin(), members.end(),
                                         [](const node& a, const node& b) { return a.name == b.name; });
   if (twice == members.end()) return;
-  from.refuse(
-      (twice + 1)->name_at,
-      fmt::format("{} is there already, in line {}: remove one of them, or put what is in them together",
-                  confman::detail::quoted(twice->name), from.line_of(twice->name_at)));
+  from.refuse((twice + 1)->name_at,
+              fmt::format("{} is already defined in line {}: remove one of them, or merge their contents",
+                          confman::detail::quoted(twice->name), from.line_of(twice->name_at)));
 }
 
 void sort_names(const source& from, node& part) {
@@ -115,9 +114,8 @@ void add_keys(const source& from, node& part, std::string& path, key_collector& 
       return;
     }
     case node::kind::nothing:
-      from.refuse(part.at,
-                  fmt::format("{} has no value: write \"\" if its text is empty, else remove the name",
-                              confman::detail::quoted(path)));
+      from.refuse(part.at, fmt::format("{} has no value: write \"\" for an empty value, or remove the name",
+                                       confman::detail::quoted(path)));
     case node::kind::list: {
       refuse_numbers(from, part);
       std::string text;
@@ -142,7 +140,9 @@ file_tree keys_of(const source& from, node root, const read_options& options) {
   } else if (root.is == node::kind::nothing) {
     // An import that erases what the file lacks would erase everything.
     if (!root.text.empty())
-      from.refuse(root.at, "the file is only null, as a failed export leaves it: one without keys has {}");
+      from.refuse(
+          root.at,
+          "the file is only null, which suggests a failed export: write {} if it should have no keys");
   } else {
     from.refuse(root.at,
                 "the file must consist of names with values, such as {\"port\": 80} in JSON, port: 80 in "
@@ -244,8 +244,7 @@ void write_value(std::string& out, const node& value, list_style style) {
 void refuse_too_many(const source& from, std::size_t at, std::size_t limit) {
   from.refuse(
       at,
-      fmt::format("more than {} keys and members of lists: divide the file, or raise the option `max_keys`",
-                  limit),
+      fmt::format("more than {} keys and list items: split the file, or raise the option `max_keys`", limit),
       std::errc::value_too_large);
 }
 

@@ -48,7 +48,7 @@ class env_reader {
                    "write NAME=value here, with a name of letters, digits and _, or # before a comment");
     }
     if (at_ != behind)
-      from_.refuse(behind, "shells take a name with a space behind it for a command: remove the space");
+      from_.refuse(behind, "a shell treats a name followed by a space as a command: remove the space");
     ++at_;
     std::string value;
     if (peek() == '"' || peek() == '\'')
@@ -64,10 +64,9 @@ class env_reader {
     const bool name = is_letter(next) || is_digit(next) ||
                       std::string_view("_{($?!@*#-").find(next) != std::string_view::npos;
     if (text_[i] == '`' || (text_[i] == '$' && name)) {
-      from_.refuse(
-          i,
-          "some programs replace this by a variable's value or a command's output, others don't: write "
-          "the value itself, or single quotes around the text");
+      from_.refuse(i,
+                   "some programs replace this by a variable's value or a command's output, others don't: "
+                   "write the value itself, or put single quotes around the text");
     }
   }
 
@@ -84,15 +83,14 @@ class env_reader {
       value += text_[at_];
     }
     if (at_ == text_.size())
-      from_.refuse(begin, "this quote has no end: close it, or put the text in the other quotes");
+      from_.refuse(begin, "this quote is not closed: close it, or put the text in the other kind of quotes");
     ++at_;
     const std::size_t behind = at_;
     skip_blanks();
     if (peek() != '\n' && (peek() != '#' || at_ == behind)) {
-      from_.refuse(
-          at_,
-          "there is text behind the closing quote: put all of the value in quotes, and a space before the "
-          "# of a comment");
+      from_.refuse(at_,
+                   "there is text after the closing quote: put all of the value in quotes, and a space "
+                   "before the # of a comment");
     }
     next_line();
     return value;
@@ -116,8 +114,8 @@ class env_reader {
         return what;
       default:
         from_.refuse(at_ - 1,
-                     "programs disagree about this backslash: write \\\\ for one, or put the text in single "
-                     "quotes, where it is written once");
+                     "programs disagree about this backslash: write \\\\ for one backslash, or put the text "
+                     "in single quotes, which need no escapes");
     }
   }
 
@@ -131,9 +129,10 @@ class env_reader {
       // A shell takes a tilde there for a home directory.
       const bool home = text_[i] == '~' && (i == begin || text_[i - 1] == ':');
       if (!home && std::string_view("\\'\";&|<>()").find(text_[i]) == std::string_view::npos) continue;
-      from_.refuse(i, fmt::format("shells read this {} in another way than other programs: put {} quotes "
-                                  "around the value",
-                                  text_[i], value.find('\'') == value.npos ? "single" : "double"));
+      from_.refuse(
+          i,
+          fmt::format("shells read this {} differently from other programs: put {} quotes around the value",
+                      text_[i], value.find('\'') == value.npos ? "single" : "double"));
     }
     from_.refuse_invisible(begin, value);
     next_line();
@@ -146,7 +145,7 @@ class env_reader {
     if (next < end && text_[next] == '#') {
       from_.refuse(next,
                    "for some programs a comment begins here, others keep it: put quotes around the value if "
-                   "the # belongs to it, else the comment in a line of its own");
+                   "the # belongs to it, or move the comment to a line of its own");
     }
     from_.refuse(i,
                  "shells end the value at this space, others drop or keep it: remove it, or put quotes "

@@ -37,8 +37,8 @@ file_format format_of(const std::string& path, const std::optional<file_format>&
     if (name.ends_with(each.text)) return each.format;
   if (name.starts_with(".env.")) return file_format::env;
   throw refusal(failure(errc::bad_option,
-                        fmt::format("{}: the name doesn't tell the format: set the option `format`, or "
-                                    "let the name end with .json, .yaml, .toml, .env, .properties or .ini",
+                        fmt::format("{}: the file name doesn't show the format: set the option `format`, or "
+                                    "use a name that ends in .json, .yaml, .toml, .env, .properties or .ini",
                                     path)));
 }
 
@@ -61,8 +61,9 @@ namespace {
   if (unknown || path_of(path).is_absolute()) refuse_code(path, why);
   throw refusal(failure(
       why,
-      fmt::format("{}: {}; the path is relative to the working directory, {}: correct it, or write it whole",
-                  path, confman::detail::reason_of(why), from_path(here))));
+      fmt::format(
+          "{}: {}; the path is relative to the working directory, {}: correct it, or use an absolute path",
+          path, confman::detail::reason_of(why), from_path(here))));
 }
 
 // An empty one, perhaps of a variable that isn't set, must not let an import erase all of the map.
@@ -100,10 +101,10 @@ class directory_reader {
   [[nodiscard]] file_tree read(const fs::path& directory) {
     read(directory, without_links(directory), tree_.prefix, 1);
     if (tree_.entries.empty())
-      throw refusal(std::errc::bad_message,
-                    from_path(directory) +
-                        ": there is no file in this directory: was it meant to be another, or is "
-                        "something not mounted?");
+      throw refusal(
+          std::errc::bad_message,
+          from_path(directory) +
+              ": there is no file in this directory: is the path wrong, or is a volume not mounted?");
     std::sort(tree_.entries.begin(), tree_.entries.end(),
               [](const file_entry& a, const file_entry& b) { return a.key < b.key; });
     return std::move(tree_);
@@ -196,12 +197,11 @@ file_tree read_text(std::string_view bytes, file_format format, const read_optio
   const source from(options.name, decode(bytes, options.encoding, options.name));
   if (from.text().find_first_not_of(" \t\n") == std::string::npos) {
     from.refuse(0,
-                "the file is empty, as a failed export leaves it: one without keys has at least {} in JSON, "
-                "a comment in "
-                "the other formats");
+                "the file is empty, which suggests a failed export: if it should have no keys, write {} in "
+                "JSON, or a comment in the other formats");
   }
   if (from.text().starts_with("```"))
-    from.refuse(0, "remove the lines with ```, which belong to the page around the text");
+    from.refuse(0, "remove the lines with ```, which are Markdown code fences");
   if (format == file_format::json) return keys_of(from, read_json(from, options), options);
   if (format == file_format::yaml) return keys_of(from, read_yaml(from, options), options);
   if (format == file_format::toml) return keys_of(from, read_toml(from, options), options);
@@ -231,19 +231,19 @@ result<file_tree> read_file(const std::string& path, const read_options& options
     if (failed) detail::refuse_path(path, failed);
     if (type == detail::fs::file_type::directory) {
       if (options.format && *options.format != file_format::directory)
-        throw detail::refusal(
-            failure(errc::bad_option, path + ": a directory, and the option `format` says a file"));
+        throw detail::refusal(failure(
+            errc::bad_option, path + ": this is a directory, but the option `format` names a file format"));
       return detail::read_directory(path, options);
     }
     // Opening anything else, such as a pipe, could wait for ever.
     if (type != detail::fs::file_type::regular)
       throw detail::refusal(
           std::errc::invalid_argument,
-          path + ": no file: read what comes from a pipe yourself, and pass it to from_text()");
+          path + ": not a regular file: read a pipe or device yourself, and pass the text to from_text()");
     const file_format format = detail::format_of(path, options.format);
     if (format == file_format::directory)
       throw detail::refusal(
-          failure(errc::bad_option, path + ": a file, and the option `format` says a directory"));
+          failure(errc::bad_option, path + ": this is a file, but the option `format` says directory"));
     read_options named = options;
     named.name = path;
     std::size_t left = options.max_bytes;

@@ -38,23 +38,22 @@ class ini_reader {
     if (end == std::string_view::npos) from_.refuse(at, "the name of a section ends with ]");
     const std::string_view rest = trimmed(line.substr(end + 1));
     if (!rest.empty() && !begins_comment(rest))
-      from_.refuse(at + end + 1, "there is text behind the section's name: begin a new line");
+      from_.refuse(at + end + 1, "there is text after the section's name: begin a new line");
     section_ = trimmed(line.substr(1, end - 1));
     if (const std::string problem = problem_of_path(section_); !problem.empty()) from_.refuse(at, problem);
     if (section_ == "DEFAULT")
       from_.refuse(at,
-                   "Python gives the names of this section to all others: write them where they belong, or "
-                   "give it another name");
+                   "Python copies the keys of this section into all other sections: move the keys to where "
+                   "they belong, or rename the section");
     section_ += '/';
     indent_ = std::string::npos;
   }
 
   void assignment(std::string_view line, std::size_t at, std::size_t indent) {
     if (indent > indent_) {
-      from_.refuse(
-          at,
-          "some programs read an indented line as more of the value above, others as a new name: indent it "
-          "like the line above, or write all of the value in one line");
+      from_.refuse(at,
+                   "some programs read an indented line as a continuation of the value above, others as a "
+                   "new name: indent it like the line above, or write all of the value in one line");
     }
     indent_ = indent;
     const std::size_t equals = line.find('=');
@@ -82,9 +81,10 @@ class ini_reader {
       const std::string_view other = keys_.path_at(each->second);
       if (other == path) return;  // The collector refuses it later.
       if (lower(other) != folded) continue;
-      from_.refuse(at, fmt::format("some programs take {} for the same name as {} in line {}: rename one, or "
-                                   "remove it",
-                                   path, other, from_.line_of(keys_.place_at(each->second))));
+      from_.refuse(
+          at,
+          fmt::format("some programs treat {} as the same name as {} in line {}: rename one, or remove it",
+                      path, other, from_.line_of(keys_.place_at(each->second))));
     }
     names_.emplace(hash, keys_.size() - 1);
   }
@@ -107,12 +107,13 @@ class ini_reader {
     if (value.starts_with('"') || value.starts_with('\'')) {
       const std::size_t end = value.find(value.front(), 1);
       if (end == std::string_view::npos)
-        from_.refuse(at, "this quote has no end: close it, or put the whole value in the other quotes");
+        from_.refuse(
+            at, "this quote is not closed: close it, or put the whole value in the other kind of quotes");
       const std::string_view rest = value.substr(end + 1);
       if (!rest.empty() && (!is_blank(rest.front()) || !begins_comment(trimmed(rest)))) {
         from_.refuse(at + end + 1,
-                     "there is text behind the closing quote: put all of the value in quotes, the other ones "
-                     "if these are in it");
+                     "there is text after the closing quote: put all of the value in quotes, using the other "
+                     "kind of quotes if it contains this kind");
       }
       return value.substr(1, end - 1);
     }
@@ -121,7 +122,7 @@ class ini_reader {
         from_.refuse(
             at + i,
             fmt::format("for some programs a comment begins here, for others the {} belongs to the value: "
-                        "put quotes around the value, or the comment in a line of its own",
+                        "put quotes around the value, or move the comment to a line of its own",
                         value[i]));
       }
     }

@@ -118,8 +118,9 @@ class json_builder {
   // alone.
   [[nodiscard]] std::string_view whole_characters(std::string_view text, std::size_t at) const {
     if (!is_utf8(text))
-      from_.refuse(
-          at, "this text has half of a character, from \\uDC00 to \\uDFFF: its other half must be before it");
+      from_.refuse(at,
+                   "this text has half of a character (an unpaired surrogate, \\uDC00 to \\uDFFF): a high "
+                   "surrogate must come before it");
     return text;
   }
 
@@ -176,14 +177,14 @@ const char* advice(rapidjson::ParseErrorCode code) {
     case rapidjson::kParseErrorNumberTooBig:
       return " Put quotes around it, to keep its digits as text.";
     case rapidjson::kParseErrorValueInvalid:
-      return " Text goes in straight double quotes; apart from it there are numbers, true and false.";
+      return " Text goes in straight double quotes; only numbers, true and false need no quotes.";
     case rapidjson::kParseErrorObjectMissName:
       return " Names go in straight double quotes.";
     case rapidjson::kParseErrorStringEscapeInvalid:
     case rapidjson::kParseErrorStringInvalidEncoding:
       return " In quotes, write \\\\ for a backslash, \\n for a new line, \\t for a tab.";
     case rapidjson::kParseErrorDocumentEmpty:
-      return " Without any key it would be {}.";
+      return " Write {} for a file without keys.";
     default:
       return "";
   }

@@ -41,7 +41,7 @@ class properties_reader {
     if (separator == ':' && !is_blank(peek()) &&
         text_.substr(at_, end_of_line() - at_).find('=') != text_.npos)
       from_.refuse(colon,
-                   "this colon ends the name: write \\: if it belongs to the name, else = instead of it");
+                   "this colon ends the name: write \\: if it belongs to the name, or replace it with =");
     skip_blanks();
     keys_.add(path, begin, value());
     ++at_;
@@ -88,10 +88,9 @@ class properties_reader {
           "the value ends with a space: remove it, or write it as \\u0020 if it belongs to the value");
     const std::string_view raw = text_.substr(begin, at_ - begin);
     if (raw.size() > 1 && raw.front() == raw.back() && (raw.front() == '"' || raw.front() == '\''))
-      from_.refuse(
-          begin,
-          "Java takes these quotes for a part of the value: remove them, or write a backslash before "
-          "the first if they are one");
+      from_.refuse(begin,
+                   "Java treats these quotes as part of the value: remove them, or write a backslash before "
+                   "the first quote to keep them");
     from_.refuse_invisible(begin, raw);
     return value;
   }
@@ -111,15 +110,15 @@ class properties_reader {
                    "this backslash joins the next line, which is empty: remove it, or write \\\\ for a "
                    "backslash");
     if (line.front() == '#' || line.front() == '!')
-      from_.refuse(
-          at_, "the backslash above makes this line a part of the value, no comment: remove one of the two");
+      from_.refuse(at_,
+                   "the backslash above makes this line part of the value, not a comment: remove the "
+                   "backslash or the comment");
     const std::size_t equals = line.find('=');
     if (at_ == next && equals != std::string_view::npos &&
         trimmed(line.substr(0, equals)).find(' ') == line.npos) {
-      from_.refuse(
-          backslash,
-          "this backslash makes the next line a part of the value: indent that line if it is one, or "
-          "write \\\\ for a backslash");
+      from_.refuse(backslash,
+                   "this backslash makes the next line a part of the value: indent that line if you intend "
+                   "this, or write \\\\ for a backslash");
     }
     --at_;  // the caller goes on to the line's first character
   }
@@ -149,7 +148,9 @@ class properties_reader {
       const char32_t second = four_digits(backslash);
       if (second >= 0xdc00 && second <= 0xdfff) return 0x10000 + ((first - 0xd800) << 10) + (second - 0xdc00);
     }
-    from_.refuse(backslash, "this is half of a character: its other half must be beside it");
+    from_.refuse(
+        backslash,
+        "this is half of a character (an unpaired surrogate): write both halves of the pair together");
   }
 
   [[nodiscard]] char32_t four_digits(std::size_t backslash) {
@@ -160,9 +161,9 @@ class properties_reader {
       const std::size_t digit =
           std::string_view("0123456789abcdef").find(is_digit(c) ? c : static_cast<char>(c | 0x20));
       if (digit == std::string_view::npos)
-        from_.refuse(
-            backslash,
-            "\\u begins a character's number, of four digits such as \\u00FC: write \\\\ for a backslash");
+        from_.refuse(backslash,
+                     "\\u must be followed by four digits (hexadecimal), such as \\u00FC: write \\\\ for a "
+                     "literal backslash");
       number = number << 4 | static_cast<char32_t>(digit);
     }
     return number;

@@ -68,7 +68,7 @@ const char* advice(std::string_view problem) {
   if (has("could not determine value type")) return ". Text goes in quotes";
   if (has("64 bits") || has("could not be interpreted")) return ". Put quotes around it, to keep it as text";
   if (has("escape") || has("unicode")) return ". In single quotes, a backslash is written once";
-  if (has("redefine")) return ". Remove one of them, or put what is in them together";
+  if (has("redefine")) return ". Remove one of them, or merge their contents";
   return "";
 }
 

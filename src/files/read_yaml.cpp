@@ -76,8 +76,8 @@ constexpr std::array<std::string_view, 6> truths{"true", "True", "TRUE", "false"
   if (number.empty() || !is_digit(number.front())) return {};
   if (is_sexagesimal(number)) {
     return fmt::format(
-        "{0} is a number of base 60 to some programs and text to others: write \"{0}\", or the number "
-        "of seconds or minutes",
+        "{0} is a base 60 number to some programs and text to others: write \"{0}\", or the number of "
+        "seconds or minutes",
         text);
   }
   const bool prefixed = number.size() > 2 && number[0] == '0' && std::strchr("xob", number[1]) &&
@@ -316,8 +316,11 @@ class yaml_events {
     const auto found = anchors_.find(name);
     if (found == anchors_.end())
       from_.refuse(alias.at,
-                   fmt::format("*{0} repeats what &{0} marks, and nothing before it has that mark", name));
-    if (!found->second.size) from_.refuse(alias.at, fmt::format("*{} stands in what it repeats", name));
+                   fmt::format("*{0} is an alias of &{0}, but no such anchor is defined before it", name));
+    if (!found->second.size)
+      from_.refuse(
+          alias.at,
+          fmt::format("the alias *{} is recursive: move it out of the value that it refers to", name));
     alias.target = found->second.event;
     aliases_ = true;
     count(alias, *found->second.size);
@@ -337,7 +340,7 @@ class yaml_events {
     }
     if (more.items > options_.max_keys - total_.items) {
       if (!aliases_) refuse_too_many(from_, next.at, options_.max_keys);
-      refuse_expansion(next.at, options_.max_keys, "keys and members of lists", "max_keys",
+      refuse_expansion(next.at, options_.max_keys, "keys and list items", "max_keys",
                        std::errc::value_too_large);
     }
     if (more.bytes > options_.max_bytes - total_.bytes)
@@ -349,8 +352,8 @@ class yaml_events {
   [[noreturn]] void refuse_expansion(std::size_t at, std::size_t limit, std::string_view unit,
                                      std::string_view option, std::errc code) const {
     from_.refuse(at,
-                 fmt::format("with what its aliases repeat, the file has more than {} {}: repeat less or "
-                             "divide the file, or raise the option `{}`",
+                 fmt::format("with its aliases expanded, the file has more than {} {}: use fewer aliases or "
+                             "split the file, or raise the option `{}`",
                              limit, unit, option),
                  code);
   }
@@ -392,7 +395,9 @@ class yaml_events {
     if (text[std::min(at, text.size())] == '\t')
       advice = ". This is a tab: indent with spaces";
     else if (parser_.it.problem && std::strstr(parser_.it.problem, "mapping values"))
-      advice = ". Put quotes around text with a colon and a space in it, and indent names of one part alike";
+      advice =
+          ". Put quotes around text with a colon and a space in it, and indent all names of one mapping "
+          "equally";
     else if (parser_.it.problem && std::strstr(parser_.it.problem, "start any token"))
       advice = ". Put quotes around text that begins with this character";
     else if (parser_.it.problem && std::strstr(parser_.it.problem, "escape"))
@@ -484,7 +489,7 @@ class yaml_builder {
       if (name.plain) from_.refuse_invisible(name_at, text);
       if (name.plain && text == "<<") {
         if (merged)
-          from_.refuse(name_at, "a second << in this part: write one, with a list, such as <<: [*a, *b]");
+          from_.refuse(name_at, "this mapping has a second <<: write one, with a list, such as <<: [*a, *b]");
         merged = i;
         continue;
       }
@@ -510,11 +515,9 @@ class yaml_builder {
       return is_letter(c) || is_digit(c) || c == '_' || c == '-' || c == '.';
     };
     if (std::all_of(text.begin(), text.begin() + static_cast<std::ptrdiff_t>(colon), in_name)) {
-      from_.refuse(
-          value.at,
-          fmt::format("write a space behind the colon if {} is a name, or quotes around all of it if "
-                      "it is text",
-                      text.substr(0, colon)));
+      from_.refuse(value.at, fmt::format("write a space after the colon if {} is a name, or put quotes "
+                                         "around the whole value if it is text",
+                                         text.substr(0, colon)));
     }
   }
 

@@ -32,11 +32,11 @@ void replace_directory(const std::filesystem::path& path, const written_tree& tr
 
 // The reasons for refusals that both bodies have.
 inline constexpr std::string_view no_regular_file =
-    ": no regular file, which alone can be replaced: write what to_text() returns to a pipe or device "
+    ": not a regular file, so it can't be replaced: for a pipe or device, write the result of to_text() "
     "yourself";
 inline constexpr std::string_view needs_its_directory =
-    ": it is made under another name first, so its directory has to be writable";
+    ": it is written under a temporary name first, so its directory has to be writable";
 inline constexpr std::string_view same_file_name =
-    "this file system takes its name for that of another key, such as one that differs in capitals alone";
+    "on this file system its name collides with another key, such as one that differs only in case";
 
 }  // namespace confman::files::detail

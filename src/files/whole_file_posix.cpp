@@ -102,10 +102,10 @@ void take_owner(const descriptor& file, const struct stat& like, const fs::path&
   if (now.st_uid == like.st_uid && now.st_gid == like.st_gid) return;
   if (::fchown(file.get(), like.st_uid, like.st_gid) == 0) return;
   const std::error_code code(errno, std::generic_category());
-  throw refusal(failure(
-      code, fmt::format("{}: it belongs to user {} and group {}, and this process may not make files for "
-                        "them ({}): write it as that user, or remove it first",
-                        path.string(), like.st_uid, like.st_gid, code.message())));
+  throw refusal(
+      failure(code, fmt::format("{}: it belongs to user {} and group {}, and this process may not create "
+                                "files with that owner ({}): write it as that user, or remove it first",
+                                path.string(), like.st_uid, like.st_gid, code.message())));
 }
 
 #if defined(__APPLE__)

@@ -156,7 +156,7 @@ void move_directory(const std::wstring& from, const std::wstring& to, const righ
     require(stays, path,
             stays == ERROR_DIR_NOT_EMPTY
                 ? ": remove its hidden files, such as desktop.ini, or name a new directory"
-                : ": it can't be replaced while it is the working directory of a program, or the top of a "
+                : ": it can't be replaced while it is the working directory of a program, or the root of a "
                   "volume");
   }
   // A virus scanner that looks at one of the new files makes it "access denied".
@@ -208,10 +208,10 @@ std::error_code for_each_in(const fs::path& directory, const std::function<void(
 
 std::string_view problem_of_file_name(std::string_view name) {
   if (name.find_first_of("<>:\"\\|?*\t\n") != std::string_view::npos)
-    return "on Windows the name of a file has none of <>:\"\\|?*, and no tab or line end";
+    return "on Windows a file name can't contain <>:\"\\|?*, a tab or a line break";
   if (name.ends_with('.') || name.ends_with(' '))
     return "Windows drops a dot or a space at the end of a name";
-  return is_device_name(name) ? "Windows takes the name for that of a device" : "";
+  return is_device_name(name) ? "Windows reserves this name for a device" : "";
 }
 
 fs::path place_of(const std::string& path) {
@@ -225,7 +225,7 @@ fs::path place_of(const std::string& path) {
   if (error == 0) return without_prefix(calls::final_path(opened.get(), place));
   if (code_of_windows(error) != std::errc::no_such_file_or_directory) require(error, path_of(path));
   if (::GetFileAttributesW(place.c_str()) != INVALID_FILE_ATTRIBUTES)
-    require(error, path_of(path), ": it is a link to nothing: name the file itself");
+    require(error, path_of(path), ": it is a dangling link: name the file itself");
   return without_prefix(place);
 }
 
@@ -236,7 +236,7 @@ void replace_file(const fs::path& path, std::string_view bytes) {
   const std::wstring place = extended(path), temporary = temporary_name(place);
   const rights old(place, path, calls::private_kind::new_file);
   if (old.attributes(FILE_ATTRIBUTE_READONLY) != 0)
-    require(ERROR_ACCESS_DENIED, path, ": it is read-only, which `attrib -r` ends");
+    require(ERROR_ACCESS_DENIED, path, ": it is read-only: clear that attribute with `attrib -r`");
   calls::handle file;
   const DWORD error = old.give_to(
       [&](auto* security) { return create(file, temporary, security, old.attributes(kept_attributes)); });

@@ -54,8 +54,11 @@ void refuse_values_with_names(const written_tree& tree) {
           std::lower_bound(tree.begin(), tree.end(), above,
                            [](const written_entry& a, std::string_view path) { return a.path < path; });
       if (found != tree.end() && found->path == above)
-        refuse_key(*found->from, fmt::format("there is also {}, and what has a value has no names in it",
-                                             confman::detail::quoted(entry.from->key)));
+        refuse_key(
+            *found->from,
+            fmt::format(
+                "there is also {}, and in this format a name can't have both a value and keys below it",
+                confman::detail::quoted(entry.from->key)));
     }
   }
 }
@@ -95,7 +98,8 @@ std::string write_text(const written_tree& tree, file_format format, const write
     case file_format::directory:
       break;
   }
-  throw refusal(failure(errc::bad_option, "a directory isn't one text: use write_file()"));
+  throw refusal(
+      failure(errc::bad_option, "the directory format can't be written as one text: use write_file()"));
 }
 
 // Empty if `text` is read as `tree` again, else why not.
@@ -138,7 +142,7 @@ void refuse_unless_empty(const fs::path& path) {
   const auto refuse = [&](const fs::path& /*found*/) {
     throw refusal(
         std::errc::directory_not_empty,
-        from_path(path) + ": not an empty directory: what is in it would be read with the new keys");
+        from_path(path) + ": not an empty directory: its existing files would be read with the new keys");
   };
   std::error_code missing;
   const fs::file_type type = type_of(path, missing);
@@ -196,7 +200,7 @@ bool ends_with_slash(const std::string& path) {
 
 void refuse_slash(const std::string& path) {
   if (ends_with_slash(path))
-    throw detail::refusal(std::errc::is_a_directory, path + ": the name of a file has no '/' at its end");
+    throw detail::refusal(std::errc::is_a_directory, path + ": a file name can't end with '/'");
 }
 
 }  // namespace

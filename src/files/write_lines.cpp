@@ -14,8 +14,8 @@ std::string write_env(const written_tree& tree) {
     const auto fits = [](char c) { return is_letter(c) || is_digit(c) || c == '_' || c == '.' || c == '-'; };
     if (is_digit(entry.path.front()) || !std::all_of(entry.path.begin(), entry.path.end(), fits)) {
       refuse_key(*entry.from,
-                 "a name there has only letters, digits, '_', '.' and '-', and doesn't begin with a digit. "
-                 "For keys in a directory, set the tree's `prefix` to it");
+                 "a name in this format may contain only letters, digits, '_', '.' and '-', and can't begin "
+                 "with a digit. For keys in a directory, set the tree's `prefix` to it");
     }
     const std::string& value = entry.from->value;
     if (!is_plain_text(value) && value.find('\r') == std::string::npos)
@@ -72,7 +72,7 @@ std::string write_properties(const written_tree& tree) {
   std::string out;
   for (const written_entry& entry : tree) {
     if (entry.path.find('.') != std::string_view::npos)
-      refuse_key(*entry.from, "it has a dot, which stands between two names there");
+      refuse_key(*entry.from, "it has a dot, which separates names in this format");
     std::string name = escaped(entry.path, true);
     std::replace(name.begin(), name.end(), '/', '.');
     out += name + '=' + escaped(entry.from->value, false) + '\n';
@@ -93,7 +93,8 @@ std::string write_ini(const written_tree& tree) {
       if (name.find_first_of("=:") != name.npos || std::string_view(";#[").find(name.front()) != name.npos ||
           trimmed(name) != name)
         refuse_key(*entry.from,
-                   "a name there has no '=' or ':', begins with none of ; # [ and has no space at its ends");
+                   "a name in this format can't contain '=' or ':', begin with ; # or [, or begin or end "
+                   "with a space");
       const std::string& value = entry.from->value;
       if (!is_plain_text(value) || value.find('\n') != std::string::npos)
         refuse_key(*entry.from, "its value has several lines, or bytes that aren't text");

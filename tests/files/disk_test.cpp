@@ -134,7 +134,7 @@ TEST_CASE("keys that differ in capitals alone get a file each, or are refused") 
         file_tree{{{"/A", "1"}, {"/a/y", "2"}}}, file_tree{{{"/Ä/x", "1"}, {"/ä", "2"}}}}) {
     const confman::failure refused = write_file(dir / "new/", tree);
     if (one_name) {
-      CHECK_MESSAGE(refused.what.find("capitals") != std::string::npos, refused.what);
+      CHECK_MESSAGE(refused.what.find("only in case") != std::string::npos, refused.what);
       CHECK(dir.count() == 1);
     } else {
       REQUIRE_FALSE(refused);

@@ -51,23 +51,24 @@ TEST_CASE("YAML aliases are counted before they are expanded") {
   check_items(file_format::yaml, "a: &x {b: 1}\nc: {<<: *x}", 6);
   // Expanding line 1 would be refused for "no".
   const std::string doubling = "a: &a [no]\n" + numbered("b@: &b [*a, *a]\na@: &a [*b, *b]\n", 40);
-  check_too_large(from_text(doubling, file_format::yaml, with_max_keys(5'000'000)), "aliases", "repeat less");
+  check_too_large(from_text(doubling, file_format::yaml, with_max_keys(5'000'000)), "aliases",
+                  "use fewer aliases");
   const std::string merges = "a: &a {" + numbered("k@: no,", 1000) + "}\n" + numbered("m@: {<<: *a}\n", 1000);
-  check_too_large(from_text(merges, file_format::yaml), "aliases", "repeat less");
+  check_too_large(from_text(merges, file_format::yaml), "aliases", "use fewer aliases");
   const std::string name =
       "a: &a {? " + std::string(1 << 20, 'k') + " : no}\nb: [" + numbered("*a,", 16) + "]";
-  check_too_large(from_text(name, file_format::yaml), "bytes of text", "repeat less");
+  check_too_large(from_text(name, file_format::yaml), "bytes of text", "use fewer aliases");
   const std::string escapes =
       "a: &a [\"" + numbered("\\0", 10'000) + "\"]\nb: [" + numbered("*a,", 300) + "]";
-  check_too_large(from_text(escapes, file_format::yaml), "bytes of text", "repeat less");
+  check_too_large(from_text(escapes, file_format::yaml), "bytes of text", "use fewer aliases");
 }
 
 TEST_CASE("YAML merges keep their precedence at every level") {
   CHECK(read(file_format::yaml, "<<: [{<<: {a: 3, b: 3, c: 3}, b: 2}, {c: 4, d: 4}]\na: 1") ==
         "a=1 b=2 c=3 d=4");
   CHECK(read(file_format::yaml, "l: &l [{a: 1}, {a: 2, b: 2}]\nm: {<<: *l}").ends_with(" m/a=1 m/b=2"));
-  refused(file_format::yaml, "{a: 1, a: 2, <<: {b: 1}}", "1:8", "there already");
-  refused(file_format::yaml, "{a: 1, <<: {a: {b: 1, b: 2}}}", "1:23", "there already");
+  refused(file_format::yaml, "{a: 1, a: 2, <<: {b: 1}}", "1:8", "already defined");
+  refused(file_format::yaml, "{a: 1, <<: {a: {b: 1, b: 2}}}", "1:23", "already defined");
   refused(file_format::yaml, "<<: [[{a: 1}]]", "1:6", "takes a map");
   const std::string nested = numbered("{<<: ", 90) + "{" + numbered("k@: 1,", 2000) + std::string(91, '}');
   CHECK(keys_in(file_format::yaml, nested) == 2000);
@@ -105,7 +106,7 @@ TEST_CASE("TOML values are counted exactly before they are parsed") {
               9);
   // The parser would report the syntax of the last line.
   for (const std::string& text : {numbered("k@.a.a.a.a = 1\n", 30), "a = [" + numbered("1,", 100) + "]\n"})
-    check_too_large(from_text(text + "?", file_format::toml, with_max_keys(100)), "more than 100", "divide");
+    check_too_large(from_text(text + "?", file_format::toml, with_max_keys(100)), "more than 100", "split");
 }
 
 TEST_CASE("TOML finds each of many tables again") {
@@ -141,7 +142,7 @@ TEST_CASE("a long name above very many keys is refused") {
 TEST_CASE("a refusal does not quote a huge name in full") {
   const std::string said = read(file_format::yaml, "a: *" + std::string(100'000, 'x'));
   CHECK(said.size() < 1500);
-  CHECK(said.ends_with("nothing before it has that mark"));
+  CHECK(said.ends_with("no such anchor is defined before it"));
 }
 
 #if !defined(_WIN32)  // Links need a privilege there.

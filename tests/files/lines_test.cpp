@@ -29,8 +29,8 @@ TEST_CASE(".env: what its readers agree on") {
   refused(file_format::env, "\nA=$HOME/x", "2:3", "single quotes");
   refused(file_format::env, "A=\"x${B}\"", "1:5", "single quotes");
   refused(file_format::env, "A=\"C:\\data\"", "1:6", "\\\\ for one");
-  refused(file_format::env, "A=\"b\" c", "1:7", "behind the closing quote");
-  refused(file_format::env, "A=1\nB='b", "2:3", "no end");
+  refused(file_format::env, "A=\"b\" c", "1:7", "after the closing quote");
+  refused(file_format::env, "A=1\nB='b", "2:3", "not closed");
   refused(file_format::env, "A: 1", "1:1", "NAME=value");
   refused(file_format::env, "ü=1", "1:1", "NAME=value");
   refused(file_format::env, "A", "1:1", "NAME=value");
@@ -47,7 +47,7 @@ TEST_CASE(".properties: escapes, and lines that go on") {
   refused(file_format::properties, "p=a\\user", "1:4", "four digits");
   refused(file_format::properties, "p=D\\\\x\\\nq=1", "1:7", "next line a part of the value");
   refused(file_format::properties, "p=a\\\n", "1:4", "is empty");
-  refused(file_format::properties, "p=a\\\n  # c", "2:3", "no comment");
+  refused(file_format::properties, "p=a\\\n  # c", "2:3", "not a comment");
   refused(file_format::properties, "p=a ", "1:4", "\\u0020");
   refused(file_format::properties, "p=\"a\"", "1:3", "quotes");
   refused(file_format::properties, "a b=1", "1:1", "name=value");
@@ -69,13 +69,13 @@ TEST_CASE("INI: sections, quotes and comments") {
   refused(file_format::ini, "a = %(home)s/x", "1:5", "write that value");
   refused(file_format::ini, "a = \"x${HOME}\"", "1:7", "write that value");
   refused(file_format::ini, "a = 5%%", "1:6", "write one");
-  refused(file_format::ini, "a=1\n[DEFAULT]\nb=1", "2:1", "another name");
+  refused(file_format::ini, "a=1\n[DEFAULT]\nb=1", "2:1", "rename the section");
   refused(file_format::ini, "[s]\nRate=1\nrate=2", "3:1", "s/Rate in line 2");
   CHECK(read(file_format::ini, "[s]\nRate=5%\n[t]\nrate=2") == "s/Rate=5% t/rate=2");
   refused(file_format::ini, "[a", "1:1", "ends with ]");
   refused(file_format::ini, "[a] b=1", "1:4", "new line");
-  refused(file_format::ini, "a=\"b\" c", "1:6", "behind the closing quote");
-  refused(file_format::ini, "a='tis", "1:3", "no end");
+  refused(file_format::ini, "a=\"b\" c", "1:6", "after the closing quote");
+  refused(file_format::ini, "a='tis", "1:3", "not closed");
   refused(file_format::ini, "[s]\na=1\n[s]\na=2", "4:1", "in line 2");
 }
 
@@ -102,7 +102,7 @@ TEST_CASE("text as Windows, Mac and old programs save it") {
              "A=ü",
              options) == "A=ü");  // the mark is right, whatever the option says
   CHECK(read(file_format::env, "A=1\nB=\x81", options) ==
-        "line 2, column 3: the byte 0x81 is no character of windows-1252");
+        "line 2, column 3: the byte 0x81 is not a valid character in windows-1252");
   options.encoding = "CP1258";  // iconv waits for an accent behind the last letter
   CHECK(read(file_format::env, "name=Hoa", options) == "name=Hoa");
   options.encoding = "klingon";
@@ -126,9 +126,10 @@ TEST_CASE("an encoding has the same name, and reads the same, on every system") 
   CHECK(as("UTF-8", "A=😀") == "A=😀");
   CHECK(as("UTF-16BE", "\0A\0=\xd8\x3d\xde\x00"sv) == "A=😀");
   CHECK(as("", "\xff\xfe\0\0\x41\0\0\0=\0\0\0\0\xf6\x01\0"sv) == "A=😀");
-  CHECK(as("Shift_JIS", "A=\x95").starts_with("line 1, column 3: the byte 0x95 is no character"));
-  CHECK(as("ASCII", "A=\xc1").starts_with("line 1, column 3: the byte 0xC1 is no character"));
-  CHECK(as("UTF-16BE", "\0A\0=\xd8\x3d\0x"sv).starts_with("line 1, column 3: the byte 0xD8 is no character"));
-  CHECK(as("UTF-16BE", "\0A\0=\0"sv).starts_with("line 1, column 3: the byte 0x00 is no character"));
+  CHECK(as("Shift_JIS", "A=\x95").starts_with("line 1, column 3: the byte 0x95 is not a valid character"));
+  CHECK(as("ASCII", "A=\xc1").starts_with("line 1, column 3: the byte 0xC1 is not a valid character"));
+  CHECK(as("UTF-16BE", "\0A\0=\xd8\x3d\0x"sv)
+            .starts_with("line 1, column 3: the byte 0xD8 is not a valid character"));
+  CHECK(as("UTF-16BE", "\0A\0=\0"sv).starts_with("line 1, column 3: the byte 0x00 is not a valid character"));
   CHECK(from_text("A=1", file_format::env, {.encoding = "cp1"}).error().code == confman::errc::bad_option);
 }

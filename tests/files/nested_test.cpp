@@ -70,9 +70,9 @@ TEST_CASE("JSON as people write it, and what is refused") {
   refused(file_format::json, "{\"a\": 1e400}", "1:7", "quotes");
   refused(file_format::json, "{\"a\": null}", "1:7", "'a' has no value");
   refused(file_format::json, "{\n \"a\": 1,\n \"a\": 2}", "3:2", "in line 2");
-  refused(file_format::json, "{\"a\\\"\": {\"b\": 1}, \"a\\\"\": {}}", "1:19", "there already");
-  refused(file_format::json, "{\"a\": {\"b\": 1}, \"a/b\": 2}", "1:17", "/a/b is there already, in line 1");
-  refused(file_format::json, "{\"[\": [{\"a\": 1, \"a\": 2}]}", "1:17", "there already");
+  refused(file_format::json, "{\"a\\\"\": {\"b\": 1}, \"a\\\"\": {}}", "1:19", "already defined");
+  refused(file_format::json, "{\"a\": {\"b\": 1}, \"a/b\": 2}", "1:17", "/a/b is already defined in line 1");
+  refused(file_format::json, "{\"[\": [{\"a\": 1, \"a\": 2}]}", "1:17", "already defined");
   refused(file_format::json, "{\"/a\": 1}", "1:2", "`prefix`");
   refused(file_format::json, "{\"\": 1}", "1:2", "empty");
   refused(file_format::json, "{\"ü\": NaN}", "1:7", "Text goes in");
@@ -101,7 +101,7 @@ TEST_CASE("YAML that programs read in different ways is refused") {
   refused(file_format::yaml, "a: 1\nb: 2\na: 3", "3:1", "in line 1");
   refused(file_format::yaml, "a:\n\tb: 1", "2:1", "indent with spaces");
   refused(file_format::yaml, "a: 1\n---\na: 2", "2:1", "second document");
-  refused(file_format::yaml, "s:\n  host:x\n  port:80", "2:3", "space behind the colon");
+  refused(file_format::yaml, "s:\n  host:x\n  port:80", "2:3", "space after the colon");
   refused(file_format::yaml, "a: b: c", "1:5", "quotes around text");
   refused(file_format::yaml, "a: !!binary aGk=", "1:4", "tag");
   refused(file_format::yaml, "a: @x", "1:4", "quotes");
@@ -117,10 +117,10 @@ TEST_CASE("YAML repeats what is marked, and merges it") {
         "a/b=1 a/c=2 d/b=1 d/c=2 e/b=1 e/c=3");
   CHECK(read(file_format::yaml, "a: &x {b: 1}\nc: &y {b: 2, d: 3}\ne:\n  <<: [*x, *y]\n") ==
         "a/b=1 c/b=2 c/d=3 e/b=1 e/d=3");
-  refused(file_format::yaml, "a: *x", "1:4", "nothing before it");
-  refused(file_format::yaml, "a: &x [*x]", "1:8", "stands in what it repeats");
+  refused(file_format::yaml, "a: *x", "1:4", "no such anchor");
+  refused(file_format::yaml, "a: &x [*x]", "1:8", "is recursive");
   refused(file_format::yaml, "a: {<<: 1}", "1:9", "takes a map");
-  refused(file_format::yaml, "a: {<<: {a: 1, a: 2}}", "1:16", "there already");
+  refused(file_format::yaml, "a: {<<: {a: 1, a: 2}}", "1:16", "already defined");
   refused(file_format::yaml, "a: {<<: {a: 1}, <<: {a: 2}}", "1:17", "a second <<");
 }
 

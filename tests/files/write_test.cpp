@@ -92,7 +92,8 @@ TEST_CASE("what a format can't hold is refused with the key and the reason") {
   const auto has = [](const std::string& text, std::string_view part) {
     return text.find(part) != std::string::npos;
   };
-  CHECK(has(why({{{"/a/b", "1"}}}, file_format::env), "the key '/a/b': a name there has only letters"));
+  CHECK(has(why({{{"/a/b", "1"}}}, file_format::env),
+            "the key '/a/b': a name in this format may contain only letters"));
   CHECK(has(why({{{"/a", "1"}, {"/a-b", "1"}, {"/a/b", "1"}}}, file_format::json),
             "the key '/a': there is also '/a/b'"));
   CHECK(has(why({{{"/a.b", "1"}}}, file_format::properties), "it has a dot"));

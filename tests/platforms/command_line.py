@@ -40,7 +40,7 @@ def case_files_and_folders(c):
     c("import", "ä ж/out", "/files/").says("nothing to change")
     c.put("/files/..\\out", "x")
     c("export", "/files/", "--output", "refused/", code=1).says("Nothing was written")
-    c("export", "/files/", "--output", "NUL", "--format", "dump", code=2).says("no regular file")
+    c("export", "/files/", "--output", "NUL", "--format", "dump", code=2).says("not a regular file")
 
 
 def case_a_backup_is_private(c):

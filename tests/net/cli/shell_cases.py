@@ -94,9 +94,9 @@ def case_small_files_cannot_expand_without_limit(c):
         lines = (f"a{i + 1}: &a{i + 1} [{f'*a{i},' * 10}]\n" for i in range(levels))
         return f"a0: &a0 {first}\n" + "".join(lines)
 
-    for text, cause in ((tenfold("x" * 1000, 5), "bytes of text"), (tenfold("x", 6), "members of lists")):
+    for text, cause in ((tenfold("x" * 1000, 5), "bytes of text"), (tenfold("x", 6), "list items")):
         said = c("import", c.file("aliases.yaml", text), "/x/", "-n", code=2)
-        said.says("aliases.yaml:", cause, "repeat less or divide the file")
+        said.says("aliases.yaml:", cause, "use fewer aliases or split the file")
         require("the option" not in said.err, said.err)
     # The command line takes more than the library's default of 100,000 values.
     c("import", c.file("aliases.yaml", tenfold("x", 5)), "/x/", "-n").prints("/x/a5")
