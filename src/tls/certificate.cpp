@@ -91,7 +91,7 @@ result<tls_identity> name_in(X509* certificate) {
                    std::string("names no member and no client: issue one with ") + wanted_names);
   if (ours.size() > 1)
     return failure(errc::bad_certificate, "has several names, " + shown(ours[0]) + " and " + shown(ours[1]) +
-                                              ": issue one for each");
+                                              ": issue one certificate for each name");
   if (std::optional<tls_identity> who = parse_name(ours[0].substr(scheme.size()))) return *std::move(who);
   return failure(errc::bad_certificate, "has the name " + shown(ours[0]) + ": issue one with " +
                                             wanted_names +
@@ -118,7 +118,7 @@ std::string why_not(X509_STORE_CTX* check) {
   if (!at) at = X509_STORE_CTX_get0_cert(check);
   const std::string which = X509_STORE_CTX_get_error_depth(check) == 0
                                 ? ""
-                                : "is from the authority " + text_of(X509_get_subject_name(at)) + ", which ";
+                                : "was issued by the CA " + text_of(X509_get_subject_name(at)) + ", which ";
   switch (error) {
     case X509_V_ERR_CERT_HAS_EXPIRED:
       return which + "expired on " + date_text(validity_of(at).until) +
@@ -132,13 +132,13 @@ std::string why_not(X509_STORE_CTX* check) {
     case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
     case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
     case X509_V_ERR_CERT_SIGNATURE_FAILURE:
-      return "is from the authority " + text_of(X509_get_issuer_name(at)) +
-             ", which is not trusted here: use one from the cluster's authority, or add that one to the file "
-             "of authorities";
+      return "was issued by the CA " + text_of(X509_get_issuer_name(at)) +
+             ", which is not trusted here: use a certificate from the cluster's CA, or add the issuing CA to "
+             "the CA file";
     case X509_V_ERR_INVALID_PURPOSE:
       return which +
-             "is not meant for this use: a member's needs the extended key usages serverAuth and clientAuth, "
-             "a client's clientAuth, and a key usage must include digitalSignature";
+             "is not meant for this use: a member's certificate needs the extended key usages serverAuth and "
+             "clientAuth, a client's needs clientAuth, and a key usage must include digitalSignature";
     default:
       return which + "can't be used (" + X509_verify_cert_error_string(error) + "): issue another";
   }

@@ -58,26 +58,27 @@ failure meaning_of(int reason, const std::string& in_words, const tls_identity& 
     case SSL_R_TLSV1_ALERT_UNKNOWN_CA:
     case SSL_R_TLSV1_ALERT_DECRYPT_ERROR:
       return {errc::bad_certificate, refuses +
-                                         ", whose authority it doesn't trust: use one from the cluster's "
-                                         "authority, or add that one to its file of authorities"};
+                                         ", whose CA it doesn't trust: use a certificate from the cluster's "
+                                         "CA, or add the issuing CA to the peer's CA file"};
     case SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED:
       return {errc::bad_certificate, refuses + " as expired: renew it, or correct the clock there"};
     case SSL_R_SSLV3_ALERT_BAD_CERTIFICATE:
     case SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN:
     case SSL_R_SSLV3_ALERT_UNSUPPORTED_CERTIFICATE:
-      return {errc::bad_certificate,
-              refuses +
-                  ": it is of another cluster, or by its clock the certificate is not valid yet; its log "
-                  "says which"};
+      return {errc::bad_certificate, refuses +
+                                         ": the peer is in another cluster, or by its clock the certificate "
+                                         "is not valid yet; the peer's log says which"};
     case SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE:
-      return {errc::bad_certificate, "it shows no certificate: give it one from the cluster's authority"};
+      return {errc::bad_certificate, "it presented no certificate: give it one from the cluster's CA"};
     case SSL_R_UNSUPPORTED_PROTOCOL:
     case SSL_R_TLSV1_ALERT_PROTOCOL_VERSION:
-      return {errc::tls_mismatch, "it speaks no TLS 1.3, and confman no other: is it a member or a client?"};
+      return {errc::tls_mismatch,
+              "it doesn't support TLS 1.3, which confman requires: is it a confman member or client?"};
     default:
-      return {errc::bad_frame,
-              "TLS has failed (" + in_words +
-                  "): is it a member or a client, and does anything on the way change bytes?"};
+      return {
+          errc::bad_frame,
+          "TLS has failed (" + in_words +
+              "): is the peer a confman member or client, and does a proxy or firewall alter the traffic?"};
   }
 }
 
@@ -161,12 +162,12 @@ class channel final : public secure_channel {
       return false;
     }
     const std::string cluster = current_->get()->own.who.cluster;
-    const std::string is_of = "its certificate is that of " + to_string(found->who);
+    const std::string is_of = "its certificate belongs to " + to_string(found->who);
     if (found->who.cluster != cluster)
-      broken_ = {errc::bad_certificate, is_of + ", and this side's of cluster '" + cluster +
+      broken_ = {errc::bad_certificate, is_of + ", but this side's certificate is for cluster '" + cluster +
                                             "': correct the address or the certificate"};
     else if (side_ == security::side::dials && !found->who.member)
-      broken_ = {errc::bad_certificate, is_of + ", and no member's: correct the address or the certificate"};
+      broken_ = {errc::bad_certificate, is_of + ", not to a member: correct the address or the certificate"};
     else if (side_ == security::side::dials_source && !found->who.member &&
              !grants_server_auth(X509_STORE_CTX_get0_cert(check)))
       broken_ = {errc::bad_certificate,
@@ -220,7 +221,7 @@ class channel final : public secure_channel {
       return true;
     }
     end(to_send);
-    broken_ = {errc::bad_certificate, "it has to connect anew, since the certificate " + found.error().what};
+    broken_ = {errc::bad_certificate, "it must reconnect, because the certificate " + found.error().what};
     return false;
   }
 

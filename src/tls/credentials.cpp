@@ -75,14 +75,15 @@ failure not_found(const file_name& file, std::string_view text, const std::strin
     return file.fault("is binary, not PEM: convert it with `openssl " + command +
                       " -inform DER -in FILE -out NEW`, or with `openssl pkcs12 -nodes` if it is a .p12");
   if (!has(text, "-----BEGIN"))
-    return file.fault("is no PEM file: it has no line that begins with -----BEGIN");
+    return file.fault("is not a PEM file: it has no line that begins with -----BEGIN");
   if (has(text, "CERTIFICATE REQUEST-----"))
-    return file.fault("holds a request for a certificate: have the authority sign it, and name the result");
+    return file.fault(
+        "holds a certificate signing request: have the CA sign it, and use the resulting certificate");
   if (command == "x509" && has(text, "PRIVATE KEY-----"))
     return file.fault("holds a private key and no certificate: are the paths swapped?");
   if (command == "pkey" && !has(text, "PRIVATE KEY-----"))
     return file.fault("holds no private key: are the paths swapped?");
-  return file.fault("is damaged, or holds something else: copy it again, with its line ends");
+  return file.fault("is damaged, or holds something else: copy it again, and keep its line breaks");
 }
 
 owned<BIO> reader_of(const std::string& text) {
@@ -99,7 +100,8 @@ int no_passphrase(char* /*buffer*/, int /*size*/, int /*writing*/, void* asked) 
 // appended in another form would be missed only when its first certificate is refused.
 failure check_nothing_is_passed_over(const file_name& file, std::string_view text) {
   if (has(text, "-----BEGIN") && text.find('\0') != std::string_view::npos)
-    return file.fault("has binary data or UTF-16 beside its PEM: convert that part, and append it again");
+    return file.fault(
+        "has binary data or UTF-16 in addition to its PEM text: convert that part, and append it again");
   constexpr std::string_view begin = "-----BEGIN CERTIFICATE";
   std::size_t number = 1;
   for (std::size_t at = 0; at < text.size(); ++number) {
@@ -107,7 +109,7 @@ failure check_nothing_is_passed_over(const file_name& file, std::string_view tex
     at += line.size() + 1;
     if (line.starts_with('#') || !has(line.substr(line.starts_with(begin) ? 1 : 0), begin)) continue;
     return file.fault("has something before " + std::string(begin) + " in line " + std::to_string(number) +
-                      ": let the certificate begin a line of its own, and indent none of its lines");
+                      ": start the certificate on a line of its own, and don't indent its lines");
   }
   return {};
 }
@@ -188,8 +190,8 @@ std::string wanted_keys(const SSL_CTX* context) {
   const int level = SSL_CTX_get_security_level(context);
   if (level > 2)
     return "openssl.cnf asks for security level " + std::to_string(level) + ", so issue one with longer keys";
-  return "issue one with a key of ECDSA (P-256, P-384 or P-521), Ed25519, or RSA from 2,048 bits, and "
-         "SHA-256";
+  return "issue one with SHA-256 and an ECDSA (P-256, P-384 or P-521), Ed25519 or RSA (at least 2,048 bits) "
+         "key";
 }
 
 // A member dials and accepts; a client only dials.
@@ -261,9 +263,9 @@ result<std::shared_ptr<const credentials>> make_credentials(const file_contents&
     return failure(errc::bad_certificate, "'" + paths.certificate + "', checked against '" + paths.authority +
                                               "': the certificate " + found.error().what);
   if (const std::string why = try_handshake(context.get()); !why.empty())
-    return certificate_file.fault("is no good for TLS 1.3 (" + why + "): " + wanted_keys(context.get()) +
-                                  "; keep to 32 KiB of certificates in this file; and see that openssl.cnf "
-                                  "forbids neither TLS 1.3 nor this kind of key");
+    return certificate_file.fault("can't be used for TLS 1.3 (" + why + "): " + wanted_keys(context.get()) +
+                                  "; keep the certificates in this file within 32 KiB; and check that "
+                                  "openssl.cnf forbids neither TLS 1.3 nor this kind of key");
   return std::make_shared<const credentials>(
       credentials{std::move(context), *found, files.authority, files.digest()});
 }

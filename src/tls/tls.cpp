@@ -144,7 +144,7 @@ class file_security final : public security {
     failure error = files ? renew(*files) : files.error();
     if (std::exchange(complained_of_, error.what) != error.what && error)
       tell({severity::warning, event_kind::security, error.code,
-            "the certificate and the authorities in use stay, since the files can't be used: " + error.what});
+            "TLS reload failed, so the current certificate and CAs stay in use: " + error.what});
     return error;
   }
 
@@ -157,14 +157,14 @@ class file_security final : public security {
     if (now.who.cluster != before->own.who.cluster || now.who.member != before->own.who.member)
       return {errc::bad_certificate, "'" + options_.certificate + "' is the certificate of " +
                                          to_string(now.who) + ", but this is " + to_string(before->own.who) +
-                                         ": install its own"};
+                                         ": install its own certificate"};
     current_->replace(*next);
     warned_at_ = 0;
     tell({severity::info,
           event_kind::security,
           {},
-          "new connections use what '" + options_.certificate + "' and '" + options_.authority +
-              "' hold now: the certificate is valid until " + date_text(now.own.until)});
+          "new connections use the reloaded files '" + options_.certificate + "' and '" + options_.authority +
+              "': the certificate is valid until " + date_text(now.own.until)});
     return {};
   }
 
@@ -178,10 +178,10 @@ class file_security final : public security {
     if (!soon(own) && !soon(authority)) return std::nullopt;
     const bool of_own = soon(own) && own.until <= authority.until;
     const std::int64_t end = of_own ? own.until : authority.until;
-    const std::string which = of_own ? "the certificate in '" : "the authority of the certificate in '";
+    const std::string which = of_own ? "the certificate in '" : "the CA of the certificate in '";
     return event{now < end ? severity::warning : severity::error, event_kind::security, errc::bad_certificate,
                  which + options_.certificate + (now < end ? "' expires on " : "' expired on ") +
-                     date_text(end) + ", and nobody talks to " + to_string(in_use->own.who) +
+                     date_text(end) + ", and peers reject " + to_string(in_use->own.who) +
                      " after that: replace the files, which needs no restart"};
   }
 
@@ -226,9 +226,9 @@ result<std::shared_ptr<security>> load_tls(tls_options options) {
        {std::pair("certificate", &options.certificate), std::pair("key", &options.key),
         std::pair("authority", &options.authority)}) {
     if (path->empty())
-      return failure(errc::bad_option, std::string("TLS needs a certificate, its key and the authority's "
-                                                   "certificate, but no ") +
-                                           name + " file is named");
+      return failure(errc::bad_option,
+                     std::string("TLS needs a certificate, its key and the CA certificate, but no ") + name +
+                         " file is named");
     *path = detail::absolute_path(*path);
   }
   if (options.check_interval.count() < 0 || options.check_interval > std::chrono::hours(24) ||
@@ -251,8 +251,8 @@ result<tls_stage> parse_tls_stage(std::string_view text) {
   if (text == "dial") return tls_stage::dial;
   if (text == "only") return tls_stage::only;
   return failure(errc::bad_option, "'" + std::string(text) +
-                                       "' is no stage of TLS: write accept, dial or only; a cluster in plain "
-                                       "text takes them in this order");
+                                       "' is not a TLS stage: write accept, dial or only; to enable TLS on a "
+                                       "plain-text cluster, use them in that order");
 }
 
 }  // namespace confman

@@ -314,7 +314,8 @@ TEST_CASE("guests are bounded in number and leave when they ask nothing") {
   REQUIRE(run_until(io, [&] { return again.kind_is(frame_kind::welcome) && guests[1]->closed; }));
   raw_guest fourth(io, 14, member);
   REQUIRE(run_until(io, [&] { return fourth.kind_is(frame_kind::refusal) && member.reported(errc::busy); }));
-  CHECK(member.text_of(errc::busy).find("wants to join, but 3 others do so already") != std::string::npos);
+  CHECK(member.text_of(errc::busy).find("wants to join, but 3 others are already joining") !=
+        std::string::npos);
   REQUIRE(run_until(io, [&] { return guests[0]->closed && guests[2]->closed && again.closed; }));
   raw_guest later(io, 14, member);
   REQUIRE(run_until(io, [&] { return later.kind_is(frame_kind::welcome); }));

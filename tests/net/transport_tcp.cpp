@@ -156,8 +156,8 @@ TEST_CASE("a member of another cluster is refused, and both sides are told why")
   b.start(cluster_id(6));
   REQUIRE(run_until(io, [&] { return a.reported(errc::wrong_cluster) && b.reported(errc::wrong_cluster); }));
   CHECK(a.text_of(errc::wrong_cluster)
-            .find("refused this connection: node 1 at 127.0.0.1 is of another cluster than node 2, "
-                  "which is of a cluster without a name") != std::string::npos);
+            .find("refused this connection: node 1 at 127.0.0.1 belongs to another cluster than node 2, "
+                  "which is in an unnamed cluster") != std::string::npos);
   CHECK_FALSE(a.transport.connected(node_id(2)));
   const std::size_t events = a.events.size();
   run_until(
@@ -280,8 +280,8 @@ TEST_CASE("impossible addresses are refused by listen and add_peer") {
 }
 
 TEST_CASE("what people write in an address' stead is told for what it is, and shown harmlessly") {
-  const std::pair<const char*, const char*> slips[] = {{"http://10.0.0.1:7401", "no URL"},
-                                                       {"10.0.0.1:7401/", "no URL"},
+  const std::pair<const char*, const char*> slips[] = {{"http://10.0.0.1:7401", "URL is not accepted"},
+                                                       {"10.0.0.1:7401/", "URL is not accepted"},
                                                        {"10.0.0.1:7401,10.0.0.2:7401", "not a list"},
                                                        {"10.0.0.1:7401\r", "'10.0.0.1:7401\\x0d'"}};
   for (const auto& [text, said] : slips) {

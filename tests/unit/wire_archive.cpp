@@ -184,7 +184,7 @@ TEST_CASE("the first error sticks and names its place") {
   CHECK(second == 0);
   CHECK(third == 0);
   CHECK(a.error(errc::bad_frame, "thing").what ==
-        "thing: a length exceeds the bytes that are left at offset 1 of 1 bytes");
+        "thing: a length exceeds the remaining bytes at offset 1 of 1 bytes");
 }
 
 TEST_CASE("bytes read from a block are slices of it, bytes read from a view are copies") {
@@ -271,7 +271,7 @@ TEST_CASE("typed values that are cut, lengthened or flipped never throw and neve
   const std::string bomb("\x01\0\0\0\x80\0\0\0\0", 9);  // one flag, then a string of 2 GiB
   const auto out = decode_value<std::vector<std::string>>(bomb);
   REQUIRE_FALSE(out);
-  CHECK(out.error().what.find("a length exceeds the bytes that are left") != std::string::npos);
+  CHECK(out.error().what.find("a length exceeds the remaining bytes") != std::string::npos);
 }
 
 TEST_CASE("a value nested without end is refused before the stack is used up") {

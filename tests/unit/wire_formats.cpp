@@ -84,5 +84,5 @@ TEST_CASE("where the cluster has left a format behind, its readers are told what
   old.oldest_version = 3;
   f = check_hello(old, ours);
   CHECK(f.code == errc::protocol_mismatch);
-  CHECK(f.what.find("start on this node the confman that runs there") != std::string::npos);
+  CHECK(f.what.find("start that peer's confman version on this member") != std::string::npos);
 }

@@ -264,7 +264,7 @@ TEST_CASE("hostile lengths in pieces and join messages are refused before memory
     bytes.replace(envelope_bytes + (request ? 0 : 1 + 2 + 8), 4, "\xFF\xFF\xFF\x7F");
     const auto out = decode_message(bytes);
     REQUIRE_FALSE(out);
-    CHECK(out.error().what.find("exceeds the bytes that are left") != std::string::npos);
+    CHECK(out.error().what.find("exceeds the remaining bytes") != std::string::npos);
   }
 }
 

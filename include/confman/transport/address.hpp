@@ -39,10 +39,11 @@ namespace detail {
 
 // What people write in an address' stead; null if it is none of that.
 [[nodiscard]] inline const char* slip_in_address(std::string_view text) noexcept {
-  if (text.find('/') != std::string_view::npos) return "this is no URL, so leave out the scheme and the path";
+  if (text.find('/') != std::string_view::npos)
+    return "a URL is not accepted, so leave out the scheme and the path";
   if (text.find_first_of(",;") != std::string_view::npos) return "give one address here, not a list";
   if (!std::all_of(text.begin(), text.end(), fits_address))
-    return "it has a space, a control character, or a letter beyond ASCII";
+    return "it has a space, a control character, or a non-ASCII character";
   return nullptr;
 }
 

@@ -226,7 +226,7 @@ class bounded_reader {
   [[nodiscard]] std::string_view take(std::size_t size) noexcept {
     if (!ok()) return {};
     if (size > remaining()) {
-      fail("a length exceeds the bytes that are left");
+      fail("a length exceeds the remaining bytes");
       return {};
     }
     at_ += size;
@@ -247,7 +247,7 @@ class bounded_reader {
     std::uint32_t count = 0;
     integer(count);
     if (count > remaining() / std::max<std::size_t>(element_size, 1)) {
-      fail("a count exceeds the bytes that are left");
+      fail("a count exceeds the remaining bytes");
       return 0;
     }
     return ok() ? count : 0;

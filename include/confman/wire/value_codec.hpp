@@ -94,7 +94,7 @@ class value_reader : public cereal::InputArchive<value_reader, cereal::AllowEmpt
     bytes_.remove_prefix(size);
   }
   void check_count(std::uint64_t count) const {
-    if (count > bytes_.size()) throw cereal::Exception("a length exceeds the bytes that are left");
+    if (count > bytes_.size()) throw cereal::Exception("a length exceeds the remaining bytes");
   }
   void enter() {
     if (++depth_ > max_depth) throw cereal::Exception("it is nested too deeply");

@@ -153,12 +153,12 @@ TEST_CASE("a certificate of another authority or cluster, or a client's that ans
   other.run("cat '" + ca.beside("ca.crt") + "' >>ca.crt");
   check_refused({other.member(1), ca.member(2)}, "it doesn't trust", "which is not trusted here");
   ca.issue("3", "staging");
-  check_refused({ca.member(3), ca.member(2)}, "of cluster 'test', and this side's of cluster 'staging'",
-                "another cluster");
+  check_refused({ca.member(3), ca.member(2)},
+                "of cluster 'test', but this side's certificate is for cluster 'staging'", "another cluster");
   const auto client = [&] { return ca.load(ca.files("client-admin")); };
   check_refused({ca.member(1), client()}, "not meant for this use", "it refuses the certificate");
   ca.set_extension("client-admin", NID_ext_key_usage, "serverAuth,clientAuth");
-  check_refused({ca.member(1), client()}, "no member's", "it refuses the certificate");
+  check_refused({ca.member(1), client()}, "not to a member", "it refuses the certificate");
 }
 
 TEST_CASE("callers that check nothing themselves are refused all the same, and told why") {
@@ -178,7 +178,7 @@ TEST_CASE("callers that check nothing themselves are refused all the same, and t
     CHECK(caller.reason == alert);
   };
   const errc bad = errc::bad_certificate;
-  refused([](SSL_CTX*) {}, bad, "shows no certificate", SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED);
+  refused([](SSL_CTX*) {}, bad, "presented no certificate", SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED);
   refused(showing(ca, "member-3"), bad, "expired on", SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED);
   refused(showing(ca, "member-4"), bad, "is not valid before", SSL_R_SSLV3_ALERT_BAD_CERTIFICATE);
   refused(showing(ca, "member-5"), bad, "serverAuth and clientAuth",
@@ -227,7 +227,7 @@ TEST_CASE("only a URI names a peer, and only the cluster's exact name lets it in
   CHECK_FALSE(refusal("URI:confman://test/member/2"));
   for (const char* name :
        {"URI:confman://test2/member/2", "URI:confman://tes/member/2", "URI:confman://Test/member/2"})
-    CHECK_SAYS(refusal(name).what, "this side's of cluster 'test'");
+    CHECK_SAYS(refusal(name).what, "this side's certificate is for cluster 'test'");
   for (const char* name : {"DNS:confman://test/member/2", "email:confman://test/member/2"})
     CHECK_SAYS(refusal(name).what, "names no member");
 }

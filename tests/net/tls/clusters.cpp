@@ -161,7 +161,7 @@ TEST_CASE("a cluster changes from plain text to TLS in three rolling restarts, a
   std::error_code error;
   (void)cluster[cluster.leader()].put("/secret", "1", error);
   CHECK_FALSE(error);
-  CHECK(log.comes("it answers TLS in plain text"));
+  CHECK(log.comes("it answers the TLS handshake in plain text"));
   CHECK_FALSE(cluster[3].get("/secret"));
 }
 
@@ -190,14 +190,14 @@ TEST_CASE("a cluster changes its certificates and its authority under writes, wi
     replace_file(ca / ("trusted-" + id), text_in(ca / "ca.crt") + text_in(next / "ca.crt"));
   });
   on_each([&](const std::string& id) { ca.run("cp '" + next.beside("member-" + id) + "'.* ."); });
-  CHECK(log.with("connect anew").empty());
+  CHECK(log.with("must reconnect").empty());
   on_each([&](const std::string& id) { replace_file(ca / ("trusted-" + id), text_in(next / "ca.crt")); });
   writer.check_nothing_lost();
-  CHECK(log.comes("connect anew"));
+  CHECK(log.comes("must reconnect"));
   CHECK(eventually([&] { return log.with("the certificate is valid until").size() == 9; }));
 
   replace_file(ca / "member-1.key", "rubbish");
   CHECK(all[0]->reload());
-  REQUIRE(log.comes("in use stay"));
-  CHECK(log.with("in use stay")[0].kind == event_kind::security);
+  REQUIRE(log.comes("CAs stay in use"));
+  CHECK(log.with("CAs stay in use")[0].kind == event_kind::security);
 }

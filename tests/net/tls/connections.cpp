@@ -174,7 +174,7 @@ TEST_CASE("a caller whose handshake seemed to succeed learns why it was refused,
     else
       CHECK(ends.read(ends.caller, 1).empty());
     CHECK(ends.ended == errc::bad_certificate);
-    CHECK_SAYS(ends.caller.explain(ends.ended).what, "whose authority it doesn't trust");
+    CHECK_SAYS(ends.caller.explain(ends.ended).what, "whose CA it doesn't trust");
   }
 }
 
@@ -232,7 +232,7 @@ TEST_CASE("neighbouring stages talk to each other, and others tell both sides wh
       }
       if (low == 0) {
         CHECK(nodes.says(nodes.a, errc::tls_mismatch, "it speaks TLS, and this member has no certificate"));
-        CHECK(nodes.says(nodes.b, errc::tls_mismatch, "it answers TLS in plain text"));
+        CHECK(nodes.says(nodes.b, errc::tls_mismatch, "it answers the TLS handshake in plain text"));
         // It has tried again, and not in plain text, which would have got in.
         CHECK(run_until(nodes.io, [&] { return refusals(lower, refusal_reason::tls_mismatch) >= 3; }));
         CHECK_FALSE(nodes.b.transport.connected(node_id(1)));
@@ -252,7 +252,7 @@ TEST_CASE("nobody speaks as a member with another member's certificate, or with 
     two_nodes nodes(honest, with_tls(std::make_shared<posing>(ca.load(ca.files(stem)), 2)));
     nodes.start();
     nodes.b.send(1, 5);
-    const std::string why = "speaks as node 2, with the certificate of " +
+    const std::string why = "claims to be node 2, but has the certificate of " +
                             std::string(stem == "member-3" ? "node 3" : "a client with role 'admin'");
     CHECK(nodes.says(nodes.a, errc::bad_certificate, "refused a connection: a process at 127.0.0.1 " + why));
     CHECK(
@@ -293,7 +293,7 @@ TEST_CASE("members of different authorities both say so") {
   nodes.start();
   for (const tcp_node* n : {&nodes.a, &nodes.b}) {
     CHECK(nodes.says(*n, errc::bad_certificate, "which is not trusted here"));
-    CHECK(nodes.says(*n, errc::bad_certificate, "whose authority it doesn't trust"));
+    CHECK(nodes.says(*n, errc::bad_certificate, "whose CA it doesn't trust"));
   }
 }
 

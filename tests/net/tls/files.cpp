@@ -54,15 +54,15 @@ TEST_CASE("each file that can't be used is named, with the cause and the remedy"
   };
   const auto certificate = &tls_options::certificate, key = &tls_options::key,
              trusted = &tls_options::authority;
-  for (const row& r :
-       {row{certificate, "missing", "No such file"}, row{key, "missing", "check the path"},
-        row{trusted, "folder", "is a directory"}, row{key, "pipe", "a pipe"},
-        row{trusted, "empty", "is empty"}, row{certificate, "text", "no PEM file"},
-        row{certificate, "der.crt", "openssl x509 -inform DER"},
-        row{key, "der.key", "openssl pkey -inform DER"}, row{key, "locked.key", "is encrypted"},
-        row{key, "locked-old.key", "is encrypted"}, row{certificate, "request", "holds a request"},
-        row{certificate, "member-1.key", "swapped"}, row{key, "member-1.crt", "swapped"},
-        row{key, "member-2.key", "is not the key of"}, row{trusted, "cut.crt", "cut short"}}) {
+  for (const row& r : {row{certificate, "missing", "No such file"}, row{key, "missing", "check the path"},
+                       row{trusted, "folder", "is a directory"}, row{key, "pipe", "a pipe"},
+                       row{trusted, "empty", "is empty"}, row{certificate, "text", "not a PEM file"},
+                       row{certificate, "der.crt", "openssl x509 -inform DER"},
+                       row{key, "der.key", "openssl pkey -inform DER"},
+                       row{key, "locked.key", "is encrypted"}, row{key, "locked-old.key", "is encrypted"},
+                       row{certificate, "request", "holds a certificate signing request"},
+                       row{certificate, "member-1.key", "swapped"}, row{key, "member-1.crt", "swapped"},
+                       row{key, "member-2.key", "is not the key of"}, row{trusted, "cut.crt", "cut short"}}) {
 #if defined(_WIN32)
     if (r.file == std::string("pipe")) continue;
 #endif
@@ -137,7 +137,7 @@ TEST_CASE("reload takes a good new certificate; a bad one changes nothing, and i
   CHECK_SAYS(tls->reload().what, "is the certificate of node 2 of cluster 'test', but this is node 1");
   ca.issue("1", "other");
   CHECK(tls->reload().code == errc::bad_certificate);
-  CHECK(log.with("in use stay").size() == 3);
+  CHECK(log.with("CAs stay in use").size() == 3);
   CHECK(tls->expiry().certificate == first);
   CHECK(tls->self() == tls_identity{"test", node_id(1), "", ""});
 
@@ -161,9 +161,9 @@ TEST_CASE("changed files are noticed without a call, and a fault of theirs is to
   const auto observing = tls->observe(log.sink());
   const std::int64_t first = tls->expiry().certificate;
   replace_file(o.certificate, "rubbish");
-  REQUIRE(log.comes("no PEM file"));
+  REQUIRE(log.comes("not a PEM file"));
   std::this_thread::sleep_for(100ms);
-  CHECK(log.with("no PEM file").size() == 1);
+  CHECK(log.with("not a PEM file").size() == 1);
   ca.issue("1 --days 700");
   CHECK(eventually([&] { return tls->expiry().certificate > first + 300 * 86400; }));
 }
@@ -188,7 +188,7 @@ TEST_CASE("a warning comes before a certificate or its authority expires, and no
   CHECK(warnings()[0].code == errc::bad_certificate);
   ca.set_validity("ca", -3000 * day, 2 * day);
   REQUIRE(warnings().size() == 1);
-  CHECK(warnings()[0].what.starts_with("the authority of"));
+  CHECK(warnings()[0].what.starts_with("the CA of"));
 }
 
 TEST_CASE("keys and chains that TLS 1.3 can't use are refused when they are loaded, not by each peer") {

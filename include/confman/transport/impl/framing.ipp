@@ -50,14 +50,14 @@ void append_frame(frame_kind kind, gather_buffer& out, F write_body) {
   if (theirs.newest_version < ours.least)
     return {errc::protocol_mismatch,
             they + " reads formats up to " + std::to_string(theirs.newest_version) + ", but " + self +
-                (ours.least > oldest_format ? " and its cluster write format " : " reads none below ") +
+                (ours.least > oldest_format ? " and its cluster write format " : " reads no format below ") +
                 std::to_string(ours.least) + ": start " + first_release(ours.least) +
                 " there, with the same directory"};
   if (theirs.oldest_version > ours.reads)
     return {errc::protocol_mismatch,
             they + " speaks no format below " + std::to_string(theirs.oldest_version) + ", but " + self +
                 " reads formats up to " + std::to_string(ours.reads) +
-                ": start on this node the confman that runs there, with the same directory"};
+                ": start that peer's confman version on this member, with the same directory"};
   return {};
 }
 
@@ -169,10 +169,9 @@ CONFMAN_DECL bool frame_reader::finish_large(frame& out) {
 
 CONFMAN_DECL bool frame_reader::intact(const header& head, std::uint32_t crc) {
   if (crc == head.crc) return true;
-  error_ =
-      failure(errc::bad_frame, "frame of " + std::to_string(head.length) +
-                                   " bytes was damaged on its way: its checksum differs; if this repeats, "
-                                   "suspect the network hardware or memory of either side");
+  error_ = failure(errc::bad_frame, "frame of " + std::to_string(head.length) +
+                                        " bytes was damaged in transit: its checksum differs; if this "
+                                        "repeats, suspect the network hardware or memory of either side");
   return false;
 }
 
@@ -205,8 +204,9 @@ CONFMAN_DECL result<hello> decode_hello(std::string_view body) {
   std::uint32_t magic = 0;
   a(magic, h.newest_version, h.oldest_version);
   if (!a.ok() || magic != detail::hello_magic)
-    return failure(errc::bad_frame,
-                   "no confman hello: check that the address and port are those of a member");
+    return failure(
+        errc::bad_frame,
+        "no confman hello (handshake) was received: check that the address and port belong to a member");
   if (h.oldest_version > protocol_version || h.newest_version < oldest_protocol_version) return h;
   a(h.cluster, h.group, h.from, h.to, h.incarnation, h.address, h.guest);
   if (!a.ok()) return a.error(errc::bad_frame, "hello");  // bytes that follow are a newer version's

@@ -63,7 +63,8 @@ inline result<host_addresses> look_up_by(const host_lookup& look_up, const std::
   } catch (const std::exception& e) {
     return failure(errc::bad_address, failed + e.what());
   } catch (...) {
-    return failure(errc::bad_address, failed + "tcp_options.look_up threw what is no std::exception");
+    return failure(errc::bad_address,
+                   failed + "tcp_options.look_up threw an object that is not a std::exception");
   }
 }
 
@@ -82,7 +83,8 @@ CONFMAN_DECL void name_lookup::begin(const std::string& host) {
     }));
   } catch (const std::system_error& e) {
     put(box_, self, host,
-        failure(e.code(), "'" + host + "' can't be looked up, there is no thread for it: " + e.what()));
+        failure(e.code(),
+                "'" + host + "' can't be looked up, because no thread could be started: " + e.what()));
   }
 }
 
@@ -127,9 +129,8 @@ inline bool has_octal_number(std::string_view host) {
 
 CONFMAN_DECL result<host_addresses> look_up_host(const std::string& host) {
   if (has_octal_number(host))
-    return failure(errc::bad_address,
-                   "the system takes a number with a 0 in front for an octal one, as in '" + host +
-                       "': write the address without such zeros");
+    return failure(errc::bad_address, "the system reads a number with a leading 0 as octal, as in '" + host +
+                                          "': write the address without leading zeros");
   const result<host_addresses> all = ask_system_for(host);
   if (!all)
     return failure(all.error().code, "the host name '" + host + "' can't be looked up (" + all.error().what +

@@ -101,12 +101,12 @@ CONFMAN_DECL void stream::tell_kind(std::shared_ptr<security> tls, open_handler 
     if (!tls || tls->stage() != tls_stage::only) return done({});
     return done(
         {errc::tls_mismatch,
-         "it speaks plain text, and this member takes TLS only: give it a certificate of the cluster"});
+         "it speaks plain text, and this member accepts only TLS: give it a certificate of the cluster"});
   }
   if (!tls)
-    return done(
-        {errc::tls_mismatch,
-         "it speaks TLS, and this member has no certificate: set options.tls here, or do without there"});
+    return done({errc::tls_mismatch,
+                 "it speaks TLS, and this member has no certificate: set options.tls here, or turn TLS off "
+                 "on the peer"});
   heard_ = true;
   channel_ = tls->make_channel(security::side::accepts);
   shake_hands(std::move(done));
@@ -120,9 +120,9 @@ CONFMAN_DECL void stream::shake_hands(open_handler done) {
     if (!heard_ && received_.size() >= 2) {
       heard_ = (received_[0] == 0x15 || received_[0] == 0x16) && received_[1] == 0x03;  // alert, handshake
       if (!heard_) {
-        give_up(
-            {errc::tls_mismatch,
-             "it answers TLS in plain text: give it a certificate (options.tls), or do without one here"});
+        give_up({errc::tls_mismatch,
+                 "it answers the TLS handshake in plain text: give it a certificate (options.tls), or turn "
+                 "TLS off here"});
         return done(broken_);
       }
     }
@@ -150,7 +150,7 @@ CONFMAN_DECL void stream::shake_hands(open_handler done) {
 CONFMAN_DECL failure stream::ended_in_handshake(std::error_code error) const {
   return {error,
           "it ended the connection during the TLS handshake (" + socket_error_text(error) + ")" +
-              (heard_ ? "" : ": it is stopping, has too many connections, or its version knows no TLS")};
+              (heard_ ? "" : ": it is stopping, has too many connections, or runs a version without TLS")};
 }
 
 // --- reading ---

@@ -128,10 +128,10 @@ CONFMAN_DECL failure tcp_context::check(const hello& theirs, const hello_expecta
     return wrong;
   }
   const std::string mine = options.cluster_name.empty()
-                               ? "which is of a cluster without a name"
-                               : "which is of cluster '" + options.cluster_name + "'";
+                               ? "which is in an unnamed cluster"
+                               : "which is in cluster '" + options.cluster_name + "'";
   wrong.what = "node " + std::to_string(theirs.from.value()) + " at " + std::string(ours.where) +
-               " is of another cluster than node " + std::to_string(options.self.value()) + ", " + mine +
+               " belongs to another cluster than node " + std::to_string(options.self.value()) + ", " + mine +
                ": correct the address, or, if they belong together, options.cluster; a new member joins with "
                "options.join and an empty directory";
   return wrong;
@@ -150,8 +150,8 @@ CONFMAN_DECL failure check_certified(const tls_identity* certified, const hello&
                                      const std::string& where) {
   // A hello of a version that this build can't read names nobody, and is refused for that.
   if (!certified || (certified->member && (certified->member == theirs.from || !theirs.from))) return {};
-  return {errc::bad_certificate, "a process at " + where + " speaks as node " +
-                                     std::to_string(theirs.from.value()) + ", with the certificate of " +
+  return {errc::bad_certificate, "a process at " + where + " claims to be node " +
+                                     std::to_string(theirs.from.value()) + ", but has the certificate of " +
                                      to_string(*certified) + ": give each member its own certificate"};
 }
 

@@ -125,8 +125,8 @@ CONFMAN_DECL void tcp_dial::wait_for_names() {
     if (error || self->ended_ || !self->under_way_.empty()) return;
     self->to_.waits(
         {errc::timed_out, self->name(self->plan_.addresses.front()) +
-                              ": looking its host name up takes long; does the name server answer (" +
-                              remedy.name_servers + ")? An address in numbers needs none"});
+                              ": the lookup of its host name is slow; does the name server answer (" +
+                              remedy.name_servers + ")? An IP address needs no lookup"});
   });
 }
 
@@ -242,7 +242,7 @@ CONFMAN_DECL void tcp_dial::on_read(const connection_ptr& c, std::error_code err
     return fail(c, {error, "no TLS with " + name(c->address) + ": " + c->wire.explain(error).what});
   if (error)
     return fail(c, {error, "the connection to " + name(c->address) +
-                               " ended before it was welcomed: " + socket_error_text(error)});
+                               " ended before the handshake completed: " + socket_error_text(error)});
   c->reader.commit(size);
   frame f;
   if (c->reader.next(f)) return on_frame(c, f);
@@ -275,7 +275,10 @@ CONFMAN_DECL void tcp_dial::on_welcome(const connection_ptr& c, hello theirs) {
   if (failure wrong = context_->check(theirs, ours)) return fail(c, std::move(wrong));
   if (theirs.guest && !plan_.guest)
     return fail(
-        c, {errc::bad_frame, name(c->address) + " takes this node for a guest, though it came as a member"});
+        c,
+        {errc::bad_frame,
+         name(c->address) +
+             " treats this process as a non-member that wants to join, although it connected as a member"});
   c->welcome = std::move(theirs);
   c->up_since = std::chrono::steady_clock::now();
   c->limit.cancel();

@@ -21,7 +21,7 @@ CONFMAN_DECL tcp_engine::tcp_engine(asio::any_io_executor executor, tcp_options 
 CONFMAN_DECL failure tcp_engine::listen() {
   const tcp_options& options = context_->options;
   if (stopped_)
-    return {errc::stopped, "this transport was stopped, and can't listen any more: make a new one"};
+    return {errc::stopped, "this transport was stopped, and can't listen any more: create a new one"};
   if (listener_->listening()) return {errc::bad_option, "this transport listens already: call listen() once"};
   if (!options.self) return {errc::bad_option, "tcp_options.self is 0: give each member an id from 1 up"};
   if (options.max_frame_bytes < max_greeting_bytes || options.max_frame_bytes > std::size_t{1} << 31)
@@ -56,9 +56,9 @@ CONFMAN_DECL failure tcp_engine::check_own_certificate() const {
   wanted.member = options.self;
   wanted.cluster = options.cluster_name.empty() ? named.cluster : options.cluster_name;
   if (named == wanted) return {};
-  return {errc::bad_certificate, "options.tls has the certificate of " + to_string(named) + ", but this is " +
-                                     to_string(wanted) +
-                                     ": give it its own, or correct options.self or options.cluster"};
+  return {errc::bad_certificate,
+          "options.tls has the certificate of " + to_string(named) + ", but this is " + to_string(wanted) +
+              ": install its own certificate, or correct options.self or options.cluster"};
 }
 
 CONFMAN_DECL void tcp_engine::observe_certificate() {
@@ -81,12 +81,11 @@ CONFMAN_DECL void tcp_engine::observe_certificate() {
     pass_on(news);
   });
   if (tls->stage() != tls_stage::only)
-    pass_on(
-        {severity::warning,
-         event_kind::security,
-         {},
-         "this member still accepts plain text, in which anybody may speak as a member: go on to the stage "
-         "'only' when all members dial with TLS"});
+    pass_on({severity::warning,
+             event_kind::security,
+             {},
+             "this member still accepts plain text, so anyone can impersonate a member: move to the TLS "
+             "stage 'only' once all members connect with TLS"});
 }
 
 CONFMAN_DECL void tcp_engine::start(cluster_id cluster, incarnation_id incarnation,
@@ -234,7 +233,7 @@ CONFMAN_DECL bool tcp_engine::make_room() {
   });
   if (sessions_.size() < context_->options.max_incoming) return true;
   context_->count_refusal(errc::busy);
-  context_->report({errc::busy, "closed a connection at once: " + std::to_string(sessions_.size()) +
+  context_->report({errc::busy, "closed a new connection at once: " + std::to_string(sessions_.size()) +
                                     " are open already; is something other than a member connecting?"});
   for (const auto& weak : sessions_) {
     const auto session = weak.lock();

@@ -78,7 +78,8 @@ CONFMAN_DECL void tcp_entrance::accept(gate& at) {
   if (error == asio::error::would_block) return await_connection(at);
   if (error) {
     accept_after(at, std::chrono::milliseconds(100));  // out of descriptors, say: this would spin
-    return report({error, "can't accept a connection: " + with_advice(error) + ". It tries again"});
+    return report(
+        {error, "can't accept a connection: " + with_advice(error) + ". The member keeps retrying"});
   }
   if (may_go_on_accepting())
     await_connection(at);
@@ -122,7 +123,7 @@ CONFMAN_DECL void tcp_entrance::arrive(loose_socket socket) {
                  std::count(shaking_.begin(), shaking_.end(), one) ==
              0;
     });
-    crowd_out(oldest, std::to_string(max_silent_) + " are open that haven't said who they are");
+    crowd_out(oldest, std::to_string(max_silent_) + " open connections have not identified themselves");
   }
   watch_deadlines();
 }
@@ -155,17 +156,18 @@ CONFMAN_DECL void tcp_entrance::sort(const arrival_ptr& a) {
   }
   if (a->wire->adopt(descriptor, a->first())) return drop(a);
   if (client)
-    return refuse(a, {errc::not_allowed,
-                      "it is a client, and this member serves none: ask one that has "
-                      "options.clients.enabled, or set tcp_options.on_client here. A partitioned_map "
-                      "serves neither clients nor readers"});
+    return refuse(
+        a,
+        {errc::not_allowed,
+         "it is a client, and this member serves none: connect to a member that has options.clients.enabled, "
+         "or set tcp_options.on_client here. A partitioned_map serves neither clients nor readers"});
   if (begins_tls(a->first())) return options.tls ? wait_for_turn(a) : open(a);
   if (options.tls && options.tls->stage() == tls_stage::only) return open(a);  // which refuses it
   if (load_integer<std::uint32_t>(a->bytes.data()) <= max_greeting_bytes) return wait_for_turn(a);
   context_->count_refusal(errc::bad_frame);
   report({errc::bad_frame, "a connection from " + a->from.to_string() +
-                               " was closed: it began with no hello: is the other side a confman member? "
-                               "check the address and port"});
+                               " was closed: it began with no hello (handshake): is the other side a confman "
+                               "member? check the address and port"});
   drop(a);
 }
 
@@ -197,7 +199,7 @@ CONFMAN_DECL tcp_entrance::arrival_ptr tcp_entrance::most_pressing(const std::ve
 CONFMAN_DECL void tcp_entrance::wait_for_turn(const arrival_ptr& a) {
   waiting_.push_back(a);
   if (waiting_.size() > max_waiting_for_turn)
-    crowd_out(most_pressing(waiting_), "more arrive than members would make");
+    crowd_out(most_pressing(waiting_), "connections are arriving faster than members would open them");
   if (!turn_armed_) give_turns();
 }
 
@@ -249,7 +251,7 @@ CONFMAN_DECL void tcp_entrance::open(const arrival_ptr& a) {
 
 CONFMAN_DECL void tcp_entrance::hand_over(const arrival_ptr& a) {
   if (context_->handed_over >= context_->options.max_incoming)
-    return crowd_out(a, "this member hasn't got to those before it");
+    return crowd_out(a, "too many earlier connections are still waiting to be handled");
   if (a->wire->move_on()) return drop(a);
   forget(a);
   ++context_->handed_over;

@@ -208,11 +208,11 @@ CONFMAN_DECL void tcp_link::on_up(const connection_ptr& c) {
 CONFMAN_DECL void tcp_link::tell_address(const tcp_connection& c, bool list_silent) {
   if (guest_ || context_->stray(c.welcome) || !addresses_.is_news(c.address, list_silent)) return;
   context_->found_at(peer_, to_string(c.address));
-  context_->report(
-      {errc::bad_address, "node " + std::to_string(peer_.value()) + " answers at " + to_string(c.address) +
-                              ", and not at " + to_string(*addresses_.in_list()) +
-                              " where the cluster's list of members has it: the leader corrects "
-                              "the list; where options.members says otherwise, correct it, too"});
+  context_->report({errc::bad_address, "node " + std::to_string(peer_.value()) + " answers at " +
+                                           to_string(c.address) + ", and not at " +
+                                           to_string(*addresses_.in_list()) +
+                                           " as the cluster's member list says: the leader will correct the "
+                                           "list; if options.members has the old address, correct it too"});
 }
 
 CONFMAN_DECL void tcp_link::on_failed(std::vector<failure> why) {
@@ -272,7 +272,7 @@ CONFMAN_DECL void tcp_link::on_answer(const connection_ptr& c, const frame& f) {
   if (!std::holds_alternative<join_response>(m->body) || m->from != peer_ ||
       m->to != context_->options.self || m->cluster != context_->cluster ||
       m->incarnation != c->welcome.incarnation)
-    return fail({errc::bad_frame, name() + " sent a guest something else than its answer"});
+    return fail({errc::bad_frame, name() + " sent an unexpected message in reply to a join request"});
   m->reads = c->welcome.newest_version;
   context_->deliver(*std::move(m));
   context_->end_batch();

@@ -28,9 +28,9 @@ CONFMAN_DECL std::optional<event> plain_text_warning(const asio::ip::tcp::endpoi
                event_kind::security,
                {},
                "the port " + endpoint_text(port) +
-                   " accepts connections without TLS beyond loopback: values travel unencrypted, and nothing "
-                   "proves who connects. " +
-                   (tls ? "Go on to the TLS stage 'only'" : "Set up TLS") + ", or listen at 127.0.0.1"};
+                   " accepts connections without TLS beyond loopback: values travel unencrypted, and peers "
+                   "are not authenticated. " +
+                   (tls ? "Move to the TLS stage 'only'" : "Set up TLS") + ", or listen at 127.0.0.1"};
 }
 
 CONFMAN_DECL tcp_listener::tcp_listener(std::shared_ptr<tcp_context> context)
@@ -89,7 +89,7 @@ CONFMAN_DECL failure tcp_listener::begin() {
   // An own name may become known yet, as a container's does; another one is a slip.
   if (!found || own_name()) return {};
   return {errc::bad_address, "listen address '" + options.listen + "': " + found->error().what +
-                                 ". Or write an address of this machine in numbers (0.0.0.0: all of them)"};
+                                 ". Or write an IP address of this machine (0.0.0.0 means all interfaces)"};
 }
 
 // The first address that is this machine's; loopback ones last, since no other machine gets there. Where
@@ -124,8 +124,8 @@ CONFMAN_DECL failure tcp_listener::open_at(const asio::ip::tcp::endpoint& endpoi
   if (foreign_address(error))
     return {errc::bad_address,
             where +
-                "no interface of this machine has it; where peers reach it by another address, set "
-                "options.listen to 0.0.0.0 and the port"};
+                "no interface of this machine has that address; if peers reach this machine through it (NAT, "
+                "a container), set options.listen to 0.0.0.0 and the port"};
   if (error == asio::error::access_denied)
     return {errc::bad_address, where + "permission denied; choose a port from 1024 up"};
   return {error, where + with_advice(error)};
@@ -185,9 +185,9 @@ CONFMAN_DECL void tcp_listener::look_up() {
 CONFMAN_DECL void tcp_listener::look_up_later(const failure& why) {
   context_->report({why.code, "node " + std::to_string(context_->options.self.value()) +
                                   " can't accept connections at '" + context_->options.listen +
-                                  "' yet, so that no peer reaches it: " + why.what +
-                                  ". It tries again; an options.listen in numbers (0.0.0.0 and the port) "
-                                  "needs no look-up"});
+                                  "' yet, so no peer can reach it: " + why.what +
+                                  ". The member keeps retrying; an IP address in options.listen (0.0.0.0 and "
+                                  "the port) needs no lookup"});
   timer_.expires_after(std::chrono::milliseconds(500));
   timer_.async_wait([self = shared_from_this()](std::error_code error) {
     if (!error && !self->stopped_) self->look_up();
@@ -208,17 +208,17 @@ CONFMAN_DECL failure tcp_listener::unreached(const asio::ip::address& local, boo
   if (const auto here = only_loopback(); here && here != local) {
     const bool also = !open_at({local, wanted_.port});
     return {errc::bad_address,
-            "no member has reached " + who + " yet: its own name '" + wanted_.host + "' stands for " +
-                here->to_string() + " on this machine, where no other machine gets to. " +
+            "no member has reached " + who + " yet: its own name '" + wanted_.host + "' resolves to " +
+                here->to_string() + " on this machine, which other machines can't reach. " +
                 (also ? "It listens at " + endpoint_text({local, wanted_.port}) + " as well now. " : "") +
                 "Correct the name's line in " + remedy.hosts_file +
                 ", or set options.listen to 0.0.0.0:" + std::to_string(wanted_.port)};
   }
   if (!for_long || places_.empty()) return {};
-  return {errc::bad_address, who + " reaches others, but nobody reaches it: it listens at " +
-                                 endpoint_text(places_.front()) + " and tells the others to come to " +
-                                 context_->advertised +
-                                 ". Is that its address for them, and does a firewall let the port in?"};
+  return {errc::bad_address,
+          who + " reaches others, but nobody reaches it: it listens at " + endpoint_text(places_.front()) +
+              " and advertises the address " + context_->advertised +
+              ". Check that the other members can reach that address, and that no firewall blocks the port"};
 }
 
 }  // namespace confman::detail

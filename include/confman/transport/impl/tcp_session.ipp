@@ -67,7 +67,8 @@ CONFMAN_DECL void tcp_session::on_frame(const frame& f) {
 }
 
 CONFMAN_DECL void tcp_session::on_hello(const frame& f) {
-  if (f.kind != frame_kind::hello) return fail({errc::bad_frame, "the first frame is no hello"});
+  if (f.kind != frame_kind::hello)
+    return fail({errc::bad_frame, "no hello (handshake) was in the first frame"});
   result<hello> theirs = decode_hello(f.body);
   if (!theirs) return refuse(theirs.error());
   if (failure other = check_certified(wire_->peer(), *theirs, where_)) return refuse(other);
@@ -84,7 +85,7 @@ CONFMAN_DECL void tcp_session::on_hello(const frame& f) {
   if (guest_ && context_->guests.count(theirs->from) == 0 && !room_for_guest())
     return refuse({errc::busy, "node " + std::to_string(theirs->from.value()) + " at " + where_ +
                                    " wants to join, but " + std::to_string(context_->options.max_guests) +
-                                   " others do so already: try again later"});
+                                   " others are already joining: retry later"});
   admit(*std::move(theirs));
 }
 
@@ -102,8 +103,8 @@ CONFMAN_DECL void tcp_session::tell_cluster(const hello& theirs) {
   const std::string& name = context_->options.cluster_name;
   if (!theirs.cluster && !name.empty())
     return refuse({errc::wrong_cluster, "node " + std::to_string(theirs.from.value()) + " at " + where_ +
-                                            " wants to join and names no cluster, this one is '" + name +
-                                            "': set its options.cluster to that"});
+                                            " wants to join but names no cluster, and this cluster is '" +
+                                            name + "': set its options.cluster to that"});
   refused_ = true;
   hello mine = context_->greeting(theirs.from);
   mine.guest = true;
@@ -157,10 +158,10 @@ CONFMAN_DECL bool tcp_session::take_place(std::map<node_id, std::weak_ptr<tcp_se
   bool again = false;
   if (const auto older = current.lock(); older && !older->closed()) {
     if (older->peer_.incarnation != peer_.incarnation)
-      context_->report({errc::wrong_incarnation, "two data directories speak as node " +
-                                                     std::to_string(peer_.from.value()) + ", from " +
-                                                     older->peer_.address + " and " + peer_.address +
-                                                     ": stop one of them, or give it an id of its own"});
+      context_->report({errc::wrong_incarnation,
+                        "two processes with different data directories claim to be node " +
+                            std::to_string(peer_.from.value()) + ", from " + older->peer_.address + " and " +
+                            peer_.address + ": stop one of them, or give it an id of its own"});
     again = older->peer_.incarnation == peer_.incarnation;
     older->close();
   }
@@ -212,14 +213,14 @@ CONFMAN_DECL void tcp_session::on_message_frame(const frame& f) {
   if (m->from != peer_.from || m->to != context_->options.self || m->cluster != context_->cluster ||
       m->incarnation != peer_.incarnation) {
     context_->report({errc::unknown_peer, "node " + std::to_string(peer_.from.value()) + " at " + where_ +
-                                              " sent a message in the name of another (from " +
+                                              " sent a message with a wrong sender or recipient (from " +
                                               std::to_string(m->from.value()) + " to " +
                                               std::to_string(m->to.value()) + "): it was dropped"});
     return;
   }
   if (guest_) {
     if (!std::holds_alternative<join_request>(m->body))
-      return fail({errc::unknown_peer, "a guest may only ask to join"});
+      return fail({errc::unknown_peer, "a process that is not a member may only ask to join"});
     expect_question();
   }
   m->reads = peer_.newest_version;
