@@ -22,7 +22,7 @@ TEST_CASE("new members that outnumber a running cluster do not found a second on
     o.cluster = name;
     o.first_election_by_majority = true;
     o.on_event = [&advised, self = o.self](const failure& what) {
-      if (what.what.find("restart this node with options.join") != std::string::npos) advised[self] = true;
+      if (what.what.find("restart this member with options.join") != std::string::npos) advised[self] = true;
     };
   });
   options alone = cluster.options_of(1);

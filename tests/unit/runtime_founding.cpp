@@ -37,7 +37,7 @@ struct founders : driven_cluster {
   bool advises_join(std::uint64_t id) {
     const auto& events = (*this)[id].observer.events;
     return !events.empty() &&
-           events.back().what.find("restart this node with options.join") != std::string::npos;
+           events.back().what.find("restart this member with options.join") != std::string::npos;
   }
 
   const std::uint64_t count;

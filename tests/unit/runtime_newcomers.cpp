@@ -216,7 +216,7 @@ TEST_CASE("two members, one dead: who asks for a change learns how the other one
   asked remove;
   c[1]->submit(remove.then(change_action::remove, 2));
   CHECK(remove.ended_with(errc::not_leader));
-  CHECK(remove.error.what.find("node 2 isn't heard") != std::string::npos);
+  CHECK(remove.error.what.find("node 2 is unreachable") != std::string::npos);
   CHECK(remove.error.what.find("recover_lost_majority()") != std::string::npos);
 }
 
@@ -245,7 +245,7 @@ TEST_CASE("a member that the others refuse isn't told to start them, nor to reco
   c.tick(400);
   REQUIRE_FALSE(c[3].observer.events.empty());
   const std::string& told = c[3].observer.events.back().what;
-  CHECK(told.find("refuse this node") != std::string::npos);
+  CHECK(told.find("reject this process") != std::string::npos);
   CHECK(told.find("recover_lost_majority") == std::string::npos);
 }
 
@@ -269,7 +269,7 @@ TEST_CASE("a member whose log contradicts the leader's stops, and says who contr
   const failure& f = knows.observer.failures[0];
   CHECK(f.code == errc::history_lost);
   for (const char* part :
-       {"node 1", "leader 2", "put back", "recover_lost_majority()", "Keep this node's directory"})
+       {"node 1", "leader 2", "is stale", "recover_lost_majority()", "Keep this member's directory"})
     CHECK(f.what.find(part) != std::string::npos);
 }
 

@@ -45,7 +45,7 @@ TEST_CASE("with an old member transactions are refused, by name, and work once i
   for (const std::uint64_t on : {1u, 2u, 4u}) {  // on the leader, and through it
     CAPTURE(on);
     CHECK(commit(c, on, "/early") == errc::format_unsupported);
-    CHECK(says(c, "start confman 0.2.0 or later on member 3, with the same directory"));
+    CHECK(says(c, "start confman 0.2.0 or later on member 3, with the same data directory"));
   }
   for (std::uint64_t on = 1; on <= 4; ++on) CHECK_FALSE(c.put(on));
   CHECK(c[1].map.format() == 1);
@@ -103,7 +103,8 @@ TEST_CASE("the first transaction waits for members that are just starting, not f
   away.stop(lost);
   away.tick(100);
   CHECK(commit(away, away.leader(), "/a") == errc::format_unsupported);
-  CHECK(says(away, ("start member " + std::to_string(lost) + ", which is away, or remove it").c_str()));
+  CHECK(
+      says(away, ("start member " + std::to_string(lost) + ", which is unreachable, or remove it").c_str()));
   away.start(lost, 2);
   away.tick(60);
   CHECK_FALSE(commit(away, lost, "/a"));

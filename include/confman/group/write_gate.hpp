@@ -52,7 +52,7 @@ class write_gate {
   };
   void drop(const proposal& p) noexcept { in_flight_ -= p.bytes; }
   [[nodiscard]] std::string used_text(std::size_t used) const {
-    return "the map takes " + std::to_string(used) +
+    return "the map uses " + std::to_string(used) +
            " of options.max_state_bytes = " + std::to_string(limit_) + " bytes";
   }
 

@@ -86,20 +86,21 @@ CONFMAN_DECL std::string cluster_format::explain(const raft_core& core, format_n
   const auto name = [](const std::string& ids) {
     return (ids.find(',') == std::string::npos ? "member " : "members ") + ids;
   };
-  std::string text = "this needs a format that not all members are known to read: ";
+  std::string text = "this operation needs a newer data format, which not all members are known to support: ";
   if (!members.old.empty())
     text += std::string("start ") + first_release(needed) + " on " + name(members.old) +
-            ", with the same directory";
+            ", with the same data directory";
   if (!members.silent.empty())
     text += (members.old.empty() ? "start " : "; start ") + name(members.silent) +
-            (members.silent.find(',') == std::string::npos ? ", which is away, or remove it"
-                                                           : ", which are away, or remove them");
+            (members.silent.find(',') == std::string::npos ? ", which is unreachable, or remove it"
+                                                           : ", which are unreachable, or remove them");
   return text;
 }
 
 CONFMAN_DECL std::string cluster_format::blame(node_id leader, format_number needed) {
-  return std::string("this needs a format that the leader doesn't read: start ") + first_release(needed) +
-         " on member " + std::to_string(leader.value()) + ", with the same directory, and on all others";
+  return std::string("this operation needs a newer data format, which the leader doesn't support: start ") +
+         first_release(needed) + " on member " + std::to_string(leader.value()) +
+         " and on all other members, with their existing data directories";
 }
 
 CONFMAN_DECL void cluster_format::follow(format_number written, group_owner& owner) {

@@ -91,17 +91,17 @@ CONFMAN_DECL std::error_code group::receive(message&& m) {
   if (error == errc::format_unsupported)
     fail({error, "node " + std::to_string(options_.raft.self.value()) + ": leader " +
                      std::to_string(from.value()) +
-                     " sent a configuration of a format that this build doesn't read: start the confman that "
-                     "runs there on this member, with the same directory; nothing is lost"});
+                     " sent a member list in a format that this version of confman can't read: restart this "
+                     "member with the leader's version and the same data directory; nothing is lost"});
   if (error == errc::log_damaged)
     fail({error, "node " + std::to_string(options_.raft.self.value()) +
                      ": its log lacks entries that it acknowledged: the data directory was emptied or "
-                     "replaced, or its disk has lost data; bring the original directory back, or "
-                     "remove this member and add it again, then it starts with an empty directory"});
+                     "replaced, or its disk has lost data; restore the original directory, or remove this "
+                     "member and add it again with an empty directory"});
   if (error == errc::log_diverged)
     fail(another_history(errc::log_diverged, "its log differs from that of leader " +
                                                  std::to_string(from.value()) +
-                                                 " at a place of the same index and term"));
+                                                 " in an entry with the same index and term"));
   return error;
 }
 
@@ -192,10 +192,10 @@ CONFMAN_DECL void group::submit(cluster_operation& operation) {
       if (const failure bad = check_addresses(operation.changes)) return operation.complete(bad, {});
       if (formats_.raising(map_.format(), now_))
         return operation.complete(
-            {errc::change_in_flight, "the members are just agreeing on a newer format: retry in a moment"},
+            {errc::change_in_flight, "the cluster is upgrading to a newer data format: retry in a moment"},
             {});
       if (const failure alone = missed_.explain(core_, founding_, now_))
-        return operation.complete({errc::not_leader, "change of members: " + alone.what}, {});
+        return operation.complete({errc::not_leader, "membership change: " + alone.what}, {});
       return changes_.submit(operation);
     }
     case cluster_operation::action::transfer: {
@@ -348,7 +348,7 @@ CONFMAN_DECL failure group::check_addresses(const std::vector<member_change>& ch
     if (change.what == member_change::action::remove) continue;
     if (change.who.address.empty()) continue;
     if (failure bad = check_member_address(change.who.id.value(), change.who.address)) {
-      bad.what = "change of members: " + bad.what;
+      bad.what = "membership change: " + bad.what;
       return bad;
     }
   }
@@ -377,10 +377,9 @@ CONFMAN_DECL void group::watch_disk() {
   if (!write_in_flight_ || core_.role() != role::leader) return;
   if (core_.members().incoming.size() < 2) return;
   if (!disk_.stalls(now_)) return;
-  owner_.on_event(
-      {errc::storage_failed, "node " + std::to_string(options_.raft.self.value()) +
-                                 ": the disk has not finished a write for an election timeout or more; "
-                                 "leadership is given up, look at the disk"});
+  owner_.on_event({errc::storage_failed, "node " + std::to_string(options_.raft.self.value()) +
+                                             ": the disk has not finished a write for an election timeout or "
+                                             "more, so this member steps down as leader; check the disk"});
   core_.resign();
 }
 
@@ -392,7 +391,7 @@ CONFMAN_DECL void group::correct_addresses() {
     what += (what.empty() ? "" : ", ") + name_of(*core_.members().find_member(c.who.id)) + " is reached at " +
             c.who.address;
   if (!core_.propose_change(moved).error)
-    owner_.on_event({errc::bad_address, what + ": the list of members is corrected"});
+    owner_.on_event({errc::bad_address, what + ": updating the member list"});
 }
 
 CONFMAN_DECL failure group::lost_history() const {
@@ -401,23 +400,23 @@ CONFMAN_DECL failure group::lost_history() const {
   return another_history(
       errc::history_lost,
       "its log contradicts that of leader " + std::to_string(c.leader.value()) +
-          (c.ours == c.theirs.term
-               ? ": both reach log entry " + index + " of term " + ours +
-                     " with different content before or there"
-               : ": log entry " + index + " was committed in term " + ours +
-                     ", and that node has one of term " + std::to_string(c.theirs.term.value()) + " there"));
+          (c.ours == c.theirs.term ? ": both have log entry " + index + " of term " + ours +
+                                         ", but their contents differ at or before that entry"
+                                   : ": log entry " + index + " was committed in term " + ours +
+                                         ", but the leader's entry is from term " +
+                                         std::to_string(c.theirs.term.value()) + " instead"));
 }
 
 CONFMAN_DECL failure group::another_history(errc code, const std::string& found) const {
   const version last = core_.log().last();
   return {code,
           "node " + std::to_string(options_.raft.self.value()) + ": " + found +
-              ". A data directory was put back to an earlier state, or a disk has lost data. Keep this "
-              "node's directory, which reaches to entry " +
+              ". A data directory is stale (reverted to an earlier state), or a disk has lost data. Keep "
+              "this member's directory, whose log ends at entry " +
               std::to_string(last.index.value()) + " of term " + std::to_string(last.term.value()) +
-              ", and find out which one was put back. If this one has what the others lost, stop them and "
-              "make a new cluster of it with recover_lost_majority() (confman/restore.hpp); else remove this "
-              "member and add it again with an empty directory"};
+              ", and find out which directory is stale. If this member has data that the others lost, stop "
+              "them and create a new cluster from it with recover_lost_majority() (confman/restore.hpp); "
+              "otherwise remove this member and add it again with an empty directory"};
 }
 
 CONFMAN_DECL void group::ask_to_join() {

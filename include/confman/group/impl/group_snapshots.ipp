@@ -132,10 +132,10 @@ CONFMAN_DECL result<bool> group_snapshots::received(result<received_piece> outco
     set_aside(std::move(loaded));
     return failure(
         errc::log_diverged,
-        "node " + std::to_string(core_.options().self.value()) + ": a snapshot of node " +
+        "node " + std::to_string(core_.options().self.value()) + ": a snapshot from node " +
             std::to_string(receiver_.from().value()) + " at log entry " + std::to_string(at.value()) +
-            " differs from this node's log: a data directory was put back to an earlier state, or a "
-            "disk or memory is broken. Keep this node's directory until you know which");
+            " differs from this member's log: a data directory is stale (reverted to an earlier state), or a "
+            "disk or memory is faulty. Keep this member's directory until you know the cause");
   } else {
     // The log goes on as it is, and needs no longer hold what this file does.
     owner_.destroy(std::move(loaded.map));

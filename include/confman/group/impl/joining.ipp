@@ -28,7 +28,7 @@ CONFMAN_DECL failure joining::answered(node_id from, node_id self, const join_re
   const std::error_code code = make_error_code(static_cast<errc>(answer.code));
   if (std::exchange(refused_, code) == code) return {};
   return {code, "node " + std::to_string(from.value()) +
-                    " refuses to take this node into the cluster: " + code.message()};
+                    " refused this member's request to join the cluster: " + code.message()};
 }
 
 CONFMAN_DECL bool joining::has_reason(const raft_core& core) const {

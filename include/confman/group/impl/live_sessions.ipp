@@ -120,11 +120,10 @@ CONFMAN_DECL void live_sessions::watch_leaders(tick_count now) {
   led_since_ = now;
   if (now - restless_since_ <= 4 * patience) return;
   restless_since_ = now;  // told again after as long
-  owner_.on_event(
-      {errc::no_leader,
-       "leaders have changed for a while before they could end live sessions: the locks and "
-       "announcements of dead processes stay until one leads longer; look for a slow disk, a slow "
-       "network, or an election_timeout that is too short"});
+  owner_.on_event({errc::no_leader,
+                   "leases (live sessions) can't expire, because failovers are too frequent: the locks and "
+                   "ephemeral keys of dead processes remain until a leader lasts long enough; check for a "
+                   "slow disk, a slow network, or an election_timeout that is too short"});
 }
 
 CONFMAN_DECL void live_sessions::leadership(bool leads, tick_count now) {

@@ -26,7 +26,9 @@ CONFMAN_DECL void member_changes::applied(version place) {
 CONFMAN_DECL void member_changes::jumped(log_index index) {
   end_if([index](const waiting& w) { return w.at.index && !w.decided && w.at.index <= index; },
          [](const waiting&) {
-           return failure(errc::outcome_unknown, "the state was replaced by a snapshot; read the members");
+           return failure(errc::outcome_unknown,
+                          "the outcome of the membership change is unknown, because this member installed a "
+                          "snapshot meanwhile; check the member list");
          });
 }
 
@@ -78,11 +80,11 @@ CONFMAN_DECL std::vector<member_change> member_changes::left(const waiting& w) c
 CONFMAN_DECL std::optional<failure> member_changes::prepare(waiting& w) {
   if (core_.role() != role::leader)
     return failure(errc::not_leader,
-                   "change of members: the leader has changed before it began; ask the new one again");
+                   "membership change: the leader changed before the change began; retry on the new leader");
   if (core_.change_under_way() || !core_.committed_in_term()) return std::nullopt;
   for (const node_id id : w.voters)
     if (!core_.members().contains(id))
-      return failure(errc::change_undone, "change of members: node " + std::to_string(id.value()) +
+      return failure(errc::change_undone, "membership change: node " + std::to_string(id.value()) +
                                               " was removed again before it had caught up");
   const std::vector<member_change> changes = left(w);
   if (changes.empty()) {
@@ -103,9 +105,8 @@ CONFMAN_DECL std::optional<failure> member_changes::settle(const waiting& w) con
 CONFMAN_DECL failure member_changes::what_lacks(const waiting& w) const {
   failure why = core_.refuse_change(left(w));
   if (why && why.code != errc::change_in_flight) return why;
-  return {
-      errc::outcome_unknown,
-      "change of members: no majority has agreed to it in time; look at the members before you ask again"};
+  return {errc::outcome_unknown,
+          "membership change: no majority confirmed it in time; check the member list before you retry"};
 }
 
 }  // namespace confman

@@ -17,10 +17,10 @@ CONFMAN_DECL failure missed_members::explain(const raft_core& core, const detail
     return at != refused_.end() && now - at->second <= 5 * patience;
   };
   if (std::any_of(missed.begin(), missed.end(), refuses))
-    return {
-        errc::no_leader,
-        "no leader: members that run refuse this node, which isn't in their list. If it was removed, stop "
-        "it; to join again it needs options.join and an empty directory. If it never was a member, add it"};
+    return {errc::no_leader,
+            "no leader: the running members reject this process, because it isn't in their member list. If "
+            "it was removed, stop it; to rejoin, start it with options.join and an empty directory. If it "
+            "was never a member, add it"};
   const auto unbound = [](const member& m) { return !m.incarnation; };
   const bool first = core.members_at() == log_index{} &&
                      std::any_of(members.incoming.begin(), members.incoming.end(), unbound);
@@ -34,9 +34,9 @@ CONFMAN_DECL failure missed_members::explain(const raft_core& core, const detail
   if (count_votes(members, answers) == vote_result::won) return {};
   return {errc::no_leader,
           "no leader: a majority of the voters must run and reach each other, and " + names +
-              (missed.size() == 1 ? " isn't heard; start it" : " aren't heard; start them") +
-              ". If a majority is lost for good, recover_lost_majority() (confman/restore.hpp) makes a new "
-              "cluster of what this member has"};
+              (missed.size() == 1 ? " is unreachable; start it" : " are unreachable; start them") +
+              ". If a majority is permanently lost, recover_lost_majority() (confman/restore.hpp) creates a "
+              "new cluster from this member's data"};
 }
 
 CONFMAN_DECL failure missed_members::report(const raft_core& core, const detail::founding_guard& founding,
