@@ -184,7 +184,9 @@ TEST_CASE("an update that fails says in one sentence what it wanted, why not, an
     map.put("/a", "1");
     return more(now);
   };
-  CHECK(text_of("/a", be_late).find("update of key '/a': others changed it each time") == 0);
+  CHECK(
+      text_of("/a", be_late).find("update of key '/a': other writers changed the key during every attempt") ==
+      0);
 }
 
 TEST_CASE("commits and updates of a map that doesn't run, ends, or is cancelled complete") {

@@ -118,8 +118,8 @@ TEST_CASE("metrics: of events that come for ever a log gets a burst, then one a 
   }
   REQUIRE(told.size() == 20);
   CHECK(told[9] == "9");
-  CHECK(told[10] == "60 (earlier events like this left out: 50)");
-  CHECK(told.back() == "589 (earlier events like this left out: 48)");
+  CHECK(told[10] == "60 (similar earlier events suppressed: 50)");
+  CHECK(told.back() == "589 (similar earlier events suppressed: 48)");
 }
 
 TEST_CASE("metrics: a lag is the age of the oldest committed entry that a follower lacks") {

@@ -63,7 +63,7 @@ class event_pace {
     if (!held_ || now + (burst - 1) * interval < rested_at_) return std::nullopt;
     rested_at_ = std::max(rested_at_, now) + interval;
     if (left_out_ != 0)
-      held_->what += " (earlier events like this left out: " + std::to_string(left_out_) + ")";
+      held_->what += " (similar earlier events suppressed: " + std::to_string(left_out_) + ")";
     left_out_ = 0;
     return std::exchange(held_, std::nullopt);
   }

@@ -15,8 +15,8 @@ namespace confman {
 
 [[nodiscard]] inline failure no_more_threads() {
   return {std::make_error_code(std::errc::resource_unavailable_try_again),
-          std::string("this process gets no more threads; raise its limits (") + detail::remedy.thread_limit +
-              ")"};
+          std::string("this process can create no more threads; raise its limits (") +
+              detail::remedy.thread_limit + ")"};
 }
 
 // Returns work(), or what it threw as a failure: `task` says what was tried, as "to write to the log". A lack
@@ -44,7 +44,7 @@ template <class Work>
   try {
     throw;
   } catch (const std::bad_alloc&) {
-    return say(std::errc::not_enough_memory, "there is no memory left; give it more and start it again");
+    return say(std::errc::not_enough_memory, "out of memory; give the process more memory and restart it");
   } catch (const std::exception& e) {
     const auto* const error = dynamic_cast<const std::system_error*>(&e);
     if (error && error->code() == std::errc::resource_unavailable_try_again)

@@ -136,12 +136,11 @@ std::optional<std::string> read_small_file(FileSystem& fs, const std::string& pa
   // its own address.
   if (claim.name.empty() && claim.members.size() == 1 && remembered &&
       record->address != claim.members.begin()->second)
-    return {
-        errc::wrong_cluster,
-        directory + " belongs to a cluster that was one member at " + record->address +
-            " when it last ran, and options.members has one at " + claim.members.begin()->second +
-            ". Nothing was changed. If it has moved there, give it a name: set options.cluster; else choose "
-            "another directory"};
+    return {errc::wrong_cluster,
+            directory + " belongs to a cluster whose only member was at " + record->address +
+                " when it last ran, but options.members lists one at " + claim.members.begin()->second +
+                ". Nothing was changed. If the member has moved to that address, name the cluster with "
+                "options.cluster; otherwise choose another directory"};
   if (claim.name.empty() || id == cluster_of_name(claim.name)) return {};
   if (id == of_other_kind(cluster_of_name(claim.name)))
     return {errc::wrong_cluster, directory +
@@ -149,12 +148,11 @@ std::optional<std::string> read_small_file(FileSystem& fs, const std::string& pa
                                      "Nothing was changed. Choose another directory"};
   const std::string known = remembered ? record->name : std::string();
   if (claim.began_unnamed && (known.empty() || known == claim.name)) return {};
-  return {
-      errc::wrong_cluster,
-      directory + " belongs to " + (known.empty() ? "another cluster" : "cluster '" + known + "'") +
-          ", this node is set up for cluster '" + claim.name +
-          "'. Nothing was changed. Correct options.cluster, or leave it empty to go on with the directory's "
-          "cluster, whatever options.members says, or choose another directory"};
+  return {errc::wrong_cluster,
+          directory + " belongs to " + (known.empty() ? "another cluster" : "cluster '" + known + "'") +
+              ", but this member is configured for cluster '" + claim.name +
+              "'. Nothing was changed. Correct options.cluster, or leave it empty to continue with the "
+              "directory's cluster (regardless of options.members), or choose another directory"};
 }
 
 // For a host of a partitioned_map, whose cluster's id is always made of its name: the log would refuse the
@@ -171,7 +169,7 @@ template <file_system FileSystem, class Options>
   return {errc::wrong_cluster,
           options.directory + " belongs to " +
               (record && record->id == found.cluster ? "cluster '" + record->name + "'" : "another cluster") +
-              ", this host is set up for cluster '" + options.cluster.name +
+              ", but this host is configured for cluster '" + options.cluster.name +
               "'. Nothing was changed. Correct options.cluster, or choose another directory"};
 }
 
@@ -206,10 +204,9 @@ template <class StorageTraits, class Options, class Transport>
     if (said) {
       id = **said;
     } else if (claim.name.empty()) {
-      return {
-          errc::bad_option,
-          "options.join is set, but options.cluster is empty: name the cluster to join, this transport can't "
-          "ask for it"};
+      return {errc::bad_option,
+              "options.join is set, but options.cluster is empty: set it to the name of the cluster to join, "
+              "because this transport can't discover the name"};
     }
     claim.began_unnamed = claim.name.empty() || id != cluster_of_name(claim.name);
   } else {

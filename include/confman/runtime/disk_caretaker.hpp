@@ -80,8 +80,8 @@ class disk_caretaker {
   void say(const failure& trouble) {
     if (!trouble || !tell_ || std::exchange(told_, trouble.what) == trouble.what) return;
     tell_({trouble.code,
-           "the next part of the log can't be prepared; when the present one is full, writes stop "
-           "unless that has changed: " +
+           "the next log segment can't be prepared; unless this is fixed, writes will stop when the current "
+           "segment is full: " +
                trouble.what},
           false);
   }

@@ -134,7 +134,7 @@ class disk_queue {
   template <class Done>
   void maintain(const asio::any_io_executor& executor, Done done) {
     on_thread([this, executor, done = std::move(done)]() mutable {
-      result<bool> more = caught("to look after the log", [&] {
+      result<bool> more = caught("to maintain the log", [&] {
         const std::lock_guard alone(using_);
         return storage_->maintain();
       });
@@ -179,7 +179,7 @@ class disk_queue {
     // Leaves a note that the last batch was synced: damage to it while the node is down can't pass for a torn
     // tail.
     if constexpr (requires(Storage & s) { s.maintain(); })
-      if (storage_) (void)caught("to look after the log", [&] { return storage_->maintain(); });
+      if (storage_) (void)caught("to maintain the log", [&] { return storage_->maintain(); });
     storage_.reset();
     const std::lock_guard silent(notice_mutex_);
     notice_ = nullptr;  // it may own the node, too
@@ -240,7 +240,8 @@ class disk_queue {
     bool told = false;
     const descriptor_patience::waiting wait = [&](const failure& why) {
       if (!std::exchange(told, true))
-        tell({why.code, "writes wait until this process has a free descriptor again: " + why.what}, false);
+        tell({why.code, "writes wait until this process has a free file descriptor again: " + why.what},
+             false);
       std::unique_lock lock(waiting_mutex_);
       return !waiting_.wait_for(lock, std::chrono::milliseconds(20), [this] { return impatient_; });
     };

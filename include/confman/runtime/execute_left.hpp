@@ -28,7 +28,7 @@ template <class Storage, class Applied>
   const log_index end = found.left->end.at.index;
   while (at.at.index < end) {
     if (cancelled.load(std::memory_order_relaxed))
-      return failure(errc::stopped, "the node is shutting down: its start was given up");
+      return failure(errc::stopped, "the member is shutting down: startup was cancelled");
     const result<std::vector<entry>> read = storage.read(at.at.index + 1, end, portion);
     if (!read) return read.error();
     const std::vector<entry>& entries = *read;
@@ -38,8 +38,11 @@ template <class Storage, class Applied>
     const entry& first = entries.front();
     if (first.hash !=
         extend_chain(at.hash, first.term, static_cast<std::uint8_t>(first.type), first.payload.view()))
-      return found.snapshot ? snapshot_of_another_log(*found.snapshot)
-                            : failure(errc::log_damaged, "the log doesn't continue what was released of it");
+      return found.snapshot
+                 ? snapshot_of_another_log(*found.snapshot)
+                 : failure(
+                       errc::log_damaged,
+                       "the log is corrupt: its remaining entries don't follow on from its compacted part");
     const std::size_t known = map.apply_all(
         entries.size(), [&](std::size_t i) -> const entry& { return entries[i]; },
         [&](const entry& e, const apply_result& result) {

@@ -60,18 +60,19 @@ class past_reads {
   [[nodiscard]] result<transaction> revert(key_prefix what, std::uint64_t to) const {
     if (failure wrong = validate_key(what)) return wrong;
     if (to == 0)
-      return failure(
-          errc::bad_option,
-          "revert(" + detail::quoted(what) +
-              "): no write has revision 0, and going back there would erase all of it: a write that has "
-              "failed, or has kept its key, gives 0; name a real revision, or use erase_below()");
+      return failure(errc::bad_option,
+                     "revert(" + detail::quoted(what) +
+                         "): no write has revision 0, and reverting to it would erase every selected key; a "
+                         "write returns revision 0 when it fails or leaves its key unchanged. Pass a real "
+                         "revision, or use erase_below()");
     const result<map_snapshot> then = at(to);
     if (!then) return then.error();
     const map_snapshot now = self().node_->map().snapshot();
     if (const std::string_view directory = what; directory.size() > 1 && directory.ends_with('/') &&
                                                  !has_keys(*then, directory) && !has_keys(now, directory))
-      return failure(errc::bad_option, "revert(" + detail::quoted(what) +
-                                           "): there is no such directory, then or now: check its spelling");
+      return failure(errc::bad_option,
+                     "revert(" + detail::quoted(what) +
+                         "): there is no such directory, at that revision or now: check its spelling");
     return detail::make_revert(*then, now, what);
   }
 
@@ -83,12 +84,12 @@ class past_reads {
     if (self().node_->forked()) return failure(errc::process_forked);
     if (failure wrong = validate_key(key)) return wrong;
     if (self().options_.history_bytes == 0)
-      return detail::no_history("what happened to " + detail::quoted(key));
+      return detail::no_history("the history of " + detail::quoted(key));
     std::vector<change> all = self().node_->map().history(key);
     if (all.empty() && key.ends_with('/'))
       return failure(errc::bad_option, "history(" + detail::quoted(key) +
-                                           "): that is a directory, and a history is of one key: name a key "
-                                           "in it, or ask diff() what has changed there");
+                                           "): that is a directory, but history() takes a single key: pass a "
+                                           "key in it, or use diff() to see what has changed there");
     return all;
   }
 

@@ -84,7 +84,8 @@ class snapshot_worker {
         auto opened = store_.read(what.file.at);
         if (!opened) return opened.error();
         if (opened->digest() != what.file.digest || opened->size() != what.file.bytes)
-          return failure(errc::snapshot_damaged, opened->path() + " is not the snapshot it was");
+          return failure(errc::snapshot_damaged,
+                         opened->path() + " no longer contains the expected snapshot");
         found = sending_.insert(sending_.end(), {what.file, *std::move(opened), {}});
       }
       if (failure f = verify_again(*found, what)) {
@@ -94,8 +95,9 @@ class snapshot_worker {
       shared_bytes::builder bytes(what.bytes);
       result<std::size_t> got = found->reader.read_raw(what.offset, {bytes.data(), bytes.size()});
       if (got && *got != what.bytes)
-        got = failure(errc::snapshot_damaged, found->reader.path() + " ends at offset " +
-                                                  std::to_string(what.offset + *got) + ", before its end");
+        got =
+            failure(errc::snapshot_damaged, found->reader.path() + " ends at offset " +
+                                                std::to_string(what.offset + *got) + ", so it is truncated");
       if (got) return std::move(bytes).freeze();
       sending_.erase(found);
       return got.error();
@@ -114,7 +116,7 @@ class snapshot_worker {
   // ones stay. Files that were begun to be sent stay open if they are in `sent`; the others only keep their
   // place on the disk. Errors: storage_failed, sync_failed.
   [[nodiscard]] failure settle(const snapshot_file& file, bool good, const std::vector<snapshot_file>& sent) {
-    return caught("to look after the snapshots", [&]() -> failure {
+    return caught("to maintain the snapshots", [&]() -> failure {
       if (!good) return store_.set_aside(file.at);
       std::erase_if(sending_, [&sent](const sent_file& s) {
         return std::find(sent.begin(), sent.end(), s.file) == sent.end();
@@ -184,7 +186,7 @@ class snapshot_worker {
     return bad;
   }
   [[nodiscard]] static failure stopped() {
-    return {errc::stopped, "the node is shutting down: the work on a snapshot was given up"};
+    return {errc::stopped, "the member is shutting down: the snapshot operation was cancelled"};
   }
   [[nodiscard]] static snapshot_file file_of(const snapshot_info& info) {
     return {info.meta.at, info.digest, info.bytes};
@@ -211,8 +213,9 @@ class snapshot_worker {
     result<loaded_map> map = loader.finish();
     if (!map) return failure(map.error().code, from.path() + ": " + map.error().what);
     if (map->at() != from.meta().at)
-      return failure(errc::snapshot_damaged,
-                     from.path() + ": the state in it is of another place in the log");
+      return failure(
+          errc::snapshot_damaged,
+          from.path() + ": the snapshot's state belongs to a different log position than expected");
     return map;
   }
 

@@ -29,10 +29,10 @@ namespace confman::detail {
 // Says that the watch `name` has ended, why, and what to do. `through` is that of its last batch.
 [[nodiscard]] inline failure watch_ended(const std::string& name, const failure& why, std::uint64_t through) {
   const std::string resume = "start a new watch after revision " + std::to_string(through);
-  const std::string prevent = "; a watch of watch_options with `after` and without every_change ";
+  const std::string prevent = "; a watch created from watch_options with `after` and without every_change ";
   std::string text = why.what + "; correct the cause and start a new watch";
   if (why.code == errc::watch_lagged)
-    text = "the program took its changes too slowly, and its buffer overflowed; " + resume +
+    text = "the program consumed its changes too slowly, and its buffer overflowed; " + resume +
            ", or raise watch_buffer_changes and watch_buffer_bytes" + prevent + "resumes by itself";
   else if (why.code == errc::compacted)
     text =

@@ -265,12 +265,12 @@ TEST_CASE("a slow disk and a full queue are told once, and when they are over") 
   CHECK(m.count(write_outcome::ok) == 50 - busy);
   CHECK(m.disk_sync_duration.quantile(1) >= 500ms);
   CHECK(m.write_duration.quantile(0.5) >= 500ms);
-  CHECK(book.gets(severity::info, event_kind::disk, "quick again"));
+  CHECK(book.gets(severity::info, event_kind::disk, "fast again"));
   CHECK(m.disk_is_slow);
   CHECK(eventually([&] { return !map.metrics().disk_is_slow; }));
-  CHECK(book.gets(severity::info, event_kind::bound, "writes that wait for their outcome has room again"));
+  CHECK(book.gets(severity::info, event_kind::bound, "queue of pending writes has room again"));
   CHECK(book.count(severity::warning, event_kind::disk, "the disk is slow") == 1);
-  CHECK(book.count(severity::warning, event_kind::bound, "writes that wait for their outcome is full") == 1);
+  CHECK(book.count(severity::warning, event_kind::bound, "queue of pending writes is full") == 1);
   CHECK(book.failures() == 0);
 }
 

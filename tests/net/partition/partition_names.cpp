@@ -13,6 +13,7 @@ TEST_CASE("a host with a mistyped name of its cluster is told both names") {
   const std::string right = std::exchange(o.cluster, "mistyped");
   const failure refused = partitioned_map(o).start();
   CHECK(refused.code == errc::wrong_cluster);
-  CHECK(says(refused.what, "belongs to cluster '" + right + "', this host is set up for cluster 'mistyped'"));
+  CHECK(says(refused.what,
+             "belongs to cluster '" + right + "', but this host is configured for cluster 'mistyped'"));
   CHECK(before == image_of(o.directory));
 }

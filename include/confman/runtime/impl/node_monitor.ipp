@@ -35,11 +35,11 @@ namespace confman::detail {
   if (!watch.answers()) {
     what += " has not answered for " + rough_time(peer.silence);
     if (peer.match && peer.lag_entries != 0) what += ", and is " + entries + " behind";
-    what += ": start it, or look at the network; if it is lost for good, remove it";
+    what += ": start it, or check the network; if it is permanently lost, remove it";
   } else {
     what += " is " + (peer.match ? entries + " and " : "") + rough_time(peer.lag) + " behind" +
             (peer.needs_snapshot ? ": it is being sent a snapshot"
-                                 : ": look at its disk, its load and the network");
+                                 : ": check its disk, its load and the network");
   }
   return {severity::warning, event_kind::lag, errc::timed_out, std::move(what)};
 }
@@ -55,11 +55,11 @@ CONFMAN_DECL node_monitor::node_monitor(const group_options& options, std::chron
       queues_([calm = alarm(calm_timeouts * election_timeout_)] {
         const char* const requests = "max_pending_requests";
         return std::array<bounded_queue, 5>{{
-            {queue_kind::mailbox, "requests that wait for the member's thread", requests, calm},
-            {queue_kind::writes, "writes that wait for their outcome", requests, calm},
-            {queue_kind::reads, "reads that wait for a fresh state", requests, calm},
-            {queue_kind::uncommitted_entries, "entries that wait for a majority", requests, calm},
-            {queue_kind::uncommitted_bytes, "bytes that wait for a majority", "max_uncommitted_bytes", calm},
+            {queue_kind::mailbox, "requests waiting for the member's thread", requests, calm},
+            {queue_kind::writes, "pending writes", requests, calm},
+            {queue_kind::reads, "reads waiting for up-to-date state", requests, calm},
+            {queue_kind::uncommitted_entries, "entries waiting for a majority", requests, calm},
+            {queue_kind::uncommitted_bytes, "bytes waiting for a majority", "max_uncommitted_bytes", calm},
         }};
       }()) {
   shown_.id = self_;
@@ -214,8 +214,10 @@ CONFMAN_DECL void node_monitor::follow_leader(const raft_core& core) {
     term_told_ = core.term();
   } else if (news != alarm::news::none) {
     leader_pace_.offer({severity::warning, event_kind::leader, errc::no_leader,
-                        "no leader for " + rough_time(now_ - leader_seen_) + ", since " + name(leader_told_) +
-                            " led: writes wait; see that a majority of the voters run and reach each other"});
+                        "no leader for " + rough_time(now_ - leader_seen_) + "; the last leader was " +
+                            name(leader_told_) +
+                            ". Writes are waiting; check that a majority of the voters are running and can "
+                            "reach each other"});
   }
   tell_due(leader_pace_);
 }
@@ -241,12 +243,12 @@ CONFMAN_DECL void node_monitor::follow_disk() {
         {severity::info,
          event_kind::disk,
          {},
-         "the disk is quick again: no slow write for " + rough_time(calm_timeouts * election_timeout_)});
+         "the disk is fast again: no slow write for " + rough_time(calm_timeouts * election_timeout_)});
   tell_({severity::warning, event_kind::disk, errc::timed_out,
          std::string(news == alarm::news::began ? "the disk is slow" : "the disk is still slow") +
              ": a write to the log has taken " + rough_time(took) + " or more, and the election timeout is " +
              rough_time(election_timeout_) +
-             "; see what else uses the disk, or give the log one of its own"});
+             "; check what else uses the disk, or give the log a dedicated disk"});
 }
 
 CONFMAN_DECL void node_monitor::follow_queues() {
@@ -261,8 +263,8 @@ CONFMAN_DECL void node_monitor::follow_queues() {
     tell_({severity::warning, event_kind::bound, errc::busy,
            which + (news == alarm::news::began ? " is full" : " is still full") + " with options." +
                q.option + " = " + std::to_string(shown_.queues[static_cast<std::size_t>(q.kind)].bound) +
-               ", and more is refused as busy: see that a leader and a majority keep up, send less, or raise "
-               "the option"});
+               ", so new requests fail as busy: check that the leader and a majority keep up, reduce the "
+               "load, or raise the option"});
   }
 }
 

@@ -7,10 +7,11 @@ namespace confman::detail {
 
 CONFMAN_DECL failure explain_update(std::string_view key, std::error_code code) {
   if (failure impossible = validate_key(key)) return impossible;
-  const std::string why = code == errc::compare_failed
-                              ? "others changed it each time, until options.request_timeout had passed; try "
-                                "again, or have fewer change it at once"
-                              : code.message();
+  const std::string why =
+      code == errc::compare_failed
+          ? "other writers changed the key during every attempt, until options.request_timeout expired; "
+            "retry, or reduce the number of concurrent writers"
+          : code.message();
   return {code, "update of key " + quoted(key) + ": " + why};
 }
 
