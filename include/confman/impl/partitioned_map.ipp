@@ -72,7 +72,7 @@ CONFMAN_DECL void make_result(route_answer&& answer, partitioned_list& out) {
 [[nodiscard]] inline std::shared_ptr<owned_context> make_partitioned_calls(
     std::shared_ptr<event_gate> events) {
   return std::make_shared<owned_context>("confman calls", [events = std::move(events)] {
-    events->report({errc::bad_value, "a function that the map has called threw: " + what_was_thrown()});
+    events->report({errc::bad_value, "a callback threw an exception: " + what_was_thrown()});
   });
 }
 
@@ -129,8 +129,8 @@ CONFMAN_DECL failure partitioned_map::check_blocking() const {
   if (node_->forked()) return failure(errc::process_forked);
   if (node_->on_queue() || (owned_ && owned_->running_in_this_thread()))
     return {errc::would_deadlock,
-            "a call that blocks was made on a thread of the partitioned_map's own: use "
-            "its asynchronous form there"};
+            "a blocking call was made on one of the partitioned_map's own threads: use its asynchronous form "
+            "there"};
   node_->begin();  // this thread may be the one that is to run the program's executor
   return {};
 }
@@ -144,7 +144,7 @@ CONFMAN_DECL failure partitioned_map::reason(std::error_code code) const {
 CONFMAN_DECL failure partitioned_map::start() {
   if (failure error = check_blocking()) return error;
   if (ended_)
-    return {errc::stopped, "partitioned_map::start() was called before: make a new map to start again"};
+    return {errc::stopped, "partitioned_map::start() was already called: create a new map to start again"};
   try {
     if (owned_ && !owned_->start()) return failure(errc::process_forked);
   } catch (const std::system_error&) {
@@ -189,13 +189,14 @@ CONFMAN_DECL failure partitioned_map::wait_until_ready(std::chrono::milliseconds
   std::string why = "it is catching up; wait longer";
   const shard_host* const listed = now.shards.find(now.id);
   if (listed && listed->state == host_state::leaving && replicas_on(now.shards, now.id) == 0)
-    why = "it was removed from the cluster; to join again it needs options.join and an empty directory";
+    why = "it was removed from the cluster; to rejoin, start it with options.join and an empty directory";
   else if (!listed)
     why =
-        "it isn't in the shard map yet; do a majority of the hosts run and reach each other (of a new "
-        "cluster: all)?";
+        "it isn't in the shard map yet; check that a majority of the hosts are running and can reach each "
+        "other (bootstrap needs all of them)";
   else if (leaderless != 0)
-    why = std::to_string(leaderless) + " of its partitions know no leader; do the other hosts run?";
+    why = std::to_string(leaderless) +
+          " of its partitions have no known leader; check that the other hosts are running";
   else if (missing != 0)
     why =
         std::to_string(missing) +
@@ -300,10 +301,9 @@ CONFMAN_DECL partitioned_map::request partitioned_map::reading(route_kind kind, 
     r.route.freshness = route_freshness::at_least;
     r.route.versions = *std::move(freshness.versions);
   } else if (freshness.wait_for) {
-    r.refused = {
-        errc::bad_option,
-        "at_least() of one version doesn't say of which partition that is: give it the `versions` of "
-        "a result"};
+    r.refused = {errc::bad_option,
+                 "at_least() with a single version does not identify a partition: pass the `versions` of a "
+                 "result instead"};
   }
   return r;
 }

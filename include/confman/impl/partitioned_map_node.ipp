@@ -111,7 +111,7 @@ CONFMAN_DECL void host_node::submit(partitioned_call& call, partitioned_request&
   const state now = state_.load(std::memory_order_acquire);
   if (now == state::idle || now == state::stopped || asked_to_stop_) return call.fail(failure(errc::stopped));
   if (!calls_.send(call))
-    call.fail({errc::busy, "options.max_pending_requests calls wait already: try again later"});
+    call.fail({errc::busy, "too many requests are pending (options.max_pending_requests): retry later"});
   if (closed_) refuse_late_calls();
 }
 
@@ -433,8 +433,8 @@ CONFMAN_DECL void host_node::on_refused(node_id by) {
          {errc::wrong_incarnation,
           "host " + std::to_string(by.value()) + " refuses host " + std::to_string(self().value()) +
               ", whose id is bound to another data directory than '" + options_.node.directory +
-              "': bring the original back, or call remove_host() on another host, and start this one with "
-              "options.join and an empty directory"});
+              "': restore the original directory, or call remove_host() on another host, and start this one "
+              "with options.join and an empty directory"});
 }
 
 CONFMAN_DECL void host_node::on_hosts(const configuration& hosts) {
@@ -469,17 +469,17 @@ CONFMAN_DECL void host_node::on_shard_map(const shard_map& shards) {
   replicas_.set_shards(shards);
   watches_->look_again();
   if (before->shards.empty() && shards.shards.size() != options_.host.partitions)
-    reports_.failed(
-        event_source::host,
-        {errc::bad_option, "partitioning.partitions is " + std::to_string(options_.host.partitions) +
-                               ", but the cluster was founded with " + std::to_string(shards.shards.size()) +
-                               " and keeps them: correct it, since this host divides "
-                               "options.max_state_bytes and its other bounds by that number"});
+    reports_.failed(event_source::host,
+                    {errc::bad_option,
+                     "partitioning.partitions is " + std::to_string(options_.host.partitions) +
+                         ", but the cluster was bootstrapped with " + std::to_string(shards.shards.size()) +
+                         ", which can't change: correct the option, because this host divides "
+                         "options.max_state_bytes and its other limits by that number"});
   if (before->shards.empty() && shards.replicas != options_.host.replicas)
     reports_.log({severity::warning, event_kind::host, errc::bad_option,
                   "partitioning.replicas is " + std::to_string(options_.host.replicas) +
-                      ", but the cluster was founded with " + std::to_string(shards.replicas) +
-                      " and keeps that number: correct it"});
+                      ", but the cluster was bootstrapped with " + std::to_string(shards.replicas) +
+                      ", which can't change: correct the option"});
   const auto tell = [this](node_id id, const char* news) {
     reports_.log({severity::info, event_kind::members, {}, "host " + std::to_string(id.value()) + news});
   };
@@ -487,8 +487,10 @@ CONFMAN_DECL void host_node::on_shard_map(const shard_map& shards) {
     const shard_host* const known = before->find(h.id);
     if (before->hosts.empty() || (known && *known == h)) continue;
     if (h.state == host_state::active) tell(h.id, known ? " may have partitions again" : " has joined");
-    if (h.state == host_state::draining) tell(h.id, " is being drained: it gives its partitions away");
-    if (h.state == host_state::leaving) tell(h.id, " is being removed: others take its partitions over");
+    if (h.state == host_state::draining)
+      tell(h.id, " is being drained: its partitions are moving to other hosts");
+    if (h.state == host_state::leaving)
+      tell(h.id, " is being removed: other hosts are taking over its partitions");
   }
   for (const shard_host& h : before->hosts)
     if (!shards.find(h.id)) tell(h.id, " was removed");
@@ -496,7 +498,8 @@ CONFMAN_DECL void host_node::on_shard_map(const shard_map& shards) {
     return std::any_of(map.shards.begin(), map.shards.end(), [](const shard& s) { return s.moving; });
   };
   if (moves(*before) != moves(shards))
-    tell(self(), moves(shards) ? " sees that partitions begin to move" : " sees that all moves have ended");
+    tell(self(), moves(shards) ? " reports that partitions have started to move"
+                               : " reports that all partition moves have finished");
 }
 
 CONFMAN_DECL void host_node::on_role(replica_id id, confman::role now, term_t, node_id leader) {

@@ -22,17 +22,17 @@ inline failure refuse_unused_options(const options& o) {
     const char *name, *instead;
   };
   const unused all[] = {
-      {!o.priorities.empty(), "priorities", "the shard map says who leads, see prefer_leader()"},
-      {o.join_as_learner, "join_as_learner", "a host without partitions is one that was drained"},
-      {o.first_election_by_majority, "first_election_by_majority", "all founders must run at the founding"},
-      {o.history_bytes != 0, "history_bytes", "it can't be read as it was"},
+      {!o.priorities.empty(), "priorities", "the shard map assigns the leaders; see prefer_leader()"},
+      {o.join_as_learner, "join_as_learner", "drain a host to keep partitions off it"},
+      {o.first_election_by_majority, "first_election_by_majority", "bootstrap needs all initial hosts"},
+      {o.history_bytes != 0, "history_bytes", "it can't read past revisions"},
       {o.snapshot_on_stop, "snapshot_on_stop", "each partition takes its snapshots by itself"},
       {!o.clients.roles.empty() || o.clients.plain.has_value(), "clients", "its port serves no clients"},
   };
   for (const unused& u : all)
     if (u.set)
       return {errc::bad_option,
-              fmt::format("options.{} is set, but a partitioned_map has no use for it ({}): leave it out",
+              fmt::format("options.{} is set, but a partitioned_map does not support it ({}): leave it unset",
                           u.name, u.instead)};
   return {};
 }
@@ -95,20 +95,19 @@ CONFMAN_DECL failure validate(const options& o, const partitioning& how) {
   if (failure error = validate(o)) return error;
   if (o.cluster.empty())
     return bad(
-        "options.cluster is empty: the hosts of a partitioned_map come and go, and know each other by "
-        "the cluster's name; give all the same one");
+        "options.cluster is empty: the hosts of a partitioned_map identify their cluster by name; set the "
+        "same name on every host");
   if (o.members.size() > max_hosts)
-    return bad(fmt::format("options.members has {} hosts: name {} at most", o.members.size(), max_hosts));
+    return bad(fmt::format("options.members has {} hosts: list at most {}", o.members.size(), max_hosts));
   if (how.partitions < 1 || how.partitions > max_partitions)
     return bad(
-        fmt::format("partitioning.partitions is {}: choose 1 to {}, some times as many as there will "
-                    "ever be hosts",
+        fmt::format("partitioning.partitions is {}: choose 1 to {}, ideally several times the largest number "
+                    "of hosts that you expect",
                     how.partitions, max_partitions));
   if (how.replicas < 1 || how.replicas > max_replicas)
-    return bad(
-        fmt::format("partitioning.replicas is {}: choose 1 to {}; with 3 a partition outlives the loss "
-                    "of one host",
-                    how.replicas, max_replicas));
+    return bad(fmt::format(
+        "partitioning.replicas is {}: choose 1 to {}; with 3, a partition survives the loss of one host",
+        how.replicas, max_replicas));
   if (how.change_timeout < std::chrono::milliseconds(1) || how.change_timeout > std::chrono::hours(24))
     return bad(fmt::format("partitioning.change_timeout is {} ms: choose 1 to 86400000 ms (a day)",
                            how.change_timeout.count()));

@@ -89,7 +89,7 @@ class host_disk {
   // Work for a time without writes, and once before the end, as log::maintain(). True: there is more. Writes
   // keep the log's size bounded without it. Errors: storage_failed, which ends all groups.
   [[nodiscard]] result<bool> maintain() {
-    return caught("to look after the log", [this] { return log_.maintain(); });
+    return caught("to maintain the log", [this] { return log_.maintain(); });
   }
 
   [[nodiscard]] std::vector<replica_id> replicas() const {

@@ -29,8 +29,8 @@ void write_routed_entry(basic_writer<Sink>& out, const map_entry& entry) {
   record::origin from;
   in(key, value, from.create_revision, from.at, from.key_version, from.timestamp, from.author, actor,
      comment);
-  if (!key.empty() && !is_valid_key(key)) in.fail("a key breaks the rules for keys");
-  if (!actor.empty() && wrong_note(actor, comment)) in.fail("a note breaks the rules for notes");
+  if (!key.empty() && !is_valid_key(key)) in.fail("a key is invalid");
+  if (!actor.empty() && wrong_note(actor, comment)) in.fail("a note is invalid");
   if (!in.ok()) return {};
   const map_entry note =
       actor.empty() ? map_entry() : map_entry::adopt(record::create(actor, comment, {}, 1));

@@ -173,7 +173,7 @@ class shared_log {
         index_(directory, before, step_bytes_) {}
 
   [[nodiscard]] static failure given_up() {
-    return {errc::stopped, "the host is shutting down: its start was given up"};
+    return {errc::stopped, "the host is shutting down: startup was cancelled"};
   }
 
   [[nodiscard]] failure replay(const std::atomic<bool>& cancelled) {
@@ -207,7 +207,8 @@ class shared_log {
       detail::stored_blocks blocks;
       failure f = read_blocks(*next, index_.last_to_copy(*next + step_bytes_), read_bytes, blocks);
       if (!f) f = index_.copy_from(blocks);
-      if (f) return failure(f.code, "the log can't be freed, since old entries can't be read: " + f.what);
+      if (f)
+        return failure(f.code, "log space can't be reclaimed, because old entries can't be read: " + f.what);
     }
     const write_batch copies = index_.take();
     if (failure f = log_.append(copies)) return f;

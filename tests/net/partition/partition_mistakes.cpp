@@ -80,8 +80,8 @@ TEST_CASE("a host hears of a wrong partitioning, of the largest value, and of wh
   hosts.how.replicas = 7;
   hosts.destroy(1);
   hosts.start_founders();
-  CHECK(hosts.logs("partitioning.partitions is 5, but the cluster was founded with 8"));
-  CHECK(hosts.logs("partitioning.replicas is 7, but the cluster was founded with 3"));
+  CHECK(hosts.logs("partitioning.partitions is 5, but the cluster was bootstrapped with 8"));
+  CHECK(hosts.logs("partitioning.replicas is 7, but the cluster was bootstrapped with 3"));
 
   hosts.change = [](options& o) { o.cluster = "mistyped"; };
   hosts.start(2);

@@ -35,12 +35,13 @@ CONFMAN_DECL result<host_beat> decode_beat(std::string_view bytes) {
     group_id before;
     for (const rest_mark& mark : *beat.marks) {
       const group_id group = replica_route::unpack(mark.route).group;
-      if (std::exchange(before, group) >= group) a.fail("its groups don't rise");
+      if (std::exchange(before, group) >= group) a.fail("its group ids are not in ascending order");
     }
   }
   // 36,000 years: no sum overflows.
   const auto check_time = [&a](std::int64_t time) {
-    if (time > std::int64_t{1} << 60 || time < -(std::int64_t{1} << 60)) a.fail("no clock shows its time");
+    if (time > std::int64_t{1} << 60 || time < -(std::int64_t{1} << 60))
+      a.fail("its timestamp is out of range");
   };
   check_time(beat.own_time);
   check_time(beat.cluster_time);

@@ -47,7 +47,7 @@ inline void read(bounded_reader& in, routed_query& m) {
   q.keys.resize(keys);
   for (std::string& key : q.keys) in(key);
   if (q.what > query_kind::unlocked || (q.what == query_kind::probe && keys != 1))
-    in.fail("a query is of no known kind");
+    in.fail("a query is of an unknown kind");
 }
 
 inline void read(bounded_reader& in, query_reply& m) {

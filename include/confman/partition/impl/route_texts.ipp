@@ -38,22 +38,23 @@ namespace route_texts {
   const std::string nothing = request.writes() ? ": nothing was changed; " : "; ";
   if (code == errc::outcome_unknown)
     return what + " had no answer from " + where +
-           " in time, and may or may not be applied: a linearizable read tells";
+           " in time, and may or may not be applied: check with a linearizable read";
   if (code == errc::lock_taken)
     return what + " waited for a transaction that holds a key in " + where + nothing +
-           "try again, and if it lasts, look for a partition without a leader";
+           "retry, and if this persists, check for a partition without a leader";
   if (code == errc::no_leader || code == errc::timed_out)
     return what + " found no leader of " + where + " in time" +
-           (request.freshness == route_freshness::at_least ? ", or no replica of that version" : "") +
-           nothing + "see that a majority of its hosts runs and can be reached";
+           (request.freshness == route_freshness::at_least ? ", or no replica that has reached that version"
+                                                           : "") +
+           nothing + "check that a majority of its hosts are running and reachable";
   if (code == errc::compare_failed)
-    return what + " expected revision " + std::to_string(request.expected) + ", and the key is at " +
+    return what + " expected revision " + std::to_string(request.expected) + ", but the key is at revision " +
            std::to_string(answer.applied.previous_revision) + ": read it again, and retry";
   if (code == errc::value_too_large)
     return what + " has more than " + std::to_string(max_partitioned_value_bytes) + " bytes of values in " +
-           where + ": read fewer keys together";
+           where + ": read fewer keys at once";
   if (code == errc::state_full)
-    return what + " doesn't fit into " + where + ", which has an even part of options.max_state_bytes" +
+    return what + " doesn't fit into " + where + ", which has an equal share of options.max_state_bytes" +
            nothing + "erase keys of that partition, or raise the option on every host";
   return what + ", " + where + ": " + code.message();
 }
@@ -64,7 +65,7 @@ CONFMAN_DECL failure check_request(const route_request& request) {
   if (request.kind == route_kind::commit) return request.value.empty() ? transaction().problem() : failure();
   if (request.kind == route_kind::list || request.kind == route_kind::barrier) {
     if (std::max(request.key.size(), request.start_after.size()) <= max_key_bytes) return {};
-    return {errc::key_too_long, "a list's prefix, and the key that it starts after, have at most " +
+    return {errc::key_too_long, "a list's prefix, and the key that it starts after, may have at most " +
                                     std::to_string(max_key_bytes) + " bytes, as keys do"};
   }
   if (request.kind != route_kind::get_many) {
@@ -77,7 +78,7 @@ CONFMAN_DECL failure check_request(const route_request& request) {
   if (request.keys.size() > max_keys_read_together)
     return {errc::bad_option, "a read of " + std::to_string(request.keys.size()) + " keys: at most " +
                                   std::to_string(max_keys_read_together) +
-                                  " are read together; make several of it"};
+                                  " can be read at once; split it into several reads"};
   for (const std::string& key : request.keys)
     if (failure wrong = route_texts::check_key(key)) return wrong;
   return {};

@@ -213,8 +213,8 @@ class router::parts final : public host_listener, private detail::route_receiver
     if (!w || links.below.now() < w->operation->deadline) return !w;
     route_operation& operation = take(*w);
     refuse(operation, {operation.request.writes() ? errc::no_leader : errc::timed_out,
-                       "this host doesn't know the shard map yet, so nothing was done: see that a majority "
-                       "of the hosts runs and can be reached"});
+                       "this host doesn't know the shard map yet, so nothing was done: check that a majority "
+                       "of the hosts are running and reachable"});
     return true;
   }
 

@@ -57,7 +57,7 @@ CONFMAN_DECL bool shard_keeper::follow_map() {
   result<shard_map> next = decode_shard_map(stored->value());
   if (next && !map_.shards.empty() && next->shards.size() != map_.shards.size())
     next = failure(errc::bad_command,
-                   "the shard map has got another number of partitions, which no host writes");
+                   "the shard map is invalid: its number of partitions has changed, which no host ever does");
   if (!next) return groups_.fail(next.error()), false;
   groups_.note_commit(*directory_);
   const bool first = revision_ == 0;
@@ -76,10 +76,10 @@ CONFMAN_DECL void shard_keeper::start_found() {
     if (r.id.group < directory_group ||
         r.id.group >= group_of(static_cast<partition_id>(map_.shards.size())) ||
         r.id.generation > map_.shards[partition].generations)
-      return groups_.fail({errc::log_damaged,
-                           "the data directory has a replica of group " + std::to_string(r.id.group.value()) +
-                               " that its shard map can't know of; remove this host, and let "
-                               "it join anew with an empty directory"});
+      return groups_.fail({errc::log_damaged, "the data directory has a replica of group " +
+                                                  std::to_string(r.id.group.value()) +
+                                                  " that its shard map doesn't account for; remove this "
+                                                  "host, and let it rejoin with an empty directory"});
     const shard& wanted = map_.shards[partition];
     configuration bootstrap = r.id.generation == 0 ? founding_members(map_, partition) : configuration{};
     groups_.start(std::move(r), std::move(bootstrap), wanted.leader == self());
@@ -107,10 +107,9 @@ CONFMAN_DECL void shard_keeper::place_replicas() {
   const shard_host* const listed = map_.find(self());
   const bool gone = is_me && listed && listed->state == host_state::leaving && replicas_on(map_, self()) == 0;
   if (gone && !std::exchange(removal_told_, true))
-    groups_.owner().on_event(
-        {errc::not_a_member,
-         "this host is being removed from the cluster and has no partition left: stop it; "
-         "to join again it needs options.join and an empty directory"});
+    groups_.owner().on_event({errc::not_a_member,
+                              "this host is being removed from the cluster and has no partition left: stop "
+                              "it; to rejoin, start it with options.join and an empty directory"});
 }
 
 CONFMAN_DECL void shard_keeper::refresh() {
@@ -265,12 +264,12 @@ CONFMAN_DECL bool shard_keeper::is_done(const request& r) const {
 CONFMAN_DECL failure shard_keeper::unfinished(const request& r, errc unsent) {
   if (r.begun)
     return {errc::timed_out,
-            "the shard map has the change, and replicas go on moving; if they don't, look for hosts that are "
-            "down"};
+            "the shard map was changed, but replicas are still moving; if they make no progress, check for "
+            "hosts that are down"};
   if (r.sent || r.in_doubt)
-    return {errc::outcome_unknown, "the shard map may have the change; look at it, or ask again"};
+    return {errc::outcome_unknown, "the shard map may or may not have been changed; check it, or retry"};
   if (unsent != errc::no_leader) return failure(unsent);
-  return {unsent, "the shard map wasn't changed: a majority of the hosts that vote on it must run"};
+  return {unsent, "the shard map wasn't changed: a majority of the hosts that vote on it must be running"};
 }
 
 CONFMAN_DECL void shard_keeper::end_requests(bool current) {

@@ -149,20 +149,23 @@ inline void rebalance_shards(shard_map& map) {
   const shard_host* const to = map.find(change.to);
   if (!to) return no_such_host(change.to);
   if (!from)
-    return {errc::not_a_member,
-            host_name(change.host) + " has no replica of " + what + "; see the shard map for who has"};
+    return {errc::not_a_member, host_name(change.host) + " has no replica of " + what +
+                                    "; see the shard map for the hosts that have one"};
   if (from->leaving && shard_planner::stays_on(s, change.to)) return {};
   if (shard_planner::stays_on(s, change.to))
-    return {errc::already_a_member, host_name(change.to) + " has a replica of " + what + "; choose another"};
+    return {errc::already_a_member,
+            host_name(change.to) + " already has a replica of " + what + "; choose another host"};
   if (from->leaving || s.find(change.to))
-    return {errc::change_in_flight, what + " is still leaving " +
+    return {errc::change_in_flight, what + " is still moving away from " +
                                         host_name(from->leaving ? change.host : change.to) +
-                                        "; try again when it has moved"};
+                                        "; retry when the move has finished"};
   if (to->state != host_state::active)
     return {errc::bad_change,
-            host_name(change.to) + " gives its partitions away and takes none; resume it, or choose another"};
+            host_name(change.to) +
+                " is being drained or removed, and accepts no partitions; resume it, or choose another host"};
   if (s.generations == max_generation)
-    return {errc::bad_change, what + " has had as many replicas as can be told apart; it stays where it is"};
+    return {errc::bad_change,
+            what + " has used up its replica generation numbers, so it can't be moved again"};
   shard_planner(map).move(s, change.host, change.to);
   return {};
 }
@@ -171,7 +174,8 @@ inline void rebalance_shards(shard_map& map) {
   shard& s = map.shards[change.partition];
   if (!shard_planner::stays_on(s, change.host))
     return {errc::not_a_member, host_name(change.host) + " has no replica of partition " +
-                                    std::to_string(change.partition) + " that stays; move one there first"};
+                                    std::to_string(change.partition) +
+                                    ", or its replica is moving away; move one there first"};
   s.leader = change.host;
   return {};
 }
@@ -187,7 +191,8 @@ inline void rebalance_shards(shard_map& map) {
     if (!to && (state == host_state::draining || shard_planner::staying(s) == 1))
       return {state == host_state::draining ? errc::bad_change : errc::last_voter,
               "no other host can take the replica of partition " + std::to_string(p) + " from " +
-                  host_name(host.id) + "; let another host join first, or wait for moves under way"};
+                  host_name(host.id) +
+                  "; let another host join first, or wait for the current moves to finish"};
     planner.move(s, host.id, to);
   }
   planner.balance_leaders();
@@ -202,7 +207,7 @@ inline void rebalance_shards(shard_map& map) {
   if (host->state == host_state::leaving)
     return {
         errc::bad_change,
-        host_name(host->id) + " is being removed; when it is gone, it may join anew with an empty directory"};
+        host_name(host->id) + " is being removed; when it is gone, it can rejoin with an empty directory"};
   if (change.what == shard_change::action::drain) return vacate_host(map, *host, host_state::draining);
   if (std::exchange(host->state, host_state::active) != host_state::active) rebalance_shards(map);
   return {};
@@ -244,7 +249,7 @@ CONFMAN_DECL result<shard_map> begin_change(shard_map map, const shard_change& c
   else if (change.partition >= map.shards.size())
     error = {errc::bad_change, "there is no partition " + std::to_string(change.partition) +
                                    "; the cluster has " + std::to_string(map.shards.size()) +
-                                   ", counted from 0"};
+                                   ", numbered from 0"};
   else
     error = change.what == action::move ? detail::begin_move(map, change) : detail::begin_lead(map, change);
   if (error) return error;

@@ -25,12 +25,13 @@ void read_shard_list(bounded_reader& a, std::vector<T>& list, std::size_t least,
 [[nodiscard]] inline const char* fault_of_shard(const shard_map& map, const shard& s) {
   if (s.generations > max_generation) return "a generation is too high";
   for (const shard_replica& r : s.replicas) {
-    if (!map.find(r.host) || s.find(r.host) != &r) return "a replica's host is unknown, or has two";
+    if (!map.find(r.host) || s.find(r.host) != &r) return "a replica's host is unknown, or has two replicas";
     if (r.generation > s.generations) return "a generation is too high";
-    if (r.leaving && !s.moving) return "a replica leaves a partition that doesn't move";
+    if (r.leaving && !s.moving) return "a replica is marked as leaving, but its partition is not moving";
   }
   const shard_replica* const leader = s.find(s.leader);
-  return leader && !leader->leaving ? nullptr : "a partition's leader has no replica that stays";
+  return leader && !leader->leaving ? nullptr
+                                    : "a partition's leader has no replica, or its replica is leaving";
 }
 
 template <class T>
@@ -67,17 +68,18 @@ CONFMAN_DECL result<shard_map> decode_shard_map(std::string_view bytes) {
   std::uint8_t written = 0;
   a(written);
   if (written > detail::shard_map_version)
-    return failure(
-        errc::format_unsupported,
-        "the shard map was written by a newer confman: start that one here, with the same directory");
+    return failure(errc::format_unsupported,
+                   "the shard map was written by a newer confman: run that version on this host, with the "
+                   "same data directory");
   a(map.replicas);
-  if (written == 0 || map.replicas == 0 || map.replicas > max_replicas) a.fail("its head is impossible");
+  if (written == 0 || map.replicas == 0 || map.replicas > max_replicas) a.fail("its header is invalid");
   detail::read_shard_list(a, map.founders, 16, max_hosts, [&](member& m) { a(m.id, m.incarnation); });
   detail::read_shard_list(a, map.hosts, 9, max_hosts, [&](shard_host& h) {
     a(h.id, h.state);
     if (h.state > host_state::leaving) a.fail("a host's state is unknown");
   });
-  if (!detail::has_rising_ids(map.founders) || !detail::has_rising_ids(map.hosts)) a.fail("ids don't rise");
+  if (!detail::has_rising_ids(map.founders) || !detail::has_rising_ids(map.hosts))
+    a.fail("the host ids are not in ascending order");
   detail::read_shard_list(a, map.shards, 30, max_partitions, [&](shard& s) {
     a(s.leader, s.generations, s.moving);
     detail::read_shard_list(a, s.replicas, 13, max_hosts,

@@ -93,7 +93,7 @@ CONFMAN_DECL void encode(std::string& out, const record& r, std::span<const entr
 CONFMAN_DECL failure decode(std::string_view& bytes, record& r) {
   // Sums of places must not overflow. A log may have gone on from the highest place, hence the factor.
   constexpr log_index most{2 * highest_index.value()};
-  const auto impossible = [] { return failure(errc::log_damaged, "a record has impossible numbers"); };
+  const auto impossible = [] { return failure(errc::log_damaged, "a record has invalid numbers"); };
   if (bytes.size() < record_head_bytes) return {errc::log_damaged, "a block ends inside a record"};
   const char* at = bytes.data();
   const std::size_t length = get_next<std::uint32_t>(at);
@@ -104,7 +104,7 @@ CONFMAN_DECL failure decode(std::string_view& bytes, record& r) {
   if (fixed == 0)
     return {errc::format_unsupported, "a record of kind " + std::to_string(static_cast<int>(r.what))};
   if (length > bytes.size() || length < fixed || (length != fixed && !has_entries(r.what)))
-    return {errc::log_damaged, "a record has a length that it can't have"};
+    return {errc::log_damaged, "a record has an invalid length"};
   r.entries = bytes.substr(fixed, length - fixed);
   bytes.remove_prefix(length);
   if (r.what == kind::drop) return {};

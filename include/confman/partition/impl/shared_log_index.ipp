@@ -125,7 +125,7 @@ CONFMAN_DECL failure shared_log_index::end_replay() {
     for (const stored_run& run : runs) whole = whole && std::exchange(next, run.end()) == run.first;
     if (!whole || next != about.last + 1)
       return unreadable(last_, {errc::log_damaged, "records of group " + std::to_string(group.value()) +
-                                                       " are missing up to here"});
+                                                       " are missing before this point"});
   }
   return {};
 }
@@ -155,10 +155,10 @@ CONFMAN_DECL void shared_log_index::end_block() {
 }
 
 CONFMAN_DECL failure shared_log_index::misplaced(const replica_id& id, const std::string& what) const {
-  return {errc::storage_failed, "refused to write " + what + " for group " +
-                                    std::to_string(id.group.value()) + " (generation " +
-                                    std::to_string(id.generation) + ") to the log in " + directory_ +
-                                    ": it does not continue what is there; this is a bug, please report it"};
+  return {errc::storage_failed,
+          "refused to write " + what + " for group " + std::to_string(id.group.value()) + " (generation " +
+              std::to_string(id.generation) + ") to the log in " + directory_ +
+              ": it does not continue the existing log; this is a bug, please report it"};
 }
 
 CONFMAN_DECL failure shared_log_index::add(const replica_write& step) {
@@ -168,7 +168,7 @@ CONFMAN_DECL failure shared_log_index::add(const replica_write& step) {
     put_summary(kind::begin, id.group, {id.generation, {}, {}, true, {}});
   }
   const stored_replica* replica = find(id);
-  if (!replica) return misplaced(id, "a step of a replica that isn't there");
+  if (!replica) return misplaced(id, "an update of a replica that doesn't exist");
   if (step.what != replica_write::action::drop) return add_batch(id, *replica, step.batch);
   put({kind::drop, id.group, {}, 0, {}, {}});
   return {};

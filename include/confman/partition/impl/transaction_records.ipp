@@ -62,12 +62,12 @@ void for_each_item(std::string_view items, Visit&& visit) {
 [[nodiscard]] inline failure refuse_item(const transaction_item& item) {
   if (item.kind == item_kind::owner)
     return {errc::bad_option,
-            "owned_by(): a partitioned map has no live sessions; leave it out, or keep "
-            "keys that go with a process in a config_map"};
+            "owned_by(): a partitioned map has no leases (live sessions); remove the call, or keep ephemeral "
+            "keys in a config_map"};
   if (item.kind == item_kind::erase_below && item.key == "/")
     return {errc::bad_option,
-            "erase_below(\"/\"): a partitioned map keeps records of its own there; erase "
-            "the directories in it one by one"};
+            "erase_below(\"/\"): a partitioned map keeps internal records under that prefix; erase its "
+            "subtrees one by one"};
   return has_key(item) ? refuse_reserved(item.key) : failure();
 }
 
@@ -81,10 +81,10 @@ void for_each_item(std::string_view items, Visit&& visit) {
   });
   if (items <= max_transaction_items && bytes <= max_transaction_bytes) return {};
   return {errc::bad_option,
-          "the transaction has " + std::to_string(items) + " changes and locks of " + std::to_string(bytes) +
-              " bytes in partition " + std::to_string(part.partition) + ": at most " +
-              std::to_string(max_transaction_items) + " of " + std::to_string(max_transaction_bytes) +
-              " bytes are allowed, and each key takes a lock; make several of it"};
+          "the transaction has " + std::to_string(items) + " changes and locks totalling " +
+              std::to_string(bytes) + " bytes in partition " + std::to_string(part.partition) + ": at most " +
+              std::to_string(max_transaction_items) + " totalling " + std::to_string(max_transaction_bytes) +
+              " bytes are allowed, and each key takes a lock; split it into several transactions"};
 }
 
 // The partitions of an item are first to last, both included. A directory without a tag is in all.
@@ -204,14 +204,15 @@ CONFMAN_DECL probe_result probe_intent(trie_ref root, std::string_view key) {
 
 CONFMAN_DECL failure refuse_reserved(std::string_view key) {
   if (!is_reserved_key(key)) return {};
-  return {errc::key_not_a_path, "the key " + quoted(key) + " begins with " + quoted(reserved_prefix) +
-                                    ", where a partitioned map keeps records of its own: choose another"};
+  return {errc::key_not_a_path,
+          "the key " + quoted(key) + " begins with " + quoted(reserved_prefix) +
+              ", which a partitioned map reserves for internal records: choose another key"};
 }
 
 CONFMAN_DECL result<std::vector<transaction_part>> split_transaction(std::string_view items,
                                                                      std::uint32_t partitions) {
   if (const char* const wrong = wrong_transaction(items))
-    return failure(errc::bad_command, std::string("these bytes are no transaction: ") + wrong);
+    return failure(errc::bad_command, std::string("the bytes are not a valid transaction: ") + wrong);
   std::map<partition_id, transaction_part> parts;
   transaction_item item;
   for (transaction_reader reader(items); reader.next(item);) {
@@ -221,7 +222,7 @@ CONFMAN_DECL result<std::vector<transaction_part>> split_transaction(std::string
     for (partition_id p = first; p <= last; ++p) parts[p].partition = p;
   }
   if (parts.empty())
-    return failure(errc::bad_option, "the transaction is empty: say what it expects or changes");
+    return failure(errc::bad_option, "the transaction is empty: add an expectation or a change");
   if (parts.size() == 1) return std::vector<transaction_part>(1, parts.begin()->second);
   std::uint32_t branch = 0, expectations = 0;
   for (transaction_reader reader(items); reader.next(item);) {

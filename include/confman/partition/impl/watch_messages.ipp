@@ -69,7 +69,7 @@ CONFMAN_DECL result<watch_message> decode_watch_message(std::string_view bytes) 
   } else {
     auto& answer = found.emplace<watch_answer>();
     watch_answer_fields(in, answer);
-    if (answer.fate > feed_fate::compacted) in.fail("the fate of a feed is unknown");
+    if (answer.fate > feed_fate::compacted) in.fail("a feed has an unknown status");
     read_watched_changes(in, answer.batch);
   }
   if (!in.complete()) return in.error(errc::bad_frame, "message about a watch");
