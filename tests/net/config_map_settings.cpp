@@ -230,7 +230,8 @@ TEST_CASE("a program writes settings on any member, and all of them have the new
   CHECK(eventually([&] { return *timeout == 5s && *other_timeout == 5s; }));
   follower.put(timeout, 0ms, error);
   CHECK(error == errc::bad_value);
-  CHECK_THROWS_WITH_AS(follower.put(timeout, 0ms), doctest::Contains("the least is 1ms"), failure_exception);
+  CHECK_THROWS_WITH_AS(follower.put(timeout, 0ms), doctest::Contains("the minimum is 1ms"),
+                       failure_exception);
 
   leader.put("/prod/limits", R"({"rate": 1, "newer": [2]})");
   follower.update(limits, [](job_limits& l) { ++l.rate; });
@@ -288,7 +289,7 @@ TEST_CASE("on_event is told of settings that nobody has attached") {
   std::atomic<int> told{0};
   options o = c.options_of(1);
   o.on_event = [&](const failure& event) {
-    if (event.what.find("'/nobody/attached/me' follows no map") != std::string::npos) ++told;
+    if (event.what.find("'/nobody/attached/me' is not attached to a map") != std::string::npos) ++told;
   };
   config_map map(o);
   REQUIRE_FALSE(map.start());

@@ -78,7 +78,7 @@ TEST_CASE("a bool is true or false, an enum one of its names") {
   CHECK(again<bool>("true") == "true");
   for (const char* bad : {"1", "True", "yes", ""}) CHECK_MESSAGE(!refused<bool>(bad).empty(), bad);
   CHECK(again<mode>("safe") == "safe");
-  CHECK(refused<mode>("slow") == "it is none of fast, safe");
+  CHECK(refused<mode>("slow") == "it is not one of fast, safe");
 }
 
 TEST_CASE("a duration needs a unit, and must be a whole number of the program's own") {

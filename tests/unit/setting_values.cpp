@@ -81,8 +81,8 @@ TEST_CASE("what can't be read or is refused leaves the last good value, and is t
                              }}};
   CHECK_FALSE(s.set("/timeout", "5 s"));
   for (const auto& [bad, why] : {std::pair{"250", "unit"},
-                                 {"0s", "the least is 1ms"},
-                                 {"2min", "the most is 1min"},
+                                 {"0s", "the minimum is 1ms"},
+                                 {"2min", "the maximum is 1min"},
                                  {"13ms", "bad luck"}}) {
     const confman::failure told = s.set("/timeout", bad);
     CHECK(told.code == errc::bad_value);
@@ -105,7 +105,7 @@ TEST_CASE("check() says whether a text would be taken, and changes nothing") {
   CHECK_FALSE(s.check("/billing/timeout", "5 s"));
   const confman::failure low = s.check("/billing/timeout", "0s");
   CHECK(low.code == errc::bad_value);
-  CHECK(low.what.ends_with("the setting '/billing/timeout' can't be '0s': the least is 1ms"));
+  CHECK(low.what.ends_with("the setting '/billing/timeout' can't be '0s': the minimum is 1ms"));
   CHECK(*timeout == 250ms);
   CHECK(s.problems().empty());
   CHECK(s.check("billing", "1").code == errc::key_not_a_path);
@@ -117,7 +117,7 @@ TEST_CASE("check() says whether a text would be taken, and changes nothing") {
 
 TEST_CASE("check() of a key that no setting has names the one that may be meant") {
   settings s;
-  CHECK(s.check("/a", "1").what == "no setting has the key '/a': there are none");
+  CHECK(s.check("/a", "1").what == "no setting has the key '/a': no settings are declared");
   const setting<int> quota{s, "/billing/quota", 1}, timeout{s, "/billing/timeout", 1};
   { const setting<int> gone{s, "/billing/timeuot", 1}; }
   const confman::failure misspelt = s.check("/billing/timeuot", "1");
@@ -126,7 +126,7 @@ TEST_CASE("check() of a key that no setting has names the one that may be meant"
   CHECK(s.check("/billing/quota2", "1").what.ends_with("the nearest is '/billing/quota'"));
   CHECK(s.check("/billing/quota/rate", "1").what ==
         "no setting has the key '/billing/quota/rate': '/billing/quota' is one key, so write all of it as "
-        "one text, such as '1'");
+        "one value, such as '1'");
 }
 
 TEST_CASE("explain() lists the settings that there are, by key") {
@@ -139,8 +139,8 @@ TEST_CASE("explain() lists the settings that there are, by key") {
   REQUIRE(all.size() == 2);
   CHECK(
       (all[0].first == "/a" && all[0].second.value == "2" && all[0].second.layer == setting_layer::initial));
-  CHECK(
-      (all[1].first == "/b" && all[1].second.value == "4" && all[1].second.refused == "'6': the most is 5"));
+  CHECK((all[1].first == "/b" && all[1].second.value == "4" &&
+         all[1].second.refused == "'6': the maximum is 5"));
 }
 
 TEST_CASE("the environment wins over the key, an override over both") {
@@ -461,13 +461,14 @@ TEST_CASE("a member that starts while a key holds a bad value looks back for the
   door.call(door.take_all());
   CHECK(*n == 5);
   CHECK(n.explain().revision == 2);
-  CHECK(n.explain().refused == "'10': the most is 9");
+  CHECK(n.explain().refused == "'10': the maximum is 9");
   CHECK(names(map.told, "'/n' is refused, the last good value stays in force"));
   CHECK(names(s.problems(), "'/n' is refused, 5 stays in force"));
   CHECK(*erased == 1);
   CHECK(*never == 2);
-  CHECK(names(map.told, "'/never' is refused, and no earlier one is known here: the default is in force"));
-  CHECK(names(s.problems(), "known here: the default, 2, is in force"));
+  CHECK(names(map.told,
+              "'/never' is refused, and this process knows no earlier valid value: the default is in force"));
+  CHECK(names(s.problems(), "no earlier valid value: the default, 2, is in force"));
   CHECK(s.problems().size() == 3);
   const setting<long> later{s, "/n", 0};
   CHECK(*later == 10);

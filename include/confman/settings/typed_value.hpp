@@ -116,8 +116,8 @@ class typed_value final : public setting_value {
   [[nodiscard]] std::string refuse(const pinnable& value) const override {
     const T& v = value_of(value);
     if constexpr (!std::same_as<limit_of<T>, no_limit>) {
-      if (rules_.min && v < *rules_.min) return "the least is " + write_text<T>(*rules_.min);
-      if (rules_.max && *rules_.max < v) return "the most is " + write_text<T>(*rules_.max);
+      if (rules_.min && v < *rules_.min) return "the minimum is " + write_text<T>(*rules_.min);
+      if (rules_.max && *rules_.max < v) return "the maximum is " + write_text<T>(*rules_.max);
     }
     try {
       return rules_.check ? rules_.check(v) : "";

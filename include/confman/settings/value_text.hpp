@@ -146,7 +146,7 @@ bool read_enum(std::string_view text, T& value, std::string& why) {
     known += known.empty() ? "" : ", ";
     known += name;
   }
-  why = "it is none of " + known;
+  why = "it is not one of " + known;
   return false;
 }
 
@@ -300,7 +300,7 @@ bool read_json(const json_value& from, T& value, std::string& why) {
   } else if constexpr (an_integer<T> || a_real<T>) {
     return is(kind::number, "a number") && read_scalar(from.source(), value, why);
   } else if constexpr (a_scalar<T>) {
-    return is(kind::text, "a text in quotes") && read_scalar(from.text(), value, why);
+    return is(kind::text, "a string in quotes") && read_scalar(from.text(), value, why);
   } else if constexpr (a_document<T>) {
     json_form<T>::read(from.source(), value);
     return true;
@@ -342,7 +342,7 @@ template <class T>
   if constexpr (!std::same_as<T, std::string> && !std::is_arithmetic_v<T>) {
     if (binary_value::is(text)) {
       if constexpr (needs_unit<T>()) {
-        why = "it is binary, which doesn't say the unit: write it as text, with the unit";
+        why = "it is binary, which carries no unit: write it as text, with the unit";
         return false;
       } else {
         binary_value whole(text);

@@ -46,7 +46,7 @@ class json_checker {
     else if (c == '-' || digit())
       number();
     else if (!word("true") && !word("false") && !word("null"))
-      complain(at_ == text_.size() ? "it ends too early" : "a value is expected: text stands in quotes");
+      complain(at_ == text_.size() ? "it ends too early" : "a value is expected: strings need double quotes");
     return false;
   }
   bool comma_or_close() {
@@ -63,7 +63,7 @@ class json_checker {
   }
   // The name of a member and its colon. Whether they are there.
   bool name() {
-    if (peek() != '"') return complain("the name of a member is expected, in quotes"), false;
+    if (peek() != '"') return complain("a field name in double quotes is expected"), false;
     string();
     skip_space();
     if (why_.empty() && peek() != ':') complain("a colon is missing");
@@ -72,10 +72,10 @@ class json_checker {
   }
   void string() {
     for (++at_; peek() != '"'; ++at_) {
-      if (at_ == text_.size()) return void(complain("a text has no end"));
+      if (at_ == text_.size()) return void(complain("a string has no closing quote"));
       if (static_cast<unsigned char>(peek()) < 0x20)
-        return void(complain("a control character stands in a text: write \\n or \\u0000"));
-      if (peek() == '\\' && !escape()) return void(complain("no such escape"));
+        return void(complain("a string contains a control character: write \\n or \\u0000"));
+      if (peek() == '\\' && !escape()) return void(complain("invalid escape sequence"));
     }
     ++at_;
   }

@@ -104,7 +104,7 @@ CONFMAN_DECL std::string settings_book::difference(const kept_value& one, const 
       how += ", " + one.key->brief(*one.value, *first) + " and " + one.key->brief(*other.value, *second);
   }
   return one.place + " and " + other.place + " declare " + detail::quoted(one.key->key) + " " + how +
-         ": each keeps its own";
+         ": each setting uses its own declaration";
 }
 
 CONFMAN_DECL std::vector<std::string> settings_book::faults_of(const kept_value& value, audience to) const {
@@ -127,7 +127,7 @@ CONFMAN_DECL std::vector<std::string> settings_book::faults_of(const kept_value&
   if (first != record.values.end() && first->get() != &value) all.push_back(difference(**first, value, to));
   for (const std::shared_ptr<followed_call>& call : value.followers)
     if (call->fault)
-      all.push_back(value.place + ": a function that follows " + detail::quoted(record.key) +
+      all.push_back(value.place + ": a callback for " + detail::quoted(record.key) +
                     " threw: " + record.reason(*call->fault));
   return all;
 }
@@ -235,7 +235,8 @@ CONFMAN_DECL std::string settings_book::refusal(const kept_value& value, audienc
   }
   const std::string key = source_ != nullptr ? source_->whole_key(record.key) : record.key;
   return value.place + ": the value of " + detail::quoted(key) + " is refused, " +
-         (is_default ? "and no earlier one is known here: " + in_force + " is" : in_force + " stays") +
+         (is_default ? "and this process knows no earlier valid value: " + in_force + " is"
+                     : in_force + " stays") +
          " in force: " + record.describe(*value.refused, to);
 }
 
@@ -246,9 +247,10 @@ CONFMAN_DECL failure settings_book::set(std::string_view key, std::string_view t
   {
     const lock guard(mutex_);
     if (source_ != nullptr)
-      return {errc::bad_option, "settings::set(" + detail::quoted(key) +
-                                    "): these settings follow a map: put the key there, or use a "
-                                    "setting_override"};
+      return {
+          errc::bad_option,
+          "settings::set(" + detail::quoted(key) +
+              "): these settings are attached to a map: put the key in that map, or use a setting_override"};
     const std::shared_ptr<key_record> record = record_of(key);
     record->text = text;
     for (std::size_t i = 0; i < record->values.size(); ++i) {
@@ -370,7 +372,7 @@ CONFMAN_DECL void settings_book::unfollow(const std::shared_ptr<followed_call>& 
 CONFMAN_DECL failure settings_book::attach(const settings_source& source) {
   const lock guard(mutex_);
   if (source_ != nullptr)
-    return {errc::bad_option, "these settings follow a map already: destroy that first"};
+    return {errc::bad_option, "these settings are already attached to a map: destroy that map first"};
   source_ = &source;
   return {};
 }
@@ -456,7 +458,8 @@ CONFMAN_DECL std::string settings_book::left_alone() const {
     for (const std::shared_ptr<kept_value>& value : record->values)
       if (value->users != 0)
         return value->place + ": the setting " + detail::quoted(key) +
-               " follows no map, and keeps its default: call map.attach(confman::settings::of_process())";
+               " is not attached to a map, so it keeps its default: call "
+               "map.attach(confman::settings::of_process())";
   return {};
 }
 

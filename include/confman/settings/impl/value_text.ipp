@@ -71,7 +71,7 @@ CONFMAN_DECL bool read_signed(std::string_view text, std::int64_t lowest, std::i
 CONFMAN_DECL bool read_unsigned(std::string_view text, std::uint64_t highest, std::uint64_t& value,
                                 std::string& why) {
   std::uint64_t number = 0;
-  if (!read_whole(text, number, "a whole number from 0 on: digits only, no spaces", why)) return false;
+  if (!read_whole(text, number, "a non-negative whole number: digits only, no spaces", why)) return false;
   if (number > highest) return why = "it is out of the range of its type", false;
   value = number;
   return true;
@@ -141,8 +141,7 @@ template <class Number, std::size_t Count>
     if (!divide(u, numerator, denominator, up, down))
       return why = "it is out of the range of its type", false;
     const auto parts = static_cast<Number>(down);
-    if (number % parts != 0)
-      return why = "it is no whole number of the unit that the program counts in", false;
+    if (number % parts != 0) return why = "it is not a whole multiple of the setting's unit", false;
     if (!multiply(number / parts, up, number)) return why = "it is out of the range of its type", false;
     value = number;
     return true;
