@@ -233,7 +233,7 @@ inline held_lock any_config_map::lock(std::string_view key, const lock_options& 
     detail::throw_failure(
         {errc::would_deadlock,
          "lock(" + detail::quoted(key) +
-             ") was called on a thread of the map's own, as in a callback: use async_lock() there"});
+             ") was called on one of the map's own threads, such as in a callback: use async_lock() there"});
   failure why;
   held_lock got = detail::lock_blocking(*locks(), key, how, why);
   if (why) detail::throw_failure(why);
@@ -285,7 +285,8 @@ inline failure any_config_map::announce(std::string_view key, std::string_view v
   failure wrong = validate_key(key);
   if (constexpr std::size_t most = max_piece_bytes / 2; !wrong && value.size() > most)
     wrong = {errc::value_too_large, "the value has " + std::to_string(value.size()) +
-                                        " bytes, and an announcement takes " + std::to_string(most) +
+                                        " bytes, but the limit for an ephemeral key's value is " +
+                                        std::to_string(most) +
                                         ": put() it under another key, and announce that"};
   if (!wrong) wrong = check_time_to_live(settle_time_to_live(time_to_live));
   if (wrong) {
@@ -303,7 +304,7 @@ inline failure any_config_map::announce(std::string_view key, std::string_view v
 // Takes an announcement back. Returns at once. on_event hears of a key that can't be.
 inline void any_config_map::withdraw(std::string_view key) {
   if (const failure wrong = validate_key(key))
-    return detail::tell_host(*node_, events_, {wrong.code, "withdraw() takes nothing back: " + wrong.what});
+    return detail::tell_host(*node_, events_, {wrong.code, "withdraw() had no effect: " + wrong.what});
   locks()->withdraw(std::string(key));
 }
 

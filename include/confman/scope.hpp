@@ -323,7 +323,7 @@ inline map_scope any_config_map::scope(std::string_view prefix) {
   if (const failure wrong = validate_key(prefix))
     detail::tell_host(
         *node_, events_,
-        {wrong.code, "scope(" + detail::quoted(prefix) + ") will never have a key: " + wrong.what});
+        {wrong.code, "scope(" + detail::quoted(prefix) + ") can never contain a key: " + wrong.what});
   return {*this, prefix};
 }
 

@@ -92,7 +92,7 @@ TEST_CASE("what can't be reverted in one transaction is refused, and the text sa
   put(map, "/d/0", "1");
   map.publish();
   CHECK(revert(map, "/d", 0).error().code == errc::bad_option);
-  CHECK(revert(map, "/d", 0).error().what.find("a directory ends in '/'") != std::string::npos);
+  CHECK(revert(map, "/d", 0).error().what.find("a prefix that ends in '/'") != std::string::npos);
   CHECK(revert(map, "", 0).error().code == errc::key_empty);
   CHECK(revert(map, "d/", 0).error().code == errc::key_not_a_path);
 
@@ -103,11 +103,11 @@ TEST_CASE("what can't be reverted in one transaction is refused, and the text sa
   const result<transaction> many = revert(map, "/", 0);
   REQUIRE_FALSE(many);
   CHECK(many.error().code == errc::bad_option);
-  CHECK(
-      many.error().what ==
-      "revert('/'): 2049 keys differ from revision 0, and one transaction takes back at most 2048 of 16 MiB "
-      "together; revert the directories in it one after the other, or make several transactions of what "
-      "diff() says");
+  CHECK(many.error().what ==
+        "revert('/'): 2049 keys differ from revision 0, and one transaction can revert at most 2048 keys "
+        "with 16 MiB "
+        "in total; revert its subtrees one at a time, or build several transactions from the result of "
+        "diff()");
 
   map_state large(history_limits{0, 0, plenty});
   for (std::uint64_t i = 1; i <= 3; ++i) {

@@ -185,7 +185,8 @@ TEST_CASE("a revision that the cluster never had begins anew, once the member is
 
   const auto each = begin_watch(map, {.prefixes = {"/"}, .after = 100, .every_change = true}, {}, {}, true);
   CHECK(each.error().code == errc::revision_in_future);
-  CHECK(each.error().what.find("after revision 100: this cluster has never had it") != std::string::npos);
+  CHECK(each.error().what.find("after revision 100: this cluster has never had that revision") !=
+        std::string::npos);
 }
 
 TEST_CASE("a snapshot that comes while a difference is taken lets the watch begin anew") {

@@ -114,7 +114,8 @@ inline command_view command_by(const options& o, command_kind kind) {
 inline failure enter_session(const once& token, command_view& command) {
   if (token.session == 0 ? token.sequence != 0 : token.sequence == 0 || token.acknowledged > token.sequence)
     return {errc::bad_option,
-            "once{} needs a session, a sequence from 1 on, and acknowledged of at most that"};
+            "once{} needs a session, a `sequence` of at least 1, and an `acknowledged` that is not greater "
+            "than `sequence`"};
   command.session = token.session;
   command.sequence = token.sequence;
   command.acknowledged = token.acknowledged;
@@ -180,7 +181,7 @@ CONFMAN_DECL result<prepared_write> prepare_session(const options& o, command_ki
                                            " ms: choose 1 to " + std::to_string(limit) + " ms (7 days)");
     command.time_to_live_ms = static_cast<std::uint64_t>(time_to_live.count());
   } else if (session == 0) {
-    return failure(errc::bad_option, "session 0 is none: open one with async_open_session()");
+    return failure(errc::bad_option, "0 is not a valid session id: open one with async_open_session()");
   }
   command.session = session;
   prepared_write write;

@@ -22,7 +22,7 @@ namespace detail {
 [[nodiscard]] inline std::shared_ptr<owned_context> make_context_of_calls(
     std::shared_ptr<event_gate> events) {
   return std::make_shared<owned_context>("confman calls", [events = std::move(events)] {
-    events->report({errc::bad_value, "a function that the map has called threw: " + what_was_thrown()});
+    events->report({errc::bad_value, "a callback threw an exception: " + what_was_thrown()});
   });
 }
 
@@ -105,7 +105,7 @@ CONFMAN_DECL const std::shared_ptr<any_node>& any_config_map::node_that_calls() 
 CONFMAN_DECL failure any_config_map::start() {
   if (!may_block()) return {errc::would_deadlock, "start() was called on the map's own thread"};
   if (node_->forked()) return failure(errc::process_forked);
-  if (ended_) return {errc::stopped, "start() was called before: make a new map to start again"};
+  if (ended_) return {errc::stopped, "start() was already called: create a new map to start again"};
   try {
     if (owned_ && !owned_->start()) return failure(errc::process_forked);
   } catch (const std::system_error&) {
@@ -156,8 +156,8 @@ CONFMAN_DECL failure any_config_map::wait_until_ready(std::chrono::milliseconds 
                         std::to_string(limit.count()) + " ms: " +
                         (now.leader ? "it is catching up with the leader, node " +
                                           std::to_string(now.leader.value()) + "; wait longer"
-                                    : "no leader is known; do a majority of the members run and reach each "
-                                      "other (of a new cluster: all)?")};
+                                    : "no leader is known; check that a majority of the members are running "
+                                      "and can reach each other (bootstrap needs all of them)")};
 }
 
 CONFMAN_DECL bool any_config_map::may_block() const {
@@ -333,7 +333,7 @@ CONFMAN_DECL std::chrono::milliseconds any_config_map::patience(std::size_t more
 CONFMAN_DECL failure any_config_map::attach_settings(settings& which, std::string_view below) {
   if (!below.starts_with('/') || !below.ends_with('/') || !detail::is_valid_key(below))
     return {errc::bad_option, "config_map::attach(): " + detail::quoted(below) +
-                                  " is no directory: it begins and ends with '/', such as /prod/"};
+                                  " is not a valid prefix: it must begin and end with '/', such as /prod/"};
   if (node_->forked()) return failure(errc::process_forked);
   return settings_->add(
       std::make_shared<detail::attached_settings>(node_, events_, owned_ ? owned_->keep_alive() : nullptr,

@@ -35,7 +35,8 @@ CONFMAN_DECL live_session opened_live(live_session session, live_claim& claim, s
 
 CONFMAN_DECL result<prepared_write> prepare_revocation(const options& o, std::uint64_t live_session_id) {
   if (live_session_id == 0)
-    return failure(errc::bad_option, "live session 0 is none: map_entry::owner() names one");
+    return failure(errc::bad_option,
+                   "0 is not a valid lease (live session) id: get one from map_entry::owner()");
   const std::string value = pack_numbers({live_session_id});
   command_view command = command_by(o, command_kind::live_revoke);
   command.value = value;
@@ -50,9 +51,9 @@ CONFMAN_DECL result<prepared_write> prepare_revocation(const options& o, std::ui
 CONFMAN_DECL failure any_config_map::check_time_to_live(std::chrono::milliseconds time_to_live) const {
   const std::chrono::milliseconds least = 10 * options_.election_timeout, most(max_live_ttl_ms);
   if (time_to_live >= least && time_to_live <= most) return {};
-  return {errc::bad_option, "a live session's time to live is " + std::to_string(time_to_live.count()) +
+  return {errc::bad_option, "a lease's time to live is " + std::to_string(time_to_live.count()) +
                                 " ms: choose " + std::to_string(least.count()) +
-                                " (10 election timeouts, so that a change of leader costs none) to " +
+                                " (10 election timeouts, so that leases survive a failover) to " +
                                 std::to_string(most.count()) + " ms"};
 }
 

@@ -43,7 +43,7 @@ class event_gate {
   // be able to fill its log.
   void report_mistake(failure what) {
     const std::size_t count = ++mistakes_;
-    if (count == max_mistakes) what.what += " (further mistakes in calls of this map aren't told)";
+    if (count == max_mistakes) what.what += " (further usage errors on this map are not reported)";
     if (count <= max_mistakes) report(what);
   }
   // Of report(); the node counts its own.

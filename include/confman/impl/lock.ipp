@@ -53,12 +53,13 @@ namespace detail {
 CONFMAN_DECL failure check_lock_key(std::string_view key) {
   if (failure wrong = validate_key(key)) return wrong;
   if (key.ends_with('/'))
-    return {errc::bad_option, "lock(" + detail::quoted(key) + "): the key ends in '/': leave that out"};
+    return {errc::bad_option,
+            "lock(" + detail::quoted(key) + "): the key ends in '/': remove the trailing slash"};
   const std::size_t most = max_key_bytes - 1 - name_place(~std::uint64_t{0}, ~std::uint64_t{0}).size();
   if (key.size() <= most) return {};
-  return {errc::key_too_long,
-          fmt::format("lock({}): the key has {} bytes, and its queue needs room below it: shorten it to {}",
-                      detail::quoted(key), key.size(), most)};
+  return {errc::key_too_long, fmt::format("lock({}): the key has {} bytes, which leaves no room for the keys "
+                                          "of the lock's wait queue: shorten it to {}",
+                                          detail::quoted(key), key.size(), most)};
 }
 
 [[nodiscard]] inline std::string_view lock_of(const lock_place& place) noexcept {
@@ -72,11 +73,11 @@ CONFMAN_DECL bool lasts(const lock_place& place, std::chrono::nanoseconds margin
   const std::shared_ptr<lock_desk> desk = place.desk.lock();
   if (!desk || desk->forked()) return false;
   try {
-    desk->report(
-        {errc::bad_option, fmt::format("still_held() of {} is never true with a margin of {} ms, since the "
-                                       "time to live is {} ms: ask for less, or raise the time to live",
-                                       detail::quoted(lock_of(place)), margin.count() / 1'000'000,
-                                       time_to_live.count() / 1'000'000)});
+    desk->report({errc::bad_option,
+                  fmt::format("still_held() of {} is never true with a margin of {} ms, since the time to "
+                              "live is {} ms: use a smaller margin, or raise the time to live",
+                              detail::quoted(lock_of(place)), margin.count() / 1'000'000,
+                              time_to_live.count() / 1'000'000)});
   } catch (const std::bad_alloc&) {
     place.margin_told = false;
   }
@@ -190,7 +191,7 @@ struct elected::candidate {
     try {
       work(term_of_office(office, place));
     } catch (...) {
-      desk->report({errc::bad_value, "the work of the office " + detail::quoted(key) +
+      desk->report({errc::bad_value, "the `work` function of the election " + detail::quoted(key) +
                                          " threw: " + detail::what_was_thrown()});
     }
     {
@@ -220,9 +221,10 @@ struct elected::candidate {
     lock.unlock();
     if (!returned)
       desk->report(
-          {errc::timed_out,
-           "the destructor of `elected` waits for the work of the office " + detail::quoted(key) +
-               ", which doesn't return: let it end when office.wait_for() or still_held() says false"});
+          {errc::timed_out, "the destructor of `elected` waits for the `work` function of the election " +
+                                detail::quoted(key) +
+                                ", which doesn't return: make it return when office.wait_for() or "
+                                "still_held() returns false"});
     if (thread.joinable()) thread.join();
   }
 
@@ -243,7 +245,8 @@ CONFMAN_DECL elected::elected(any_config_map& map, std::string_view key,
   failure wrong = detail::check_lock_key(key);
   if (wrong) detail::throw_failure(wrong);
   wrong = map.check_time_to_live(time_to_live);
-  if (!wrong && !work) wrong = {errc::bad_option, "`work` is empty: give it the function that is to run"};
+  if (!wrong && !work)
+    wrong = {errc::bad_option, "`work` is empty: pass the function to run while this process is elected"};
   if (wrong) detail::throw_failure({wrong.code, "elected(" + detail::quoted(key) + "): " + wrong.what});
   lock_options how;
   how.time_to_live = time_to_live;

@@ -72,11 +72,11 @@ CONFMAN_DECL void working_desk::published(const std::string& key, const failure&
       occupied &&
       (!there || (there->owner() != 0 && (there->owner() == a.former || is_ours(there->owner()))));
   if (!is_transient(why.code) && !soon && !std::exchange(a.told, true))
-    report(
-        {why.code, "announce(" + detail::quoted(key) + "): " +
-                       (occupied ? "there is such a key, of another process or without one; erase it, or wait"
-                                 : why.what) +
-                       "; it is tried again"});
+    report({why.code, "announce(" + detail::quoted(key) + "): " +
+                          (occupied ? "the key already exists, and belongs to another process or is not "
+                                      "ephemeral; erase it, or wait"
+                                    : why.what) +
+                          "; confman keeps retrying"});
   if (std::exchange(a.retries, true)) return;
   later(soon ? pause : long_pause, [key](working_desk& self) {
     if (const auto found = self.announcements_.find(key); found != self.announcements_.end())

@@ -48,8 +48,8 @@ namespace confman::detail {
 [[nodiscard]] inline failure explain_opening(std::error_code code) {
   if (code != errc::format_unsupported) return code ? failure(code, code.message()) : failure();
   return {code,
-          "the first lock or announcement of a cluster needs all members up, once, and none of 0.1: start "
-          "those that are down, or upgrade them"};
+          "a cluster's first lock or ephemeral key needs all members up, and none may run confman 0.1: start "
+          "the members that are down, or upgrade them"};
 }
 
 // A lock's queue is the keys below it, in the order in which the log created them; the first one has the

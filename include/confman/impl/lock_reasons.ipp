@@ -12,8 +12,8 @@
 namespace confman::detail {
 
 inline constexpr const char* taken_twice =
-    "this thread has taken it before, and locks aren't recursive: release it first, or use the held_lock "
-    "that it has";
+    "this thread already holds the lock, and locks aren't recursive: release it first, or use the existing "
+    "held_lock";
 
 CONFMAN_DECL failure working_desk::too_late(const waiter& who) {
   const std::string time = who.how.wait->count() > 0 ? fmt::format(" in {} ms", who.how.wait->count()) : "";
@@ -22,17 +22,16 @@ CONFMAN_DECL failure working_desk::too_late(const waiter& who) {
   const std::optional<map_entry> holder = queues_.at(who.key).places.first(map_.snapshot());
   if (holder && holder->key() != who.place) {
     const std::string name = holder->value().empty() ? "somebody" : detail::quoted(holder->value());
-    return say(
-        errc::lock_taken,
-        fmt::format("it wasn't free{}: {} at node {} has it, or is next; wait longer (lock_options.wait)",
-                    time, name, holder->author().value()));
+    return say(errc::lock_taken, fmt::format("the lock wasn't free{}: {} at node {} holds it or is next in "
+                                             "the queue; wait longer (lock_options.wait)",
+                                             time, name, holder->author().value()));
   }
   if (who.revision != 0)
-    return say(errc::lock_taken, "it wasn't free" + time + ": wait longer (lock_options.wait)");
+    return say(errc::lock_taken, "the lock wasn't free" + time + ": wait longer (lock_options.wait)");
   if (!map_.status().leader) return say(errc::no_leader, failure(errc::no_leader).what);
   return say(errc::timed_out,
-             "nobody has it, but the cluster didn't answer" + time +
-                 ": wait longer (lock_options.wait); the first lock of a cluster needs all members up, once");
+             "nobody holds the lock, but the cluster didn't answer" + time +
+                 ": wait longer (lock_options.wait); a cluster's first lock needs all members up");
 }
 
 CONFMAN_DECL bool working_desk::waits_for_itself(const waiter& who) const {
@@ -47,7 +46,7 @@ CONFMAN_DECL void working_desk::tell_if_it_waits_for_itself(const waiter_ptr& wh
   later(who->how.time_to_live, [weak = std::weak_ptr(who)](working_desk& self) {
     const waiter_ptr still = weak.lock();
     if (still && still->answer && self.waits_for_itself(*still))
-      self.report(of_lock(still->key, {errc::would_deadlock, std::string("it still waits: ") + taken_twice}));
+      self.report(of_lock(still->key, {errc::would_deadlock, std::string("still waiting: ") + taken_twice}));
   });
 }
 

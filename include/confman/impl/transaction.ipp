@@ -14,10 +14,10 @@ CONFMAN_DECL transaction& transaction::add(const detail::transaction_item& item)
   if (failure wrong = validate_key(item.key)) return refuse(std::move(wrong)), *this;
   // Before the copy, which would be for nothing.
   if (item.value.size() > max_transaction_bytes) {
-    refuse({errc::value_too_large, "the value of " + detail::quoted(item.key) + " has " +
-                                       std::to_string(item.value.size()) +
-                                       " bytes: a transaction takes at most " +
-                                       std::to_string(max_transaction_bytes) + "; put it by itself"});
+    refuse({errc::value_too_large,
+            "the value of " + detail::quoted(item.key) + " has " + std::to_string(item.value.size()) +
+                " bytes: a transaction takes at most " + std::to_string(max_transaction_bytes) +
+                "; write it with a separate put()"});
     return *this;
   }
   if (problem_) return *this;
@@ -31,7 +31,8 @@ CONFMAN_DECL void transaction::check_bounds() {
   const auto too_many = [this](std::size_t has, const char* what, std::size_t limit) {
     if (has > limit)
       refuse({errc::bad_option, "the transaction has " + std::to_string(has) + " " + what + ": at most " +
-                                    std::to_string(limit) + " are allowed; make several of it"});
+                                    std::to_string(limit) +
+                                    " are allowed; split it into several transactions"});
   };
   too_many(count_, "expectations and changes", max_transaction_items);
   too_many(branches_, "branches", max_transaction_branches);
@@ -46,7 +47,7 @@ CONFMAN_DECL transaction& transaction::expect_held(std::string_view key, std::ui
     locks_.emplace_back(key, revision);
     return expect(key, revision);
   }
-  refuse({errc::session_expired, "expect(): that lock was released, or never had: take it anew"});
+  refuse({errc::session_expired, "expect(): that lock was released, or never acquired: acquire it again"});
   return *this;
 }
 CONFMAN_DECL transaction& transaction::expect_present(std::string_view key) & {
@@ -65,7 +66,8 @@ CONFMAN_DECL transaction& transaction::erase(std::string_view key) & {
 CONFMAN_DECL transaction& transaction::erase_below(key_prefix directory) & {
   if (!validate_key(directory) && !detail::is_directory(directory))
     refuse({errc::bad_option, "erase_below(" + detail::quoted(directory) +
-                                  "): a directory ends in '/'; without it, keys beside it would go, too"});
+                                  "): pass a prefix that ends in '/'; otherwise sibling keys that begin with "
+                                  "the same text would be erased too"});
   return add({detail::item_kind::erase_below, directory, {}, 0});
 }
 
@@ -82,7 +84,7 @@ CONFMAN_DECL transaction& transaction::note(std::string_view actor, std::string_
 
 CONFMAN_DECL transaction& transaction::owned_by(std::uint64_t live_session_id) & {
   if (live_session_id == 0) {
-    refuse({errc::session_expired, "owned_by(): that live session was never opened: open one first"});
+    refuse({errc::session_expired, "owned_by(): that lease (live session) was never opened: open one first"});
     return *this;
   }
   owner_.clear();
@@ -107,7 +109,7 @@ CONFMAN_DECL transaction& transaction::otherwise(const transaction& other) & {
 
 CONFMAN_DECL result<transaction> transaction::decoded(std::string_view items, std::string_view actor) {
   if (const char* const wrong = items.empty() ? nullptr : detail::wrong_transaction(items))
-    return failure(errc::bad_command, std::string("these bytes are no transaction: ") + wrong);
+    return failure(errc::bad_command, std::string("the bytes are not a valid transaction: ") + wrong);
   std::vector<transaction> branches(1);
   if (!actor.empty()) branches[0].note(actor, {});  // also that of the branches without one
   detail::transaction_item item;
@@ -130,8 +132,8 @@ CONFMAN_DECL result<transaction> transaction::decoded(std::string_view items, st
 CONFMAN_DECL failure transaction::problem() const {
   if (problem_ || count_ != 0) return problem_;
   return {errc::bad_option,
-          "the transaction is empty: say what it expects or changes; revert() and import_transaction() give "
-          "an empty one where nothing differs, so look at its size() first"};
+          "the transaction is empty: add an expectation or a change; revert() and import_transaction() "
+          "return an empty transaction when nothing differs, so check its size() first"};
 }
 
 namespace detail {
@@ -182,7 +184,8 @@ CONFMAN_DECL result<transaction> make_revert(const map_view& then, const map_vie
   const bool one_key = !is_directory(what);
   if (one_key && !then.find(what) && !now.find(what))
     return failure(errc::bad_option, "revert(" + quoted(what) +
-                                         "): there is no such key, then or now; a directory ends in '/'");
+                                         "): there is no such key, at that revision or now; to revert a "
+                                         "subtree, pass a prefix that ends in '/'");
   transaction all;
   failure too_much;
   std::size_t keys = 0;
@@ -203,13 +206,13 @@ CONFMAN_DECL result<transaction> make_revert(const map_view& then, const map_vie
   });
   if (!too_much) return all;
   if (too_much.code == errc::value_too_large) return too_much;
-  return failure(errc::bad_option,
-                 "revert(" + quoted(what) + "): " + std::to_string(keys) + " keys differ from revision " +
-                     std::to_string(then.revision()) + ", and one transaction takes back at most " +
-                     std::to_string(max_transaction_items / 2) + " of " +
-                     std::to_string(max_transaction_bytes >> 20) +
-                     " MiB together; revert the directories in it one after the other, or make several "
-                     "transactions of what diff() says");
+  return failure(errc::bad_option, "revert(" + quoted(what) + "): " + std::to_string(keys) +
+                                       " keys differ from revision " + std::to_string(then.revision()) +
+                                       ", and one transaction can revert at most " +
+                                       std::to_string(max_transaction_items / 2) + " keys with " +
+                                       std::to_string(max_transaction_bytes >> 20) +
+                                       " MiB in total; revert its subtrees one at a time, or build several "
+                                       "transactions from the result of diff()");
 }
 
 // The lock in whose queue this key is a place, as name_place() writes one; empty for other keys.
@@ -228,7 +231,7 @@ CONFMAN_DECL result<transaction> make_revert(const map_view& then, const map_vie
   if (expected.kind == item_kind::expect_present) return key + " doesn't exist";
   if (expected.revision == 0) return key + " exists already";
   if (const std::string_view lock = lock_of_place(expected.key); !lock.empty())
-    return "the lock " + quoted(lock) + " was released or lost: take it anew";
+    return "the lock " + quoted(lock) + " was released or lost: acquire it again";
   return key + " isn't at revision " + std::to_string(expected.revision) +
          " any more: read it again, and retry with its modify_revision()";
 }
@@ -248,7 +251,8 @@ CONFMAN_DECL result<transaction> make_revert(const map_view& then, const map_vie
     if (item.kind == item_kind::expect_revision && expected.kind == item.kind &&
         item.revision != expected.revision)
       return text + "; the transaction also expects revision " + std::to_string(item.revision) +
-             " of it, since it keeps all that was added: make a new one for each try";
+             " of that key, because a reused transaction keeps its earlier expectations: create a new "
+             "transaction for each retry";
   }
   if (!put_before || expected.kind == item_kind::expect_revision) return text;
   return text + "; expectations are checked before any change, so they don't see the transaction's own put()";
@@ -270,8 +274,9 @@ CONFMAN_DECL result<transaction> make_revert(const map_view& then, const map_vie
 [[nodiscard]] inline std::string why_owned(std::string_view items, const map_reader* map) {
   const std::string key = map ? owned_key(items, *map) : std::string();
   return "the transaction would change " + (key.empty() ? "a key that" : "the key " + key + ", which") +
-         " belongs to a live session, as a lock or an announcement does: nothing was changed; use another "
-         "key, or have its owner change it; list() shows such keys: their owner() is not 0";
+         " belongs to a lease (live session), as locks and ephemeral keys (announcements) do: nothing was "
+         "changed; use another key, or have its owner change it; list() shows such keys: their owner() is "
+         "not 0";
 }
 
 CONFMAN_DECL commit_result explain_commit(std::string_view items, std::error_code code,
@@ -294,13 +299,12 @@ CONFMAN_DECL commit_result explain_commit(std::string_view items, std::error_cod
   if (code == errc::key_owned && why.empty()) why = why_owned(items, map);
   if (code == errc::session_expired && why.empty())
     why =
-        "the session of the transaction has ended: nothing was changed; open another, and what it owned "
-        "again";
+        "the transaction's session or lease has ended: nothing was changed; open a new one, and recreate any "
+        "keys that it owned";
   if (code == errc::bad_option && why.empty())
-    why =
-        "the transaction would change more than " + std::to_string(max_transaction_keys) +
-        " keys, or its live session own more: nothing was changed; erase smaller directories, one after the "
-        "other";
+    why = "the transaction would change more than " + std::to_string(max_transaction_keys) +
+          " keys, or its lease would own more than that: nothing was changed; erase smaller subtrees one at "
+          "a time";
   if (code) result.what = why.empty() ? code.message() : std::move(why);
   return result;
 }

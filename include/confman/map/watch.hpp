@@ -203,9 +203,10 @@ template <class Map>
     const std::error_code why = added.error().code;
     const bool unheard_of = why == errc::revision_in_future && caught_up;
     if (unheard_of && what.every_change)
-      return failure(why, "watch after revision " + std::to_string(*what.after) +
-                              ": this cluster has never had it, perhaps since it was restored; read the keys "
-                              "and watch after their revision");
+      return failure(why,
+                     "watch after revision " + std::to_string(*what.after) +
+                         ": this cluster has never had that revision, perhaps because it was restored from a "
+                         "backup; read the keys again, and watch after the revision of that read");
     if (what.every_change || (why != errc::compacted && !unheard_of)) return added;
     std::optional<map_snapshot> before;
     if (*what.after != 0)

@@ -129,7 +129,7 @@ TEST_CASE("client: on_log hears of a wildcard in a watch, and once of a margin t
   REQUIRE(told.reaches(2));
   const std::vector<std::string> all = told.all();
   CHECK_HAS(all[0], "margin of 60000 ms");
-  CHECK_HAS(all[1], "no wildcard");
+  CHECK_HAS(all[1], "not a wildcard");
 }
 
 TEST_CASE("client: erasing a directory, or going back in it, takes no lock from its holder") {

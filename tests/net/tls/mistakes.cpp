@@ -59,19 +59,20 @@ TEST_CASE("mistake: a bool setting gets what std::to_string() makes of true") {
 TEST_CASE("mistake: a duration in a struct's document is a number") {
   settings all;
   const setting<mistaken_limits> quota{all, "/quota", {}};
-  says(all.set("/quota", R"({"window": 5})"), errc::bad_value, {"'/quota'", "window: ", "a text in quotes"});
+  says(all.set("/quota", R"({"window": 5})"), errc::bad_value,
+       {"'/quota'", "window: ", "a string in quotes"});
 }
 
 TEST_CASE("mistake: the least and the most of a setting are swapped") {
   settings all;
   const setting<int> workers{all, "/workers", 4, {.min = 16, .max = 1}};
   REQUIRE(all.problems().size() == 1);
-  says(all.problems()[0], {"mistakes.cpp:", "'/workers'", "refused by its own rules", "the least is 16"});
+  says(all.problems()[0], {"mistakes.cpp:", "'/workers'", "refused by its own rules", "the minimum is 16"});
 }
 
 TEST_CASE_FIXTURE(lone_member, "mistake: settings are attached to a directory without its last slash") {
   settings all;
-  says(map.attach(all, "/prod"), errc::bad_option, {"attach()", "'/prod'", "ends with '/'"});
+  says(map.attach(all, "/prod"), errc::bad_option, {"attach()", "'/prod'", "end with '/'"});
 }
 
 TEST_CASE_FIXTURE(lone_member, "mistake: a setting is written through a map that it doesn't follow") {
@@ -90,7 +91,7 @@ TEST_CASE_FIXTURE(lone_member, "mistake: a function that follows a setting write
   });
   const std::uint64_t revision = map.put(workers, 8).revision;
   CHECK(revision != 0);
-  tells({"follows '/workers' threw", "mistakes.cpp:", "'/seen'", "use the async form"});
+  tells({"callback for '/workers' threw", "mistakes.cpp:", "'/seen'", "use the async form"});
 }
 
 // --- scopes and watches
@@ -98,7 +99,7 @@ TEST_CASE_FIXTURE(lone_member, "mistake: a function that follows a setting write
 TEST_CASE_FIXTURE(lone_member, "mistake: a scope without its first slash is only read") {
   map.put("/prod/rate", "3");
   CHECK_FALSE(map.scope("prod").get("/rate"));
-  tells({"scope('prod')", "never have a key", "does not start with '/'"});
+  tells({"scope('prod')", "never contain a key", "does not start with '/'"});
 }
 
 TEST_CASE_FIXTURE(lone_member, "mistake: a scope within a scope is named as a relative path") {
@@ -114,15 +115,15 @@ TEST_CASE_FIXTURE(lone_member, "mistake: a scope watches a relative path") {
 TEST_CASE_FIXTURE(lone_member, "mistake: a watch has a wildcard") {
   const watch_handle good = map.watch("", [](const change_batch&) {});
   const watch_handle one = map.watch("/billing/*", [](const change_batch&) {});
-  tells({"watch('/billing/*')", "no wildcard", "leave it out"});
+  tells({"watch('/billing/*')", "not a wildcard", "remove it"});
   const watch_reader other = map.watch(watch_options{.prefixes = {"/a/", "/b/*"}});
-  tells({"watch('/b/*')", "no wildcard"});
+  tells({"watch('/b/*')", "not a wildcard"});
   CHECK(log.with("watch(").size() == 2);
 }
 
 TEST_CASE_FIXTURE(lone_member, "a mistake that is repeated doesn't fill the log") {
   for (int i = 0; i < 300; ++i) (void)map.watch("/billing/*", [](const change_batch&) {});
-  tells({"further mistakes", "watch('/billing/*')"});
+  tells({"further usage errors", "watch('/billing/*')"});
   std::promise<void> all_told;
   asio::post(map.get_executor(), [&] { all_told.set_value(); });
   all_told.get_future().wait();
@@ -143,7 +144,8 @@ TEST_CASE_FIXTURE(lone_member, "mistake: a loop of retries adds to one transacti
   transaction t;
   t.expect("/rate", map.put("/rate", "1").revision).put("/rate", "2");
   t.expect("/rate", map.put("/rate", "9").revision).put("/rate", "10");
-  says(commit_of(map, t), errc::compare_failed, {"'/rate'", "also expects", "a new one for each try"});
+  says(commit_of(map, t), errc::compare_failed,
+       {"'/rate'", "also expects", "a new transaction for each retry"});
 }
 
 TEST_CASE_FIXTURE(lone_member, "mistake: a transaction expects what it has just put") {
@@ -177,7 +179,8 @@ TEST_CASE_FIXTURE(lone_member, "mistake: a transaction is committed after its lo
     t.expect(lock).put("/report", "done");
   }
   REQUIRE(eventually([&] { return !map.holder("/locks/report"); }));
-  says(commit_of(map, t), errc::compare_failed, {"the lock '/locks/report' was released", "take it anew"});
+  says(commit_of(map, t), errc::compare_failed,
+       {"the lock '/locks/report' was released", "acquire it again"});
 }
 
 // --- history
@@ -207,7 +210,7 @@ TEST_CASE_FIXTURE(lone_member, "mistake: revert() gets the revision of an update
   map.put("/billing/rate", "1");
   const write_result good = map.update("/billing/rate", [](auto) { return edit::keep(); });
   says(map.revert("/billing/", good.revision).error(), errc::bad_option,
-       {"'/billing/'", "revision 0", "would erase all", "name a real revision"});
+       {"'/billing/'", "revision 0", "would erase every selected key", "Pass a real revision"});
 }
 
 TEST_CASE_FIXTURE(lone_member, "mistake: revert() gets a misspelt directory") {
@@ -236,23 +239,23 @@ TEST_CASE_FIXTURE(lone_member, "mistake: a thread takes a lock that it has, and 
     (void)map.lock("/locks/a", {.time_to_live = shortest_life});
   });
   taken.get_future().wait();
-  CHECK(log.comes("lock('/locks/a'): it still waits"));
+  CHECK(log.comes("lock('/locks/a'): still waiting"));
   outer.release();  // as if the thread had passed it on
   nested.get();
-  tells({"lock('/locks/a')", "this thread has taken it", "aren't recursive", "release it first"});
+  tells({"lock('/locks/a')", "this thread already holds the lock", "aren't recursive", "release it first"});
 }
 
 TEST_CASE_FIXTURE(lone_member, "mistake: a thread takes a lock that it has, with a time to wait") {
   const held_lock outer = map.lock("/locks/a");
   says(thrown_by([&] { (void)map.lock("/locks/a", {.wait = 20ms}); }), errc::lock_taken,
-       {"lock('/locks/a')", "this thread has taken it", "release it first"});
+       {"lock('/locks/a')", "this thread already holds the lock", "release it first"});
 }
 
 TEST_CASE_FIXTURE(lone_member, "mistake: another thread has forgotten to release a lock") {
   const held_lock kept =
       std::async(std::launch::async, [&] { return map.lock("/locks/a", {.who = "importer"}); }).get();
   says(thrown_by([&] { (void)map.lock("/locks/a", {.wait = 20ms}); }), errc::lock_taken,
-       {"lock('/locks/a')", "'importer' at node 1 has it", "wait longer"});
+       {"lock('/locks/a')", "'importer' at node 1 holds it", "wait longer"});
 }
 
 TEST_CASE("mistake: a lock is asked for while only one of three members runs") {
@@ -275,9 +278,9 @@ TEST_CASE("mistake: a cluster's first lock is asked for while a member is down")
   CHECK(eventually([&] {
     return (why = thrown_by([&] { (void)map.lock("/locks/a", {.wait = 50ms}); })).code != errc::no_leader;
   }));
-  says(why, errc::timed_out, {"lock('/locks/a')", "nobody has it", "all members up"});
+  says(why, errc::timed_out, {"lock('/locks/a')", "nobody holds the lock", "all members up"});
   says(thrown_by([&] { (void)map.lock("/locks/a", {.wait = 1min}); }), errc::format_unsupported,
-       {"lock('/locks/a')", "all members up", "start those that are down"});
+       {"lock('/locks/a')", "all members up", "start the members that are down"});
 }
 
 TEST_CASE("mistake: a lock is asked for before start()") {
@@ -310,13 +313,13 @@ TEST_CASE_FIXTURE(lone_member, "mistake: still_held() gets a margin beyond the t
   CHECK_FALSE(lock.still_held(1min));
   map.withdraw("behind the others");
   REQUIRE(log.comes("behind the others"));
-  tells({"still_held() of '/locks/a'", "60000 ms", "time to live is 10000 ms", "ask for less"});
+  tells({"still_held() of '/locks/a'", "60000 ms", "time to live is 10000 ms", "use a smaller margin"});
   CHECK(log.with("still_held()").size() == 1);
 }
 
 TEST_CASE_FIXTURE(lone_member, "mistake: the holder of a lock is watched as a directory") {
   says(thrown_by([&] { (void)map.watch_holder("/jobs/nightly/", [](const std::optional<map_entry>&) {}); }),
-       errc::bad_option, {"'/jobs/nightly/'", "ends in '/'", "leave that out"});
+       errc::bad_option, {"'/jobs/nightly/'", "ends in '/'", "remove the trailing slash"});
 }
 
 // --- elections
@@ -328,7 +331,7 @@ TEST_CASE_FIXTURE(lone_member, "mistake: an election gets the time between two r
 
 TEST_CASE_FIXTURE(lone_member, "mistake: an election gets an empty function") {
   says(thrown_by([&] { const elected nightly(map, "/jobs/nightly", 10s, {}); }), errc::bad_option,
-       {"elected('/jobs/nightly')", "`work` is empty", "give it the function"});
+       {"elected('/jobs/nightly')", "`work` is empty", "pass the function"});
 }
 
 TEST_CASE_FIXTURE(lone_member, "mistake: the work of an office never looks whether that has ended") {
@@ -376,10 +379,10 @@ TEST_CASE_FIXTURE(lone_member, "mistake: an announcement carries a large documen
 TEST_CASE_FIXTURE(lone_member, "mistake: a key is put first, and then announced") {
   map.put("/services/a", "starting");
   CHECK_FALSE(map.announce("/services/a", "10.0.0.7:8080"));
-  tells({"announce('/services/a')", "there is such a key", "erase it"});
+  tells({"announce('/services/a')", "the key already exists", "erase it"});
 }
 
 TEST_CASE_FIXTURE(lone_member, "mistake: withdraw() gets the last part of the key") {
   map.withdraw("host-7");
-  tells({"withdraw() takes nothing back", "'host-7' does not start with '/'"});
+  tells({"withdraw() had no effect", "'host-7' does not start with '/'"});
 }

@@ -91,20 +91,20 @@ inline constexpr std::size_t piece_bytes = 16;
 }
 
 [[nodiscard]] inline failure bad_command(std::string why) {
-  return {errc::bad_command, "not a command of this map: " + std::move(why)};
+  return {errc::bad_command, "invalid map command: " + std::move(why)};
 }
 
 [[nodiscard]] inline const char* read_live(std::uint64_t argument, command_view& command) noexcept {
   const std::size_t numbers = count_packed(command.value);
-  if (command.value.size() % sizeof(std::uint64_t) != 0) return "a cut number";
+  if (command.value.size() % sizeof(std::uint64_t) != 0) return "a truncated number";
   if (command.kind == command_kind::live_open) {
     command.time_to_live_ms = argument;
-    if (argument == 0 || argument > max_live_ttl_ms) return "a time to live out of bounds";
-    return numbers == 2 ? nullptr : "a live session without its process and cluster";
+    if (argument == 0 || argument > max_live_ttl_ms) return "a time to live out of range";
+    return numbers == 2 ? nullptr : "a lease without its process and cluster ids";
   }
-  if (argument != 0) return "an argument where none can be";
+  if (argument != 0) return "an unexpected argument";
   const std::size_t most = command.kind == command_kind::live_end ? max_live_sessions : 1;
-  return numbers >= 1 && numbers <= most ? nullptr : "no live session, or too many";
+  return numbers >= 1 && numbers <= most ? nullptr : "no lease, or too many leases";
 }
 
 // What the sections say, and whether everything fits the kind; nullptr if it does.
@@ -126,9 +126,9 @@ inline constexpr std::size_t piece_bytes = 16;
   }
   if (writes_key(kind) || kind == command_kind::transaction) {
     if (in_session && (command.sequence == 0 || command.acknowledged > command.sequence))
-      return "a sequence of 0, or below what it acknowledges";
+      return "a sequence number that is 0 or less than the acknowledged one";
     if (from_upload && (!carries_value(kind) || !command.value.empty()))
-      return "an upload where none can be, or besides a value";
+      return "an unexpected upload, or both an upload and a value";
     if (kind != command_kind::transaction) return nullptr;
     const bool roomless = command.guarded && command.key == roomless_upload_key;
     if (argument != 0 ||
@@ -139,26 +139,26 @@ inline constexpr std::size_t piece_bytes = 16;
   if (kind == command_kind::upload_piece) {
     command.total_bytes = load<std::uint64_t>(at);
     command.offset = load<std::uint64_t>(at + 8);
-    if (in_session || !from_upload || argument != 0) return "a piece with a session or without an upload";
+    if (in_session || !from_upload || argument != 0)
+      return "an upload chunk with a session or without an upload id";
     if (command.value.empty() || command.value.size() > max_piece_bytes ||
         command.total_bytes > max_large_value_bytes || command.offset > command.total_bytes ||
         command.value.size() > command.total_bytes - command.offset)
-      return "a piece that is empty, too large or not inside its value";
+      return "an upload chunk that is empty, too large or outside its value";
     return nullptr;
   }
   if (is_of_live_sessions(kind))
-    return in_session || from_upload || !command.key.empty()
-               ? "a live session's command with more than it has"
-               : read_live(argument, command);
+    return in_session || from_upload || !command.key.empty() ? "a lease command with unexpected fields"
+                                                             : read_live(argument, command);
   if (from_upload || !command.key.empty() || !command.value.empty())
     return "a session command with a key, a value or an upload";
   if ((kind == command_kind::raise_format || kind == command_kind::time) && argument != 0)
-    return "an argument where none can be";
-  if (kind > command_kind::upload_piece) return in_session ? "a session where none can be" : nullptr;
+    return "an unexpected argument";
+  if (kind > command_kind::upload_piece) return in_session ? "an unexpected session" : nullptr;
   if (kind == command_kind::session_open) {
     command.time_to_live_ms = argument;
-    return in_session                                       ? "opening a session inside of one"
-           : argument == 0 || argument > max_session_ttl_ms ? "a time to live out of bounds"
+    return in_session                                       ? "opening a session inside another session"
+           : argument == 0 || argument > max_session_ttl_ms ? "a time to live out of range"
                                                             : nullptr;
   }
   return !in_session || command.sequence != 0 || argument != 0 ? "a session command without its session"
@@ -241,8 +241,8 @@ CONFMAN_DECL result<command_view> decode(const shared_bytes& bytes, format_numbe
   const unsigned since = guarded ? 2 : codec::format_of_kind(kind);
   if (std::max(format, since) > reads)
     return failure(errc::format_unsupported, "a command of format " + std::to_string(format) + ", kind " +
-                                                 std::to_string(kind) + ", while formats up to " +
-                                                 std::to_string(reads) + " are read here");
+                                                 std::to_string(kind) + ", but only formats up to " +
+                                                 std::to_string(reads) + " are supported here");
   const bool raises = kind == static_cast<unsigned>(command_kind::raise_format);
   if (raises ? format < since : format != since)
     return codec::bad_command("kind " + std::to_string(kind) + " in format " + std::to_string(format));
@@ -250,7 +250,7 @@ CONFMAN_DECL result<command_view> decode(const shared_bytes& bytes, format_numbe
   const std::size_t value_bytes = codec::load<std::uint32_t>(at + 4);
   const std::size_t before_key = codec::command_header_bytes + codec::section_bytes(tagged);
   if (bytes.size() != before_key + key_bytes + value_bytes)
-    return codec::bad_command(std::to_string(bytes.size()) + " bytes, but the header asks for a key of " +
+    return codec::bad_command(std::to_string(bytes.size()) + " bytes, but the header declares a key of " +
                               std::to_string(key_bytes) + " and a value of " + std::to_string(value_bytes));
   if (value_bytes > max_large_value_bytes)
     return codec::bad_command("a value of " + std::to_string(value_bytes) + " bytes");
@@ -270,7 +270,7 @@ CONFMAN_DECL result<command_view> decode(const shared_bytes& bytes, format_numbe
             codec::read_sections(at + codec::command_header_bytes, tagged, argument, command))
       return codec::bad_command(wrong);
   if ((writes_key || command.kind == command_kind::upload_piece) && !detail::is_valid_key(command.key))
-    return codec::bad_command("the key " + detail::quoted(command.key) + " breaks the rules for keys");
+    return codec::bad_command("the key " + detail::quoted(command.key) + " is not a valid key");
   if (!writes_key) return command;
   command.expected_revision = argument;
   if (value_bytes != 0 && !codec::carries_value(command.kind))
@@ -302,13 +302,13 @@ CONFMAN_DECL result<apply_result> decode_apply_result(const shared_bytes& bytes,
   const std::size_t least = codec::answer_bytes + (explained ? 1 : 0);
   const std::size_t most = codec::answer_bytes + (explained ? max_reason_bytes : 0);
   if (bytes.size() < least || bytes.size() > most)
-    return failure(errc::bad_command, "not an answer of this map: " + std::to_string(bytes.size()) +
+    return failure(errc::bad_command, "invalid map response: " + std::to_string(bytes.size()) +
                                           " bytes instead of " + std::to_string(codec::answer_bytes));
   const char* const at = bytes.data();
   if ((!explained && codec::load<std::uint8_t>(at) != codec::answer_format) ||
       codec::load<std::uint8_t>(at + 1) != 0)
-    return failure(errc::bad_command, "not an answer of this map: unknown format " +
-                                          std::to_string(codec::load<std::uint8_t>(at)));
+    return failure(errc::bad_command,
+                   "invalid map response: unknown format " + std::to_string(codec::load<std::uint8_t>(at)));
   if (why) *why = detail::one_line(std::string(bytes.view().substr(codec::answer_bytes)), max_reason_bytes);
   apply_result answer;
   if (const auto code = codec::load<std::uint16_t>(at + 2); code != 0)

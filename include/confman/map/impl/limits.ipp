@@ -18,7 +18,7 @@ CONFMAN_DECL failure doubt_prefix(std::string_view prefix) {
   if (!prefix.ends_with('*')) return {};
   return {errc::bad_option,
           "watch(" + quoted(prefix) +
-              "): '*' is no wildcard, so only keys that have one there are watched: leave it out"};
+              "): '*' is not a wildcard, so only keys with a literal '*' there are watched: remove it"};
 }
 
 }  // namespace detail

@@ -91,7 +91,7 @@ class past_version {
 CONFMAN_DECL failure no_history(const std::string& what) {
   return {errc::compacted, what +
                                " isn't known here: this member keeps no history; set options.history_bytes, "
-                               "such as 16 << 20, and start it again"};
+                               "such as 16 << 20, and restart it"};
 }
 
 CONFMAN_DECL void map_history::stage(version at, const record* before, const record& after) {
@@ -181,10 +181,11 @@ CONFMAN_DECL std::uint64_t map_history::oldest(std::uint64_t now) const noexcept
 CONFMAN_DECL result<map_snapshot> map_history::at(map_snapshot now, std::uint64_t revision) const {
   if (revision == now.revision()) return now;
   if (revision > now.revision())
-    return failure(errc::revision_in_future,
-                   "revision " + std::to_string(revision) +
-                       " isn't known here yet: this member is at revision " + std::to_string(now.revision()) +
-                       ", wait until it has caught up; a revision is what a write gives, not a time");
+    return failure(
+        errc::revision_in_future,
+        "revision " + std::to_string(revision) + " isn't known here yet: this member is at revision " +
+            std::to_string(now.revision()) +
+            "; wait until it has caught up (a revision is the number that a write returns, not a timestamp)");
   if (max_bytes_ == 0) return no_history("revision " + std::to_string(revision));
   part changes = after(revision);
   if (revision < changes.floor.index.value())
@@ -192,7 +193,7 @@ CONFMAN_DECL result<map_snapshot> map_history::at(map_snapshot now, std::uint64_
                    "revision " + std::to_string(revision) +
                        " is no longer known here: the history of this member reaches back to revision " +
                        std::to_string(oldest(now.revision())) +
-                       "; ask another member, or raise options.history_bytes for the future");
+                       "; ask another member, or raise options.history_bytes to keep more history");
   const map_core* const core = now.core_.get();
   const auto past = std::make_shared<past_version>(std::move(now), std::move(changes), revision);
   return map_snapshot(std::shared_ptr<const map_core>(past, core), past->state());

@@ -16,7 +16,7 @@ CONFMAN_DECL state_loader::state_loader(format_number reads)
 
 CONFMAN_DECL failure state_loader::fail(const char* why) {
   failed_ = {errc::snapshot_damaged, "snapshot, block " + std::to_string(block_) + ": " + why +
-                                         "; take it from another member or an older file"};
+                                         "; use another member's snapshot or an older one"};
   return failed_;
 }
 
@@ -25,7 +25,7 @@ CONFMAN_DECL failure state_loader::feed(std::string_view block) {
   if (failed_) return failed_;
   if (!state_) return fail("blocks after the end");
   if (block.size() <= format::block_header_bytes || block.size() > max_state_block_bytes)
-    return fail("a block of impossible size");
+    return fail("a block of invalid size");
   if (detail::load_integer<std::uint32_t>(block.data()) != crc32c(block.substr(4)))
     return fail("the checksum doesn't match");
   if (detail::load_integer<std::uint32_t>(block.data() + 4) != static_cast<std::uint32_t>(block_))
@@ -66,8 +66,8 @@ CONFMAN_DECL const char* state_loader::read_items() {
 CONFMAN_DECL const char* state_loader::check_place(tag t) noexcept {
   namespace format = detail::state_format;
   if (ended_) return "items after the end";
-  if ((missing_ != 0) != (t == tag::more)) return "a value's bytes are missing or too many";
-  if ((answers_ != 0) != (t == tag::answer)) return "a session's answers are missing or too many";
+  if ((missing_ != 0) != (t == tag::more)) return "a value's bytes are missing or in excess";
+  if ((answers_ != 0) != (t == tag::answer)) return "a session's responses are missing or in excess";
   if ((last_ == tag{0}) != (t == tag::header)) return "the header is not first";
   if (last_ == tag::note && t != tag::entry) return "a note without its entry";
   if (last_ == tag::owner && t != tag::note && t != tag::entry) return "an owner without its entry";
@@ -118,7 +118,7 @@ CONFMAN_DECL const char* state_loader::check_place(tag t) noexcept {
     default:
       return "an item of unknown kind";
   }
-  return rest_.size() + 1 < least ? "an item is cut" : nullptr;
+  return rest_.size() + 1 < least ? "an item is truncated" : nullptr;
 }
 
 CONFMAN_DECL const char* state_loader::read_item(tag t) {
@@ -158,24 +158,24 @@ CONFMAN_DECL const char* state_loader::read_header() {
   const auto format = get<std::uint32_t>();
   if (format < oldest_format || format > reads_) {
     const auto shown = static_cast<format_number>(std::min<std::uint32_t>(format, 0xffff));
-    failed_ = {errc::format_unsupported, "snapshot of format " + std::to_string(format) +
-                                             ", while formats up to " + std::to_string(reads_) +
-                                             " are read here: start " + first_release(shown) +
-                                             " on this member, with the same directory; nothing is lost"};
+    failed_ = {errc::format_unsupported,
+               "snapshot of format " + std::to_string(format) + ", but only formats up to " +
+                   std::to_string(reads_) + " are supported here: start " + first_release(shown) +
+                   " on this member, with the same data directory; nothing is lost"};
     return "format";
   }
   state_->extra.format = static_cast<format_number>(format);
   state_->at.term = term_t(get<std::uint64_t>());
   state_->at.index = log_index(get<std::uint64_t>());
   state_->show(state_->at);
-  if (get<std::uint64_t>() != state_->at.index.value()) return "the history begins elsewhere";
+  if (get<std::uint64_t>() != state_->at.index.value()) return "the history begins at the wrong revision";
   const bool good_time = state_->clock.restore_time(get<std::int64_t>());
   entries_ = get<std::uint64_t>();
   expected_hash_ = get<std::uint64_t>();
   clocks_ = get<std::uint32_t>();
   sessions_ = get<std::uint32_t>();
   uploads_ = get<std::uint32_t>();
-  if (!good_time || sessions_ > max_sessions || uploads_ > max_uploads) return "impossible numbers";
+  if (!good_time || sessions_ > max_sessions || uploads_ > max_uploads) return "invalid counts";
   return nullptr;
 }
 
@@ -185,7 +185,7 @@ CONFMAN_DECL const char* state_loader::read_clock() {
   c.offset = get<std::int64_t>();
   c.used_by = get<std::uint64_t>();
   if (clocks_-- == 0 || c.used_by > state_->at.index.value() || !state_->clock.restore_author(c))
-    return "an impossible clock";
+    return "an invalid clock";
   return nullptr;
 }
 
@@ -203,7 +203,7 @@ CONFMAN_DECL const char* state_loader::read_session() {
       session_.used_by > state_->at.index.value() || session_.time_to_live < 1 ||
       session_.time_to_live > longest || session_.used_at < 0 || session_.used_at > state_->clock.now() ||
       answers_ > max_kept_answers)
-    return "an impossible session";
+    return "an invalid session";
   return answers_ == 0 ? finish_session() : nullptr;
 }
 
@@ -217,13 +217,13 @@ CONFMAN_DECL const char* state_loader::read_answer() {
   const bool after = session_.answers.empty() || session_.answers.back().sequence < a.sequence;
   if (!after || a.sequence < session_.acknowledged || a.at.index > state_->at.index ||
       a.at.index.value() <= session_.id)
-    return "an impossible answer";
+    return "an invalid answer";
   session_.answers.push_back(a);
   return --answers_ == 0 ? finish_session() : nullptr;
 }
 
 CONFMAN_DECL const char* state_loader::finish_session() {
-  return state_->sessions->restore(session_) ? nullptr : "a session twice";
+  return state_->sessions->restore(session_) ? nullptr : "a duplicate session";
 }
 
 CONFMAN_DECL const char* state_loader::read_upload() {
@@ -238,7 +238,7 @@ CONFMAN_DECL const char* state_loader::read_upload() {
   if (uploads_-- == 0 || !detail::is_valid_key(u.key) || u.number == 0 || filled == 0 || filled > u.total ||
       u.total > max_large_value_bytes || u.used_at < 0 || u.used_at > state_->clock.now() ||
       u.used_by > state_->at.index.value() || !state_->uploads.restore(u))
-    return "an impossible upload";
+    return "an invalid upload";
   const std::string_view here = get_bytes(static_cast<std::size_t>(filled));
   state_->uploads.last().append(here);
   missing_ = filled - here.size();
@@ -249,15 +249,15 @@ CONFMAN_DECL const char* state_loader::read_stamps() {
   const auto index = get<std::uint64_t>();
   const auto time = get<std::int64_t>();
   detail::entry_stamps& stamps = state_->extra.stamps;
-  if (stamps.started() || index == 0 || index > state_->at.index.value()) return "impossible stamps";
+  if (stamps.started() || index == 0 || index > state_->at.index.value()) return "invalid timestamps";
   stamps.set(index, time);
-  return stamps.time() == time ? nullptr : "an impossible time";
+  return stamps.time() == time ? nullptr : "an invalid time";
 }
 
 CONFMAN_DECL const char* state_loader::read_fences() {
   state_->extra.fence_base = get<std::uint64_t>();
   state_->extra.fenced_in = cluster_id(get<std::uint64_t>());
-  return last_ == tag::fences || !state_->extra.fenced_in ? "impossible fences" : nullptr;
+  return last_ == tag::fences || !state_->extra.fenced_in ? "invalid fencing tokens" : nullptr;
 }
 
 CONFMAN_DECL const char* state_loader::read_live() {
@@ -272,7 +272,7 @@ CONFMAN_DECL const char* state_loader::read_live() {
   if (s.id <= before || s.id > state_->at.index.value() || s.time_to_live_ms == 0 ||
       s.time_to_live_ms > max_live_ttl_ms || revoked > 1 || state_->live.size() == max_live_sessions ||
       !state_->extra.fenced_in)
-    return "an impossible live session";
+    return "an invalid lease";
   state_->live.open(s);
   return nullptr;
 }
@@ -280,15 +280,15 @@ CONFMAN_DECL const char* state_loader::read_live() {
 // A key must not outlive its session: nobody would ever erase it.
 CONFMAN_DECL const char* state_loader::read_owner() {
   owner_ = get<std::uint64_t>();
-  return state_->live.find(owner_) ? nullptr : "a key of a live session that isn't there";
+  return state_->live.find(owner_) ? nullptr : "a key whose lease doesn't exist";
 }
 
 CONFMAN_DECL const char* state_loader::read_note() {
   const std::size_t actor_bytes = get<std::uint16_t>();
   const std::size_t comment_bytes = get<std::uint16_t>();
-  if (rest_.size() < actor_bytes + comment_bytes) return "a note is cut";
+  if (rest_.size() < actor_bytes + comment_bytes) return "a note is truncated";
   const std::string_view actor = get_bytes(actor_bytes), comment = get_bytes(comment_bytes);
-  if (detail::wrong_note(actor, comment)) return "an impossible note";
+  if (detail::wrong_note(actor, comment)) return "an invalid note";
   // The keys of a transaction often stand together: they share it again.
   if (!note_ || note_.key() != actor || note_.value() != comment)
     note_ = map_entry::adopt(state_->records.create(actor, comment, {}, 1));
@@ -308,11 +308,11 @@ CONFMAN_DECL const char* state_loader::read_entry() {
   const std::size_t value_bytes = get<std::uint32_t>();
   const std::string_view key = get_bytes(key_bytes);
   if (entries_-- == 0 || key.size() != key_bytes || !detail::is_valid_key(key) || key <= key_)
-    return "an impossible key, or out of order";
+    return "an invalid or out-of-order key";
   if (origin_.create_revision == 0 || origin_.create_revision > origin_.at.index.value() ||
       origin_.at > state_->at || origin_.at.index > state_->at.index || origin_.key_version == 0 ||
       value_bytes > max_large_value_bytes)
-    return "an impossible entry";
+    return "an invalid entry";
   key_.assign(key);
   const std::string_view here = get_bytes(value_bytes);
   if (here.size() == value_bytes) {
@@ -328,7 +328,8 @@ CONFMAN_DECL const char* state_loader::read_entry() {
 CONFMAN_DECL const char* state_loader::read_more() {
   const std::size_t size = get<std::uint32_t>();
   const std::string_view bytes = get_bytes(size);
-  if (size == 0 || bytes.size() != size || size > missing_) return "a value's bytes are cut or too many";
+  if (size == 0 || bytes.size() != size || size > missing_)
+    return "a value's bytes are truncated or in excess";
   (builder_ ? *builder_ : state_->uploads.last()).append(bytes);
   missing_ -= size;
   if (missing_ != 0 || !builder_) return nullptr;
@@ -348,7 +349,7 @@ CONFMAN_DECL void state_loader::add(const record* r) {
 }
 
 CONFMAN_DECL const char* state_loader::read_end() {
-  if (get<std::uint64_t>() != expected_hash_) return "the state's hash at the end is not that of the header";
+  if (get<std::uint64_t>() != expected_hash_) return "the state's hash at the end doesn't match the header";
   if (entries_ != 0 || clocks_ != 0 || sessions_ != 0 || uploads_ != 0) return "entries are missing";
   ended_ = true;
   return nullptr;
@@ -360,7 +361,7 @@ CONFMAN_DECL result<loaded_map> state_loader::finish() {
   if (!state_->sessions->restored()) return fail("two sessions were used by one entry");
   const std::uint64_t hash = state_->hash + state_->sessions->hash() + state_->uploads.hash() +
                              state_->clock.hash() + state_->extra.hash() + state_->live.hash();
-  if (hash != expected_hash_) return fail("the state's hash is another one");
+  if (hash != expected_hash_) return fail("the state's hash doesn't match");
   return loaded_map(std::move(state_));
 }
 

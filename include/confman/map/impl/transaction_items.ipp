@@ -52,7 +52,7 @@ CONFMAN_DECL const char* wrong_note(std::string_view actor, std::string_view com
   if (actor.empty()) return "the actor is empty: say who makes the change";
   if (actor.size() > max_actor_bytes) return "the actor has more than 256 bytes: shorten it";
   if (comment.size() > max_comment_bytes)
-    return "the comment has more than 512 bytes: shorten it, or name a page that says more";
+    return "the comment has more than 512 bytes: shorten it, or link to a page with the details";
   if (!is_text(actor, false))
     return "the actor must be one line in UTF-8: remove line breaks, other control characters, and bytes of "
            "another encoding";
@@ -64,7 +64,7 @@ CONFMAN_DECL const char* wrong_note(std::string_view actor, std::string_view com
 
 CONFMAN_DECL const char* wrong_transaction(std::string_view bytes) noexcept {
   if (bytes.empty()) return "a transaction without items";
-  if (bytes.size() > max_transaction_bytes) return "a transaction of too many bytes";
+  if (bytes.size() > max_transaction_bytes) return "a transaction that is too large";
   transaction_reader reader(bytes);
   std::size_t items = 0, branches = 1;
   bool begins = true;  // a branch
@@ -72,26 +72,26 @@ CONFMAN_DECL const char* wrong_transaction(std::string_view bytes) noexcept {
     const bool first = begins;
     begins = item.kind == item_kind::otherwise || (begins && item.describes());
     if (item.describes()) {
-      if (!first) return "a note or an owner that isn't where its branch begins";
+      if (!first) return "a note or an owner that isn't at the start of its branch";
       if (item.kind == item_kind::owner) {
-        if (item.revision == 0 || !item.key.empty()) return "an owner that is no live session";
+        if (item.revision == 0 || !item.key.empty()) return "an owner that is not a lease";
       } else if (const char* const wrong = wrong_note(item.key, item.value)) {
         return wrong;
       }
       continue;
     }
     const bool carries = item.kind == item_kind::put || item.kind == item_kind::expect_value;
-    if (!carries && !item.value.empty()) return "a value where none can be";
+    if (!carries && !item.value.empty()) return "an unexpected value";
     if (item.kind == item_kind::otherwise) {
       if (!item.key.empty()) return "a branch with a key";
-      if (++branches > max_transaction_branches) return "a transaction of too many branches";
+      if (++branches > max_transaction_branches) return "a transaction with too many branches";
       continue;
     }
-    if (++items > max_transaction_items) return "a transaction of too many items";
+    if (++items > max_transaction_items) return "a transaction with too many items";
     if (item.kind == item_kind::erase_below ? !is_directory(item.key) : !is_valid_key(item.key))
-      return "a key that breaks the rules for keys";
+      return "an invalid key";
   }
-  return reader.damaged() ? "an item that is cut off, or of no known kind" : nullptr;
+  return reader.damaged() ? "an item that is truncated or of an unknown kind" : nullptr;
 }
 
 }  // namespace confman::detail

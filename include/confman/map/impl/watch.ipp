@@ -214,7 +214,7 @@ CONFMAN_DECL result<watch_id> watch_hub::add(watch_pointer w, std::optional<std:
                    "this member is at revision " + std::to_string(known) + ", wait until it has caught up");
   if (w->after < floor_)
     return refusal(errc::compacted, "the history reaches back to revision " + std::to_string(floor_) +
-                                        ", read the keys and watch after its revision");
+                                        "; read the keys again, and watch after the revision of that read");
   if (!w->gap) w->through = w->after;
   replay(*w);
   ++last_id_;
@@ -491,9 +491,10 @@ CONFMAN_DECL void watch_hub::restart(const map_snapshot& before, const map_snaps
             return detail::watch_ending{
                 {},
                 {errc::compacted,
-                 "the watch of " + what.text() + " ended: this member took over a snapshot at revision " +
-                     std::to_string(revision) + ", the changes after revision " + std::to_string(current_) +
-                     " are not known one by one; read the keys and watch after its revision"},
+                 "the watch of " + what.text() + " ended: this member installed a snapshot at revision " +
+                     std::to_string(revision) + ", so the individual changes after revision " +
+                     std::to_string(current_) +
+                     " are not available; read the keys again, and watch after the revision of that read"},
                 current_,
                 revision,
                 0};
@@ -531,12 +532,12 @@ CONFMAN_DECL void watch_hub::offer(feed& f, const detail::kept_change& c,
     detail::end_watches(
         f, position, last,
         {{},
-         {errc::watch_lagged, "the watch of " + f.what->text() + " fell behind: revision " +
-                                  std::to_string(c.revision()) + " no longer fits its buffer of " +
-                                  std::to_string(f.limits.max_changes) + " changes and " +
-                                  std::to_string(f.limits.max_bytes) +
-                                  " bytes; take faster, raise the limits, or watch again after revision " +
-                                  std::to_string(c.revision() - 1)},
+         {errc::watch_lagged,
+          "the watch of " + f.what->text() + " fell behind: revision " + std::to_string(c.revision()) +
+              " no longer fits its buffer of " + std::to_string(f.limits.max_changes) + " changes and " +
+              std::to_string(f.limits.max_bytes) +
+              " bytes; consume changes faster, raise the limits, or watch again after revision " +
+              std::to_string(c.revision() - 1)},
          c.revision() - 1,
          0,
          0});
