@@ -57,7 +57,7 @@ void fields(auto& a, change& x) {
 }
 void fields(auto& a, difference& x) {
   a(x.before, x.after, x.erasure);
-  a.require(x.before || x.after, "a difference has no key");
+  a.require(x.before || x.after, "a diff entry has no key");
 }
 
 // --- metrics. Arrays go with their length, since later versions have longer ones.

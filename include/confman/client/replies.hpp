@@ -25,7 +25,9 @@ class shared_reply {
     owner(const owner&) = delete;
     owner& operator=(const owner&) = delete;
     ~owner() {
-      if (reply) tell({errc::stopped, "it was dropped"}, {});  // too short to need memory, which may be out
+      if (reply)
+        tell({errc::stopped, "the call was dropped before it completed"},
+             {});  // too short to need memory, which may be out
     }
     void tell(failure error, Result result) {
       if (auto* const told = std::exchange(reply, nullptr))

@@ -118,7 +118,7 @@ class watched_keys {
     made.restart_at = all.through;
     made.error = {errc::compacted,
                   "the member no longer knows which keys were erased, and the client has no complete list of "
-                  "the watched keys: read the keys, and watch after their revision"};
+                  "the watched keys: read the keys again, then watch after the revision of that read"};
     return made;
   }
 

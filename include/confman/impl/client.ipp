@@ -58,7 +58,7 @@ CONFMAN_DECL client::client(client_options o) {
   owned_ = std::make_shared<detail::owned_context>("confman calls", [engine] {
     if (const auto there = engine->lock())
       there->noted(
-          {errc::bad_value, "a function that the client has called threw: " + detail::what_was_thrown()});
+          {errc::bad_value, "a callback that the client invoked threw: " + detail::what_was_thrown()});
   });
   executor_ = owned_->get_executor();
   engine_ = std::make_shared<detail::client_engine>(std::move(o), executor_, owned_);
@@ -135,8 +135,8 @@ CONFMAN_DECL write_result client::update_by(std::string_view key, const edit_fun
     if (refused.code == errc::compare_failed) {
       if (std::chrono::steady_clock::now() <= deadline) continue;
       refused.what = "update of " + detail::quoted(key) +
-                     ": others changed it each time, until client_options.request_timeout had passed; try "
-                     "again, or have fewer change it at once";
+                     ": every attempt conflicted with another write until client_options.request_timeout "
+                     "expired; retry, or reduce the number of concurrent writers";
     }
     return error.set(refused), done;
   }

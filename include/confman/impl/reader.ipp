@@ -73,11 +73,11 @@ namespace detail {
   if (std::all_of(o.addresses.begin(), o.addresses.end(), [&](const std::string& a) { return a == told; }))
     return {errc::bad_option,
             field + " is " + shown_address(told) +
-                ", and reader_options.addresses has no other, so nobody would feed this "
-                "relay: list the members in addresses, and give the relay an address of its own"};
+                ", and reader_options.addresses has no other, so this relay would have no source: list the "
+                "members in addresses, and give the relay an address of its own"};
   if (!o.clients.enabled || (o.tls && o.tls->stage() == tls_stage::only && o.clients.roles.empty()))
     return {errc::bad_option,
-            std::string("this relay would feed nobody, since reader_options.clients ") +
+            std::string("this relay could serve no readers, since reader_options.clients ") +
                 (o.clients.enabled ? "has no roles" : "is not enabled") +
                 ": give it what the members have in options.clients, or leave reader_options.listen empty"};
   return {};
@@ -87,9 +87,9 @@ namespace detail {
 [[nodiscard]] inline std::string what_reader_waits_for(const reader_status& now) {
   if (now.problem) return now.problem.what;
   if (now.source.empty())
-    return "no source has answered yet; do the members run, at reader_options.addresses?";
+    return "no source has answered yet; check that members are running at reader_options.addresses";
   return "it is fed by " + now.source + ", at depth " + std::to_string(now.depth) +
-         "; a large state takes its time, and each level of the tree adds some 200 ms to the age";
+         "; a large state takes time to load, and each level of relays adds about 200 ms to the age";
 }
 
 CONFMAN_DECL void when_fresh(any_node& node, read_operation& who, std::chrono::milliseconds max_age) {
@@ -115,11 +115,11 @@ CONFMAN_DECL failure validate(const reader_options& o) {
         std::pair("save_interval", o.save_interval)})
     if (time.count() < 1 || time > std::chrono::hours(24))
       return wrong(std::string(name) + " is " + std::to_string(time.count()) +
-                   " ms: it may be from 1 ms to a day");
+                   " ms: it must be between 1 ms and one day");
   if (o.max_state_bytes == 0) return wrong("max_state_bytes is 0, which holds no key: raise it");
   if (const tls_identity self = o.tls ? o.tls->self() : tls_identity(); self.member)
     return {errc::bad_certificate, "reader_options.tls has the certificate of " + to_string(self) +
-                                       ": a reader needs a client's, with a role"};
+                                       ": a reader needs a client certificate with a role"};
   if (failure refused = detail::validate_relay(o)) return refused;
   return detail::validate_as_member(o);
 }

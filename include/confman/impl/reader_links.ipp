@@ -107,7 +107,7 @@ CONFMAN_DECL failure reader_links::check_role(const tls_identity* source) const 
   if (listed != roles_.end() ? is_relay(*listed) : std::none_of(roles_.begin(), roles_.end(), is_relay))
     return {};
   return {errc::bad_certificate,
-          "its certificate is that of " + to_string(*source) +
+          "its certificate belongs to " + to_string(*source) +
               ", and that role is not a relay: correct the address, or set `relay` for "
               "the role in reader_options.clients"};
 }
@@ -122,7 +122,8 @@ CONFMAN_DECL void reader_links::on_answer(member_link& from, protocol::answer&& 
   const auto* const carried = std::get_if<protocol::carried_answer>(&answer.body);
   if (answer.error) return on_lost(from, std::move(answer.error));
   if (!carried || !from.find(answer.id))
-    return on_lost(from, {errc::bad_frame, "it answers what it was not asked: check what listens there"});
+    return on_lost(from,
+                   {errc::bad_frame, "it sent a response that matches no request: check what listens there"});
   from.forget(answer.id);
   if (there.source != 0) {
     const result<readers::feed_answer> fed = readers::decode_answer(carried->bytes);

@@ -330,7 +330,8 @@ CONFMAN_DECL result<std::optional<readers::saved_state>> reader_node::open_direc
   lock_ = *std::move(lock);
   auto saved = readers::load_state(files_, options_.directory, options_.prefix, options_.max_state_bytes);
   if (saved && *saved && !options_.cluster.empty() && (*saved)->cluster.name != options_.cluster)
-    saved = failure(errc::wrong_cluster, "'" + options_.directory + "' has that of another cluster than '" +
+    saved = failure(errc::wrong_cluster, "'" + options_.directory +
+                                             "' holds the state of another cluster, not of '" +
                                              options_.cluster + "' (reader_options.cluster)");
   if (saved) return saved;
   reports_.failed(event_source::disk,
@@ -447,7 +448,7 @@ CONFMAN_DECL void reader_node::accept(read_operation& operation) {
 }
 
 CONFMAN_DECL void reader_node::accept(cluster_operation& operation) {
-  operation.complete(only_for_members("say in the cluster, and takes no snapshots"), {});
+  operation.complete(only_for_members("administrative role in the cluster, and takes no snapshots"), {});
 }
 
 CONFMAN_DECL void reader_node::accept_cancel(std::uint64_t operation) {

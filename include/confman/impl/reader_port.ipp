@@ -53,8 +53,8 @@ CONFMAN_DECL failure relay_port::listen(const std::string& address) {
     return {errc::bad_address, where + "permission denied; choose a port from 1024 up"};
   if (foreign_address(error))
     return {errc::bad_address, where +
-                                   "no interface of this machine has it; listen at 0.0.0.0 and the port, and "
-                                   "name this address in reader_options.advertise"};
+                                   "no interface of this machine has that address; listen at 0.0.0.0 and the "
+                                   "port, and name this address in reader_options.advertise"};
   return {error,
           where + socket_error_text(error) + "; check the limits of the process (" + remedy.files_tool + ")"};
 }

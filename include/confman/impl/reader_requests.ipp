@@ -52,7 +52,7 @@ CONFMAN_DECL bool reader_requests::full() const noexcept {
 // --- writes
 
 CONFMAN_DECL void reader_requests::accept(write_operation& write, bool cancelled, const failure& problem) {
-  result<command_view> command = only_for_members("live sessions, locks or announcements");
+  result<command_view> command = only_for_members("leases, locks or ephemeral keys");
   if (!write.live) command = decode(write.command);
   if (!command) {
     write.why = command.error().what;
@@ -80,7 +80,7 @@ CONFMAN_DECL void reader_requests::accept(write_operation& write, bool cancelled
 CONFMAN_DECL failure reader_requests::send(write_operation& write, const command_view& command) {
   const command_kind kind = command.kind;
   if (command.session != 0 || (kind > command_kind::compare_erase && kind != command_kind::transaction))
-    return only_for_members("sessions but that of its client, which gives each write one effect");
+    return only_for_members("sessions except its client's own, which applies each write exactly once");
   const bool held_here = kind == command_kind::transaction || command.key.starts_with(options_.prefix);
   // update() would compare with a key that it can't see, again and again.
   if ((kind == command_kind::compare_exchange || kind == command_kind::compare_erase) && !held_here)
@@ -180,9 +180,9 @@ CONFMAN_DECL void reader_requests::end_late_ones(instant now) {
         late.complete(late.read ? errc::timed_out : errc::compare_failed);
         continue;
       }
-      late.write->why =
-          "the cluster has applied it, as revision " + std::to_string(late.outcome.revision) +
-          ", but this reader wasn't fed so far in reader_options.request_timeout: see its status()";
+      late.write->why = "the cluster has applied it, as revision " + std::to_string(late.outcome.revision) +
+                        ", but this reader didn't receive that revision within "
+                        "reader_options.request_timeout: see its status()";
       late.complete(errc::outcome_unknown);
     }
 }

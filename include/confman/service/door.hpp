@@ -37,8 +37,8 @@ class door {
     ticket given;
     if (free <= reserve)
       given.refusal = {errc::busy, "this member's process may open " + std::to_string(files) +
-                                       " files, and keeps the last " + std::to_string(reserve) +
-                                       " from clients: try another member, or raise the limit (" +
+                                       " files, and reserves the last " + std::to_string(reserve) +
+                                       " for its own use: try another member, or raise the limit (" +
                                        detail::remedy.files_tool + ", " + detail::remedy.files_setting + ")"};
     else if (counters_->clients >= max_connections_)
       given.refusal = {errc::busy, "this member has reached options.clients.max_connections (" +

@@ -32,11 +32,11 @@ TEST_CASE("bytes that are no requests end their connection with a reason") {
   std::string damaged = get;
   damaged.back() ^= 1;
   const std::pair<std::string, const char*> cases[] = {
-      {"GET / HTTP/1.1\r\n\r\n", "no request"},
-      {get, "no hello"},
-      {raw_client::frame_of(0, put("/a", std::string(5000, 'x'))), "no hello"},
+      {"GET / HTTP/1.1\r\n\r\n", "not a confman client request"},
+      {get, "not a protocol handshake"},
+      {raw_client::frame_of(0, put("/a", std::string(5000, 'x'))), "not a protocol handshake"},
       {hello + damaged, "checksum"},
-      {hello + raw_client::frame_of(1, p::hello{}), "second hello"},
+      {hello + raw_client::frame_of(1, p::hello{}), "second protocol handshake"},
       {hello + raw_client::frame_of(0, p::ping{}), "0 or in use"},
       {hello + watch + watch, "0 or in use"},
   };
@@ -85,7 +85,7 @@ TEST_CASE("silent, stalled and idle clients are closed, each by its own deadline
   CHECK(says(stalled.next(), errc::timed_out, "stall_timeout"));
   CHECK(says(idle.next(), errc::timed_out, "idle_timeout"));
   CHECK(silent.is_closed());
-  CHECK(c.logs(event_kind::client, "its answers have waited"));
+  CHECK(c.logs(event_kind::client, "it has not read its responses"));
   CHECK(c.logs(event_kind::client, "hello_timeout"));
   CHECK(has_clients(c.map(), 0));
   CHECK(refused_as(c.map(), "silent") == 1);

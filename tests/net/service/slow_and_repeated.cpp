@@ -34,7 +34,7 @@ TEST_CASE("bytes of a slow request count as they arrive, until it ends or gives 
     CHECK(eventually([&] { return good.error_of(medium) == errc::busy; }));
     CHECK(c.logs(event_kind::bound, "reached options.clients.max_request_bytes"));
     REQUIRE(eventually([&] { return !good.error_of(medium); }));
-    CHECK(says(hog.next(), errc::busy, "others need the room"));
+    CHECK(says(hog.next(), errc::busy, "need the buffer space"));
   }
   CHECK_FALSE(c.map().get("/hog"));
 }
@@ -79,7 +79,7 @@ TEST_CASE("a session or sequence that can't be is named") {
   greeted_client client(c.address());
   for (const p::once_token& wrong : {p::once_token{{}, 1, 0}, {{5, 0}, 0, 0}, {{5, 0}, 1, 2}})
     CHECK(says(client.ask(put("/a", "", wrong)), errc::bad_option, "sequence"));
-  CHECK(says(client.ask(p::keep_session{}), errc::bad_option, "open one"));
+  CHECK(says(client.ask(p::keep_session{}), errc::bad_option, "open a session"));
 }
 
 TEST_CASE("a session of another cluster doesn't get the answers of one with its id") {
@@ -88,7 +88,7 @@ TEST_CASE("a session of another cluster doesn't get the answers of one with its 
   const p::session_name mine = here.must(p::open_session{60'000}).session;
   const p::session_name foreign{mine.id, there.must(p::open_session{60'000}).session.proof};
   (void)here.must(put("/a", "", {mine, 1, 1}));
-  CHECK(says(here.ask(put("/b", "", {foreign, 1, 1})), errc::session_expired, "cluster's"));
+  CHECK(says(here.ask(put("/b", "", {foreign, 1, 1})), errc::session_expired, "role or cluster"));
 }
 
 TEST_CASE("any role can tell by the welcome whether the cluster is still the same") {

@@ -48,7 +48,8 @@ class backup_file {
   static constexpr std::uint64_t sync_bytes = std::uint64_t{16} << 20;
 
   [[nodiscard]] failure create(const std::string& path) {
-    if (path.empty() || path.find('\0') != std::string::npos) return {errc::bad_option, "name a file for it"};
+    if (path.empty() || path.find('\0') != std::string::npos)
+      return {errc::bad_option, "specify a file name"};
     path_ = absolute_path(path);
     directory_ = without_slashes(split_path(path_).first);
     if (name_is_taken(path_))
@@ -70,7 +71,8 @@ class backup_file {
       if (failure error = disk_.resize(file_, 0)) return error;
     const std::uint64_t end = size_ + piece.bytes.size();
     if (piece.offset != size_ || end > piece.total_bytes || (last && end != piece.total_bytes))
-      return {errc::snapshot_damaged, "the member's pieces don't fit together; take another backup"};
+      return {errc::snapshot_damaged,
+              "the chunks that the member sent are inconsistent; take another backup"};
     const std::string_view bytes = piece.bytes;
     if (failure error = disk_.write(file_, size_, {&bytes, 1})) return error;
     // The client's destructor waits for a sync that has begun, so none may have the whole file to write.

@@ -57,8 +57,8 @@ CONFMAN_DECL failure client_engine::start() {
 CONFMAN_DECL void client_engine::submit(std::uint64_t number, call_pointer call, failure wrong) {
   if (forked())
     return call->fail(*this, {errc::process_forked,
-                              "the client was used before a fork(), and its thread stayed in the other "
-                              "process: make one after the fork"});
+                              "the client was used before a fork(), and its thread exists only in the parent "
+                              "process: create a new client after the fork"});
   if (bad_options_) wrong = bad_options_;
   if (!wrong) {
     const std::lock_guard lock(mutex_);
@@ -68,7 +68,7 @@ CONFMAN_DECL void client_engine::submit(std::uint64_t number, call_pointer call,
                (pending_bytes_ != 0 && pending_bytes_ + call->bytes > options_.max_pending_bytes)) {
       wrong = {errc::busy, call->what + ": " + std::to_string(pending_) + " calls with " +
                                std::to_string(pending_bytes_) +
-                               " bytes are under way; wait for some, or raise "
+                               " bytes are pending; wait for some to complete, or raise "
                                "client_options.max_pending_requests or max_pending_bytes"};
     } else if (wrong = start(); !wrong) {
       call->number = number;

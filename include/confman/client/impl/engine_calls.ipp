@@ -245,7 +245,7 @@ CONFMAN_DECL void client_engine::answered(client_call& call, protocol::answer&& 
   if (step != next_step::deliver) call.link->forget(call.id);
   switch (step) {
     case next_step::deliver:
-      if (roster_.served(from)) log(severity::info, {std::error_code(), from.name() + " serves again"});
+      if (roster_.served(from)) log(severity::info, {std::error_code(), from.name() + " is available again"});
       saw(at);
       // The next change may remove the only member that the client knows.
       if (!answer.error && options_.learn_members &&
@@ -322,14 +322,14 @@ CONFMAN_DECL void client_engine::time_is_up(client_call& call) {
   const auto taken = std::chrono::duration_cast<std::chrono::milliseconds>(call.deadline - call.began);
   const std::string after = " after " + std::to_string(taken.count()) + " ms";
   if (call.link)
-    return fail(call,
-                {errc::timed_out, call.link->member.name() + " had not answered" + after +
-                                      "; see whether a majority of the members runs, or allow more time"});
+    return fail(
+        call, {errc::timed_out, call.link->member.name() + " had not answered" + after +
+                                    "; check that a majority of the members is running, or allow more time"});
   if (const auto opening = calls_.find(opening_); call.record.kind == call_kind::write && !call.session &&
                                                   opening != calls_.end() && opening->second->link)
-    return fail(call,
-                {errc::no_leader, opening->second->link->member.name() + " had not opened a session" + after +
-                                      "; see whether a majority of the members runs, or allow more time"});
+    return fail(
+        call, {errc::no_leader, opening->second->link->member.name() + " had not opened a session" + after +
+                                    "; check that a majority of the members is running, or allow more time"});
   const bool named = call.target.id || !call.target.address.empty();
   const client_time now = std::chrono::steady_clock::now();
   failure why = roster_.explain();
@@ -342,7 +342,7 @@ CONFMAN_DECL void client_engine::time_is_up(client_call& call) {
                              (why.code == errc::timed_out && !call.record.has_effect());
     if (!is_promised) why.code = errc::no_leader;
   }
-  fail(call, {why.code, "given up" + after + ": " + why.what});
+  fail(call, {why.code, "gave up" + after + ": " + why.what});
 }
 
 // The call waits again, and answers to its request are dropped.
@@ -374,7 +374,7 @@ CONFMAN_DECL void client_engine::fail(client_call& call, const failure& why) {
   failure told(why.code, call.what.empty() ? why.what : call.what + ": " + why.what);
   if (may_have_happened && !aborted)
     told = {errc::outcome_unknown,
-            call.what + " may or may not have happened, look before you repeat it: " + why.what};
+            call.what + " may or may not have happened, so check before you retry: " + why.what};
   if (call.counted && !aborted) noted(told);
   finish(call);
   call.fail(*this, std::move(told));

@@ -51,7 +51,7 @@ CONFMAN_DECL void client_engine::welcomed(member_link& from, const protocol::wel
                                           client_time now) {
   // A member that was dialed before the first one had told the name was asked for any cluster.
   if (!cluster_.empty() && welcome.cluster != cluster_)
-    return on_lost(from, {errc::wrong_cluster, "it is no member of cluster " + detail::quoted(cluster_) +
+    return on_lost(from, {errc::wrong_cluster, "it is not a member of cluster " + detail::quoted(cluster_) +
                                                    ", which answered first: correct the address, and set "
                                                    "client_options.cluster"});
   known_member& who = from.member;
@@ -65,10 +65,9 @@ CONFMAN_DECL void client_engine::welcomed(member_link& from, const protocol::wel
   const identity is =
       named ? identity::same : roster_.identify(who, protocol::directories_of(welcome.members), fit);
   if (is == identity::twin)
-    return on_lost(from,
-                   {errc::wrong_cluster,
-                    "it is of another cluster than the one that answered first: correct the address, and "
-                    "give each cluster a name of its own"});
+    return on_lost(from, {errc::wrong_cluster,
+                          "it belongs to another cluster than the member that answered first: correct the "
+                          "address, and give each cluster a name of its own"});
   from.unidentified = is == identity::unknown;
   from.of_cluster = !named && !from.unidentified;
   if (from.of_cluster && welcome.id) cluster_id_ = welcome.id;
@@ -99,10 +98,11 @@ CONFMAN_DECL bool client_engine::heard(member_link& from, bool fit, client_time 
 // The new cluster gives the same revisions and the same ids of sessions out again. With the old session a
 // write could get the answer that another client's write has had, and never be applied.
 CONFMAN_DECL void client_engine::begin_afresh(const member_link& at, client_time now) {
-  const failure why(errc::history_lost,
-                    at.member.name() +
-                        " is of a cluster that was founded anew: none of its members has a data directory "
-                        "from before. The client goes on there; revisions from before mean nothing any more");
+  const failure why(
+      errc::history_lost,
+      at.member.name() +
+          " belongs to a cluster that was bootstrapped again: none of its members kept its data directory. "
+          "The client continues with the new cluster; earlier revisions are no longer valid");
   log(severity::warning, why);
   for (const auto& [whom, link] : std::map(links_))
     if (link.get() != &at) hang_up(*link, {errc::unreachable, why.what}, now);
@@ -141,7 +141,7 @@ CONFMAN_DECL void client_engine::on_answer(member_link& from, protocol::answer&&
   const call_pointer call = found == calls_.end() ? nullptr : found->second;
   const bool is_its_request = call && call->link == &from && call->id == answer.id;
   if (is_its_request && !answer.error && !(fits(call->request, answer) && gets_on(*call, answer)))
-    return on_lost(from, {errc::unreachable, "it gave an answer that doesn't fit the request"});
+    return on_lost(from, {errc::unreachable, "its response doesn't match the request"});
   const bool keeps_id = std::holds_alternative<protocol::lock_answer>(answer.body) && !answer.error;
   if (answer.last && !keeps_id) from.forget(answer.id);
   if (is_its_request)
@@ -172,7 +172,8 @@ CONFMAN_DECL void client_engine::blame(known_member& whom, failure why, client_t
   if (needs_a_person(told.code)) {
     if (was_closed) log(severity::error, told);
   } else if (was_closed && !whom.breaker.closed()) {
-    log(severity::warning, {told.code, told.what + "; it keeps failing, and is tried only now and then"});
+    log(severity::warning,
+        {told.code, told.what + "; it keeps failing, so the client retries it less often"});
   } else if (is_news) {
     log(severity::warning, told);
   }
@@ -192,8 +193,9 @@ CONFMAN_DECL void client_engine::check_silence(member_link& link, outlook& look)
   };
   if (who.state == known_member::link::dialing) {
     if (look.now - who.dialed_at >= options_.connect_timeout)
-      on_lost(link, {errc::unreachable, "no answer in " + for_so_long(options_.connect_timeout) +
-                                            ": it stands still, or a firewall or name server is in the way"});
+      on_lost(link, {errc::unreachable,
+                     "no answer in " + for_so_long(options_.connect_timeout) +
+                         ": the process may be hung, a firewall may block it, or DNS may be slow"});
     return;
   }
   const std::optional<client_time> since = link.silent_since();

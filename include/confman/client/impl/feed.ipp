@@ -61,8 +61,8 @@ class watch_call final : public client_call {
     if (keys_ && position_.after() != before) keys_->passed(*position_.after());
     if (position_.kept_bytes() > engine.options().max_result_bytes)
       return engine.fail(*this, {errc::value_too_large,
-                                 "the difference is larger than client_options.max_result_bytes: raise that, "
-                                 "or watch fewer keys"});
+                                 "the resync is larger than client_options.max_result_bytes: raise that "
+                                 "limit, or watch fewer keys"});
     if (!goes_on || answer.last) return engine.take_back(*this, now);
     tries = 0;
     owes_more_ = true;
@@ -72,8 +72,8 @@ class watch_call final : public client_call {
   void cluster_replaced(client_engine& engine) override {
     if (!position_.forget() || !wanted_.every_change) return;
     engine.fail(*this, {errc::compacted,
-                        "the cluster was founded anew, and has none of the old one's changes: read the keys, "
-                        "and watch after their revision"});
+                        "the cluster was bootstrapped again, and has none of the old cluster's changes: read "
+                        "the keys again, then watch after the revision of that read"});
   }
 
   // A watch that has begun waits without a deadline. Its consumer could mistake that for a lack of changes.
@@ -82,10 +82,11 @@ class watch_call final : public client_call {
     if (!warn_at_) warn_at_ = now + engine.options().request_timeout;
     if (now < *warn_at_) return *warn_at_;
     warn_at_ = client_time::max();
-    failure notice(last ? last.code : make_error_code(errc::unreachable),
-                   watch_name(wanted_) + " gets no changes, because no member serves it" +
-                       (last ? " (" + last.what + ")" : "") +
-                       "; it keeps trying; check that the members run and have room for more watches");
+    failure notice(
+        last ? last.code : make_error_code(errc::unreachable),
+        watch_name(wanted_) + " gets no changes, because no member serves it" +
+            (last ? " (" + last.what + ")" : "") +
+            "; the client keeps retrying; check that the members are running and below their watch limit");
     warned_ = engine.waiting_watches.admit(notice.what, now);
     if (warned_) engine.log(severity::warning, notice, event_kind::lag);
     return client_time::max();

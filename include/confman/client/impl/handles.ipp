@@ -20,11 +20,12 @@ inline void doubt_margin(client_lease& lease, std::chrono::nanoseconds margin) n
   const std::int64_t margin_ms = std::chrono::duration_cast<std::chrono::milliseconds>(margin).count();
   if (std::cmp_less(margin_ms, lease.granted.time_to_live_ms) || lease.margin_told.exchange(true)) return;
   try {
-    const failure mistake(
-        errc::bad_option,
-        "still_held() of " + detail::quoted(lease.lock) + " is never true with a margin of " +
-            std::to_string(margin_ms) + " ms, since the time to live is " +
-            std::to_string(lease.granted.time_to_live_ms) + " ms: ask for less, or raise the time to live");
+    const failure mistake(errc::bad_option, "still_held() of " + detail::quoted(lease.lock) +
+                                                " is never true with a margin of " +
+                                                std::to_string(margin_ms) +
+                                                " ms, since the time to live is " +
+                                                std::to_string(lease.granted.time_to_live_ms) +
+                                                " ms: ask for less margin, or raise the time to live");
     client_engine* const engine = lease.engine.get();
     engine->with(lease.number, [engine, mistake](client_call&) { engine->log(severity::warning, mistake); });
   } catch (const std::bad_alloc&) {
@@ -89,8 +90,8 @@ CONFMAN_DECL failure client_lock::release_and_wait() {
     if (error || !first || first->key() != lease->granted.place) return error;
     if (std::chrono::steady_clock::now() >= deadline)
       return {errc::timed_out, name +
-                                   ": the member that holds it hasn't given it up; it goes when its time "
-                                   "to live is over"};
+                                   ": the member that holds it hasn't confirmed the release; the lock is "
+                                   "freed when its time to live expires"};
     std::this_thread::sleep_for(pause);
   }
 }

@@ -70,7 +70,7 @@ class lock_call final : public client_call {
       const boot_time boot = boot_now();
       if (!lease_->claim.holds(boot)) {
         left_to_expire = false;
-        engine.fail(*this, {errc::session_expired, "it is lost: it was not renewed in time"});
+        engine.fail(*this, {errc::session_expired, "the lock is lost: its lease was not renewed in time"});
         return next;
       }
       const boot_time left = lease_->claim.until() - boot;

@@ -80,13 +80,13 @@ CONFMAN_DECL void member_link::broken(failure why) {
   if (welcomed_) return lose({errc::unreachable, "the connection was lost: " + why.what});
   if (why.code == errc::bad_frame)
     why.what =
-        "what answers there is no member: is this the port of options.members, and not that of HTTP? (" +
+        "the server there is not a confman member: use the port from options.members, not an HTTP port (" +
         why.what + ")";
   if (needs_a_person(why.code) || why.code == errc::busy) return lose(std::move(why));
   if (heard_ || member.met) return lose({errc::unreachable, why.what});
   // Once, that may be a member that is stopping.
   const std::string mute =
-      "it closes the connection without a word, as confman 0.1.0 does, which serves no clients: upgrade it, "
+      "it closed the connection without a response, like confman 0.1.0, which serves no clients: upgrade it, "
       "or check what listens there";
   lose({member.why.what == mute ? errc::protocol_mismatch : errc::unreachable, mute});
 }
@@ -123,16 +123,15 @@ CONFMAN_DECL void member_link::on_frame(const frame& f) {
     return broken({errc::bad_frame, "its answers are out of order"});
   if (greeting) {
     if (greeting->version < protocol::oldest_version || greeting->version > protocol::newest_version)
-      return broken({errc::protocol_mismatch, "it speaks version " + std::to_string(greeting->version) +
-                                                  " of the clients' protocol, which this client doesn't: "
-                                                  "upgrade the older of the two"});
+      return broken({errc::protocol_mismatch,
+                     "it speaks version " + std::to_string(greeting->version) +
+                         " of the client protocol, which this client doesn't: upgrade the older of the two"});
     if (const tls_identity* const proven = stream_.peer(); proven && proven->member != greeting->member)
       return broken({errc::bad_certificate, "it is node " + std::to_string(greeting->member.value()) +
                                                 ", with the certificate of " + to_string(*proven) +
-                                                ": give it its own"});
+                                                ": give it its own certificate"});
     if (!greeting->member && !takes_relays)
-      return lose(
-          {errc::unreachable, "it is a relay, which only feeds readers: name a member's address, too"});
+      return lose({errc::unreachable, "it is a relay, which serves only readers: add a member's address"});
     welcome_ = *greeting;
     welcomed_ = true;
     pinged_at_ = alive_at_;

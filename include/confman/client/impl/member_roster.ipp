@@ -174,11 +174,10 @@ CONFMAN_DECL member_roster::comparison member_roster::compare_addresses(client_t
   if (found.wait_until) return found;
   compared_ = !stranger;
   if (stranger)
-    found.two_clusters = {
-        errc::wrong_cluster,
-        "the addresses lead to more than one cluster, so nothing was changed: take out those "
-        "that are not meant. " +
-            stranger->last_failure().what};
+    found.two_clusters = {errc::wrong_cluster,
+                          "the addresses lead to more than one cluster, so nothing was changed: remove the "
+                          "addresses of the wrong cluster. " +
+                              stranger->last_failure().what};
   return found;
 }
 
@@ -282,7 +281,7 @@ CONFMAN_DECL failure member_roster::explain() const {
     if (connected && m.leaderless_since)
       what = "it knows no leader, or is catching up with one";
     else if (connected && !m.why)
-      what = "it has not got to this call";
+      what = "it has not processed this call yet";
     leaderless = leaderless || (connected && (m.leaderless_since || (m.why && m.why.code != errc::busy)));
     slow = slow || (!m.leaderless_since && (m.why.code == errc::busy || (connected && !m.why)));
     if (!refuses || m.why.code != refuses->why.code) each += "; " + m.name() + ": " + what;
@@ -291,8 +290,11 @@ CONFMAN_DECL failure member_roster::explain() const {
   if (slow) return {errc::busy, "the cluster is overloaded, retry later or allow more time" + each};
   if (leaderless)
     return {errc::no_leader,
-            "no member that answers has a leader: a majority of them must run and reach each other" + each};
-  return {errc::unreachable, "no member could be reached: check the addresses, and that they run" + each};
+            "no reachable member has a leader: a majority of the members must be running and able to reach "
+            "each other" +
+                each};
+  return {errc::unreachable,
+          "no member could be reached: check the addresses, and that the members are running" + each};
 }
 
 CONFMAN_DECL member_roster::way member_roster::way_to(const std::string& address, client_time since,
@@ -323,10 +325,12 @@ CONFMAN_DECL member_roster::way member_roster::way_to(node_id id, client_time si
   if (learned_at_ < since) return {};
   const std::string node = "node " + std::to_string(id.value());
   if (!members_.contains(id))
-    return {nullptr, {errc::not_a_member, node + " is not a member of the cluster: members() has them"}};
+    return {nullptr,
+            {errc::not_a_member, node + " is not a member of the cluster: members() lists the members"}};
   return {nullptr,
-          {errc::unreachable, node + " answers at none of client_options.addresses: add its address (" +
-                                  members_.find_member(id)->address + " for the other members)"}};
+          {errc::unreachable,
+           node + " is not reachable at any address in client_options.addresses: add its address (" +
+               members_.find_member(id)->address + " for the other members)"}};
 }
 
 }  // namespace confman::detail

@@ -29,7 +29,7 @@ CONFMAN_DECL failure validate(const client_options& o) {
         std::pair("session_time_to_live", o.session_time_to_live)})
     if (time.count() < 1 || time > std::chrono::hours(24))
       return wrong(std::string(name) + " is " + std::to_string(time.count()) +
-                   " ms: it may be from 1 ms to a day");
+                   " ms: it must be between 1 ms and one day");
   if (o.backoff_min > o.backoff_max) return wrong("backoff_min is above backoff_max: lower it");
   if (o.breaker_failures == 0) return wrong("breaker_failures is 0: it must be at least 1");
   if (o.max_pending_requests == 0) return wrong("max_pending_requests is 0: it must be at least 1");

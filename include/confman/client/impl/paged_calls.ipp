@@ -34,8 +34,8 @@ class collecting_call final : public client_call {
     if (!answer.error) collected_ += add_(engine, result_, std::get<Page>(answer.body));
     if (collected_ > engine.options().max_result_bytes)
       return engine.fail(*this, {errc::value_too_large,
-                                 "the result is larger than client_options.max_result_bytes: raise that, ask "
-                                 "for less, or use list_pages()"});
+                                 "the result is larger than client_options.max_result_bytes: request less "
+                                 "data, raise that limit, or use list_pages()"});
     if (answer.last || answer.error) {
       engine.finish(*this);
       return reply_(answer.error, answer.error ? Result() : std::move(result_));

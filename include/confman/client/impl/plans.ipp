@@ -145,7 +145,8 @@ CONFMAN_DECL client_plan<client_lock> plan_lock(std::string_view key, const lock
     failure wrong = validate_key(key);
     if (!wrong) wrong = validate_value(key, how.who.size(), protocol::request_overhead_bytes / 2);
     if (!wrong && how.time_to_live.count() < 0)
-      wrong = {errc::bad_option, "lock_options.time_to_live is negative: 0 stands for the usual one"};
+      wrong = {errc::bad_option,
+               "lock_options.time_to_live is negative: use a positive value, or 0 for the default"};
     engine.submit(number, std::make_shared<lock_call>(key, how, reply), wrong);
   });
 }
@@ -208,7 +209,7 @@ CONFMAN_DECL client_plan<version> plan_change(std::vector<member_change> changes
   for (const member_change& c : changes)
     if (!wrong && !c.who.address.empty()) wrong = check_member_address(c.who.id.value(), c.who.address);
   return plan_cluster({call_kind::change, protocol::change_members{std::move(changes), force},
-                       "the change of members", wrong});
+                       "the membership change", wrong});
 }
 
 CONFMAN_DECL client_plan<no_result> plan_transfer(std::uint64_t to) {

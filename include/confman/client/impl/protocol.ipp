@@ -173,8 +173,9 @@ class reader {
     plain_(key, value, from.create_revision, from.at, from.key_version, from.timestamp, from.author,
            from.owner, actor, comment);
     require(key.empty() || detail::is_valid_key(key),
-            "a key breaks the rules for keys");  // an erasure has none
-    require(actor.empty() ? comment.empty() : !detail::wrong_note(actor, comment), "a note is no text");
+            "a key is invalid");  // an erasure has none
+    require(actor.empty() ? comment.empty() : !detail::wrong_note(actor, comment),
+            "an actor or comment is not valid text");
     if (!plain_.ok()) return;
     const map_entry note = map_entry::adopt(actor.empty() ? nullptr : record::create(actor, comment, {}, 1));
     if (note) from.note = &*note;
@@ -239,7 +240,7 @@ CONFMAN_DECL std::size_t answer_bytes(const answer& what) {
 CONFMAN_DECL result<request> decode_request(const frame& from) {
   codec::reader a(from.body);
   request asked;
-  a.require(from.kind == frame_kind::message, "its frame is of another kind");
+  a.require(from.kind == frame_kind::message, "its frame has the wrong type");
   a(asked.id).one_of(asked.body);
   // A later version's hello may go on. Any other request would be carried out without what it adds.
   const bool good = std::holds_alternative<hello>(asked.body) ? a.state().ok() : a.state().complete();
@@ -256,7 +257,7 @@ CONFMAN_DECL result<answer> decode_answer(const frame& from) {
     return got;
   }
   codec::reader a(from.body);
-  a.require(from.kind == frame_kind::message, "its frame is of another kind");
+  a.require(from.kind == frame_kind::message, "its frame has the wrong type");
   a(got.id, got.last, got.error).one_of(got.body);
   // Bytes that follow are a later version's.
   if (!a.state().ok()) return a.state().error(errc::bad_frame, "a member's answer can't be read");

@@ -22,7 +22,7 @@ inline constexpr std::size_t least_rumour_bytes = 4 + 4 + 4 + 4 + 8 + 1;
 inline void read_rumour(bounded_reader& in, rumour& one) {
   std::uint8_t state = 0;
   in(one.who, one.incarnation, state);
-  if (!well_formed(one.who)) in.fail("a relay's address or prefix is out of bounds");
+  if (!well_formed(one.who)) in.fail("a relay's address or prefix is invalid");
   if (one.incarnation > max_incarnation) in.fail("an incarnation is too high");
   if (state > static_cast<std::uint8_t>(health::left)) in.fail("a relay's health is unknown");
   one.state = static_cast<health>(state);
@@ -60,7 +60,8 @@ CONFMAN_DECL result<message> decode(std::string_view bytes) {
   message m;
   in(kind, m.cluster, m.from, m.sequence, m.subject);
   if (kind == 0 || kind > static_cast<std::uint8_t>(message_kind::tell)) in.fail("the kind is unknown");
-  if (!detail::harmless(m.from) || !detail::harmless(m.subject)) in.fail("an address is out of bounds");
+  if (!detail::harmless(m.from) || !detail::harmless(m.subject))
+    in.fail("an address is too long or has invalid characters");
   m.kind = static_cast<message_kind>(kind);
   m.rumours.resize(in.take_count(detail::least_rumour_bytes));
   for (rumour& one : m.rumours) detail::read_rumour(in, one);

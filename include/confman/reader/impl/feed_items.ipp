@@ -81,12 +81,13 @@ CONFMAN_DECL bool page_reader::read_item(bounded_reader& in, std::size_t& budget
   if (kind == change_kind::put)
     in(from.create_revision, from.key_version, from.owner, value_bytes);
   else if (kind != change_kind::erase)
-    in.fail("an item is of no known kind");
-  if (!detail::is_valid_key(key)) in.fail("no key can be like this");
-  if (actor.size() > max_actor_bytes || comment.size() > max_comment_bytes) in.fail("a note is too long");
+    in.fail("an item has an unknown type");
+  if (!detail::is_valid_key(key)) in.fail("a key is invalid");
+  if (actor.size() > max_actor_bytes || comment.size() > max_comment_bytes)
+    in.fail("an actor or comment is too long");
   if (value_bytes > max_large_value_bytes) in.fail("a value is too large");
   if (from.create_revision == 0 || from.create_revision > from.at.index.value())
-    in.fail("a key's revisions are impossible");
+    in.fail("a key's revisions are invalid");
   if (!in.ok()) return true;
 
   const std::size_t cost = 2 * sizeof(record) + key.size() + value_bytes + actor.size() + comment.size();

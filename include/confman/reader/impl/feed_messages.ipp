@@ -58,7 +58,7 @@ CONFMAN_DECL std::string encode(const feed_answer& answer) {
 CONFMAN_DECL result<feed_request> decode_request(std::string_view bytes) {
   return message_bytes::read<feed_request>(bytes, "a reader's request", [](const feed_request& m) {
     return !detail::is_valid_key(m.prefix)             ? "no key can have this prefix"
-           : m.offer && !gossip::well_formed(*m.offer) ? "the relay's address or prefix is impossible"
+           : m.offer && !gossip::well_formed(*m.offer) ? "the relay's address or prefix is invalid"
                                                        : nullptr;
   });
 }
@@ -68,7 +68,7 @@ CONFMAN_DECL result<feed_answer> decode_answer(std::string_view bytes) {
     const bool named_well = std::all_of(m.others.begin(), m.others.end(), gossip::well_formed);
     return m.path.size() > max_depth      ? "the path is too long"
            : m.others.size() > max_others ? "it names too many sources"
-           : !named_well                  ? "a source's address or prefix is impossible"
+           : !named_well                  ? "a source's address or prefix is invalid"
                                           : nullptr;
   });
 }

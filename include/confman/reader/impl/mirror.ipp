@@ -32,7 +32,7 @@ namespace refusals {
 
 [[nodiscard]] inline failure other_past(std::uint64_t revision) {
   return {errc::history_lost,
-          "at revision " + std::to_string(revision) + " its keys were not those that this reader has"};
+          "at revision " + std::to_string(revision) + " the source's keys differ from this reader's"};
 }
 
 }  // namespace refusals
@@ -73,7 +73,7 @@ CONFMAN_DECL failure mirror::take_items(const feed_page& page) {
   const bool one_by_one = page.kind == delivery_kind::changes;
   if (page.kind == delivery_kind::none || page.after != revision() || page.through.index > highest_index ||
       through < page.after + (one_by_one ? 0 : 1))
-    return refusals::bad_page("it doesn't lead on from this reader's revision");
+    return refusals::bad_page("it doesn't continue from this reader's revision");
   if (page.number == 0 && page.last && one_by_one && page.items.empty()) {  // nearly every heartbeat
     if (page.hash != hash_) return refusals::other_past(page.after);
     state_.reach(page.through);
@@ -101,7 +101,7 @@ CONFMAN_DECL failure mirror::take_items(const feed_page& page) {
   for (std::size_t i = first; i < d.changes.size(); ++i) {
     const change& c = d.changes[i];
     if (!c.key().starts_with(prefix_)) return refusals::bad_page("a key is outside the reader's prefix");
-    if (c.revision() > through) return refusals::bad_page("a change is later than its state");
+    if (c.revision() > through) return refusals::bad_page("a change is newer than the page's revision");
     if (!one_by_one) {
       if (failure failed = merge(d, c)) return failed;
     } else if (c.revision() <= page.after || (i != 0 && c.revision() < d.changes[i - 1].revision())) {
@@ -110,7 +110,7 @@ CONFMAN_DECL failure mirror::take_items(const feed_page& page) {
   }
   if (!one_by_one) d.changes.clear();
   if (!page.last) return {};
-  if (d.items.unfinished()) return refusals::bad_page("the last value is cut");
+  if (d.items.unfinished()) return refusals::bad_page("the last value is truncated");
   return one_by_one ? finish_changes(d) : finish_state(d);
 }
 
@@ -145,7 +145,7 @@ CONFMAN_DECL failure mirror::finish_state(delivery& d) {
   keep_until(d, std::nullopt);
   if (d.built->hash() != d.next.hash)
     return d.next.kind == delivery_kind::difference ? refusals::other_past(d.next.after)
-                                                    : refusals::bad_page("the keys don't have their hash");
+                                                    : refusals::bad_page("the keys don't match their hash");
   if (d.built->bytes() > max_bytes_) return too_many_keys();
   hash_ = d.next.hash;
   bytes_ = d.built->bytes();

@@ -125,9 +125,9 @@ CONFMAN_DECL void reader_core::hear_source(const feed_answer& answer, instant no
   silent_ = false;
   const bool stale = !is_fresh(answer);
   if (stale && (!news_.stale || !problem_))
-    note({errc::no_leader,
-          "the source " + from.address +
-              " can't show that its map is fresh: it is cut off, it lags, or the cluster has no leader"});
+    note({errc::no_leader, "the source " + from.address +
+                               " can't confirm that its map is up to date: it is disconnected from the "
+                               "cluster, it lags, or the cluster has no leader"});
   if (!stale) {
     if (problem_) problem_ = {};
     told_no_source_ = told_stale_ = told_other_history_ = false;
@@ -236,16 +236,17 @@ CONFMAN_DECL failure reader_core::objection(const link& from, const feed_answer&
     const auto named = [](const cluster_identity& c) {
       return c.name.empty() ? "one without a name" : "'" + c.name + "'";
     };
-    return refused(other_cluster_code(from.address), "is of another cluster, " + named(answer.cluster) +
-                                                         ", than this reader's, " + named(cluster_));
+    return refused(other_cluster_code(from.address), "belongs to another cluster, " + named(answer.cluster) +
+                                                         ", while this reader's cluster is " +
+                                                         named(cluster_));
   }
   if (!cluster_.confirms(answer.cluster) && !is_configured(from.address))
     return refused(errc::busy, "does not know its cluster yet");
   if (answer.revision < mirror_.revision() && answer.age_us &&
       readers::fresh_as_of(from.asked, now, answer.held_us, *answer.age_us) > advanced_)
-    return refused(errc::history_lost, "shows that its cluster is at revision " +
-                                           std::to_string(answer.revision) + ", but this reader has had " +
-                                           std::to_string(mirror_.revision()));
+    return refused(errc::history_lost,
+                   "shows that its cluster is at revision " + std::to_string(answer.revision) +
+                       ", but this reader has already seen revision " + std::to_string(mirror_.revision()));
   const std::vector<std::uint64_t>& path = answer.path;
   const bool loops = relay_ && (path.size() >= max_depth ||
                                 std::find(path.begin(), path.end(), relay_number_) != path.end());
@@ -253,14 +254,15 @@ CONFMAN_DECL failure reader_core::objection(const link& from, const feed_answer&
     case verdict::feeding:
       return {};
     case verdict::behind:
-      return refused(errc::busy, "has no state that this reader could go on with: it is at revision " +
+      return refused(errc::busy, "is too far behind for this reader to resume from: it is at revision " +
                                      std::to_string(answer.revision));
     case verdict::too_narrow:
-      return refused(errc::unreachable, "lacks keys of this reader's prefix: name a member, too");
+      return refused(errc::unreachable,
+                     "doesn't hold all keys of this reader's prefix: add a member's address");
     case verdict::descendant:
       return refused(errc::busy, "is fed by this relay, or is too deep in the tree");
     default:
-      return refused(errc::busy, "takes no more readers: start more relays");
+      return refused(errc::busy, "accepts no more readers: start more relays");
   }
 }
 
@@ -277,10 +279,9 @@ CONFMAN_DECL void reader_core::note(const failure& why) {
   problem_ = why;
   if (weight(why) == 3 && mirror_.revision() != 0)
     problem_.what +=
-        ". A reader never goes back, so it keeps its state. If the cluster was restored or founded anew, "
-        "restart this process (with the new name in reader_options.cluster, if that is set); else correct "
-        "the "
-        "address";
+        ". A reader never returns to an older revision, so it keeps its state. If the cluster was restored "
+        "or bootstrapped again, restart this process (with the new name in reader_options.cluster, if that "
+        "is set); otherwise correct the address";
 }
 
 CONFMAN_DECL void reader_core::lose_source(const failure& why, bool close) {
@@ -303,7 +304,7 @@ CONFMAN_DECL instant reader_core::silent_at() const noexcept {
 CONFMAN_DECL void reader_core::on_time(instant now) {
   if (!running_) return;
   if (now >= silent_at()) {
-    const failure why(errc::timed_out, "the source " + source_->address + " has fallen silent");
+    const failure why(errc::timed_out, "the source " + source_->address + " has stopped responding");
     if (std::exchange(silent_, true)) {
       book_.failed(source_->address, now);
       lose_source(why, true);
@@ -339,12 +340,12 @@ CONFMAN_DECL void reader_core::start_from_disk(instant now) {
   saved_hash_ = mirror_.hash();
   from_disk_ = true;
   on_published(now);
-  owner_.report(reader_event::from_disk, severity::warning,
-                {errc::unreachable,
-                 "no fresh source has answered, so this reader starts from its saved state "
-                 "of revision " +
-                     std::to_string(mirror_.revision()) + ", whose age it doesn't know" +
-                     (problem_ ? ": " + problem_.what : "")});
+  owner_.report(
+      reader_event::from_disk, severity::warning,
+      {errc::unreachable,
+       "no up-to-date source has answered, so this reader starts from its saved state of revision " +
+           std::to_string(mirror_.revision()) + ", whose age it doesn't know" +
+           (problem_ ? ": " + problem_.what : "")});
 }
 
 CONFMAN_DECL bool reader_core::unsaved() const noexcept {
@@ -368,7 +369,7 @@ CONFMAN_DECL void reader_core::on_saved(const failure& outcome, instant now) {
   if (outcome) saved_hash_.reset();
   if (!std::exchange(told_save_failed_, static_cast<bool>(outcome)) && outcome)
     owner_.report(reader_event::save_failed, severity::warning,
-                  {outcome.code, "the reader can't save its state, and goes on trying: " + outcome.what});
+                  {outcome.code, "the reader can't save its state, and keeps retrying: " + outcome.what});
   settle(now);
 }
 

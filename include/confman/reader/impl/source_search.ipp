@@ -139,12 +139,14 @@ CONFMAN_DECL void reader_core::end_round(instant now) {
       owner_.report(reader_event::other_history, severity::error, problem_);
   } else if (search_.why == reason::stale) {
     if (search_.rounds >= 2 && !std::exchange(told_stale_, true))
-      owner_.report(reader_event::stale, severity::warning,
-                    {errc::no_leader, "this reader grows old, and finds no fresh source: " + problem_.what});
+      owner_.report(
+          reader_event::stale, severity::warning,
+          {errc::no_leader,
+           "this reader's state is becoming stale, and it finds no up-to-date source: " + problem_.what});
   } else if (search_.rounds >= 4 && !std::exchange(told_no_source_, true)) {
     if (!problem_) problem_ = {errc::unreachable, "none has answered yet"};
     owner_.report(reader_event::no_source, severity::warning,
-                  {problem_.code, "this reader finds no source, and goes on looking: " + problem_.what});
+                  {problem_.code, "this reader finds no source, and keeps looking: " + problem_.what});
   }
 }
 
@@ -182,9 +184,9 @@ CONFMAN_DECL void reader_core::hear_candidate(link from, const feed_answer& answ
   if (refused)
     note(refused);
   else if (search_.why == reason::lost)
-    note({errc::no_leader,
-          "the source " + from.address +
-              " can't show that its map is fresh: it is cut off, or the cluster has no leader"});
+    note({errc::no_leader, "the source " + from.address +
+                               " can't confirm that its map is up to date: it is disconnected from the "
+                               "cluster, or the cluster has no leader"});
 }
 
 CONFMAN_DECL bool reader_core::is_better(const feed_answer& answer, instant now) const noexcept {
@@ -201,7 +203,7 @@ CONFMAN_DECL bool reader_core::is_better(const feed_answer& answer, instant now)
 CONFMAN_DECL void reader_core::take_source(link from, const feed_answer& answer, instant now) {
   if (source_ && silent_) {
     book_.failed(source_->address, now);
-    lose_source({errc::timed_out, "the source " + source_->address + " has fallen silent"}, true);
+    lose_source({errc::timed_out, "the source " + source_->address + " has stopped responding"}, true);
   } else if (source_) {
     book_.rest(source_->address, now + 5 * options_.heartbeat);
     owner_.close(source_->id);

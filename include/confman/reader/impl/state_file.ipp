@@ -41,7 +41,7 @@ class block_reader {
   block_reader(const file_supply& read, const std::string& path) : read_(read), path_(path) {}
 
   [[nodiscard]] failure damaged(const std::string& why) const {
-    return {errc::snapshot_damaged, "the saved state '" + path_ + "' is damaged before byte " +
+    return {errc::snapshot_damaged, "the saved state '" + path_ + "' is corrupt before byte " +
                                         std::to_string(offset_) + ": " + why +
                                         "; the reader starts without it, and replaces it"};
   }
@@ -64,7 +64,7 @@ class block_reader {
   }
   [[nodiscard]] result<header> read_header() {
     if (failure failed = take(magic.size() + 4)) return failed;
-    if (!bytes.starts_with(magic)) return damaged("it is no reader's file");
+    if (!bytes.starts_with(magic)) return damaged("it is not a reader's state file");
     if (const auto written = detail::load_integer<std::uint32_t>(bytes.data() + magic.size());
         written != newest)
       return failure(errc::format_unsupported, "the saved state '" + path_ + "' has version " +
@@ -76,7 +76,7 @@ class block_reader {
     bounded_reader in(bytes);
     in(h);
     if (!in.complete() || last || !h.at.index || h.at.index > highest_index)
-      return damaged("the header is impossible");
+      return damaged("the header is invalid");
     return h;
   }
 
@@ -132,13 +132,13 @@ CONFMAN_DECL result<saved_state> read_state(const file_supply& read, const std::
       return failed.code == errc::state_full ? failed : blocks.damaged(failed.what);
     for (const change& c : changes) {
       if (c.kind != change_kind::put || c.key() <= last_key || c.at.index > head->at.index)
-        return blocks.damaged("a key is out of place");
+        return blocks.damaged("a key is out of order or otherwise invalid");
       last_key = c.key();
       hash += c.entry->content_hash();
       if (c.key().starts_with(prefix)) built.add(*c.entry);
     }
   }
-  if (items.unfinished() || hash != head->hash) return blocks.damaged("the keys don't have their hash");
+  if (items.unfinished() || hash != head->hash) return blocks.damaged("the keys don't match their hash");
   return saved_state{std::move(head->cluster), std::string(prefix), built.finish(head->at)};
 }
 

@@ -38,7 +38,7 @@ class judge {
     detail::transaction_reader reader(r.items);
     for (detail::transaction_item item; reader.next(item);)
       if (failure refused = of_item(item)) return refused;
-    if (reader.damaged()) return {errc::bad_command, "the transaction is cut off or damaged"};
+    if (reader.damaged()) return {errc::bad_command, "the transaction is truncated or corrupt"};
     return {};
   }
   // A lock's queue is the keys below it.
@@ -113,7 +113,8 @@ class judge {
     if (item.expects()) return need(read, item.key, one_key);
     if (item.kind == detail::item_kind::owner)
       return {errc::not_allowed,
-              "owned_by() is not for clients: live sessions belong to members; leave it out, or take a lock"};
+              "owned_by() is not for clients: only members can hold leases (live_session); leave it out, or "
+              "take a lock"};
     if (item.kind == detail::item_kind::note || item.kind == detail::item_kind::otherwise) return {};
     return need(write, item.key, item.kind == detail::item_kind::erase_below ? prefix : one_key);
   }
@@ -143,7 +144,7 @@ CONFMAN_DECL result<caller> identify(const client_access& access, const tls_iden
     return caller{{}, {}, access.plain ? &*access.plain : everything};
   }
   if (certificate->member)
-    return failure(errc::not_allowed, "the certificate is that of " + to_string(*certificate) +
+    return failure(errc::not_allowed, "the certificate belongs to " + to_string(*certificate) +
                                           ", and has no role: use a client's certificate");
   const auto found = access.roles.find(certificate->role);
   if (found == access.roles.end())
@@ -153,7 +154,7 @@ CONFMAN_DECL result<caller> identify(const client_access& access, const tls_iden
   if (!certificate->name.empty()) who.actor += "/" + certificate->name;
   if (const char* const wrong = detail::wrong_note(who.actor, {}))
     return failure(errc::bad_certificate,
-                   std::string("the certificate's role and name can't stand in a note: ") + wrong);
+                   std::string("the certificate's role and name can't be recorded as an actor: ") + wrong);
   return who;
 }
 

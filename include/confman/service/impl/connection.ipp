@@ -85,7 +85,8 @@ CONFMAN_DECL void connection::opened(const failure& error) {
 CONFMAN_DECL void connection::greet(const protocol::request& asked) {
   const auto* const hello = std::get_if<protocol::hello>(&asked.body);
   if (hello == nullptr || asked.id != 0)
-    return dismiss({errc::bad_frame, "the first request is no hello: check which program sends it"});
+    return dismiss({errc::bad_frame,
+                    "the first request is not a protocol handshake (hello): check which program sends it"});
   result<caller> known = identify(home.settings.clients, stream_.peer());
   if (!known) return dismiss(known.error());
   who_ = *std::move(known);
@@ -225,7 +226,8 @@ CONFMAN_DECL bool connection::serve_request() {
 CONFMAN_DECL failure connection::admit(const request_reader::request_head& head) {
   if (head.bytes <= small_request_bytes) return {};
   if (state_ == state::greeting)
-    return {errc::bad_frame, "the first request is no hello: check which program sends it"};
+    return {errc::bad_frame,
+            "the first request is not a protocol handshake (hello): check which program sends it"};
   if (failure never = check_size(home.settings, who_, head.kind, head.bytes)) return never;
   const bound most = bound_of(home.settings, resource::request_bytes);
   const std::size_t here = used_[resource::request_bytes] - unread_.amount();
@@ -236,10 +238,9 @@ CONFMAN_DECL failure connection::admit(const request_reader::request_head& head)
     return most.refusal(false);
   }
   if (who_.rights->write.empty() && of_others >= most.in_all / 2)
-    return {
-        errc::busy,
-        "half of options.clients.max_request_bytes is in use, and the rest is for clients that may write: "
-        "nothing was done; try again later or at another member"};
+    return {errc::busy,
+            "half of options.clients.max_request_bytes is in use, and the rest is reserved for clients that "
+            "may write: nothing was done; try again later or at another member"};
   return {};
 }
 
@@ -336,24 +337,27 @@ CONFMAN_DECL failure connection::overdue(clock::time_point now) const {
   if (state_ != state::open) {
     if (now - since_ > bounds.hello_timeout)
       return {errc::timed_out,
-              "it has not said who it is in " + in_words("hello_timeout", bounds.hello_timeout)};
+              "it has not identified itself within " + in_words("hello_timeout", bounds.hello_timeout)};
     if (state_ == state::shaking_hands && home.handshakes_wait() &&
         home.waking_time() - handshake_at_ > bounds.hello_timeout / 4)
-      return {errc::timed_out, "its TLS handshake is slow, and others wait (options.clients.max_handshakes)"};
+      return {
+          errc::timed_out,
+          "its TLS handshake is slow, and other connections are waiting (options.clients.max_handshakes)"};
     return {};
   }
   if (unsent_.amount() != 0 || !held_.empty()) {
     if (now - wrote_at_ > bounds.stall_timeout)
       return {errc::timed_out,
-              "its answers have waited for " + in_words("stall_timeout", bounds.stall_timeout)};
+              "it has not read its responses for " + in_words("stall_timeout", bounds.stall_timeout)};
     if (writing_ && home.full(resource::answer_bytes) && now - wrote_at_ > patience_when_full)
       return {errc::busy,
-              "it doesn't take its answers, and others need the room (options.clients.max_answer_bytes)"};
+              "it is not reading its responses, and other clients need the buffer space "
+              "(options.clients.max_answer_bytes)"};
     return {};
   }
   if (reader_.in_request() && now - heard_at_ > bounds.stall_timeout)
-    return {errc::timed_out,
-            "the rest of its request has not come in " + in_words("stall_timeout", bounds.stall_timeout)};
+    return {errc::timed_out, "the rest of its request has not arrived within " +
+                                 in_words("stall_timeout", bounds.stall_timeout)};
   if (now - heard_at_ > bounds.idle_timeout)
     return {errc::timed_out, "it has sent nothing for " + in_words("idle_timeout", bounds.idle_timeout)};
   return {};
@@ -371,9 +375,9 @@ CONFMAN_DECL void connection::look(clock::time_point now, bool running) {
   }
   if (!running && used_[resource::requests] == 0) return dismiss(has_stopped(home));
   if (holds_up_requests(now))
-    return dismiss(
-        {errc::busy,
-         "its request arrives slowly, and others need the room (options.clients.max_request_bytes)"});
+    return dismiss({errc::busy,
+                    "its request is arriving too slowly, and other clients need the buffer space "
+                    "(options.clients.max_request_bytes)"});
   if (const failure late = overdue(now)) {
     if (!writing_) return dismiss(late);
     tell_log(late);
@@ -410,7 +414,7 @@ CONFMAN_DECL void connection::dismiss(const failure& why) {
   drop_tasks();
   held_.clear();
   // The stream's and the deadlines' sentences are about "it".
-  const std::string subject = why.what.starts_with("it") ? "the member says of this client: " : "";
+  const std::string subject = why.what.starts_with("it") ? "the member disconnected this client: " : "";
   if (stream_.writable()) protocol::append_answer(next_, {0, true, {why.code, subject + why.what}, {}});
   reader_ = {};  // last: `why` may be its error
   unread_.set(0);

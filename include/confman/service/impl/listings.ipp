@@ -62,8 +62,8 @@ class listing final : public task {
   void look(clock::time_point now) override {
     const std::chrono::milliseconds patience = client_.home.settings.clients.stall_timeout;
     if (allowed_ == 0 && now - answered_at_ > patience)
-      fail({errc::timed_out, "the next page was not asked for in " + std::to_string(patience.count()) +
-                                 " ms (options.clients.stall_timeout): begin again"});
+      fail({errc::timed_out, "the next page was not requested within " + std::to_string(patience.count()) +
+                                 " ms (options.clients.stall_timeout): restart the request"});
   }
 
  private:
@@ -239,7 +239,7 @@ class backup_file {
     const result<std::size_t> got = files_.read(file_, offset_, {piece.bytes.data(), piece.bytes.size()});
     if (!got) return got.error();
     if (*got != piece.bytes.size())
-      return failure(errc::storage_failed, path() + " was cut while it was sent");
+      return failure(errc::storage_failed, path() + " was truncated while it was being sent");
     offset_ += *got;
     return page{std::move(piece), offset_ == total_};
   }
@@ -259,7 +259,8 @@ CONFMAN_DECL void carry_out(const order& o, protocol::backup&&) {
   server& home = o.client.home;
   if (!home.backup.expired())
     return o.refuse(
-        {errc::busy, "this member is sending a backup already: wait for its end, or ask another"});
+        {errc::busy,
+         "this member is already sending a backup: wait until it finishes, or use another member"});
   const result<call_pointer> waits = o.begin_call();
   if (!waits) return o.refuse(waits.error());
   const auto file = std::make_shared<backup_file>(home.backup_folder);

@@ -116,8 +116,8 @@ CONFMAN_DECL void carry_out(const order& o, protocol::renew_lock&& r) {
   if (lease.count() > 0) return o.answer(protocol::lease_answer{static_cast<std::uint64_t>(lease.count())});
   if (lock) lock->expire();
   o.refuse({errc::session_expired,
-            "this connection doesn't have that lock: it was not renewed in time, or the member has lost "
-            "touch with the cluster; take it anew"});
+            "this connection doesn't hold that lock: its lease was not renewed in time, or the member lost "
+            "contact with the cluster; acquire the lock again"});
 }
 
 }  // namespace confman::service

@@ -43,7 +43,8 @@ CONFMAN_DECL void reader_desk::ask(const order& o, readers::feed_request&& reque
   auto fed = std::static_pointer_cast<fed_reader>(o.client.find(fed_reader::task_id));
   if (!fed) o.client.add(fed = std::make_shared<fed_reader>(o.client, *this));
   if (fed->request != 0)
-    return o.refuse({errc::busy, "a feed's request waits on this connection already: send one at a time"});
+    return o.refuse(
+        {errc::busy, "a reader's request is already pending on this connection: send one at a time"});
   fed->request = o.id;
   on_request(fed->link, std::move(request));
 }
@@ -156,7 +157,7 @@ class member_desk final : public reader_desk, private readers::member_owner {
 
 // Errors: stopped.
 [[nodiscard]] inline result<reader_desk*> desk_of(server& home) {
-  if (home.ended()) return failure(errc::stopped, "it is ending");
+  if (home.ended()) return failure(errc::stopped, "it is shutting down");
   if (!home.readers) {
     if (!home.map().cluster()) return failure(errc::stopped, "it is still starting");
     const auto made = std::make_shared<member_desk>(home);

@@ -27,7 +27,7 @@ CONFMAN_DECL std::optional<request_reader::request_head> request_reader::head() 
   if (first[4] != static_cast<char>(frame_kind::message) ||
       body_bytes() < protocol::request_head_bytes - frame_header_bytes) {
     error_ = {errc::bad_frame,
-              "these bytes are no request of a confman client: check which program sends them"};
+              "the received data is not a confman client request: check which program sends it"};
     return std::nullopt;
   }
   if (buffered() < protocol::request_head_bytes) return std::nullopt;
@@ -47,8 +47,8 @@ CONFMAN_DECL std::optional<protocol::request> request_reader::take() {
   const std::string_view body(first + frame_header_bytes, body_bytes());
   if (crc32c(body, crc32c(std::string_view(first, 5))) != detail::load_integer<std::uint32_t>(first + 5)) {
     error_ = {errc::bad_frame,
-              "a request was damaged on its way: its checksum differs; if this repeats, suspect the network "
-              "hardware or memory of either side"};
+              "a request was corrupted in transit: its checksum doesn't match; if this repeats, suspect the "
+              "network hardware or memory of either side"};
     return std::nullopt;
   }
   result<protocol::request> asked = protocol::decode_request({frame_kind::message, body, {}});

@@ -43,7 +43,7 @@ CONFMAN_DECL result<protocol::welcome> make_welcome(server& home, const caller& 
   if (hello.oldest > protocol::newest_version || hello.newest < protocol::oldest_version)
     return failure(errc::protocol_mismatch,
                    "the client speaks versions " + std::to_string(hello.oldest) + " to " +
-                       std::to_string(hello.newest) + " of the clients' protocol, this member (confman " +
+                       std::to_string(hello.newest) + " of the client protocol, this member (confman " +
                        CONFMAN_VERSION_STRING ") " + std::to_string(protocol::oldest_version) + " to " +
                        std::to_string(protocol::newest_version) + ": upgrade the older one");
   // A relay that knows no name yet leaves this to its feed, which compares the clusters, too.
@@ -82,10 +82,11 @@ CONFMAN_DECL failure check_size(const options& o, const caller& who, std::size_t
     return authorize_any_write(who, "send a write or transaction of " + std::to_string(bytes) + " bytes");
   return {errc::value_too_large,
           "the request has " + std::to_string(bytes) + " bytes, and " +
-              (writes    ? "a value may have " + std::to_string(payload) + " (options.max_value_bytes)"
-               : commits ? "a transaction may have " + std::to_string(payload)
-                         : "one of its kind may have " + std::to_string(protocol::request_overhead_bytes)) +
-              ": nothing was done; make several of it"};
+              (writes ? "a value may have " + std::to_string(payload) + " (options.max_value_bytes)"
+               : commits
+                   ? "a transaction may have " + std::to_string(payload)
+                   : "a request of this type may have " + std::to_string(protocol::request_overhead_bytes)) +
+              ": nothing was done; split it into smaller requests"};
 }
 
 CONFMAN_DECL result<call_pointer> order::begin_call() const {
@@ -111,8 +112,8 @@ CONFMAN_DECL void order::when_fresh(const protocol::freshness& fresh,
                                                                            std::error_code code) {
     waiting->client->guard([&] {
       if (code != errc::timed_out) return then(code ? failure(code, code.message()) : failure());
-      then({code, by_majority ? "no majority of the members has confirmed the read in time: do they run, and "
-                                "reach each other? A local read needs none"
+      then({code, by_majority ? "no majority of the members has confirmed the read in time: check that they "
+                                "are running and can reach each other. A local read needs no majority"
                               : "this member has not reached that revision in time: ask another one"});
     });
   });
@@ -121,7 +122,9 @@ CONFMAN_DECL void order::when_fresh(const protocol::freshness& fresh,
 // --- the connection's own
 
 inline void carry_out(const order& o, protocol::hello&&) {
-  o.client.dismiss({errc::bad_frame, "a second hello on one connection: check which program sends it"});
+  o.client.dismiss(
+      {errc::bad_frame,
+       "a second protocol handshake (hello) arrived on one connection: check which program sends it"});
 }
 
 inline void carry_out(const order& o, protocol::ping&&) {
@@ -247,7 +250,7 @@ CONFMAN_DECL void serve(connection& client, protocol::request&& asked, std::size
   if (client.home.is_relay() && kind > kind_of<protocol::cancel>() && kind != kind_of<protocol::feed>() &&
       kind != kind_of<protocol::gossip>())
     return client.refuse(asked.id,
-                         {errc::not_allowed, "this is a relay, which only feeds readers: ask a member"});
+                         {errc::not_allowed, "this is a relay, which serves only readers: ask a member"});
   const bool writes = std::holds_alternative<protocol::write>(asked.body) ||
                       std::holds_alternative<protocol::commit>(asked.body);
   const order o{client, asked.id, bytes, writes};

@@ -80,8 +80,9 @@ CONFMAN_DECL void server::report(severity how, event_kind kind, std::error_code 
   if (lately.events == most) return void(++lately.left_out);
   ++lately.events;
   const std::uint64_t others = std::exchange(lately.left_out, 0);
-  source.report({how, kind, code,
-                 what + (others == 0 ? "" : " (" + std::to_string(others) + " like this were not told)")});
+  source.report(
+      {how, kind, code,
+       what + (others == 0 ? "" : " (" + std::to_string(others) + " similar events were suppressed)")});
 }
 
 CONFMAN_DECL void server::queue_handshake(const std::shared_ptr<connection>& who) {

@@ -57,7 +57,8 @@ class watch_task final : public task {
     } else if (in_difference_) {
       if (now - answered_at_ > client_.home.settings.clients.stall_timeout)
         end({errc::watch_lagged,
-             "the rest of a difference was not asked for in options.clients.stall_timeout: watch again"});
+             "the client did not request the rest of a resync within options.clients.stall_timeout: restart "
+             "the watch"});
     } else if (news_ && now - answered_at_ > std::chrono::seconds(1)) {
       detach();
     }
@@ -164,8 +165,8 @@ class watch_task final : public task {
     const std::size_t stop = end_of_part(size);
     if (size > protocol::max_answer_bytes - protocol::request_overhead_bytes)
       return end({errc::compacted,
-                  "one revision has changed more than an answer can carry: read the keys, "
-                  "and watch after their revision"},
+                  "the changes of one revision exceed the maximum response size: read the keys again, then "
+                  "watch after the revision of that read"},
                  state().revision());
     const bool whole = stop == taken_.changes.size();
     const bool goes_on = !whole || taken_.more;

@@ -18,9 +18,9 @@ namespace confman::service {
   if (session.id == 0 || (!client.home.settings.tls && session.proof == 0)) return {};
   if (session.id == client.proven.id && session.proof == client.proven.proof) return {};
   if (!is_proven(client.home.map().status().members, client.who().role, session))
-    return {errc::session_expired,
-            "session " + std::to_string(session.id) +
-                " is another role's or cluster's, or as old as a member that has left: open a new one"};
+    return {errc::session_expired, "session " + std::to_string(session.id) +
+                                       " belongs to another role or cluster, or dates from a member that has "
+                                       "since left: open a new session"};
   client.proven = session;
   return {};
 }
@@ -64,10 +64,10 @@ using write_pointer = std::shared_ptr<client_write>;
 // The map refuses the same, but gives a write's caller the code alone.
 [[nodiscard]] inline failure check_token(const protocol::once_token& t) {
   if (t.session.id == 0 ? t.sequence == 0 : t.sequence != 0 && t.acknowledged <= t.sequence) return {};
-  return {errc::bad_option, "the write names session " + std::to_string(t.session.id) + ", sequence " +
-                                std::to_string(t.sequence) + ", acknowledged " +
-                                std::to_string(t.acknowledged) +
-                                ": give an open session, a sequence from 1 on, and acknowledge at most that"};
+  return {errc::bad_option,
+          "the write names session " + std::to_string(t.session.id) + ", sequence " +
+              std::to_string(t.sequence) + ", acknowledged " + std::to_string(t.acknowledged) +
+              ": the session must be open, the sequence at least 1, and acknowledged at most the sequence"};
 }
 
 inline void write_plainly(const write_pointer& waiting, const protocol::write& r) {
@@ -155,7 +155,7 @@ inline void write_unnamed(const write_pointer& waiting, const protocol::write& r
   connection& client = waiting->client();
   client.home.report(severity::warning, event_kind::security, why,
                      client.name() + " writes " + detail::quoted(r.key) +
-                         ", and the change can't bear its name: " + because);
+                         ", but the client can't be recorded as the actor: " + because);
   write_plainly(waiting, r);
 }
 
@@ -167,7 +167,8 @@ inline void write_named(const write_pointer& waiting, const std::shared_ptr<cons
   if (compares) t.expect(r->key, r->expected_revision);
   puts ? t.put(r->key, r->value) : t.erase(r->key);
   if (t.problem())
-    return write_unnamed(waiting, *r, errc::value_too_large, "only values of less than 16 MiB have a note");
+    return write_unnamed(waiting, *r, errc::value_too_large,
+                         "only values of less than 16 MiB can have audit metadata");
   served_map& map = waiting->client().home.map();
   const sighting earlier = sight(map.state(), r->key);
   map.commit(
@@ -176,7 +177,7 @@ inline void write_named(const write_pointer& waiting, const std::shared_ptr<cons
         waiting->client().guard([&] {
           if (code == errc::format_unsupported && !home.ended())
             return write_unnamed(waiting, *r, errc::format_unsupported,
-                                 "not all members are known to read transactions; upgrade or start them");
+                                 "not all members are known to support transactions; upgrade or start them");
           apply_result done;
           done.at = c.at;
           done.revision = c.revision;
@@ -247,7 +248,8 @@ CONFMAN_DECL void carry_out(const order& o, protocol::open_session&& r) {
 }
 
 inline void change_session(const order& o, command_kind kind, const protocol::session_name& session) {
-  if (session.id == 0) return o.refuse({errc::bad_option, "session 0 is none: open one first"});
+  if (session.id == 0)
+    return o.refuse({errc::bad_option, "0 is not a valid session id: open a session first"});
   const result<write_pointer> waits = client_write::begin(o, session);
   if (!waits) return o.refuse(waits.error());
   o.client.home.map().session(
