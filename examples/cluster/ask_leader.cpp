@@ -56,7 +56,7 @@ class leader_asker::question : public std::enable_shared_from_this<question> {
     asio::async_read(socket_, asio::dynamic_buffer(bytes_, max_answer_bytes),
                      [self = shared_from_this()](std::error_code, auto) {
                        if (auto body = body_of_success(self->bytes_)) return self->finish(*std::move(body));
-                       self->fail("it refuses, or is of an older version");
+                       self->fail("it refused the request, or runs an older version");
                      });
   }
 
@@ -66,8 +66,9 @@ class leader_asker::question : public std::enable_shared_from_this<question> {
   }
 
   void fail(const std::string& why) {
-    finish(confman::failure(confman::errc::unreachable,
-                            "only the leader knows, and asking it at " + address_ + " failed: " + why));
+    finish(confman::failure(
+        confman::errc::unreachable,
+        "only the leader knows the replication lag, and asking it at " + address_ + " failed: " + why));
   }
 
   void finish(const confman::result<std::string>& json) {

@@ -58,11 +58,12 @@ class flattener {
       std::replace(name.begin(), name.end(), '_', '-');
       const std::string flag = before + name;
       const bool by_id = flag == "--members" || flag == "--http-peers" || flag == "--priority";
-      if (flag.size() > 64) refuse(node, "no flag has so long a name; --help lists them");
-      if (flags.size() > 1000) refuse(node, "there are more names than flags: is this the right file?");
+      if (flag.size() > 64) refuse(node, "this name is too long to be a flag; --help lists them");
+      if (flags.size() > 1000)
+        refuse(node, "the file has more entries than confmand has flags: is this the right file?");
       const auto same = [&flag](const given_flag& other) { return other.flag == flag; };
       if (flag != "--role" && std::any_of(flags.begin(), flags.end(), same))
-        refuse(node, flag + " is there twice, in two spellings: keep one");
+        refuse(node, flag + " appears twice, in two spellings: keep one");
       if (node.is_table() && !by_id)
         add(*node.as_table(), flag + "-");
       else
@@ -82,9 +83,9 @@ class flattener {
     } else if (const auto* table = node.as_table()) {
       for (const auto& [id, item] : *table) {
         if (!std::all_of(id.str().begin(), id.str().end(), [](char c) { return c >= '0' && c <= '9'; }))
-          refuse(item,
-                 "'" + std::string(id.str()) +
-                     "' is no node id, but belongs to the [table] above it: move it above that heading");
+          refuse(item, "'" + std::string(id.str()) +
+                           "' is not a member id, but TOML puts it in the preceding [table]: move it above "
+                           "that heading");
         list += "," + std::string(id.str()) + "=" + text_of(item);
       }
     } else {
@@ -112,8 +113,8 @@ confman::result<std::vector<given_flag>> read_config_file(const std::string& pat
   } catch (const toml::parse_error& e) {
     return failure(errc::bad_option,
                    place(path, e.source()) + std::string(e.description()) +
-                       ". The file is TOML: each name once, NAME = VALUE, text and addresses "
-                       "in double quotes (http = \"127.0.0.1:8401\"), comments behind #");
+                       ". The file is TOML: each name once, NAME = VALUE, text and addresses in double "
+                       "quotes (http = \"127.0.0.1:8401\"), comments after #");
   } catch (const confman::failure_exception& e) {
     return failure(e.code(), e.what());
   }

@@ -88,9 +88,10 @@ class service {
     log_(severity::info, event_kind::life, "answers HTTP on " + address);
     if (!api_.server().is_loopback())
       log_(severity::warning, event_kind::security,
-           "the HTTP port " + address + " has no TLS and no roles: whoever reaches it can read every key" +
+           "the HTTP port " + address +
+               " has no TLS and no roles: anyone who can reach it can read every key" +
                (settings_.read_only ? "" : ", and change keys and members (see --read-only)") +
-               ". Listen on 127.0.0.1, behind a proxy that checks who asks");
+               ". Listen on 127.0.0.1, behind a proxy that authenticates clients");
     demo::notify_service_manager("READY=1");
   }
 
@@ -105,11 +106,11 @@ class service {
 
   void reload() {
     if (!settings_.map.tls)
-      return log_(severity::info, event_kind::host, "SIGHUP: there are no certificates to read again");
+      return log_(severity::info, event_kind::host, "SIGHUP: there are no certificates to reload");
     if (const failure error = settings_.map.tls->reload())
       return log_(severity::warning, event_kind::security,
-                  "SIGHUP: the old certificates stay: " + error.what);
-    log_(severity::info, event_kind::security, "SIGHUP: the certificates were read again");
+                  "SIGHUP: reload failed, so the old certificates stay in use: " + error.what);
+    log_(severity::info, event_kind::security, "SIGHUP: the certificates were reloaded");
   }
 
   // The port closes first: what was asked may still be answered. What then still waits is failed by the map.
@@ -157,8 +158,9 @@ failure load_certificates(demo::settings& s) {
   // The start would find this too, but --check doesn't get there.
   const confman::tls_identity named = s.map.tls->self();
   if (named.member.value() != s.map.self || (!s.map.cluster.empty() && named.cluster != s.map.cluster))
-    return {errc::bad_certificate, "--tls-certificate is that of " + to_string(named) +
-                                       ": give this member its own, or correct --id or --cluster"};
+    return {errc::bad_certificate,
+            "--tls-certificate belongs to " + to_string(named) +
+                ": give this member its own certificate, or correct --id or --cluster"};
   return validate(s.map);
 #else
   return {errc::bad_option,
@@ -179,8 +181,8 @@ int run(demo::settings settings) {
   std::error_code unknown;
   if (!settings.backup_directory.empty() &&
       !std::filesystem::is_directory(settings.backup_directory, unknown))
-    return fail(
-        {errc::bad_option, "--backup-dir " + settings.backup_directory + " is no directory: make it first"});
+    return fail({errc::bad_option,
+                 "--backup-dir " + settings.backup_directory + " is not a directory: create it first"});
   const demo::logger log(settings.map.self, settings.log_level);
   // No refusal: scripts have always been able to write --restore "$BACKUP" for every start.
   if (!settings.empty_source.empty() && settings.restore.empty() && settings.recover_from.empty())

@@ -162,10 +162,12 @@ void http_api::lag(const call& c) {
   };
   const auto leader = settings_.http_peers.find(s.leader.value());
   if (s.leader == s.id) return answer_here("");
-  if (!s.leader) return answer_here("only a leader knows, and this node knows none");
-  if (flag_parameter(c->req, "local")) return answer_here("only the leader knows: ask it");
+  if (!s.leader)
+    return answer_here("only the leader knows the replication lag, and this member knows no leader");
+  if (flag_parameter(c->req, "local"))
+    return answer_here("only the leader knows the replication lag: ask the leader");
   if (leader == settings_.http_peers.end())
-    return answer_here("only the leader knows, and --http-peers doesn't tell its address");
+    return answer_here("only the leader knows the replication lag, and its address is not in --http-peers");
   using outcome = const confman::result<std::string>&;
   leader_.ask(leader->second, guarded<outcome>(c, [c, answer_here](outcome json) {
                 if (!json) return answer_here(json.error().what);
@@ -180,14 +182,14 @@ void http_api::metrics(const call& c) const {
   add_metric(text, "confmand_http_connections", "Open HTTP connections.", server_.connections());
   add_metric(text, "confmand_http_max_connections", "How many HTTP connections may be open.",
              settings_.max_connections);
-  add_metric(text, "confmand_http_connections_refused_total", "HTTP connections that were one too many.",
-             server_.refused());
+  add_metric(text, "confmand_http_connections_refused_total",
+             "HTTP connections refused because of the connection limit.", server_.refused());
   add_metric(text, "confmand_http_watches", "Open streams of server-sent events.", watches_.size());
-  add_metric(text, "confmand_http_body_bytes", "Memory for the bodies of requests under way.",
+  add_metric(text, "confmand_http_body_bytes", "Memory for the bodies of requests in progress.",
              server_.body_bytes());
-  add_metric(text, "confmand_http_answer_bytes", "Memory for large answers that clients haven't taken yet.",
+  add_metric(text, "confmand_http_answer_bytes", "Memory for large responses that clients haven't read yet.",
              answers_.used);
-  describe_metric(text, "confmand_http_responses_total", "Answers, by the class of their status.");
+  describe_metric(text, "confmand_http_responses_total", "HTTP responses, by status class.");
   for (const auto& [digit, count] : server_.answers())
     text += "confmand_http_responses_total{status=\"" + std::to_string(digit) + "xx\"} " +
             std::to_string(count) + "\n";
@@ -202,9 +204,9 @@ void http_api::readyz(const call& c) {
   // The first of the two answers; probes have less patience than --request-timeout-ms.
   const auto patience = std::make_shared<asio::steady_timer>(io_, std::chrono::seconds(1));
   patience->async_wait(guarded<std::error_code>(c, [this, patience](std::error_code) {
-    throw not_ready(map_.status().refused_by
-                        ? "the cluster refuses this data directory, because the id is bound to another"
-                        : "this node hasn't caught up with the leader yet");
+    throw not_ready(map_.status().refused_by ? "the cluster refuses this data directory, because this "
+                                               "member's id is registered with a different one"
+                                             : "this member hasn't caught up with the leader yet");
   }));
   map_.async_read_barrier(
       confman::linearizable, guarded<std::error_code>(c, [this, c, patience](std::error_code error) {
@@ -220,8 +222,9 @@ bool http_api::sent_to_leader(const call& c) const {
   const confman::node_status s = map_.status();
   if (redirected(c, s)) return true;
   if (s.leader == s.id) return false;
-  problem p = problem_of_status(421, "only the leader does this, node " + std::to_string(s.leader.value()) +
-                                         ": ask it; --http-peers would tell its address");
+  problem p = problem_of_status(421, "only the leader can do this, and the leader is node " +
+                                         std::to_string(s.leader.value()) +
+                                         ": send the request there, or set --http-peers to enable redirects");
   p.leader = s.leader.value();
   throw p;
 }
@@ -268,7 +271,7 @@ void http_api::transfer(const call& c) {
   allow_parameters(c->req, {"to"});
   const std::uint64_t to = number_parameter(c->req, "to").value_or(0);
   if (to != 0 && !map_.members().is_voter(confman::node_id(to)))
-    throw problem_of(errc::not_a_member, "node " + std::to_string(to) + " is no voter");
+    throw problem_of(errc::not_a_member, "node " + std::to_string(to) + " is not a voter");
   const auto hand_over = [this, to]() -> confman::failure {
     if (to == settings_.map.self) return {};
     if (confman::failure error = map_.transfer_leadership(to)) return error;
@@ -302,17 +305,17 @@ void http_api::snapshot(const call& c) {
 void http_api::backup(const call& c) {
   allow_parameters(c->req, {"name"});
   if (settings_.backup_directory.empty())
-    throw own_problem(403, "backups_disabled", "This is switched off",
-                      "this node takes no backups: start it with --backup-dir");
+    throw own_problem(403, "backups_disabled", "Backups are disabled",
+                      "backups are disabled on this member: start it with --backup-dir");
   const std::string name = file_name_parameter(c->req, "name");
   const std::string path = settings_.backup_directory + "/" + name;
   require_condition(c->req, false);
   const auto written = [c, name, path](std::error_code error, confman::version at) {
     std::error_code unknown;
     if (error == errc::bad_option && !std::filesystem::exists(path, unknown))
-      throw not_ready("this node has nothing to back up yet");
+      throw not_ready("this member has nothing to back up yet");
     if (error == errc::bad_option)
-      throw own_problem(409, "backup_exists", "There is such a backup already",
+      throw own_problem(409, "backup_exists", "The backup already exists",
                         "there is a file " + name + " already: choose another name");
     if (error) throw problem_of(error);
     c->res.status = 201;

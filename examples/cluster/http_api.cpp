@@ -123,23 +123,23 @@ void http_api::handle(const call& c) {
   const route r = find_route(req.target);
   const page_file* const file = r.what == resource::none ? find_page_file(req.path()) : nullptr;
   if (r.what == resource::none && !file)
-    throw problem_of_status(
-        404,
-        "there is nothing here; see /, /v1/kv, /v1/tree, /v1/watch, /v1/history, /v1/diff, "
-        "/v1/rollback, /v1/status, /v1/lag, /v1/members, /v1/leader, /v1/snapshot, "
-        "/v1/backup, /v1/sessions, /healthz, /readyz, /metrics");
+    throw problem_of_status(404,
+                            "unknown path; see /, /v1/kv, /v1/tree, /v1/watch, /v1/history, /v1/diff, "
+                            "/v1/rollback, /v1/status, /v1/lag, /v1/members, /v1/leader, /v1/snapshot, "
+                            "/v1/backup, /v1/sessions, /healthz, /readyz, /metrics");
   const std::string methods = methods_for(r.what);
   if (req.method == "OPTIONS" || !contains_word(methods, req.method)) {
     c->res.headers["Allow"] = methods;
     if (req.method != "OPTIONS")
-      throw problem_of_status(405, req.method + " is not possible here; there is: " + methods);
+      throw problem_of_status(405, req.method + " is not allowed here; allowed methods: " + methods);
     c->res.status = 204;
     return c->send();
   }
   if (file) return send_page_file(c, *file);
   if (!req.reads() && settings_.read_only)
-    throw own_problem(403, "read_only", "This server changes nothing",
-                      "this node was started with --read-only: ask another, or use the command line");
+    throw own_problem(
+        403, "read_only", "This server is read-only",
+        "this member was started with --read-only: use another member, or use the command line");
   if (!req.reads()) check_origin(req);
   dispatch(r, c);
 }
@@ -209,7 +209,7 @@ void http_api::when_fresh(const call& c, const freshness& wanted, std::function<
 void http_api::require_ready() const {
   if (!map_.ready())
     throw not_ready(
-        "this node hasn't caught up with the cluster since it was started: ask another, or again");
+        "this member hasn't caught up with the cluster since it started: retry, or use another member");
 }
 
 void http_api::answer_by_worker(const call& c, std::function<void()> fill) {
@@ -219,7 +219,8 @@ void http_api::answer_by_worker(const call& c, std::function<void()> fill) {
     if (body.bytes.size() > small_answer) {
       const auto counted = std::make_shared<std::pair<share, piece>>(share(), body);
       if (!counted->first.resize(answers_, body.bytes.size()))
-        throw problem_of(confman::errc::busy, "too many large answers wait for their clients");
+        throw problem_of(confman::errc::busy,
+                         "too many large responses are waiting for clients to read them");
       body.owner = counted;
     }
     c->send();

@@ -71,23 +71,25 @@ struct way_back {
 way_back wanted_way_back(const request& req) {
   allow_parameters(req, {"key", "prefix", "to", "seen", "actor", "comment"});
   if (!parameter(req, "key") && parameter(req, "prefix").value_or("").empty())
-    throw bad_request("say what goes back: key=KEY, or prefix=DIRECTORY/ (prefix=/ for all keys)");
+    throw bad_request("specify what to roll back: key=KEY, or prefix=DIRECTORY/ (prefix=/ for all keys)");
   const std::optional<note> noted = wanted_note(req);
-  if (!noted) throw bad_request("actor= is missing: the history is to tell who went back");
+  if (!noted) throw bad_request("actor= is missing: the history must record who rolled back");
   const condition wanted = wanted_condition(req);
   way_back way{wanted_keys(req, directory_parameter), revision_parameter(req, "to"),
                number_parameter(req, "seen"), wanted, *noted};
   const bool names_revisions = (wanted.match && !wanted.match->any) || wanted.only_revision();
   if ((!wanted.empty() && !way.which.one_key) || (!way.seen && !names_revisions))
     throw bad_request(
-        "say what you have seen, so that no newer change is undone: seen=REVISION of the map, or for one key "
-        "If-Match: \"REVISION\" or If-None-Match: *");
+        "specify the revision that you last read, so that no newer change is undone: seen=REVISION of the "
+        "map, or for one key If-Match: \"REVISION\" or If-None-Match: *");
   return way;
 }
 
 problem changed_meanwhile(std::string_view key) {
-  return problem_with_text({errc::compare_failed, std::string(key) + " has changed since you looked at it; "
-                                                                     "nothing was undone: look again"});
+  return problem_with_text(
+      {errc::compare_failed,
+       std::string(key) +
+           " has changed since you read it; nothing was rolled back: read it again and retry"});
 }
 
 // Not by revert(), which takes a key that ends in '/' for a directory.

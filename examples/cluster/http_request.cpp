@@ -93,15 +93,17 @@ void allow_parameters(const request& req, std::initializer_list<std::string_view
     if (std::find(names.begin(), names.end(), name) != names.end()) continue;
     std::string known;
     for (const std::string_view n : names) (known += known.empty() ? "" : ", ") += n;
-    throw bad_request("there is no parameter '" + name + "' here" +
-                      (known.empty() ? ", nor any other" : "; there is: " + known));
+    throw bad_request(
+        "there is no parameter '" + name + "' here" +
+        (known.empty() ? "; this request takes no parameters" : "; valid parameters: " + known));
   }
 }
 
 std::optional<std::string> parameter(const request& req, const char* name) {
   const auto [found, end] = req.params.equal_range(name);
   if (found == end) return std::nullopt;
-  if (std::next(found) != end) throw bad_request(std::string(name) + "= is there with two values: keep one");
+  if (std::next(found) != end)
+    throw bad_request(std::string(name) + "= appears twice with different values: keep one");
   return found->second;
 }
 
@@ -147,14 +149,14 @@ std::string prefix_parameter(const request& req) {
 std::string directory_parameter(const request& req) {
   std::string prefix = prefix_parameter(req);
   if (prefix.back() != '/')
-    throw bad_request("prefix='" + prefix + "' is no directory: write prefix=" + prefix + "/");
+    throw bad_request("prefix='" + prefix + "' is not a directory: write prefix=" + prefix + "/");
   return prefix;
 }
 
 std::optional<note> wanted_note(const request& req) {
   const auto actor = parameter(req, "actor"), comment = parameter(req, "comment");
   if (actor) return note{*actor, comment.value_or("")};
-  if (comment) throw bad_request("a comment needs somebody who makes it: add actor=NAME");
+  if (comment) throw bad_request("a comment requires an actor: add actor=NAME");
   return std::nullopt;
 }
 
@@ -163,8 +165,8 @@ void check_name(const request& req, const std::vector<std::string>& names) {
     return req.has_header(name) ? std::optional(req.header(name)) : std::nullopt;
   };
   if (http_host::browser_uses_foreign_name(header, names))
-    throw own_problem(403, "cross_origin", "A page of another origin may not do this",
-                      "this server doesn't know itself as '" + req.header("Host").substr(0, 300) +
+    throw own_problem(403, "cross_origin", "Cross-origin requests are not allowed",
+                      "this server doesn't accept the host name '" + req.header("Host").substr(0, 300) +
                           "': open the page by its address, or add the name to --http-names");
 }
 
@@ -174,7 +176,7 @@ void check_origin(const request& req) {
   const std::string host = lower_case(req.header("Host"));
   // Browsers send Sec-Fetch-Site to localhost and over TLS only; it holds behind a proxy that rewrites Host.
   if (site.empty() ? origin != "http://" + host && origin != "https://" + host : site != "same-origin")
-    throw own_problem(403, "cross_origin", "A page of another origin may not do this",
+    throw own_problem(403, "cross_origin", "Cross-origin requests are not allowed",
                       "the request comes from the page of '" + origin + "': open this server's own page");
 }
 
@@ -215,9 +217,9 @@ std::optional<confman::once> wanted_once(const request& req) {
     rest.remove_prefix(dash + 1);
   }
   throw bad_request("Idempotency-Key: " + header +
-                    " is not SESSION-SEQUENCE or SESSION-SEQUENCE-ACKNOWLEDGED: the id that POST "
-                    "/v1/sessions gave, the number of the write from 1, and below which number all answers "
-                    "have arrived, at most the write's own");
+                    " is not SESSION-SEQUENCE or SESSION-SEQUENCE-ACKNOWLEDGED: SESSION is the id from POST "
+                    "/v1/sessions, SEQUENCE numbers the writes from 1, and ACKNOWLEDGED (at most SEQUENCE) "
+                    "says that all lower-numbered writes have been answered");
 }
 
 namespace {
@@ -227,7 +229,7 @@ using change_action = confman::member_change::action;
 
 std::uint64_t to_id(const std::string& name, std::string_view text) {
   const auto id = to_number(text);
-  if (!id || *id == 0) throw bad_request(name + "=" + std::string(text) + " does not begin with a node id");
+  if (!id || *id == 0) throw bad_request(name + "=" + std::string(text) + " does not begin with a member id");
   return *id;
 }
 
@@ -284,7 +286,8 @@ std::vector<confman::member_change> wanted_changes(const request& req, const con
     if (!priority || *priority > 255) throw bad_request("priority=" + value + " is not ID,0 to ID,255");
     updated(all, id, now).priority = static_cast<std::uint8_t>(*priority);
   }
-  if (all.empty()) throw bad_request("nothing is to be changed: say add=ID,HOST:PORT, remove=ID, ...");
+  if (all.empty())
+    throw bad_request("the request contains no membership change: specify add=ID,HOST:PORT, remove=ID, ...");
   for (const confman::member_change& c : all) {
     const bool promotes = c.what == change_action::add_voter || c.what == change_action::add_learner;
     if (promotes && c.who.address.empty() && !now.contains(c.who.id))
@@ -301,9 +304,9 @@ std::string file_name_parameter(const request& req, const char* name) {
            c == '_' || c == '-';
   });
   if (text.empty() || text.size() > longest || !plain || text.front() == '.')
-    throw bad_request(std::string(name) + "='" + text +
-                      "' is no name for a file here: 1 to 128 letters, digits, '-', '_' and '.', not "
-                      "beginning with '.'");
+    throw bad_request(
+        std::string(name) + "='" + text +
+        "' is not a valid file name: use 1 to 128 letters, digits, '-', '_' and '.', not beginning with '.'");
   return text;
 }
 

@@ -110,7 +110,9 @@ bool http_server::make_room(budget& in, std::size_t bytes) {
   const auto now = std::chrono::steady_clock::now();
   for (connection* const c : regular_) {
     if (!c->room_.is_of(in) || !c->uploads_slowly(now)) continue;
-    c->refuse(no_room("this body arrives slowly, and others need the room"));  // it stays in the list
+    c->refuse(no_room(
+        "the request body is arriving too slowly, and other requests need its buffer space"));  // it stays in
+                                                                                                // the list
     if (in.has_room(bytes)) return true;
   }
   return false;
@@ -207,7 +209,7 @@ void connection::expired() {
   // A reset frees what the kernel holds for a client that takes nothing.
   if (!unsent_.empty()) socket_.set_option(tcp::socket::linger(true, 0), ignored);
   if ((phase_ != phase::head && phase_ != phase::body) || !reader_.begun()) return close();
-  refuse(own_problem(408, "request_timeout", "The request did not go on",
+  refuse(own_problem(408, "request_timeout", "The request timed out",
                      "the rest of the request didn't come within " +
                          std::to_string(server_.limits_.pause_timeout.count()) +
                          " ms (--pause-timeout-ms); nothing was done"));

@@ -32,7 +32,8 @@ std::string_view view_of(beast_text text) {
 }
 
 problem target_too_long() {
-  return problem_of_status(414, "path and query may have " + std::to_string(max_target_bytes) + " bytes");
+  return problem_of_status(
+      414, "the path and query may have at most " + std::to_string(max_target_bytes) + " bytes");
 }
 
 // Beast's parser with a body that is a string, and nothing else kept.
@@ -76,7 +77,7 @@ void read_query(request& req) {
     const std::string_view name = item.substr(0, item.find('='));
     if (name.empty()) continue;
     if (req.params.size() == max_parameters)
-      throw bad_request("a query may have " + std::to_string(max_parameters) + " parameters");
+      throw bad_request("a query may have at most " + std::to_string(max_parameters) + " parameters");
     std::pair<const std::string, std::string> pair(
         query_decode(name), query_decode(item.substr(std::min(item.size(), name.size() + 1))));
     const auto [first, end] = req.params.equal_range(pair.first);
@@ -105,22 +106,21 @@ void check_headers(const request& req) {
   if (codings > 1 || (codings == 1 && lower_case(req.header("Transfer-Encoding")) != "chunked"))
     throw bad_request("Transfer-Encoding: only 'chunked' is understood");
   for (const char* const name : {"Host", "Content-Encoding", "Idempotency-Key"})
-    if (req.count_header(name) > 1) throw bad_request(std::string(name) + " is there twice: keep one");
+    if (req.count_header(name) > 1) throw bad_request(std::string(name) + " appears twice: keep one");
   if (req.method != "PUT") return;
   if (req.has_header("Content-Range"))
     throw bad_request("Content-Range: a value is written as a whole; send all of it. Nothing was done");
   if (req.has_header("Content-Encoding") && lower_case(req.header("Content-Encoding")) != "identity")
-    throw own_problem(
-        415, "encoding_unsupported", "The body is not unpacked here",
-        "Content-Encoding: readers would get the packed bytes without knowing it; send the value "
-        "as they shall get it, without this header. Nothing was done");
+    throw own_problem(415, "encoding_unsupported", "Content-Encoding is not supported",
+                      "Content-Encoding: this server doesn't decompress values, so readers would get the "
+                      "compressed bytes; send the value uncompressed, without this header. Nothing was done");
 }
 
 [[noreturn]] void refuse(const beast_error& error, std::size_t max_body_bytes) {
   if (error == http::error::body_limit)
     throw problem_of_status(
         413, "a value may have at most " + std::to_string(max_body_bytes) + " bytes (--max-value-bytes)");
-  throw bad_request("the request is no HTTP/1.1: " + error.message());
+  throw bad_request("the request is not valid HTTP/1.1: " + error.message());
 }
 
 template <class Buffers>
@@ -167,7 +167,7 @@ class request_reader::parser final : public body_parser<true> {
   void on_field_impl(http::field, beast_text name, beast_text value, beast_error&) override {
     if (is_header_done()) return;  // a trailer must not change what was asked
     if (++fields > max_headers)
-      throw bad_request("a request may have " + std::to_string(max_headers) + " headers");
+      throw bad_request("a request may have at most " + std::to_string(max_headers) + " headers");
     std::string lower = lower_case(view_of(name));
     const bool of_tags = lower == "if-match" || lower == "if-none-match";
     if (value.empty() && !of_tags && lower != "host" && lower != "accept-language") return;
@@ -205,7 +205,7 @@ void request_reader::hold_line(std::string_view& bytes) {
   const std::string_view line = bytes.substr(0, end == std::string_view::npos ? end : end + 1);
   if (held_.size() + line.size() > max_head_bytes) {
     if (!parser_ && held_.find('\n') == std::string::npos) throw target_too_long();
-    throw bad_request("the headers may have " + std::to_string(max_head_bytes) + " bytes together");
+    throw bad_request("the headers may have at most " + std::to_string(max_head_bytes) + " bytes together");
   }
   held_ += line;
   bytes.remove_prefix(line.size());
@@ -216,13 +216,14 @@ request_reader::progress request_reader::feed_head(std::string_view& bytes) {
   while (!held_.ends_with("\n\r\n") && !held_.ends_with("\n\n")) {
     if (bytes.empty()) return progress::more;
     if (held_.empty() && bytes.front() == '\x16')
-      throw bad_request("this port speaks no TLS: ask by http://");
+      throw bad_request("this port doesn't support TLS: use http://");
     hold_line(bytes);
     if (held_.starts_with("CFMC"))  // it would wait for an answer, and this side for the end of the line
-      throw bad_request("this port speaks HTTP: give confman's clients an address of --members");
+      throw bad_request("this port speaks HTTP: give confman's clients an address from --members");
     if (held_ == "\r\n") held_.clear();  // some clients send one behind a body (RFC 9112, 2.2)
   }
-  if (held_.ends_with("\n\n")) throw bad_request("the request is no HTTP/1.1: end each line with CR LF");
+  if (held_.ends_with("\n\n"))
+    throw bad_request("the request is not valid HTTP/1.1: end each line with CR LF");
   parser_ = std::make_unique<parser>(request_);
   parser_->header_limit(max_head_bytes);
   parser_->body_limit(max_body_bytes_);

@@ -44,11 +44,11 @@ void http_api::write(const route& r, const call& c) {
   const job w = std::make_shared<write_job>(
       write_job{c, r.key, wanted_condition(req), wanted_once(req), wanted_note(req)});
   if (w->noted && w->token)
-    throw bad_request("actor= can't be combined with an Idempotency-Key: make it safe to repeat by If-Match");
+    throw bad_request("actor= can't be combined with an Idempotency-Key: use If-Match to make retries safe");
   if (w->follows_key() && w->token)
     throw bad_request(
-        "this If-Match or If-None-Match can't be repeated exactly once, since it names no single revision: "
-        "beside an Idempotency-Key, send If-Match with one revision, or If-None-Match: *");
+        "this If-Match or If-None-Match can't be retried with exactly-once semantics, since it names no "
+        "single revision: with an Idempotency-Key, send If-Match with one revision, or If-None-Match: *");
   w->follows_key() ? write_at_current(w) : attempt(w, w->wanted.only_revision());
 }
 
@@ -102,7 +102,7 @@ void http_api::submit_noted(const job& w, std::uint64_t expected) {
 void http_api::attempted(const job& w, std::error_code error, const write_result& result) {
   const bool differs = error == errc::compare_failed;
   if (differs && w->follows_key() && w->wanted.allows(result.previous_revision)) {
-    if (w->attempts == max_attempts) throw problem_of(errc::busy, "others write this key all the time");
+    if (w->attempts == max_attempts) throw problem_of(errc::busy, "concurrent writes kept changing this key");
     return attempt(w, result.previous_revision);
   }
   if (!w->token || (error && !differs)) return answer_write(w, error, result);
@@ -122,7 +122,7 @@ void http_api::check_repeated(const job& w, std::error_code error, const write_r
                         "Idempotency-Key: " + w->c->req.header("Idempotency-Key") + " was used at revision " +
                             std::to_string(result.at.index.value()) +
                             " with another method, key, value or condition. This request was not applied: "
-                            "give it the next sequence");
+                            "use the next sequence number");
   };
   const auto answer = [w, error, result] { answer_write(w, error, result); };
   if (w->c->req.body.size() > quick_bytes ||
@@ -169,7 +169,7 @@ void http_api::open_session(const call& c) {
 
 void http_api::use_session(const route& r, const call& c) {
   allow_parameters(c->req, {});
-  if (r.id == 0) throw bad_request("session 0 is none: POST /v1/sessions opens one");
+  if (r.id == 0) throw bad_request("0 is not a valid session id: POST /v1/sessions opens one");
   require_condition(c->req, false);
   const bool keeps = c->req.method == "POST";
   auto done = after_write(c, [c, id = r.id, keeps](std::error_code error, const write_result& result) {

@@ -19,10 +19,10 @@ struct row {
 
 // 503: certainly not done, try again. 504: not known, look before trying again.
 constexpr row rows[] = {
-    {errc::not_leader, 503, 1, "not_leader", "This node does not lead"},
+    {errc::not_leader, 503, 1, "not_leader", "This member is not the leader"},
     {errc::no_leader, 503, 1, "no_leader", "There is no leader"},
-    {errc::busy, 503, 1, "busy", "The node is overloaded"},
-    {errc::stopped, 503, 1, "stopped", "The node is shutting down"},
+    {errc::busy, 503, 1, "busy", "The member is overloaded"},
+    {errc::stopped, 503, 1, "stopped", "The member is shutting down"},
     {errc::timed_out, 504, 0, "timed_out", "The read took too long"},
     {errc::outcome_unknown, 504, 0, "outcome_unknown", "The write may or may not have been applied"},
     {errc::key_empty, 400, 0, "key_empty", "The key is empty"},
@@ -31,32 +31,32 @@ constexpr row rows[] = {
     {errc::key_too_long, 400, 0, "key_too_long", "The key is too long"},
     {errc::value_too_large, 413, 0, "value_too_large", "The value is too large"},
     {errc::compare_failed, 412, 0, "compare_failed", "The key has another revision"},
-    {errc::key_owned, 409, 0, "key_owned", "The key goes with a process"},
+    {errc::key_owned, 409, 0, "key_owned", "The key belongs to a lease"},
     {errc::compacted, 410, 0, "compacted", "The history does not reach back that far"},
     {errc::watch_lagged, 503, 0, "watch_lagged", "The watch was too slow"},
     {errc::revision_in_future, 400, 0, "revision_in_future", "That revision does not exist yet"},
-    {errc::change_in_flight, 409, 0, "change_in_flight", "Another change of members is under way"},
-    {errc::bad_change, 400, 0, "bad_change", "The change of members makes no sense"},
+    {errc::change_in_flight, 409, 0, "change_in_flight", "Another membership change is in progress"},
+    {errc::bad_change, 400, 0, "bad_change", "The membership change is invalid"},
     {errc::bad_address, 400, 0, "bad_address", "The address can't be used"},
     {errc::not_a_member, 404, 0, "not_a_member", "There is no such member"},
-    {errc::already_a_member, 409, 0, "already_a_member", "There is such a member already"},
+    {errc::already_a_member, 409, 0, "already_a_member", "The member already exists"},
     {errc::last_voter, 409, 0, "last_voter", "No voter would be left"},
     {errc::learner_behind, 409, 0, "learner_behind", "The learner has not caught up"},
-    {errc::majority_at_risk, 409, 0, "majority_at_risk", "Too few voters would answer"},
-    {errc::change_undone, 503, 1, "change_undone", "The change of members did not happen"},
+    {errc::majority_at_risk, 409, 0, "majority_at_risk", "Too few voters would be reachable"},
+    {errc::change_undone, 503, 1, "change_undone", "The membership change was not applied"},
     {errc::transfer_failed, 503, 1, "transfer_failed", "Leadership was not handed over"},
     {errc::session_expired, 410, 0, "session_expired", "The session is closed"},
-    {errc::upload_expired, 503, 1, "upload_expired", "The value's earlier pieces are gone"},
-    {errc::snapshot_damaged, 500, 0, "snapshot_damaged", "The snapshot can't be trusted"},
+    {errc::upload_expired, 503, 1, "upload_expired", "The upload has expired"},
+    {errc::snapshot_damaged, 500, 0, "snapshot_damaged", "The snapshot is corrupt"},
     {errc::bad_option, 400, 0, "bad_request", "The request is malformed"},
-    {errc::storage_failed, 500, 0, "storage_failed", "The node's disk failed"},
-    {errc::sync_failed, 500, 0, "sync_failed", "The node's disk failed"},
+    {errc::storage_failed, 500, 0, "storage_failed", "The member's disk failed"},
+    {errc::sync_failed, 500, 0, "sync_failed", "The member's disk failed"},
     {errc::state_full, 507, 0, "state_full", "The map is full"},
     {errc::format_unsupported, 500, 0, "format_unsupported", "A newer confman is needed"},
-    {errc::log_damaged, 500, 0, "log_damaged", "The node's log is damaged"},
-    {errc::log_diverged, 500, 0, "log_diverged", "The node's log differs from a peer's"},
-    {errc::history_lost, 500, 0, "history_lost", "The node's log lacks what was committed"},
-    {errc::directory_lost, 500, 0, "directory_lost", "The node's directory is gone"},
+    {errc::log_damaged, 500, 0, "log_damaged", "The member's log is corrupt"},
+    {errc::log_diverged, 500, 0, "log_diverged", "The member's log differs from a peer's"},
+    {errc::history_lost, 500, 0, "history_lost", "The member's log is missing committed entries"},
+    {errc::directory_lost, 500, 0, "directory_lost", "The member's data directory is gone"},
     {errc::bad_command, 500, 0, "bad_command", "The leader did not understand the command"},
 };
 
@@ -80,7 +80,7 @@ const char* title_of_status(int status) {
     case 414:
       return "The URL is too long";
     case 421:
-      return "Another node leads";
+      return "Another member is the leader";
     default:
       return status < 500 ? "The request was refused" : "The server failed";
   }
@@ -90,8 +90,8 @@ const char* title_of_status(int status) {
 
 problem problem_of(std::error_code error, std::string_view detail) {
   problem p;
-  p.detail =
-      error == errc::stopped ? "this node is shutting down: ask another" : in_terms_of_flags(error.message());
+  p.detail = error == errc::stopped ? "this member is shutting down: use another member"
+                                    : in_terms_of_flags(error.message());
   if (!detail.empty()) p.detail = std::string(detail) + ": " + p.detail;
   if (const row* const r = find_row(error)) {
     p.status = r->status;
@@ -126,7 +126,7 @@ std::string etag_of(std::uint64_t revision) {
 }
 
 problem not_ready(std::string detail) {
-  return own_problem(503, "not_ready", "The node is not ready", std::move(detail));
+  return own_problem(503, "not_ready", "The member is not ready", std::move(detail));
 }
 
 problem bad_request(std::string detail) {

@@ -54,7 +54,7 @@ failure parse_members(std::string_view flag, std::string_view text,
     const auto id = number(item.substr(0, equals));
     if (equals == std::string_view::npos || !id) return bad(flag, item, wanted);
     if (!members.emplace(*id, item.substr(equals + 1)).second)
-      return bad(flag, item, "possible: this id was listed before");
+      return bad(flag, item, "allowed: this id is already listed");
   }
   return {};
 }
@@ -245,14 +245,15 @@ failure check_security(const settings& s) {
 
 failure check_start(const settings& s) {
   if (s.map.join_as_learner && !s.map.join)
-    return {errc::bad_option, "--learner belongs to --join: it says what to join as"};
+    return {errc::bad_option, "--learner requires --join: it makes this member join as a learner"};
   const int from = s.map.join + !s.restore.empty() + !s.recover_from.empty();
   if (from > 1)
     return {errc::bad_option, "--join, --restore and --recover-from exclude each other: choose one"};
   if ((!s.restore.empty() || !s.recover_from.empty()) && s.map.cluster.empty())
-    return {errc::bad_option, "--cluster is missing: a restored or recovered cluster is a new one, name it"};
+    return {errc::bad_option,
+            "--cluster is missing: a restored or recovered cluster is a new cluster, so give it a new name"};
   if (s.recover_from.empty() && s.may_lose_writes)
-    return {errc::bad_option, "--acknowledged-writes-may-be-lost belongs to --recover-from alone"};
+    return {errc::bad_option, "--acknowledged-writes-may-be-lost is valid only with --recover-from"};
   return {};
 }
 
@@ -261,13 +262,13 @@ failure check_and_complete(settings& s) {
   if (s.map.members.empty())
     return {errc::bad_option, "--members is missing: list every member as ID=HOST:PORT"};
   if (s.map.directory.empty())
-    return {errc::bad_option, "--directory is missing: where this node keeps its log"};
+    return {errc::bad_option, "--directory is missing: specify this member's data directory"};
   if (s.http_host.empty()) return {errc::bad_option, "--http is missing: the HOST:PORT to answer HTTP on"};
   const auto own = s.map.members.find(s.map.self);
   const std::string& listen = s.map.listen.empty() && own != s.map.members.end() ? own->second : s.map.listen;
   if (listen == s.http_host + ":" + std::to_string(s.http_port))
     return {errc::bad_option,
-            "--http " + listen + " is where this node listens for the other members: choose another port"};
+            "--http " + listen + " is where this member listens for the other members: choose another port"};
   for (const auto& [id, address] : s.http_peers) {
     std::string host;
     int port = 0;
@@ -285,14 +286,100 @@ failure check_and_complete(settings& s) {
 failure lacks_value(const std::string& argument) {
   if (!argument.starts_with("--"))
     return {errc::bad_option, "'" + argument +
-                                  "' is no flag, and no flag before it takes a value; a switch is "
-                                  "written --read-only or --read-only=false; --help lists the flags"};
+                                  "' is not a flag, and no flag before it takes a value; a switch is written "
+                                  "--read-only or --read-only=false; --help lists the flags"};
   settings unused;
   const failure unknown = no_such_flag(argument);
   if (argument != "--config" && set(unused, argument, "1").what == unknown.what) return unknown;
   return {errc::bad_option,
           argument + " needs a value after it; one that begins with -- is written " + argument + "=VALUE"};
 }
+
+constexpr const char* usage_text = R"(usage: confmand --id N --members 1=HOST:PORT,... --http HOST:PORT
+                --directory PATH [...]
+       confmand --config FILE [...]
+
+Defaults are in parentheses.
+
+  --config FILE           read these flags from a TOML file (see confmand.toml);
+                          the command line overrides the file
+  --check                 only validate the settings and certificates
+  --version, --help
+  --log-level LEVEL       lowest severity written to stderr: info, warning or
+                          error (info)
+
+  --id N                  this member's id
+  --members LIST          each initial member and the address on which it
+                          listens for the others; the same on all members. With
+                          --join: this member, and members to contact
+  --http HOST:PORT        where to serve HTTP. This port has no TLS and no roles
+  --directory PATH        the data directory; it belongs permanently to this
+                          member of this cluster
+  --cluster NAME          the cluster's name, which keeps clusters apart
+  --listen HOST:PORT      where to listen for the other members, if not at the
+                          address in --members
+  --priority LIST         leader priorities, such as 1=2,3=0; a member with 0
+                          leads only if no other does (1 each)
+  --http-peers LIST       1=HOST:PORT,...: HTTP addresses of current and future
+                          members, for redirects
+
+  --join                  join a running cluster as a new member
+  --learner               with --join: stay a learner, which does not vote
+  --first-election-by-majority
+                          bootstrap a new cluster with a majority of its members
+                          instead of all
+
+  --snapshot-entries N    take a snapshot after N log entries (1000000)
+  --snapshot-bytes N      take a snapshot after N log bytes (268435456)
+  --tail-entries N        log entries to keep after taking a snapshot, for
+                          lagging followers (50000)
+  --snapshot-on-stop      take a snapshot at shutdown
+  --compress-snapshots    compress with zstd; all members must support it
+  --backup-dir PATH       where POST /v1/backup writes; without this flag,
+                          backups over HTTP are disabled
+  --restore FILE          create --directory, which must be new, from a backup,
+                          then start. Ignored at later starts
+  --recover-from PATH     create --directory, which must be new, from the data
+                          directory of a surviving member of a cluster that lost
+                          its majority, then start. Ignored at later starts
+  --acknowledged-writes-may-be-lost
+                          confirm the risk; --recover-from requires this flag
+
+  --election-ms N         election timeout: time without contact with the leader
+                          before an election starts (300)
+  --request-timeout-ms N  time limit for a write or a linearizable read (5000)
+  --max-value-bytes N     largest value; the same on all members (134217728)
+  --max-state-bytes N     memory limit of the map; puts beyond it are refused
+                          (0: no limit)
+  --history-bytes N       memory for earlier values, for history and rollback
+                          (16777216; 0: none)
+
+  --read-only             refuse every HTTP request that changes something
+  --http-names LIST       additional host names that a browser may use for this
+                          server
+  --max-connections N     limit on open HTTP connections; health checks and
+                          metrics get a few more (10000)
+  --max-watches N         how many of those connections may be watches (5000)
+  --idle-timeout-ms N     how long a connection may be idle (600000)
+  --pause-timeout-ms N    how long a client may stall while it sends a request
+                          or reads a response (30000)
+  --http-threads N        threads for lists, histories and large values; at most
+                          one per core, or two on a single core (4)
+
+  --tls-certificate FILE  this member's certificate, for TLS on the member port
+  --tls-key FILE          its private key
+  --tls-ca FILE           the trusted CAs. SIGHUP reloads all three files
+  --tls-stage STAGE       accept, dial or only: the steps from plain text to TLS
+                          without downtime (only)
+  --role NAME=RIGHTS      rights of clients on the member port whose certificate
+                          names this role; repeat for each role. RIGHTS is a
+                          list of read:/PATH, write:/PATH and administer, or
+                          none
+  --plain-clients RIGHTS  rights of clients without a certificate (all, while
+                          plain text is accepted)
+  --max-clients N         limit on clients connected to the member port (16384)
+  --no-clients            serve only members on the member port
+)";
 
 }  // namespace
 
@@ -323,64 +410,7 @@ confman::result<settings> parse_command_line(int argc, const char* const* argv) 
 }
 
 const char* usage() noexcept {
-  return R"(usage: confmand --id N --members 1=HOST:PORT,... --http HOST:PORT --directory PATH [...]
-       confmand --config FILE [...]
-
-  --config FILE            TOML with the names of these flags: see confmand.toml. Flags win
-  --check                  only say whether the settings and certificates are good
-  --version, --help
-  --log-level LEVEL        info, warning or error: the least that is written to stderr (info)
-
-  --id N                   which of the members this process is
-  --members LIST           every first member and the address it listens on for the others; the same on all.
-                           With --join: this node, and members to ask
-  --http HOST:PORT         where to answer HTTP. This port has no TLS and no roles
-  --directory PATH         where this node keeps its log; belongs to this node of this cluster for ever
-  --cluster NAME           keeps clusters apart
-  --listen HOST:PORT       where to accept the other members, if not at the address in --members
-  --priority LIST          1=2,3=0: who should lead; 0: only if nobody else does (1 each)
-  --http-peers LIST        1=HOST:PORT,...: HTTP addresses, also of members to come, for redirects
-
-  --join                   this node is new to a cluster that runs: ask to be taken in
-  --learner                ... and stay a learner
-  --first-election-by-majority   a new cluster may begin before every member is up
-
-  --snapshot-entries N     take a snapshot after so many entries of the log (1000000)
-  --snapshot-bytes N       ... or so many bytes of it (268435456)
-  --tail-entries N         how many entries to keep behind a snapshot, for followers (50000)
-  --snapshot-on-stop       take one before the process ends
-  --compress-snapshots     with zstd; all members must have it
-  --backup-dir PATH        where POST /v1/backup may write; without it, it is refused
-  --restore FILE           make --directory, which must be new, of a backup; then start. Passed over
-                           at later starts, as is the next
-  --recover-from PATH      make --directory, which must be new, of the directory of a member that is left of a
-                           cluster which lost its majority; then start. Only together with
-  --acknowledged-writes-may-be-lost
-
-  --election-ms N          how long without a leader's word until an election (300)
-  --request-timeout-ms N   how long a write or a linearizable read may take (5000)
-  --max-value-bytes N      the largest value; the same on all (134217728)
-  --max-state-bytes N      how much memory the map may take: puts beyond it are refused (0: no bound)
-  --history-bytes N        memory for replaced values, for history and roll back (16777216; 0: none)
-
-  --read-only              refuse every HTTP request that changes something
-  --http-names LIST        further host names by which a browser may call this server
-  --max-connections N      how many HTTP connections may be open; health and metrics have some more (10000)
-  --max-watches N          how many of them may be watches (5000)
-  --idle-timeout-ms N      how long a connection may be without a request (600000)
-  --pause-timeout-ms N     how long a client may pause in sending a request or in taking an answer (30000)
-  --http-threads N         threads for lists, histories and large values; at most one a core, or two (4)
-
-  --tls-certificate FILE   TLS at the members' port: this member's certificate, ...
-  --tls-key FILE           ... its key, ...
-  --tls-ca FILE            ... and the authorities. SIGHUP reads all three again
-  --tls-stage STAGE        accept, dial, only: the steps from plain text to TLS without a stop (only)
-  --role NAME=RIGHTS       what clients at that port may do whose certificate names this role; once for each
-                           role. RIGHTS is a list of read:/PATH, write:/PATH, administer; or none
-  --plain-clients RIGHTS   what clients without a certificate may do (all, while plain text is accepted)
-  --max-clients N          how many clients may be connected there (16384)
-  --no-clients             that port serves members alone
-)";
+  return usage_text;
 }
 
 }  // namespace demo

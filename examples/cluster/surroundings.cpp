@@ -64,15 +64,15 @@ failure make_directory(const settings& s, const logger& log) {
                            "\n--cluster " + s.map.cluster + "\n";
   if (contents_of(mark_path) == mark) {
     log(severity::warning, event_kind::host,
-        flag + " is passed over: " + s.map.directory + " was made of " + source +
-            " at an earlier start. Take the flag out, or a lost directory would be made of that old state "
-            "again");
+        flag + " is ignored: " + s.map.directory + " was created from " + source +
+            " at an earlier start. Remove the flag, or a lost data directory would be recreated from that "
+            "stale state");
     return {};
   }
   failure error = s.restore.empty() ? recover(s, log) : confman::restore(s.restore, s.map);
   if (error.code == confman::errc::directory_not_empty)
-    error.what += ". It wasn't made by this " + flag + " for the cluster '" + s.map.cluster +
-                  "': to start with what it holds, leave the flag out";
+    error.what += ". It wasn't created by this " + flag + " for the cluster '" + s.map.cluster +
+                  "': to start with its current contents, remove the flag";
   if (error) return error;
   log(severity::info, event_kind::life, "restored " + s.map.directory + " from " + source);
   if (!write_durably(s.map.directory, mark_path, mark))

@@ -213,7 +213,8 @@ void watch_streams::open(const call& c, wish wanted) {
 
 void watch_streams::close_all() {
   for (const std::shared_ptr<stream>& s : std::vector(open_.begin(), open_.end()))
-    s->end({errc::stopped, "this node is shutting down: watch on at another, after the last id"});
+    s->end({errc::stopped,
+            "this member is shutting down: resume the watch on another member, after the last event id"});
 }
 
 piece watch_streams::shared_event(const confman::change& c) {

@@ -181,7 +181,7 @@ def a_backup_begins_a_new_cluster(c):
     c.start(5, "--restore", file, cluster="other", **new)
     c.wait_ready(5)
     equal(c.ask(5, "GET", "/v1/kv/backup").expect(200).body, b"changed", "after a second start")
-    require("--restore is passed over" in c.log_of(5), "a flag is passed over in silence:", c.log_of(5))
+    require("--restore is ignored" in c.log_of(5), "a flag is passed over in silence:", c.log_of(5))
     equal(c.stop(5), 0, "the exit status")
     for source, cluster in ((file + "-moved", "other"), (file, "yet-another")):
         require("not empty" in c.refused(5, "--restore", source, cluster=cluster, **new), source, cluster)

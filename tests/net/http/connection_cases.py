@@ -203,7 +203,7 @@ def slow_uploads_give_way_to_others(c):
             refused = select.select(slow, [], [], 20)[0]
             equal(len(refused), 1, "uploads that had to give way")
             said = answer_on(refused[0], "/v1/kv/slow").expect_problem(503, "busy")
-            require("arrives slowly" in said["detail"], said)
+            require("arriving too slowly" in said["detail"], said)
             c.ask(5, "GET", "/v1/kv/slow").expect(404)
             other = next(each for each in slow if each not in refused)
             other.sendall(b"x")

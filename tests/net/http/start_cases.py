@@ -59,6 +59,13 @@ def the_version_is_told(c):
 
 
 @case
+def the_help_fits_80_columns(c):
+    said = run(c.confmand, "--help")
+    require(said.returncode == 0 and "--no-clients" in said.stdout, "--help gives", said.stdout)
+    equal([line for line in said.stdout.splitlines() if len(line) > 80], [], "the lines that are too long")
+
+
+@case
 def a_file_as_windows_saves_it_works_and_flags_win(c):
     text = "\ufeff# ours\n" + settings(c, "by-file") + "max_value_bytes = 1_000\nread-only = true\n"
     path = saved(c, "windows.toml", text.replace("\n", "\r\n"))
@@ -82,7 +89,7 @@ def a_wrong_file_says_where_and_what_to_do(c):
                          ("[priority]\n5 = 1\njoin = true", "line 8", "move it above"),
                          ('[tls]\nca = "ca.crt"', "--tls-certificate"), ('role.a = "read:/"', "needs TLS"),
                          ('plain-clients = ["read"]', "line 6", "read:/PATH"),
-                         ("a." * 100_000 + "a = 1", "dots"), ("a." * 3000 + "a = 1", "so long a name"),
+                         ("a." * 100_000 + "a = 1", "dots"), ("a." * 3000 + "a = 1", "name is too long"),
                          ("read-only = true\nread_only = false", "twice"), ("check = true", "command line"),
                          ('config = "other.toml"', "command line"), ('"\\u001b[2J" = 1', "'--?[2J'")):
         said = run(c.confmand, "--config", saved(c, "wrong.toml", settings(c, "never") + more))
@@ -226,7 +233,7 @@ def certificates_and_roles_come_from_the_file_and_sighup_renews(c):
         check_roles(c, folder)
         equal(run(*make).returncode, 0, "renewing")
         c.processes[5].send_signal(signal.SIGHUP)
-        eventually(lambda: "were read again" in c.log_of(5), "SIGHUP renews")
+        eventually(lambda: "were reloaded" in c.log_of(5), "SIGHUP renews")
         second = certificate_of_member(c, folder)
         require(second != first, "the old certificate is still shown")
         saved(c, "certificates/member-5.key", "broken")
