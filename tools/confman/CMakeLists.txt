@@ -18,7 +18,7 @@ configure_file(completion_scripts.hpp.in completion_scripts.hpp @ONLY)
 # What does no I/O, for the tests, too.
 add_library(confman_cli_parts STATIC amounts.cpp arguments.cpp command_text.cpp completion.cpp dump.cpp
             exit_code.cpp health.cpp invocation.cpp json.cpp key_views.cpp member_views.cpp plan.cpp text.cpp
-            txn_text.cpp usage.cpp)
+            txn_text.cpp usage.cpp wording.cpp)
 target_link_libraries(confman_cli_parts PUBLIC confman::confman)
 target_include_directories(confman_cli_parts PUBLIC . PRIVATE "${CMAKE_CURRENT_BINARY_DIR}")
 target_include_directories(confman_cli_parts SYSTEM PRIVATE "${CLI11_INCLUDE_DIR}" "${RAPIDJSON_INCLUDE_DIR}")

@@ -25,8 +25,8 @@ std::string see_help(const command_usage& command) {
 [[noreturn]] void refuse_command(const command_usage& parent, const std::string& typed) {
   if (typed == "restore")
     wrong_usage(
-        "a backup is restored where a member starts, by the program that embeds the map: see "
-        "confman::restore(), or --restore of confmand");
+        "the command line can't restore a backup. The member's own program does that when it starts: see "
+        "confman::restore(), or `confmand --restore`");
   const std::string_view meant = meant_command(parent.name, typed);
   const std::string before = parent.name.empty() ? "" : std::string(parent.name) + ' ';
   wrong_usage(
@@ -83,7 +83,7 @@ void check_count(const command_usage& command, const std::vector<std::string>& a
                             example));
   }
   if (arguments.size() > command.most_arguments())
-    wrong_usage(fmt::format("{} is one argument too many; what has spaces needs quotes. {}",
+    wrong_usage(fmt::format("{} is one argument too many; quote arguments that contain spaces. {}",
                             excerpt(arguments[command.most_arguments()]), usage));
 }
 

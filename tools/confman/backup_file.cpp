@@ -14,7 +14,8 @@ result<backup_contents> read_backup(const std::string& path,
   detail::regular_file file;
   const std::error_code error = file.open(path);
   if (error == std::errc::is_a_directory)
-    return failure(errc::bad_option, path + " is no file: name one that `confman backup` has written");
+    return failure(errc::bad_option,
+                   path + " is not a regular file: specify a file that `confman backup` wrote");
   if (error) return failure(error, fmt::format("can't read {}: {}", path, detail::reason_of(error)));
   native_file_system disk;
   auto reader = snapshot_reader<native_file_system>::open(disk, path, {file.release(), path});

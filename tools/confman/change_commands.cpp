@@ -46,7 +46,7 @@ class watch_printer {
   }
   void on_end(failure why) {
     if (std::exchange(left_, 0) == 0) return;
-    if (last_ != 0 && why.code != errc::compacted) why.what += fmt::format(". To go on: --after {}", last_);
+    if (last_ != 0 && why.code != errc::compacted) why.what += fmt::format(". To resume: --after {}", last_);
     ended_.set_exception(std::make_exception_ptr(command_error(why)));
   }
   [[nodiscard]] std::future<void> end() { return ended_.get_future(); }
@@ -110,14 +110,14 @@ void run_history(const invocation& asked) {
     throw command_error(
         exit_code::no,
         in.has_keys_below(directory)
-            ? fmt::format("history is of one key; for a directory: `confman diff {}`", word(directory))
+            ? fmt::format("history takes one key; for a directory, use `confman diff {}`", word(directory))
             : fmt::format("there has been no key {} since revision {}", word(key), oldest));
   }
   if (limit && *limit < changes.size())
     changes.erase(changes.begin(), changes.end() - static_cast<std::ptrdiff_t>(*limit));
   print(history_view(changes, oldest, asked.has("json")));
   if (oldest > 1 && !asked.has("json"))
-    tell(fmt::format("the member remembers the changes after revision {}", oldest));
+    tell(fmt::format("the member's history holds the changes after revision {}", oldest));
 }
 
 void run_diff(const invocation& asked) {
@@ -134,8 +134,8 @@ void run_diff(const invocation& asked) {
   print(diff_view(changes, from, to, asked.has("json")));
   if (changes.empty()) mention_directory(in, key);
   if (!asked.has("json") && (changes.empty() || !given_from))
-    tell(fmt::format("{} between revisions {} and {}", changes.empty() ? "nothing differs" : "this differs",
-                     from, to));
+    tell(fmt::format("{} between revisions {} and {}",
+                     changes.empty() ? "nothing differs" : "these keys differ", from, to));
 }
 
 void run_rollback(const invocation& asked) {
@@ -148,8 +148,8 @@ void run_rollback(const invocation& asked) {
   const plan changes = plan_rollback(in.diff(key, revision, in.revision(key)));
   if (changes.empty() && !key.ends_with('/') && !in.get(key))
     throw command_error(exit_code::no,
-                        fmt::format("there is no key {}, then or now; a directory is written {}", word(key),
-                                    word(key + '/')));
+                        fmt::format("there is no key {}, at that revision or now; for a directory, write {}",
+                                    word(key), word(key + '/')));
   out.propose(changes);
 }
 

@@ -179,7 +179,7 @@ child_end run_child(const std::vector<std::string>& command, const std::vector<s
     if (waits == 50)
       tell(fmt::format(
           "confman: the command has ended; keeping the lock until the processes that it started end, too. {}",
-          spares_daemons ? "Start a daemon with setsid" : "A further signal goes to them"));
+          spares_daemons ? "Start a daemon with setsid" : "Another signal will be forwarded to them"));
   }
   if (guard_was_killed()) throw interrupted{SIGKILL};
   return {how ? status_of(*how) : 128 + SIGKILL, lost};

@@ -38,7 +38,7 @@ void require_process(BOOL done) {
 
 std::wstring wide(const std::string& text) {
   const std::optional<std::wstring> converted = detail::to_utf16(text);
-  if (!converted) wrong_usage(word(text) + " is no text that Windows can pass on");
+  if (!converted) wrong_usage(word(text) + " is not valid text, so Windows can't pass it to a process");
   return *converted;
 }
 
@@ -138,13 +138,13 @@ calls::handle start(std::vector<std::string> command, const std::string& program
   };
   if (program.empty())
     return refuse(
-        "there is no such .exe, .com, .bat or .cmd. Write .\\ before one in this folder, and cmd /c before a "
-        "command of cmd");
+        "there is no such .exe, .com, .bat or .cmd. Write .\\ before a program in the current folder, and "
+        "cmd /c before a built-in command");
   const bool batch = has_ending(program, ".bat") || has_ending(program, ".cmd");
   const std::optional<std::string> text = batch ? batch_line(command) : program_line(command);
   if (!text)
     return refuse(
-        "cmd would act on the \", % or line end in a batch file's arguments: pass them in a variable");
+        "cmd would interpret the \", % or line break in a batch file's arguments: pass them in a variable");
   const std::wstring file = batch ? command_interpreter() : wide(program);
   std::wstring line = wide(*text);
   standard_handles handles;
@@ -158,7 +158,7 @@ calls::handle start(std::vector<std::string> command, const std::string& program
   const calls::handle thread(made.hThread);
   if (const DWORD error = calls::error_unless(::AssignProcessToJobObject(job, process.get()))) {
     ::TerminateProcess(process.get(), killed);
-    return refuse("it couldn't be ended with the lock: " + calls::reason(error));
+    return refuse("it could not be set up to terminate when the lock is lost: " + calls::reason(error));
   }
   ::ResumeThread(thread.get());
   return process;

@@ -15,6 +15,7 @@
 #include "exit_code.hpp"
 #include "terminal.hpp"
 #include "text.hpp"
+#include "wording.hpp"
 #if defined(CONFMAN_CLI_TLS)
 #include "confman/tls.hpp"
 #endif
@@ -106,7 +107,7 @@ std::vector<member_report> ask_each(client& through, const std::set<std::string>
   for (const std::string& address : addresses)
     waiting.push_back(std::async(std::launch::async, [&through, address, hash_at]() -> member_report {
       const auto [error, s] = detail::command_line::status(through, address, hash_at);
-      if (error) return {address, error};
+      if (error) return {address, failure(error.code, in_terms_of_flags(error.what))};
       member_report r{address, {}, s.node, s.cluster, s.build, s.state_hash, s.hash_revision, s.metrics};
       r.hides_hash = s.state_hash == 0 && s.keys != 0;
       r.plain_beyond_loopback = s.plain_beyond_loopback;

@@ -55,7 +55,7 @@ class dump_reader {
       wrong_usage(fmt::format("not JSON at byte {}: {} A dump has one object on each line",
                               line.GetErrorOffset() + 1, rapidjson::GetParseError_En(line.GetParseError())));
     if (!line.IsObject()) wrong_usage("a dump has one JSON object on each line");
-    if (ended_) wrong_usage("there is more after the end of the dump: import one dump at a time");
+    if (ended_) wrong_usage("more data follows the end of the dump: import one dump at a time");
     if (directory_.empty()) return read_head(line);
     ended_ = line.HasMember("end");
     if (ended_) return;
@@ -66,7 +66,7 @@ class dump_reader {
       wrong_usage(
           fmt::format("{} isn't below {}, the directory in the first line", word(key), word(directory_)));
     if (!entries_.emplace(key, std::move(value)).second)
-      wrong_usage(word(key) + " is there twice: remove one");
+      wrong_usage(word(key) + " appears twice: remove one");
   }
 
   files::file_tree finish() {

@@ -53,17 +53,7 @@ std::optional<file_format> format_of(const invocation& asked) {
       fmt::format("there is no format {}: write one of {}", excerpt(asked.text("format")), format_names));
 }
 
-// The library speaks of its options, and the user has flags.
-[[noreturn]] void refuse_file(failure why) {
-  constexpr std::pair<std::string_view, std::string_view> phrases[] = {
-      {"the option `format`", "--format"},
-      {"the option `encoding`", "--encoding"},
-      {", or raise the option `max_keys`", ""},
-      {", or raise the option `max_bytes`", ""},
-      {"raise the option `max_bytes`", "import the directories below one by one"}};
-  for (const auto& [theirs, ours] : phrases)
-    if (const std::size_t at = why.what.find(theirs); at != std::string::npos)
-      why.what.replace(at, theirs.size(), ours);
+[[noreturn]] void refuse_file(const failure& why) {
   if (why.code == std::errc::not_supported)
     throw command_error(exit_code::no, why.what + ". Nothing was written; --format dump holds everything");
   throw command_error(why);
@@ -77,18 +67,20 @@ files::file_tree read_tree(const invocation& asked) {
   const bool folder = kind == detail::file_kind::directory;
   const bool stream = !folder && kind != detail::file_kind::regular;
   std::string text = folder ? "" : read_input(path, most_file_bytes);
-  if (text.empty() && path.ends_with(".dump")) wrong_usage(how.name + " is empty: its export has failed");
+  if (text.empty() && path.ends_with(".dump"))
+    wrong_usage(how.name + " is empty: the export that wrote it must have failed");
   if (is_dump(text) || asked.text("format") == "dump") {
     files::file_tree tree = value_of(from_dump(text, how.name));
     return asked.arguments.size() == 2 ? moved_to(std::move(tree), how.prefix) : tree;
   }
   if (stream && !how.format)
-    wrong_usage(how.name + (text.empty()
-                                ? " is empty"
-                                : " is no dump, and has no name that tells its format: add --format"));
+    wrong_usage(how.name +
+                (text.empty()
+                     ? " is empty"
+                     : " is not a dump, and has no file extension that shows its format: add --format"));
   if (asked.has("prune") && asked.arguments.size() == 1)
     wrong_usage(
-        "--prune erases what the file lacks: name the DIRECTORY that the file stands for, even if it is /");
+        "--prune erases keys that are not in the file: specify the DIRECTORY to prune, even if it is /");
   if (!folder) limit_by_size(how, text.size());
   if (!stream) std::string().swap(text);  // read_file() reads its own copy.
   result<files::file_tree> tree =
@@ -115,9 +107,10 @@ std::uint64_t confirmed_revision(cluster& in) {
     return in.revision("/");
   } catch (const failure_exception& error) {
     if (error.code() == errc::not_allowed) return 0;
-    throw command_error(exit_code::not_done, fmt::format("a backup could lack writes, so none was taken: {}; "
-                                                         "--stale takes one all the same",
-                                                         error.what()));
+    throw command_error(
+        exit_code::not_done,
+        fmt::format("no backup was taken, because it could miss recent writes: {}; --stale takes one anyway",
+                    error.what()));
   }
 }
 
@@ -139,7 +132,7 @@ backup_source up_to_date_member(const invocation& asked) {
     if (std::chrono::steady_clock::now() >= deadline)
       throw command_error(
           failure(errc::no_leader,
-                  "no member that answers has a leader, so a backup could lack writes: none was taken"));
+                  "no reachable member has a leader, so a backup could miss recent writes: none was taken"));
   }
 }
 
@@ -164,14 +157,14 @@ void run_export(const invocation& asked) {
   if (format == file_format::directory && path.empty())
     wrong_usage("--format directory needs --output FOLDER");
   if (!path.empty() && detail::kind_of_file(path) == detail::file_kind::other)
-    wrong_usage(path + " is no file: without --output, use > or |");
+    wrong_usage(path + " is not a regular file: omit --output, and use > or |");
   files::file_tree tree{{}, asked.directory(0)};
   cluster in(asked);
   key_list all = read_keys(in, tree.prefix);
   for (item& one : all.items)
     if (!one.owned) tree.entries.push_back({std::move(one.key), std::move(one.value)});
   if (tree.entries.size() != all.items.size())
-    tell(fmt::format("confman: leaving out {} of locks and announcements, which go with their processes",
+    tell(fmt::format("confman: leaving out {}: locks and ephemeral keys belong to their processes' leases",
                      counted(all.items.size() - tree.entries.size(), "key")));
   // A mistyped name must not give a file that erases everything when it is imported with --prune.
   if (tree.entries.empty() && tree.prefix != "/")
@@ -189,13 +182,14 @@ void run_export(const invocation& asked) {
                                 .number("keys", tree.entries.size())
                                 .number("revision", all.revision)
                                 .finish()
-                          : fmt::format("{}: {} of revision {}\n", phrase(path),
+                          : fmt::format("{}: {} at revision {}\n", phrase(path),
                                         counted(tree.entries.size(), "key"), all.revision));
 }
 
 void run_backup(const invocation& asked) {
   const std::string& path = asked.arguments[0];
-  if (path == "-") wrong_usage("a backup is verified before it gets its name, so it needs a file");
+  if (path == "-")
+    wrong_usage("a backup can't go to standard output, because it is verified after writing: specify a file");
   if (const std::string why = detail::why_not_writable(detail::from_path(path_of(path).parent_path() / "."));
       !why.empty())
     wrong_usage(fmt::format("can't write {}: {}", path, why));
@@ -222,7 +216,7 @@ void run_backup(const invocation& asked) {
   }
   print(asked.has("json")
             ? json_line().text("file", path).number("bytes", made.bytes).number("revision", revision).finish()
-            : fmt::format("{}: {} of revision {}\n", phrase(path), size_in_words(made.bytes), revision));
+            : fmt::format("{}: {} at revision {}\n", phrase(path), size_in_words(made.bytes), revision));
 }
 
 }  // namespace confman::cli

@@ -106,7 +106,7 @@ class examination {
     const node_status& best = all_.best().node;
     if (best.leader && !all_.answer_of(best.leader))
       return problem(
-          fmt::format("{} takes {} for the leader, which does not answer here: either an election is "
+          fmt::format("{} reports {} as the leader, but the leader does not answer: either an election is "
                       "about to begin, or this machine can't reach it",
                       node(best.id), node(best.leader)));
     if (!best.last && answered_.size() < members_.ids().size())
@@ -144,8 +144,8 @@ class examination {
         problem(silence_of(*members_.find_member(id)));
       else if (r->node.refused_by)
         problem(
-            fmt::format("{} is refused by {}, because its data directory is not the one that it had: bring "
-                        "that back, or remove the member and let it join again",
+            fmt::format("{} is refused by {}, because its data directory was replaced: restore the original "
+                        "directory, or remove the member and let it join again",
                         node(id), node(r->node.refused_by)));
       else if (seen && !seen->healthy && (!seen->lagging || !seen->connected))
         problem(
@@ -160,20 +160,21 @@ class examination {
     const std::ptrdiff_t voters = std::ssize(members_.incoming), good = working(members_.incoming);
     if (to_spare() > 0) return counted(static_cast<std::uint64_t>(to_spare()), "voter") + " may fail";
     if (good == voters && voters < 3)
-      return problem(fmt::format("with {} any failure stops all writes: three survive one",
+      return problem(fmt::format("with {} any failure stops all writes: three voters tolerate one failure",
                                  counted(members_.incoming.size(), "voter")));
-    return problem(fmt::format("{} of {} voters {}: {}", good, voters, good == 1 ? "works" : "work",
-                               to_spare() == 0 ? "none is to spare" : "that is no majority"));
+    return problem(
+        fmt::format("{} of {} voters {}: {}", good, voters, good == 1 ? "works" : "work",
+                    to_spare() == 0 ? "one more failure loses the quorum" : "that is not a majority"));
   }
 
   std::string members() {
     if (members_.joint() || all_.best().node.change_under_way)
-      problem("a change of members is under way: if this lasts, a member that it needs doesn't answer");
+      problem("a membership change is in progress: if this persists, a member that it needs is unreachable");
     for (const member_report& r : all_.reports) {
       if (r.silent.code == errc::wrong_cluster || (!r.silent && !same_cluster(r, all_.best())))
         problem(fmt::format("a member of another cluster answers at {}", word(r.address)));
       else if (!r.silent && !members_.contains(r.node.id))
-        problem(fmt::format("{} runs at {} and is no member: it was removed, or hasn't joined yet",
+        problem(fmt::format("{} runs at {} but is not a member: it was removed, or hasn't joined yet",
                             node(r.node.id), word(r.address)));
     }
     return counted(members_.incoming.size(), "voter") + " and " +
@@ -197,7 +198,7 @@ class examination {
     const std::vector<const member_report*> holders = all_.holders();
     bool same = true;
     for (const member_report* r : holders) {
-      if (r->hides_hash) return skip("comparing them needs a role that may read all keys");
+      if (r->hides_hash) return skip("comparing the members' keys needs a role that may read all keys");
       by_revision[r->hash_revision][fmt::format("hash {:016x}", r->state_hash)].push_back(node(r->node.id));
       same = same && r->state_hash == holders[0]->state_hash;
     }
@@ -220,10 +221,9 @@ class examination {
       std::uint64_t slow = syncs.count();
       for (std::size_t i = 0; histogram::bounds[i] <= slow_sync; ++i) slow -= syncs.buckets[i];
       if (slow >= least_slow_syncs && slow > syncs.count() / 100)
-        problem(
-            fmt::format("the disk of {} is slow: since its start {} of {} took over {}. See what else "
-                        "uses it",
-                        node(r->node.id), slow, counted(syncs.count(), "sync"), time_in_words(slow_sync)));
+        problem(fmt::format(
+            "the disk of {} is slow: since its start {} of {} took over {}. Check what else uses the disk",
+            node(r->node.id), slow, counted(syncs.count(), "sync"), time_in_words(slow_sync)));
     }
     return "no disk is slow";
   }
@@ -236,15 +236,16 @@ class examination {
         if (q.bound == 0 || q.used < q.bound - q.bound / 10) continue;
         if (kind == queue_kind::state)
           problem(
-              fmt::format("the map of {} takes {} of {}, and at that bound puts fail: erase keys, or raise "
+              fmt::format("the map of {} takes {} of {}, and puts fail at that limit: erase keys, or raise "
                           "max_state_bytes on every member",
                           node(r->node.id), size_in_words(q.used), size_in_words(q.bound)));
         else
-          problem(fmt::format("the queue \"{}\" of {} holds {} of {}: more is asked of it than it gets done",
-                              to_string(kind), node(r->node.id), q.used, q.bound));
+          problem(fmt::format(
+              "the queue \"{}\" of {} holds {} of {}: work arrives faster than the member can process it",
+              to_string(kind), node(r->node.id), q.used, q.bound));
       }
     }
-    return "no queue and no map is near its bound";
+    return "no queue and no map is near its limit";
   }
 
   std::string certificates() {
@@ -254,17 +255,17 @@ class examination {
       const std::chrono::seconds left = std::clamp(end, 0s, all_.now + 1000 * 365 * 86400s) - all_.now;
       first = std::min(first, left);
       if (left <= 0s)
-        problem(
-            fmt::format("{} ended {} ago, and new connections fail: renew it", whose, time_in_words(-left)));
+        problem(fmt::format("{} expired {} ago, and new connections fail: renew it", whose,
+                            time_in_words(-left)));
       else if (left < certificate_notice)
-        problem(fmt::format("{} ends in {}: renew it", whose, time_in_words(left)));
+        problem(fmt::format("{} expires in {}: renew it", whose, time_in_words(left)));
     };
     for (const member_report* r : answered_) {
       look(r->figures.certificate_expiry, "the certificate of " + node(r->node.id));
-      look(r->figures.authority_expiry, fmt::format("an authority that {} trusts", node(r->node.id)));
+      look(r->figures.authority_expiry, fmt::format("a CA that {} trusts", node(r->node.id)));
     }
     if (first == std::chrono::seconds::max()) return skip("the members use no TLS");
-    return "the first one ends in " + time_in_words(first);
+    return "the first certificate expires in " + time_in_words(first);
   }
 
   std::string versions() {
@@ -331,8 +332,8 @@ std::vector<std::string> warnings(const survey& all) {
       exposed.push_back(node(id));
   if (exposed.empty()) return {};
   return {
-      fmt::format("{} {} clients without TLS beyond loopback: values travel unencrypted, and nothing proves "
-                  "who connects. Set up TLS, or listen at 127.0.0.1",
+      fmt::format("{} {} clients without TLS beyond loopback: values travel unencrypted, and clients are not "
+                  "authenticated. Set up TLS, or listen at 127.0.0.1",
                   listed(exposed), exposed.size() == 1 ? "serves" : "serve")};
 }
 

@@ -82,8 +82,8 @@ void run_put(const invocation& asked) {
   if (asked.arguments.size() == 2 && asked.has("file")) wrong_usage("give a VALUE or --file, not both");
   if (asked.arguments.size() == 1 && !asked.has("file") && !asked.dashes && key.find('=') != key.npos)
     wrong_usage(
-        fmt::format("a space parts key and value: `confman put KEY VALUE`. If the key is {0}, write "
-                    "`confman put {0} -` to read its value from standard input",
+        fmt::format("separate the key and the value with a space: `confman put KEY VALUE`. If the key is "
+                    "{0}, write `confman put {0} -` to read its value from standard input",
                     word(key)));
   cluster to(asked);
   const std::optional<std::string> value =
@@ -101,7 +101,8 @@ void run_erase(const invocation& asked) {
   const std::string key = checked_key(asked.arguments[0]);
   const bool directory = key.ends_with('/') && !asked.has("exact");
   if (directory && asked.has("if-revision")) wrong_usage("--if-revision is for one key, not for a directory");
-  if (asked.number("if-revision") == 0u) wrong_usage("--if-revision 0 says that there is no key to erase");
+  if (asked.number("if-revision") == 0u)
+    wrong_usage("--if-revision 0 requires that the key doesn't exist, so there would be nothing to erase");
   cluster in(asked);
   if (!directory && !asked.has("dry-run")) return write_and_print(in, asked, key, std::nullopt);
   std::vector<item> found;
@@ -117,7 +118,7 @@ void run_erase(const invocation& asked) {
                         fmt::format("{} is at revision {}", word(key), found[0].written.revision));
   const plan changes = plan_erase(found);
   if (changes.size() != found.size())
-    tell(fmt::format("confman: leaving out {} of locks and announcements, which go with their processes",
+    tell(fmt::format("confman: leaving out {}: locks and ephemeral keys belong to their processes' leases",
                      counted(found.size() - changes.size(), "key")));
   writer(in, asked).propose(changes);
 }

@@ -71,11 +71,11 @@ int run_lock(const invocation& asked) {
   if (end.ended_by_us)
     throw command_error(
         exit_code::unknown,
-        fmt::format("the lock {} was lost, because the cluster didn't confirm it in time. The command "
-                    "was ended, with status {}, and may have done a part of its work",
+        fmt::format("the lock {} was lost, because the cluster didn't renew its lease in time. The command "
+                    "was terminated, with status {}, and may have done part of its work",
                     word(key), end.status));
   if (const failure why = in.unlock())
-    tell("confman: the lock stays until its time to live is over: " + why.what);
+    tell("confman: the lock could not be released, and stays held until its TTL expires: " + why.what);
   return end.status;
 }
 

@@ -84,9 +84,9 @@ std::string advice(std::error_code cause, const invocation& asked) {
     return "Is that an HTTP port? confman needs the port on which the members talk to each other, such as "
            "7401";
   if (cause == errc::tls_mismatch)
-    return asked.has("cert")
-               ? "For a cluster in plain text leave out --ca, --cert and --key, and their variables"
-               : "Give --ca, --cert and --key, or set CONFMAN_CA, CONFMAN_CERT and CONFMAN_KEY";
+    return asked.has("cert") ? "For a cluster that uses plain text, leave out --ca, --cert and --key, and "
+                               "unset their environment variables"
+                             : "Give --ca, --cert and --key, or set CONFMAN_CA, CONFMAN_CERT and CONFMAN_KEY";
   if (cause == errc::no_leader || cause == errc::timed_out) {
     const bool may_be_stale = asked.command && asked.command->flags.find("stale") != std::string_view::npos;
     return fmt::format("`confman status` says what is wrong{}",

@@ -42,7 +42,7 @@ const member& member_of(const configuration& members, node_id id) {
   std::vector<std::string> ids;
   for (const node_id other : members.ids()) ids.push_back(std::to_string(other.value()));
   throw command_error(exit_code::no,
-                      fmt::format("node {} is no member: the members are {}", id.value(), listed(ids)));
+                      fmt::format("node {} is not a member: the members are {}", id.value(), listed(ids)));
 }
 
 // Nobody should throw a good file away because it was called damaged.
@@ -50,7 +50,7 @@ void refuse_other_kinds(const std::string& path) {
   using namespace std::string_view_literals;
   std::string head(64, '\0');
   std::ifstream(value_of(detail::to_path(path)), std::ios::binary).read(head.data(), std::ssize(head));
-  if (is_dump(head)) wrong_usage(phrase(path) + " is no backup, but a dump: `confman import` reads it");
+  if (is_dump(head)) wrong_usage(phrase(path) + " is a dump, not a backup: `confman import` reads it");
   for (const std::string_view magic :
        {"\x1f\x8b"sv, "\x28\xb5\x2f\xfd"sv, "\xfd\x37zXZ"sv, "BZh"sv, "PK\3\4"sv})
     if (head.starts_with(magic)) wrong_usage(phrase(path) + " is compressed: unpack it first");
@@ -74,7 +74,7 @@ void check_backup(const invocation& asked) {
     json.boolean("healthy", true).text("file", path).number("bytes", found.bytes);
     return print(json.number("keys", found.keys).number("revision", revision).finish());
   }
-  print(fmt::format("{}: a sound backup of {}, with {} of revision {}\n", phrase(path),
+  print(fmt::format("{}: a valid backup of {}, with {} at revision {}\n", phrase(path),
                     size_in_words(found.bytes), counted(found.keys, "key"), revision));
 }
 
@@ -99,21 +99,21 @@ std::optional<member_change> change_asked_for(cluster& in, const invocation& ask
     // The library would take this for a promotion or demotion, and keep the old address.
     const member* const there = members.find_member(who.id);
     if (there && (members.is_voter(who.id) || there->address != who.address || asked.has("learner")))
-      throw command_error(exit_code::no,
-                          fmt::format("{} is a member already; if it has lost its directory, remove it first",
-                                      name_of(*there)));
+      throw command_error(
+          exit_code::no,
+          fmt::format("{} is a member already; if it has lost its data directory, remove it first",
+                      name_of(*there)));
     return member_change{asked.has("learner") ? action::add_learner : action::add_voter, who};
   }
   const member& now = member_of(members, who.id);
   if ((verb == "remove" || verb == "demote") && members.is_voter(who.id) && members.incoming.size() == 1 &&
       !members.joint())
-    throw command_error(
-        exit_code::no,
-        fmt::format("node {} is the only voter, and a cluster needs one: add or promote another "
-                    "first. To end the cluster, stop its processes",
-                    who.id.value()));
+    throw command_error(exit_code::no,
+                        fmt::format("node {} is the only voter, and a cluster needs one: add or promote "
+                                    "another first. To shut down the cluster, stop its processes",
+                                    who.id.value()));
   if (verb == "remove") {
-    confirm(asked, fmt::format("This will remove {} from the cluster, with its copy of the data. Go on?",
+    confirm(asked, fmt::format("This will remove {} from the cluster, with its copy of the data. Continue?",
                                name_of(now)));
     return member_change{action::remove, who};
   }
@@ -213,9 +213,12 @@ void run_members(const invocation& asked) {
     } catch (const command_error& error) {
       throw command_error(error.code(), error.what() + hint_for(error, *change));
     }
-    if (change && change->what == action::remove) tell("it is removed: end its process, if that still runs");
+    if (change && change->what == action::remove)
+      tell("the member was removed: stop its process if it is still running");
     if (change && asked.command->name == "members demote")
-      tell("if it runs with `join`, take that out: it would ask for its vote at its next start");
+      tell(
+          "if the member is configured with `join`, remove that option, or it will become a voter again when "
+          "it restarts");
   }
   node_status now;
   try {
@@ -223,7 +226,8 @@ void run_members(const invocation& asked) {
   } catch (const command_error& error) {
     if (!changes) throw;
     // The error's own exit code would say that nothing was done.
-    return tell(fmt::format("confman: that is done, but the members can't be listed now: {}", error.what()));
+    return tell(
+        fmt::format("confman: the change succeeded, but the members can't be listed now: {}", error.what()));
   }
   if (!now.leader && !changes) tell("confman: there is no leader, so this list may be out of date");
   print(members_view(now.members, now.leader, asked.has("json")));
@@ -241,7 +245,10 @@ void run_leader(const invocation& asked) {
     throw command_error(exit_code::no, "there is no other voter to hand over to: see `confman members`");
   if (change && (!to || to != now.leader)) {
     const std::optional<node_status> after = hand_over(in, now, to);
-    if (!after) return tell("confman: that is done, but no member says now who leads: see `confman status`");
+    if (!after)
+      return tell(
+          "confman: leadership was transferred, but no member reports the new leader yet: see `confman "
+          "status`");
     now = *after;
   }
   if (!now.leader) throw command_error(exit_code::no, "there is no leader: `confman status` says why");

@@ -26,10 +26,9 @@ plan plan_import(std::vector<item> current, files::file_tree wanted, bool prune)
     item& there = *now++;
     if (there.value == entry.value) continue;
     if (there.owned)
-      throw command_error(exit_code::no,
-                          word(entry.key) +
-                              " is a lock or an announcement of a running process: take it out "
-                              "of the file. Nothing was changed");
+      throw command_error(exit_code::no, word(entry.key) +
+                                             " is a lock or an ephemeral key of a running process: remove it "
+                                             "from the file. Nothing was changed");
     changes.push_back(
         {std::move(entry.key), std::move(there.value), std::move(entry.value), there.written.revision});
   }

@@ -10,6 +10,7 @@
 #include "exit_code.hpp"
 #include "system.hpp"
 #include "text.hpp"
+#include "wording.hpp"
 
 namespace confman::cli {
 namespace {
@@ -35,7 +36,7 @@ void print(std::string_view data) {
 
 void tell(std::string_view line) {
   remove_bar();
-  write_all(standard::error, printable(line) + '\n');
+  write_all(standard::error, printable(in_terms_of_flags(line)) + '\n');
 }
 
 void confirm(const invocation& asked, const std::string& question) {
@@ -60,8 +61,7 @@ std::string read_input(const std::string& path, std::size_t limit) {
   std::string bytes;
   const std::error_code error = read_all(path, limit, bytes);
   if (bytes.size() > limit)
-    wrong_usage(fmt::format("{} has more than {}, the most that can be taken", input_name(path),
-                            size_in_words(limit)));
+    wrong_usage(fmt::format("{} is larger than the limit of {}", input_name(path), size_in_words(limit)));
   if (error) wrong_usage(fmt::format("can't read {}: {}", input_name(path), detail::reason_of(error)));
   return bytes;
 }

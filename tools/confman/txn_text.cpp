@@ -25,7 +25,8 @@ char take_escape(std::string_view& rest) {
   if (rest.size() < 3 || rest[0] != 'x' ||
       std::from_chars(&rest[1], &rest[1] + 2, byte, 16).ptr != &rest[1] + 2)
     wrong_usage(
-        "in double quotes a backslash begins \\n, \\r, \\t, \\\", \\\\ or \\xNN: write \\\\ for itself");
+        "in double quotes a backslash begins \\n, \\r, \\t, \\\", \\\\ or \\xNN: write \\\\ for a literal "
+        "backslash");
   rest.remove_prefix(3);
   return static_cast<char>(byte);
 }
@@ -35,7 +36,8 @@ std::string take_quoted(std::string_view& rest) {
   std::string bytes;
   for (rest.remove_prefix(1); !rest.starts_with(quote);) {
     if (rest.empty())
-      wrong_usage(fmt::format("the closing {} is missing; a line end is \\n in double quotes", quote));
+      wrong_usage(
+          fmt::format("the closing {} is missing; for a line break, write \\n in double quotes", quote));
     const char c = rest[0];
     rest.remove_prefix(1);
     bytes += c == '\\' && quote == '"' ? take_escape(rest) : c;
@@ -95,7 +97,7 @@ void add_line(transaction& t, const std::vector<std::string>& w) {
       wrong_usage("write `erase-below DIRECTORY/`, with the final /");
     t.erase_below(checked_key(w[1]));
   } else if (w[0] == "otherwise") {
-    wrong_usage("`otherwise` stands on a line of its own");
+    wrong_usage("`otherwise` must be on a line of its own");
   } else {
     const std::string_view meant = nearest(w[0], {"expect", "put", "erase", "erase-below", "otherwise"});
     wrong_usage(fmt::format("a line begins with expect, put, erase, erase-below or otherwise, not with {}{}",
@@ -115,14 +117,15 @@ result<txn_text> parse_txn(std::string_view text, std::string_view name) {
     for (text = without_mark(text); !text.empty();) {
       ++number;
       const std::string_view line = take_line(text);
-      if (!is_utf8(line)) wrong_usage("the line isn't UTF-8: save it as that, or write bytes as \"\\xNN\"");
+      if (!is_utf8(line))
+        wrong_usage("the line isn't UTF-8: save the file as UTF-8, or write bytes as \"\\xNN\"");
       const std::vector<std::string> words = words_of(line);
       if (words.empty()) continue;
       if (words.size() == 1 && words[0] == "otherwise") {
         // Such a branch would always be taken, or never.
         if (parsed.expectations.empty()) wrong_usage("`otherwise` needs an `expect` before it");
         if (branches.size() == max_transaction_branches)
-          wrong_usage(fmt::format("a transaction has at most {} branches: make several transactions of it",
+          wrong_usage(fmt::format("a transaction has at most {} branches: split it into several transactions",
                                   max_transaction_branches));
         branches.emplace_back();
         continue;

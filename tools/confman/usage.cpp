@@ -15,119 +15,129 @@ constexpr std::string_view common_flags = "address cluster timeout ca cert key j
 
 // clang-format off
 constexpr flag_usage flags[] = {
-    {"address", 'a', "HOST:PORT,...", "CONFMAN_ADDRESS", "members to ask; default 127.0.0.1:7401"},
+    {"address", 'a', "HOST:PORT,...", "CONFMAN_ADDRESS", "members to connect to; default 127.0.0.1:7401"},
     {"cluster", 0, "NAME", "CONFMAN_CLUSTER", "talk only to the cluster of this name"},
-    {"timeout", 0, "TIME", "CONFMAN_TIMEOUT", "for each request, such as 500ms or 1m; default 10s"},
-    {"ca", 0, "FILE", "CONFMAN_CA", "TLS: the certificate of the cluster's authority"},
+    {"timeout", 0, "TIME", "CONFMAN_TIMEOUT",
+     "time limit for each request, such as 500ms or 1m; default 10s"},
+    {"ca", 0, "FILE", "CONFMAN_CA", "TLS: the certificate of the cluster's CA"},
     {"cert", 0, "FILE", "CONFMAN_CERT", "TLS: your certificate"},
     {"key", 0, "FILE", "CONFMAN_KEY", "TLS: its private key"},
     {"json", 0, "", "", "print JSON, for scripts"},
-    {"help", 'h', "", "", "explain, with examples"},
+    {"help", 'h', "", "", "show help and examples"},
     {"version", 0, "", "", "print the version"},
-    {"comment", 'm', "TEXT", "", "why; history shows it"},
-    {"actor", 0, "NAME", "CONFMAN_ACTOR", "who; default user@host"},
-    {"no-note", 0, "", "", "write without who and why, and so without a transaction"},
-    {"yes", 'y', "", "", "don't ask"},
+    {"comment", 'm', "TEXT", "", "reason for the change; `history` shows it"},
+    {"actor", 0, "NAME", "CONFMAN_ACTOR", "your name, as others see it; default user@host"},
+    {"no-note", 0, "", "", "record no actor or comment, and use no transaction"},
+    {"yes", 'y', "", "", "don't ask for confirmation"},
     {"dry-run", 'n', "", "", "show what would change, and change nothing"},
-    {"revision", 0, "REVISION", "", "as it was at that revision"},
+    {"revision", 0, "REVISION", "", "read the data as of this revision"},
     {"if-revision", 0, "REVISION", "", "only if the key was last written at that revision; 0: if it is new"},
-    {"stale", 0, "", "", "as the member knows it, even without a leader; may be out of date"},
+    {"stale", 0, "", "", "use the member's local data, even without a leader; it may be stale"},
     {"file", 'f', "FILE", "", "take the value from this file"},
-    {"exact", 0, "", "", "it is one key, although it ends with a /"},
-    {"long", 'l', "", "", "with size, revision, time and actor"},
-    {"recursive", 'r', "", "", "all keys below, not one level"},
-    {"keys-only", 0, "", "", "without values"},
-    {"after", 0, "REVISION", "", "begin behind that revision, not now"},
-    {"count", 0, "NUMBER", "", "end after so many changes"},
-    {"limit", 0, "NUMBER", "", "only so many of the newest"},
+    {"exact", 0, "", "", "treat KEY as one key even if it ends with a /"},
+    {"long", 'l', "", "", "show size, revision, time and actor"},
+    {"recursive", 'r', "", "", "list all keys below, not just one level"},
+    {"keys-only", 0, "", "", "omit values"},
+    {"after", 0, "REVISION", "", "start after this revision instead of now"},
+    {"count", 0, "NUMBER", "", "exit after this many changes"},
+    {"limit", 0, "NUMBER", "", "show only the newest NUMBER changes"},
     {"format", 0, "FORMAT", "", "dump, json, yaml, toml, env, properties, ini or directory"},
-    {"encoding", 0, "NAME", "", "of a file that isn't UTF-8, such as windows-1252"},
+    {"encoding", 0, "NAME", "", "encoding of a file that isn't UTF-8, such as windows-1252"},
     {"prune", 0, "", "", "also erase the directory's keys that the file lacks"},
-    {"output", 'o', "FILE", "", "write this file, in the format that its name tells"},
-    {"wait", 0, "TIME", "", "wait so long at most; 0: not at all"},
-    {"ttl", 0, "TIME", "", "others get the lock after so long a silence of this process; default 10s"},
-    {"learner", 0, "", "", "without a vote"},
-    {"priority", 0, "NUMBER", "", "0 to 255; the voter with the highest should lead; default 1"},
-    {"force", 0, "", "", "even if members don't answer afterwards"},
-    {"skip", 0, "CHECK,...", "", "leave these checks out"},
+    {"output", 'o', "FILE", "", "write to this file; its extension selects the format"},
+    {"wait", 0, "TIME", "", "maximum time to wait; 0: don't wait"},
+    {"ttl", 0, "TIME", "",
+     "lease TTL: the lock expires if this process fails to renew it for this long; default 10s"},
+    {"learner", 0, "", "", "add it as a learner, which does not vote"},
+    {"priority", 0, "NUMBER", "", "0 to 255; the voter with the highest is the preferred leader; default 1"},
+    {"force", 0, "", "", "make the change even if it leaves too few members reachable"},
+    {"skip", 0, "CHECK,...", "", "skip these checks"},
 };
 
 const std::vector<command_usage> commands = {
     {"get", "KEY", "revision stale", "print a key's value",
-     "Writes the exact bytes. On a terminal it escapes control characters and ends the line.",
+     "Writes the exact bytes. On a terminal it escapes control characters and\nadds a newline.",
      "get /billing/timeout\nget /billing/logo > logo.png\nget /billing/timeout --revision 1200 --json"},
     {"put", "KEY [VALUE]", "file if-revision comment actor no-note", "write a key",
-     "Without a VALUE, or with -, it reads standard input. A value that begins with - goes after --.",
+     "Without a VALUE, or with -, it reads standard input. A value that begins with -\ngoes after --.",
      "put /billing/timeout 400ms -m 'ticket 4711'\nput /billing/logo --file logo.png\n"
      "put /billing/timeout 1s --if-revision 1200"},
     {"erase", "KEY", "if-revision exact yes dry-run comment actor no-note", "erase a key, or a directory/",
-     "With a final / it erases all keys below, after saying how many they are and asking.",
+     "With a final / it erases all keys below. It first shows how many there are, and\n"
+     "asks for confirmation.",
      "erase /billing/old\nerase /staging/ --dry-run\nerase /staging/ --yes"},
     {"ls", "[DIRECTORY]", "long recursive revision stale", "list a directory", "",
      "ls\nls /billing/ --long\nls /billing/ --recursive --json"},
     {"tree", "[DIRECTORY]", "keys-only revision stale", "show keys and values as a tree", "",
      "tree /billing/"},
     {"watch", "KEY...", "after count keys-only", "print changes as they come",
-     "With a final / it watches all keys below. It goes on through another member if one fails.",
+     "With a final / it watches all keys below. If its member fails, it resumes on\nanother member.",
      "watch /billing/\nwatch /billing/timeout --count 1\nwatch / --after 1200 --json"},
     {"history", "KEY", "limit", "show who changed a key, when and why",
-     "Oldest first, as far back as the member remembers. For a directory, see diff.",
+     "Lists changes oldest first, as far back as the member's history reaches.\nFor a directory, see diff.",
      "history /billing/timeout\nhistory /billing/timeout --limit 5 --json"},
     {"diff", "KEY [FROM] [TO]", "", "show what differs between two revisions",
-     "Of a key, or with a final / of a directory. FROM is by default the oldest revision that the member\n"
-     "remembers, and TO is now.",
+     "Compares a key, or with a final / a directory. FROM defaults to the oldest\n"
+     "revision in the member's history, and TO to the current revision.",
      "diff /billing/ 1200\ndiff / 1200 1300 --json"},
-    {"rollback", "KEY REVISION", "yes dry-run comment actor", "give a key or a directory/ its earlier values",
-     "Shows what would change, and asks. Keys that weren't there at that revision are erased.",
+    {"rollback", "KEY REVISION", "yes dry-run comment actor", "restore a key or a directory/ to a revision",
+     "Shows what would change, and asks for confirmation. Keys that didn't exist\n"
+     "at that revision are erased.",
      "rollback /billing/timeout 1200 --dry-run\nrollback /billing/ 1200 -m 'undo ticket 4711' --yes"},
-    {"import", "FILE [DIRECTORY]", "format encoding prune yes dry-run comment actor", "write a file's keys",
-     "Shows what would change, and asks. FILE may be a folder, or - for standard input. The keys go below\n"
-     "DIRECTORY; without one a dump's go where they came from, and others below /.",
+    {"import", "FILE [DIRECTORY]", "format encoding prune yes dry-run comment actor",
+     "import keys from a file",
+     "Shows what would change, and asks for confirmation. FILE may be a folder, or -\n"
+     "for standard input. The keys go below DIRECTORY. Without DIRECTORY, keys from\n"
+     "a dump keep their original paths, and all others go below /.",
      "import app.yaml /prod/ --dry-run\nimport app.yaml /prod/ --prune --yes\n"
      "export /prod/ | confman import - /staging/ --yes"},
     {"export", "[DIRECTORY]", "output format revision stale", "write a directory's keys to a file",
-     "A dump, the default, holds every key and value. The other formats refuse what they can't hold.",
+     "A dump, the default, holds every key and value. With another format, the export\n"
+     "fails if the format can't represent a key or value.",
      "export /prod/ > prod.dump\nexport /prod/ --output app.yaml\nexport /prod/ --format toml"},
-    {"txn", "[FILE]", "dry-run comment actor", "change several keys together, or none",
+    {"txn", "[FILE]", "dry-run comment actor", "change several keys atomically",
      "Reads these lines from FILE or standard input:\n"
      "  expect KEY revision NUMBER     put KEY VALUE\n"
      "  expect KEY value VALUE         erase KEY\n"
      "  expect KEY present             erase-below DIRECTORY/\n"
      "  expect KEY absent              otherwise\n"
-     "Words with spaces stand in quotes. Double quotes know \\n, \\r, \\t, \\\", \\\\ and \\xNN.\n"
-     "What follows `otherwise` is tried if an expectation before it doesn't hold. # begins a comment.",
+     "Quote words that contain spaces. Double quotes allow these escapes:\n"
+     "\\n, \\r, \\t, \\\", \\\\ and \\xNN.\n"
+     "The lines after `otherwise` are tried if an `expect` before it fails.\n# begins a comment.",
      "txn change.txn -m 'new rates'\ntxn --dry-run < change.txn"},
-    {"lock", "KEY [COMMAND...]", "wait ttl actor", "run a command while nobody else has the lock",
-     "The command follows --. It finds the fence in CONFMAN_FENCE, gets the signals that confman gets, and\n"
-     "gives confman its exit status. It is ended before the lock can be lost.\n"
-     "Without --wait it waits for ever. Without a command confman says who has the lock.",
+    {"lock", "KEY [COMMAND...]", "wait ttl actor", "run a command while holding a lock",
+     "The command follows --. It finds the fencing token in CONFMAN_FENCE. confman\n"
+     "forwards signals to it, exits with its exit status, and terminates it before\n"
+     "the lock can be lost. Without --wait, confman waits for the lock indefinitely.\n"
+     "Without a command, confman shows who holds the lock.",
      "lock /locks/migrate -- ./migrate.sh --all\nlock /locks/nightly --wait 0 -- make report\n"
      "lock /locks/migrate"},
     {"status", "", "", "show all members, and say what is wrong", "",
      "status\nstatus -a 10.0.0.1:7401 --json"},
     {"members", "", "", "list or change the members", "", "members\nmembers add 4 10.0.0.4:7401"},
     {"members add", "ID ADDRESS", "learner priority force", "add a member",
-     "Start it first. It votes when it has caught up, and is a learner until then.",
+     "Start the new member first. It is a learner until it has caught up, and then\nbecomes a voter.",
      "members add 4 10.0.0.4:7401\nmembers add 5 10.0.1.5:7401 --learner"},
-    {"members remove", "ID", "yes force", "remove a member, running or not", "Asks first.",
+    {"members remove", "ID", "yes force", "remove a member, running or not", "Asks for confirmation.",
      "members remove 2\nmembers remove 2 --yes"},
-    {"members promote", "ID", "force", "give a learner a vote", "", "members promote 5"},
+    {"members promote", "ID", "force", "make a learner a voter", "", "members promote 5"},
     {"members demote", "ID", "force", "make a voter a learner", "", "members demote 5"},
-    {"members address", "ID ADDRESS", "force", "say where a member is now", "",
+    {"members address", "ID ADDRESS", "force", "change a member's address", "",
      "members address 2 10.0.0.12:7401"},
     {"members priority", "ID NUMBER", "", "set a member's priority",
-     "0 to 255. Of the voters that have caught up, one with the highest should lead.",
+     "NUMBER is 0 to 255. Among the voters that have caught up, the one with the\n"
+     "highest priority is the preferred leader.",
      "members priority 1 10"},
-    {"leader", "[ID]", "", "show the leader, or hand over",
-     "With an ID that member takes over; with `any`, the best of the others.",
+    {"leader", "[ID]", "", "show the leader, or transfer leadership",
+     "With an ID, that member becomes the leader. With `any`, the most suitable\nother voter does.",
      "leader\nleader 2\nleader any"},
-    {"backup", "FILE", "stale", "write the whole state to a new file on this machine",
-     "The file is verified, and only you can read it. A new cluster can be restored from it.\n"
-     "It has all that the leader had when the command began.",
+    {"backup", "FILE", "stale", "back up the whole state to a new local file",
+     "The file is verified, and only you can read it. A new cluster can be restored\n"
+     "from it. Without --stale it contains every write committed before the command\nstarted.",
      "backup billing-$(date +%F).backup"},
-    {"check", "[FILE]", "skip wait", "check the cluster, or a backup; exit code 1 if something is wrong",
-     "The checks: leader, answers, spare, members, lag, states, disk, bounds, certificates, versions.\n"
-     "With --wait it asks again until nothing is wrong.",
+    {"check", "[FILE]", "skip wait", "check the cluster or a backup; exit code 1 on a problem",
+     "The checks: leader, answers, spare, members, lag, states, disk, bounds,\ncertificates, versions.\n"
+     "With --wait it repeats the checks until they all pass.",
      "check\ncheck --wait 2m\ncheck --skip spare,versions --json\ncheck billing.backup"},
     {"completion", "SHELL", "", "print the completion for bash, zsh or fish", "",
      "completion bash > ~/.local/share/bash-completion/completions/confman\n"
@@ -149,13 +159,31 @@ std::vector<const flag_usage*> flags_named(std::string_view names) {
   return found;
 }
 
+// Returns two columns. The second one wraps, so that every line fits a terminal of 80 columns.
+std::string help_columns(const table& rows) {
+  constexpr std::size_t line_limit = 80;
+  std::size_t indent = 0;
+  for (const auto& row : rows) indent = std::max(indent, row[0].size() + 3);
+  std::string text;
+  for (const auto& row : rows) {
+    std::string line = "  " + row[0];
+    for (const std::string_view next : split(row[1], ' ')) {
+      if (line.size() + 1 + next.size() > line_limit) text += std::exchange(line, {}) + '\n';
+      line.resize(std::max(line.size(), indent) + 1, ' ');
+      line += next;
+    }
+    text += line + '\n';
+  }
+  return text;
+}
+
 std::string flags_help(std::string_view names) {
   table rows;
   for (const flag_usage* f : flags_named(names))
     rows.push_back(
         {fmt::format("{}--{} {}", f->letter ? fmt::format("-{}, ", f->letter) : "    ", f->name, f->value),
          std::string(f->help) + (f->variable.empty() ? "" : fmt::format(" [{}]", f->variable))});
-  return aligned(rows, "  ");
+  return help_columns(rows);
 }
 
 std::string commands_help(std::string_view parent) {
@@ -165,7 +193,7 @@ std::string commands_help(std::string_view parent) {
         *find_command(parent.empty() ? std::string(name) : fmt::format("{} {}", parent, name));
     rows.push_back({fmt::format("{} {}", c.name, c.arguments), std::string(c.summary)});
   }
-  return aligned(rows, "  ");
+  return help_columns(rows);
 }
 
 }  // namespace
@@ -231,11 +259,11 @@ std::string_view meant_command(std::string_view parent, std::string_view typed) 
 std::string help_text(const command_usage* command) {
   if (!command)
     return fmt::format(
-        "confman reads, writes and operates the cluster of any program that embeds the confman library.\n\n"
+        "confman reads, writes and operates the cluster of any program that embeds the\nconfman library.\n\n"
         "Usage: confman COMMAND [ARGUMENTS] [FLAGS]\n\nCommands:\n{}\n"
-        "Flags of all commands; a flag wins over its [variable]:\n{}\n"
-        "Exit codes: 0 done; 1 the answer is no; 2 wrong usage; 3 certainly not done, retry;\n"
-        "            4 outcome unknown; 5 not allowed\n\n"
+        "Flags of all commands; a flag overrides its [environment variable]:\n{}\n"
+        "Exit codes: 0 success; 1 negative result, such as a missing key; 2 wrong usage;\n"
+        "            3 not done, safe to retry; 4 outcome unknown; 5 not allowed\n\n"
         "Examples:\n  export CONFMAN_ADDRESS=10.0.0.1:7401,10.0.0.2:7401\n  confman status\n"
         "  confman put /billing/timeout 400ms -m 'ticket 4711'\n  confman history --help\n",
         commands_help(""), flags_help(std::string(common_flags) + " version"));

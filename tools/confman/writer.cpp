@@ -18,13 +18,14 @@ constexpr std::size_t changes_shown = 30;  // before a question
 
 [[noreturn]] void stop_plan(const failure& why, std::size_t done, std::size_t all) {
   std::string text = why.what;
-  if (why.code == errc::compare_failed) text = "somebody else has written meanwhile: " + text;
+  if (why.code == errc::compare_failed) text = "a concurrent write conflicts with this command: " + text;
   if (done == 0 && exit_code_of(why.code) != exit_code::unknown)
     throw command_error(failure(why.code, text + ". Nothing was changed"));
   throw command_error(
       exit_code::unknown,
-      fmt::format("{}. Of {} at least the first {} were made; the same command makes what is left", text,
-                  counted(all, "change"), done));
+      fmt::format(
+          "{}. Of {}, at least the first {} were applied; run the same command again to apply the rest", text,
+          counted(all, "change"), done));
 }
 
 }  // namespace
@@ -39,7 +40,8 @@ writer::writer(cluster& to, const invocation& asked)
       actor_(actor_of(asked)),
       comment_(asked.text("comment")),
       plain_(asked.has("no-note")) {
-  if (plain_ && asked.has("comment")) wrong_usage("--comment needs a note: leave out --no-note");
+  if (plain_ && asked.has("comment"))
+    wrong_usage("--comment can't be combined with --no-note: remove one of them");
   std::erase(comment_, '\r');
   if (const char* const wrong = detail::wrong_note(actor_, comment_)) wrong_usage(wrong);
 }
@@ -55,8 +57,10 @@ std::optional<written> writer::try_transaction(transaction t) {
   const commit_result done = to_.commit(t, error);
   if (error.code == errc::compare_failed) error.what = word(done.failed_key) + " has changed";
   if (error.code != errc::format_unsupported) return written{error, done.revision};
-  tell("confman: the cluster takes no transactions yet, so this is written key by key and without a note: " +
-       error.what);
+  tell(
+      "confman: the cluster doesn't accept transactions yet, so keys are written one at a time, without "
+      "actor and comment: " +
+      error.what);
   plain_ = true;
   return std::nullopt;
 }
@@ -78,7 +82,8 @@ written writer::write(const std::string& key, const std::optional<std::string>& 
   if (noted && !too_large) return *noted;
   const written plain = to_.write(key, value, if_revision);
   if (too_large && !plain.error)
-    tell(fmt::format("confman: {} is too large for a transaction, and has no note", word(key)));
+    tell(fmt::format("confman: {} is too large for a transaction, so it is written without actor and comment",
+                     word(key)));
   return plain;
 }
 
@@ -115,7 +120,7 @@ void writer::propose(const plan& changes) {
     shown.pop_back();
     tell(shown);
   }
-  confirm(asked_, fmt::format("This will {}{}. Go on?", plan_summary(changes, false), in_steps));
+  confirm(asked_, fmt::format("This will {}{}. Continue?", plan_summary(changes, false), in_steps));
   const std::uint64_t revision = carry_out(changes);
   print(json ? plan_json(changes, revision)
              : fmt::format("{}{}: revision {}\n", plan_summary(changes, true), in_steps, revision));

@@ -120,7 +120,7 @@ def case_a_member_that_is_cut_off_gives_no_backup(c):
 def case_a_leader_without_a_majority_gives_no_backup(c):
     with c.another("alone", [1, 2], election_ms=2000).start().wait_healthy("disk,spare") as pair:
         pair.kill(pair.followers()[0])  # for two seconds the other one still believes that it leads
-        pair("backup", "b", "--timeout", "1s", code=3).says("could lack writes", "--stale")
+        pair("backup", "b", "--timeout", "1s", code=3).says("could miss recent writes", "--stale")
 
 
 def case_revisions_that_are_not_there(c):
@@ -167,7 +167,7 @@ def case_members_fail(c):
           ["1", "2"])
     sentence = f"node {first} does not answer at {c.addresses[first]}; one more failure stops all writes"
     eventually(lambda: sentence in c("status").out, sentence)
-    c("check", code=1).prints("none is to spare")
+    c("check", code=1).prints("one more failure loses the quorum")
     eventually(lambda: f"node {first} is " in problems(c, "lag"), "the lag")
     leader = c.leader()
     other = next(i for i in c.addresses if i not in (first, leader))
@@ -181,7 +181,7 @@ def case_members_fail(c):
     equal(c("get", "/f/after", "--stale").out, "2")
     c("leader", code=1)
     c("members").says("out of date")
-    c("backup", "old", "--timeout", "1s", code=3).says("could lack writes", "--stale")
+    c("backup", "old", "--timeout", "1s", code=3).says("could miss recent writes", "--stale")
     c("backup", "old", "--stale")
     c.kill(leader)
     c("status", code=3).says(c.addresses[1])
@@ -206,9 +206,9 @@ def case_without_transactions(c):
     """The third member has never been there, so that nobody knows what it reads."""
     with c.another("young", [1, 2, 3], majority=1, max_state=20000).start(1, 2) as young:
         eventually(lambda: young("leader", code=None).code == 0, "a leader")
-        young("put", "/a", "1", "-m", "lost").says("without a note")
+        young("put", "/a", "1", "-m", "lost").says("without actor and comment")
         equal(young("get", "/a", "--json").json()["actor"], "")
-        young("import", "-", "--format", "env", "--yes", stdin="a=2\nb=3\n").says("key by key")
+        young("import", "-", "--format", "env", "--yes", stdin="a=2\nb=3\n").says("one at a time")
         equal((young.value("/a"), young.value("/b")), ("2", "3"))
         young("txn", stdin="put /a 4", code=3).says("member 3")
         young.put("/large", "v" * 15000)
@@ -235,7 +235,7 @@ def case_tls(c):
         s("get", "/a", code=5).says("--cert")
         s.environment.update(zip(("CONFMAN_CA", "CONFMAN_CERT", "CONFMAN_KEY"), flags("admin-ann")[1::2]))
         s.wait_healthy("disk,certificates")
-        require("the certificate of node 2 ends in 4 days" in problems(s, "certificates"))
+        require("the certificate of node 2 expires in 4 days" in problems(s, "certificates"))
         good = s.put("/billing/rate", "1", "--actor", "somebody else")
         require("ann" in s("get", "/billing/rate", "--json", *flags("reader")).json()["actor"])
         s("put", "/billing/rate", "2", *flags("billing"))

@@ -197,6 +197,8 @@ class Cluster:
         require(code in (None, ended.code), words, "ended with", ended.code, "instead of", code, ended.err,
                 ended.out)
         require(ended.code == 0 or ended.err or "--" in words, words, "fails without a word")
+        require(not any(name in ended.err for name in ("client_options", "lock_options", "request_timeout")),
+                words, "names an option of the library:", ended.err)
         return ended
 
     def terminal(self, *words, program=None):

@@ -69,8 +69,9 @@ TEST_CASE("cli: members that are silent or behind") {
     c.silence(3);
     c.seen(3).connected = false;
     CHECK(c.said() ==
-          "node 3 does not answer at h:3; one more failure stops all writes\n2 of 3 voters work: none is to "
-          "spare\n");
+          "node 3 does not answer at h:3; one more failure stops all writes\n2 of 3 voters work: one more "
+          "failure loses the "
+          "quorum\n");
   }
   SUBCASE("of five") {
     c = made_up(5);
@@ -119,11 +120,12 @@ TEST_CASE("cli: members that are silent or behind") {
     CHECK(c.said().find("node 3 does not answer at h:3\n") != std::string::npos);
   }
   SUBCASE("two voters") {
-    CHECK(made_up(2).said() == "with 2 voters any failure stops all writes: three survive one\n");
+    CHECK(made_up(2).said() ==
+          "with 2 voters any failure stops all writes: three voters tolerate one failure\n");
   }
   SUBCASE("a removed member still runs") {
     for (member_report& r : c.reports) r.node.members.incoming.pop_back();
-    CHECK(c.said().find("node 3 runs at h:3 and is no member") != std::string::npos);
+    CHECK(c.said().find("node 3 runs at h:3 but is not a member") != std::string::npos);
   }
 }
 
@@ -170,8 +172,8 @@ TEST_CASE("cli: states, disks, bounds, certificates and versions") {
     c.of(2).figures.certificate_expiry = c.now + 13 * 24h;
     c.of(3).figures.authority_expiry = c.now - 3h;
     CHECK(c.said() ==
-          "the certificate of node 2 ends in 13 days: renew it\n"
-          "an authority that node 3 trusts ended 3 h ago, and new connections fail: renew it\n");
+          "the certificate of node 2 expires in 13 days: renew it\n"
+          "a CA that node 3 trusts expired 3 h ago, and new connections fail: renew it\n");
   }
   SUBCASE("versions") {
     c.of(3).version = "0.3.0";

@@ -65,7 +65,7 @@ def case_erase_a_directory(c):
     c("erase", "/e/b/", "--exact")
     c("erase", "/e/", code=2, stdin="y\n").says("erase 2 keys", "--yes")
     equal(c("erase", "/e/", "--dry-run").rows(), [["erase", "/e/a"], ["erase", "/e/b/c"]])
-    c.terminal("erase", "/e/").expect("erase 2 keys. Go on? [y/N]").type("\n").end(1)
+    c.terminal("erase", "/e/").expect("erase 2 keys. Continue? [y/N]").type("\n").end(1)
     asking = c.terminal("erase", "/e/").expect("[y/N]")
     c.put("/e/a", "newer")
     asking.type("y\n").expect("/e/a has changed").end(1)
@@ -207,6 +207,6 @@ def case_large_import_with_progress(c):
 
 def case_a_value_larger_than_any_transaction(c):
     value = os.urandom(1 << 20) * 17
-    c("put", "/large", stdin=value).says("no note")
+    c("put", "/large", stdin=value).says("without actor and comment")
     require(c("get", "/large").data == value)
     c("erase", "/large")

@@ -124,7 +124,7 @@ def case_the_member_stands_still_during_an_import(c):
             importing.type("y\n")
             eventually(lambda: alone.value("/k0"), "the first step")
             alone.members[1].send_signal(signal.SIGSTOP)
-        importing.expect("the same command makes what is left").end(4)
+        importing.expect("run the same command again to apply the rest").end(4)
         alone.members[1].send_signal(signal.SIGCONT)
         alone.wait_healthy("disk,spare")("import", "many.env", "--yes")
         alone("import", "many.env").says("nothing to change")

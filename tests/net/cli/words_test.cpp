@@ -7,13 +7,16 @@
 #include "amounts.hpp"
 #include "command_text.hpp"
 #include "completion.hpp"
+#include "confman/runtime/watch_events.hpp"
 #include "dump.hpp"
 #include "exit_code.hpp"
 #include "json.hpp"
 #include "plan.hpp"
 #include "text.hpp"
 #include "txn_text.hpp"
+#include "usage.hpp"
 #include "views.hpp"
+#include "wording.hpp"
 
 namespace confman::cli {
 namespace {
@@ -128,7 +131,7 @@ TEST_CASE("cli: a mistake gets a sentence that says what to type") {
   check_has(refusal_of({"ls", "--endpoints=a:1"}), "Did you mean --address?");
   check_has(refusal_of({"ls", "-json"}), "Did you mean --json?");
   check_has(refusal_of({"put", "/a", "-x"}), "goes after --");
-  check_has(refusal_of({"put", "/a", "two", "words"}), "quotes");
+  check_has(refusal_of({"put", "/a", "two", "words"}), "quote arguments");
   check_has(refusal_of({"rollback", "/a"}), "REVISION is missing");
   check_has(refusal_of({"get", "/a", "--revision"}), "--revision needs a value");
   check_has(refusal_of({"erase", "/a/", "--yes=no"}), "--yes takes no value");
@@ -230,6 +233,51 @@ TEST_CASE("cli: plans expect what they have seen, and leave locks alone") {
   CHECK(plan_rollback({{"/same", "1", "1"}, {"/lock", {}, "x", 0, {}, true}}).empty());
   const std::string start(100, 'a');
   check_has(plan_text({{"/long", start + "old", start + "new"}}, 1), "aold -> aaaaaaaaaaaaaaaanew");
+}
+
+TEST_CASE("cli: every line of help fits 80 columns") {
+  std::string all = help_text(nullptr);
+  for (const command_usage& command : all_commands()) all += help_text(&command);
+  check_has(all, "[CONFMAN_ADDRESS]");
+  for (std::string_view rest = all; !rest.empty();) {
+    const std::string line(take_line(rest));
+    CHECK_MESSAGE(line.size() <= 80, line);
+  }
+}
+
+TEST_CASE("cli: messages name flags and commands instead of the library's options and functions") {
+  const std::pair<std::string, std::string> messages[] = {
+      {"it wasn't free: wait longer (lock_options.wait)", "it wasn't free: wait longer (--wait)"},
+      {"set client_options.cluster", "set --cluster"},
+      {"allow more time (options.request_timeout)", "allow more time (--timeout)"},
+      {"request_timeout expired", "--timeout expired"},
+      {"see members()", "see `confman members`"},
+      {"divide the file, or raise the option `max_keys`", "divide the file"},
+      {"raise options.max_state_bytes", "raise the member option max_state_bytes"}};
+  for (const auto& [library, command_line] : messages) {
+    CHECK(in_terms_of_flags(library) == command_line);
+    CHECK(in_terms_of_flags(command_line) == command_line);
+  }
+  for (const char* text : {"no key /app/request_timeout", "key '/a lock_options.wait'",
+                           "key \"/a options.cluster\"", "can't read options.yaml", "an open ' quote"})
+    CHECK(in_terms_of_flags(text) == text);
+}
+
+TEST_CASE("cli: the error of a watch has no advice that only a program can follow") {
+  for (const errc code : {errc::watch_lagged, errc::compacted}) {
+    const std::string text =
+        in_terms_of_flags(detail::watch_ended("the watch", failure(code), 7).what + ". To resume: --after 7");
+    CHECK_MESSAGE(text.find('_') == text.npos, text);
+    check_has(text, "new watch");
+    CHECK(text.ends_with(". To resume: --after 7"));
+  }
+}
+
+TEST_CASE("cli: no error code's default message names a library option on the command line") {
+  for (int code = 1; code < 256; ++code) {
+    const std::string text = in_terms_of_flags(confman_category().message(code));
+    CHECK_MESSAGE(text.find("options.") == text.npos, text);
+  }
 }
 
 TEST_CASE("cli: each part of a plan fits into a transaction with the longest note") {

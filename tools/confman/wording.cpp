@@ -1,0 +1,83 @@
+#include "wording.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace confman::cli {
+namespace {
+
+// The first match applies, so a phrase comes before any shorter one that it begins with.
+constexpr std::pair<std::string_view, std::string_view> library_phrases[] = {
+    {"client_options.addresses", "--address"},
+    {"client_options.cluster", "--cluster"},
+    {"client_options.request_timeout", "--timeout"},
+    {"options.request_timeout", "--timeout"},
+    {"request_timeout", "--timeout"},
+    {"lock_options.wait", "--wait"},
+    {"lock_options.time_to_live", "--ttl"},
+    {"client_options.max_result_bytes", "the command line's size limit"},
+    {", raise that limit, or use list_pages()", ""},
+    {"the option `format`", "--format"},
+    {"the option `encoding`", "--encoding"},
+    {"the option `prefix`", "DIRECTORY"},
+    {"The option `prefix`", "DIRECTORY"},
+    {"raise the option `max_bytes`", "import the directories below one by one"},
+    {"members()", "`confman members`"},
+    {"status()", "`confman status`"},
+    {"holder()", "`confman lock KEY`"},
+    {"diff()", "`confman diff`"},
+    {"modify_revision()", "revision"},
+    {"last_failure()", "the member's log"},
+};
+
+constexpr std::string_view member_options = "options.";
+
+// A file such as options.yaml is not an option.
+bool is_member_option(std::string_view text) {
+  constexpr std::string_view beginnings[] = {"clients", "cluster", "directory", "history_", "join",
+                                             "listen",  "max_",    "members",   "self",     "tls"};
+  if (!text.starts_with(member_options)) return false;
+  text.remove_prefix(member_options.size());
+  return std::ranges::any_of(beginnings, [&](std::string_view name) { return text.starts_with(name); });
+}
+
+// Returns the length of the clause at the start of `text` if its advice is only for programs, and else 0.
+std::size_t advice_for_programs(std::string_view text) {
+  constexpr std::string_view names[] = {"watch_options", "watch_buffer_", "list()", "`max_keys`",
+                                        "`max_bytes`"};
+  if (!text.starts_with("; ") && !text.starts_with(", or ")) return 0;
+  for (const std::string_view end : {"; ", ", or ", ". ", "\n"}) text = text.substr(0, text.find(end, 1));
+  const auto is_named = [&](std::string_view name) { return text.find(name) != text.npos; };
+  return std::ranges::any_of(names, is_named) ? text.size() : 0;
+}
+
+}  // namespace
+
+std::string in_terms_of_flags(std::string_view text) {
+  std::string out;
+  bool begins_word = true;
+  while (!text.empty()) {
+    const auto found = std::ranges::find_if(library_phrases, [&](const auto& phrase) {
+      return (begins_word || phrase.first[0] == ',') && text.starts_with(phrase.first);
+    });
+    std::size_t taken = 1;
+    if (found != std::end(library_phrases)) {
+      taken = found->first.size();
+      out += found->second;
+    } else if (begins_word && is_member_option(text)) {
+      taken = member_options.size();
+      out += "the member option ";
+    } else if (const std::size_t dropped = advice_for_programs(text)) {
+      taken = dropped;
+    } else {
+      if (begins_word && (text[0] == '\'' || text[0] == '"'))
+        if (const std::size_t end = text.find(text[0], 1); end != text.npos) taken = end + 1;
+      out += text.substr(0, taken);
+    }
+    begins_word = text[taken - 1] == ' ' || text[taken - 1] == '(';
+    text.remove_prefix(taken);
+  }
+  return out;
+}
+
+}  // namespace confman::cli
