@@ -44,7 +44,7 @@ TEST_CASE("a newcomer that is never reached has no vote, harms nobody and can be
     CHECK(add.ended_with(errc::learner_behind));
     CHECK(
         add.error.what ==
-        "change of members: node 9 (host:9) was never reached: it stays a learner, without a vote; start it, "
+        "membership change: node 9 (host:9) was never reached: it stays a learner, without a vote; start it, "
         "or remove it");
     CHECK(is_member(c[1], 9));
     CHECK_FALSE(is_voter(c[1], 9));

@@ -143,7 +143,7 @@ TEST_CASE("mistake: a client gets a URL") {
 
 TEST_CASE("mistake: a client's request_timeout of 0 is to mean for ever") {
   says(thrown_by([] { client({.addresses = {"127.0.0.1:1"}, .request_timeout = 0s}).put("/a", "1"); }),
-       errc::bad_option, {"client_options.request_timeout is 0 ms", "from 1 ms to a day"});
+       errc::bad_option, {"client_options.request_timeout is 0 ms", "between 1 ms and one day"});
 }
 
 TEST_CASE("mistake: a client is destroyed before its asynchronous call has ended") {
@@ -168,7 +168,7 @@ TEST_CASE_FIXTURE(lone_member, "mistake: a client's watch function throws") {
       c.watch("/", [](const change_batch&) { throw std::runtime_error("no such rate"); });
   c.put("/rate", "fast");
   REQUIRE(eventually([&] { return static_cast<bool>(c.last_failure()); }));
-  says(c.last_failure(), errc::bad_value, {"a function that the client has called threw", "no such rate"});
+  says(c.last_failure(), errc::bad_value, {"a callback that the client invoked threw", "no such rate"});
 }
 
 TEST_CASE_FIXTURE(lone_member, "mistake: a client's lock lives shorter than the members allow") {
@@ -188,7 +188,7 @@ TEST_CASE("mistake: a client asks for the past of a member that keeps none") {
 
 TEST_CASE_FIXTURE(lone_member, "mistake: a client asks for the metrics of a member that there isn't") {
   says(client(client_of(*this)).metrics(7).error(), errc::not_a_member,
-       {"node 7 is not a member", "members() has them"});
+       {"node 7 is not a member", "members() lists the members"});
 }
 
 TEST_CASE_FIXTURE(lone_member,
