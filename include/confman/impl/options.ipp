@@ -124,7 +124,8 @@ inline failure validate_role(const std::string& name, const client_role& role) {
         return bad_option(fmt::format(
             "options.clients.{}{} has {}: {}; write a path such as /billing, which covers all keys below it, "
             "or / for all keys",
-            name, field, detail::quoted(path), pattern && !wrong ? "'*' is no wildcard here" : wrong.what));
+            name, field, detail::quoted(path),
+            pattern && !wrong ? "'*' is not a wildcard here" : wrong.what));
     }
   return {};
 }

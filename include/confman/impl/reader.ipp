@@ -108,7 +108,7 @@ CONFMAN_DECL failure validate(const reader_options& o) {
     return {refused.code, "reader" + refused.what.substr(std::string_view("client").size())};
   if (const failure no_key = validate_key(o.prefix); no_key || o.prefix.ends_with('*'))
     return wrong("prefix is " + detail::quoted(o.prefix) + ": " +
-                 (no_key ? no_key.what : "'*' is no wildcard here") +
+                 (no_key ? no_key.what : "'*' is not a wildcard here") +
                  "; write a directory such as /billing/, or / for all keys");
   for (const auto& [name, time] :
        {std::pair("start_timeout", o.start_timeout), std::pair("request_timeout", o.request_timeout),

@@ -175,7 +175,7 @@ TEST_CASE("reader: a mistake in its options fails the start, and names the optio
       {[](auto& o) { o.addresses.clear(); }, "reader_options.addresses is empty"},
       {[](auto& o) { o.addresses = {"127.0.0.1"}; }, "reader_options.addresses: "},
       {[](auto& o) { o.prefix = "billing/"; }, "reader_options.prefix"},
-      {[](auto& o) { o.prefix = "/billing/*"; }, "no wildcard"},
+      {[](auto& o) { o.prefix = "/billing/*"; }, "not a wildcard"},
       {[](auto& o) { o.request_timeout = 0ms; }, "reader_options.request_timeout"},
       {[](auto& o) { o.history_bytes = 100; }, "reader_options.history_bytes"},
       {[](auto& o) { o.listen = "7402"; }, "reader_options.listen"},
