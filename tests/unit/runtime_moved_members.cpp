@@ -38,7 +38,8 @@ TEST_CASE("the leader corrects the log when a member is reached elsewhere, and s
   CHECK(a.of(3) == "other:3");
   CHECK(a.c[2].observer.members.find_member(node_id(3))->address == "other:3");
   REQUIRE(a.c[1].observer.events.size() == 1);
-  CHECK(a.c[1].observer.events[0].what == "node 3 (host:3) is reached at other:3: updating the member list");
+  CHECK(a.c[1].observer.events[0].what ==
+        "node 3 (host:3) has moved to other:3: the leader is updating the member list");
   a.c[1]->heard_at(node_id(3), "nowhere");  // no address
   a.c[1]->heard_at(node_id(9), "other:9");  // no member
   a.c.tick(3);

@@ -86,7 +86,7 @@ CONFMAN_DECL std::string cluster_format::explain(const raft_core& core, format_n
   const auto name = [](const std::string& ids) {
     return (ids.find(',') == std::string::npos ? "member " : "members ") + ids;
   };
-  std::string text = "this operation needs a newer data format, which not all members are known to support: ";
+  std::string text = "this operation needs a newer data format, but some members may not support it: ";
   if (!members.old.empty())
     text += std::string("start ") + first_release(needed) + " on " + name(members.old) +
             ", with the same data directory";

@@ -95,8 +95,8 @@ CONFMAN_DECL std::error_code group::receive(message&& m) {
                      "member with the leader's version and the same data directory; nothing is lost"});
   if (error == errc::log_damaged)
     fail({error, "node " + std::to_string(options_.raft.self.value()) +
-                     ": its log lacks entries that it acknowledged: the data directory was emptied or "
-                     "replaced, or its disk has lost data; restore the original directory, or remove this "
+                     ": its log lacks entries that it acknowledged earlier. The data directory was emptied "
+                     "or replaced, or its disk has lost data; restore the original directory, or remove this "
                      "member and add it again with an empty directory"});
   if (error == errc::log_diverged)
     fail(another_history(errc::log_diverged, "its log differs from that of leader " +
@@ -388,10 +388,10 @@ CONFMAN_DECL void group::correct_addresses() {
   if (moved.empty()) return;
   std::string what;
   for (const member_change& c : moved)
-    what += (what.empty() ? "" : ", ") + name_of(*core_.members().find_member(c.who.id)) + " is reached at " +
+    what += (what.empty() ? "" : ", ") + name_of(*core_.members().find_member(c.who.id)) + " has moved to " +
             c.who.address;
   if (!core_.propose_change(moved).error)
-    owner_.on_event({errc::bad_address, what + ": updating the member list"});
+    owner_.on_event({errc::bad_address, what + ": the leader is updating the member list"});
 }
 
 CONFMAN_DECL failure group::lost_history() const {
@@ -401,7 +401,7 @@ CONFMAN_DECL failure group::lost_history() const {
       errc::history_lost,
       "its log contradicts that of leader " + std::to_string(c.leader.value()) +
           (c.ours == c.theirs.term ? ": both have log entry " + index + " of term " + ours +
-                                         ", but their contents differ at or before that entry"
+                                         ", but the logs differ at or before that entry"
                                    : ": log entry " + index + " was committed in term " + ours +
                                          ", but the leader's entry is from term " +
                                          std::to_string(c.theirs.term.value()) + " instead"));
@@ -414,9 +414,9 @@ CONFMAN_DECL failure group::another_history(errc code, const std::string& found)
               ". A data directory is stale (reverted to an earlier state), or a disk has lost data. Keep "
               "this member's directory, whose log ends at entry " +
               std::to_string(last.index.value()) + " of term " + std::to_string(last.term.value()) +
-              ", and find out which directory is stale. If this member has data that the others lost, stop "
-              "them and create a new cluster from it with recover_lost_majority() (confman/restore.hpp); "
-              "otherwise remove this member and add it again with an empty directory"};
+              ", and find out which directory is stale. If this member has data that the other members lost, "
+              "stop them and create a new cluster from this directory with recover_lost_majority() "
+              "(confman/restore.hpp); otherwise remove this member and add it again with an empty directory"};
 }
 
 CONFMAN_DECL void group::ask_to_join() {

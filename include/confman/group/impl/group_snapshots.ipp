@@ -30,7 +30,9 @@ CONFMAN_DECL void group_snapshots::applied(std::uint64_t entries, std::uint64_t 
 
 CONFMAN_DECL void group_snapshots::request(cluster_operation& operation) {
   waiting_.push_back({&operation, core_.applied()});
-  if (!core_.applied()) return fail_waiting({errc::bad_option, "there is nothing to take a snapshot of yet"});
+  if (!core_.applied())
+    return fail_waiting(
+        {errc::bad_option, "no snapshot was taken: this member has not applied any log entry yet"});
   if (newest_ && newest_->at.index == core_.applied() && !taking_) return complete_waiting(newest_->at);
   take();
 }

@@ -121,9 +121,9 @@ CONFMAN_DECL void live_sessions::watch_leaders(tick_count now) {
   if (now - restless_since_ <= 4 * patience) return;
   restless_since_ = now;  // told again after as long
   owner_.on_event({errc::no_leader,
-                   "leases (live sessions) can't expire, because failovers are too frequent: the locks and "
-                   "ephemeral keys of dead processes remain until a leader lasts long enough; check for a "
-                   "slow disk, a slow network, or an election_timeout that is too short"});
+                   "leases (live sessions) can't expire, because failovers are too frequent. Dead processes "
+                   "keep their locks and ephemeral keys until a leader is stable. Check for a slow disk, a "
+                   "slow network, or an election_timeout that is too short"});
 }
 
 CONFMAN_DECL void live_sessions::leadership(bool leads, tick_count now) {

@@ -85,7 +85,7 @@ CONFMAN_DECL std::optional<failure> member_changes::prepare(waiting& w) {
   for (const node_id id : w.voters)
     if (!core_.members().contains(id))
       return failure(errc::change_undone, "membership change: node " + std::to_string(id.value()) +
-                                              " was removed again before it had caught up");
+                                              " was removed while it was still catching up");
   const std::vector<member_change> changes = left(w);
   if (changes.empty()) {
     w.at = {core_.log().term_at(core_.members_at()).value_or(core_.term()), core_.members_at()};
@@ -106,7 +106,8 @@ CONFMAN_DECL failure member_changes::what_lacks(const waiting& w) const {
   failure why = core_.refuse_change(left(w));
   if (why && why.code != errc::change_in_flight) return why;
   return {errc::outcome_unknown,
-          "membership change: no majority confirmed it in time; check the member list before you retry"};
+          "the outcome of the membership change is unknown: no majority confirmed it in time; check the "
+          "member list before you retry"};
 }
 
 }  // namespace confman

@@ -19,8 +19,8 @@ CONFMAN_DECL failure missed_members::explain(const raft_core& core, const detail
   if (std::any_of(missed.begin(), missed.end(), refuses))
     return {errc::no_leader,
             "no leader: the running members reject this process, because it isn't in their member list. If "
-            "it was removed, stop it; to rejoin, start it with options.join and an empty directory. If it "
-            "was never a member, add it"};
+            "this process was removed, stop it, or rejoin with options.join and an empty directory. If it "
+            "was never a member, add it to the cluster"};
   const auto unbound = [](const member& m) { return !m.incarnation; };
   const bool first = core.members_at() == log_index{} &&
                      std::any_of(members.incoming.begin(), members.incoming.end(), unbound);
@@ -33,7 +33,7 @@ CONFMAN_DECL failure missed_members::explain(const raft_core& core, const detail
   };
   if (count_votes(members, answers) == vote_result::won) return {};
   return {errc::no_leader,
-          "no leader: a majority of the voters must run and reach each other, and " + names +
+          "no leader: a majority of the voters must run and reach each other, but " + names +
               (missed.size() == 1 ? " is unreachable; start it" : " are unreachable; start them") +
               ". If a majority is permanently lost, recover_lost_majority() (confman/restore.hpp) creates a "
               "new cluster from this member's data"};

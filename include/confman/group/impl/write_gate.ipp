@@ -24,9 +24,9 @@ CONFMAN_DECL write_gate::verdict write_gate::check(const shared_bytes& command) 
     const std::string what = decoded->kind == command_kind::transaction
                                  ? "a transaction"
                                  : "the value of " + detail::quoted(decoded->key);
-    refused_ = failure(errc::state_full, what + ", " + std::to_string(value) +
-                                             " bytes, was refused: " + used_text(used) +
-                                             "; erase keys, or raise the option on every member");
+    refused_ = failure(errc::state_full, what + " (" + std::to_string(value) +
+                                             " bytes) was refused: " + used_text(used) +
+                                             "; erase keys, or raise that limit on every member");
   }
   return {make_error_code(errc::state_full), 0};
 }
@@ -62,9 +62,8 @@ CONFMAN_DECL failure write_gate::notice() {
   }
   if (warned_ || used < limit_ / 10 * 9) return {};
   warned_ = true;
-  return {errc::state_full, used_text(used) +
-                                ": puts will be refused soon; erase keys, or raise the option on "
-                                "every member"};
+  return {errc::state_full,
+          used_text(used) + ": puts will be refused soon; erase keys, or raise that limit on every member"};
 }
 
 }  // namespace confman
