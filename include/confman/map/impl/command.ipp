@@ -104,7 +104,7 @@ inline constexpr std::size_t piece_bytes = 16;
   }
   if (argument != 0) return "an unexpected argument";
   const std::size_t most = command.kind == command_kind::live_end ? max_live_sessions : 1;
-  return numbers >= 1 && numbers <= most ? nullptr : "no lease, or too many leases";
+  return numbers >= 1 && numbers <= most ? nullptr : "it names no lease, or too many leases";
 }
 
 // What the sections say, and whether everything fits the kind; nullptr if it does.
@@ -117,52 +117,53 @@ inline constexpr std::size_t piece_bytes = 16;
     command.sequence = load<std::uint64_t>(at + 8);
     command.acknowledged = load<std::uint64_t>(at + 16);
     at += session_bytes;
-    if (command.session == 0) return "session 0";
+    if (command.session == 0) return "its session id is 0";
   }
   if (from_upload) {
     command.upload = load<std::uint64_t>(at);
     at += upload_bytes;
-    if (command.upload == 0) return "upload 0";
+    if (command.upload == 0) return "its upload id is 0";
   }
   if (writes_key(kind) || kind == command_kind::transaction) {
     if (in_session && (command.sequence == 0 || command.acknowledged > command.sequence))
-      return "a sequence number that is 0 or less than the acknowledged one";
+      return "its sequence number is 0, or is below the acknowledged sequence number";
     if (from_upload && (!carries_value(kind) || !command.value.empty()))
-      return "an unexpected upload, or both an upload and a value";
+      return "it refers to an upload, but already has a value or takes none";
     if (kind != command_kind::transaction) return nullptr;
     const bool roomless = command.guarded && command.key == roomless_upload_key;
     if (argument != 0 ||
         (from_upload ? !roomless && command.key != transaction_upload_key : !command.key.empty()))
-      return "a transaction with an argument or a key";
+      return "a transaction has an unexpected argument or key";
     return from_upload ? nullptr : wrong_transaction(command.value);
   }
   if (kind == command_kind::upload_piece) {
     command.total_bytes = load<std::uint64_t>(at);
     command.offset = load<std::uint64_t>(at + 8);
     if (in_session || !from_upload || argument != 0)
-      return "an upload chunk with a session or without an upload id";
+      return "an upload chunk has unexpected fields or no upload id";
     if (command.value.empty() || command.value.size() > max_piece_bytes ||
         command.total_bytes > max_large_value_bytes || command.offset > command.total_bytes ||
         command.value.size() > command.total_bytes - command.offset)
-      return "an upload chunk that is empty, too large or outside its value";
+      return "an upload chunk is empty, is too large, or extends past the end of the value";
     return nullptr;
   }
   if (is_of_live_sessions(kind))
     return in_session || from_upload || !command.key.empty() ? "a lease command with unexpected fields"
                                                              : read_live(argument, command);
   if (from_upload || !command.key.empty() || !command.value.empty())
-    return "a session command with a key, a value or an upload";
+    return "a session command has an unexpected key, value or upload";
   if ((kind == command_kind::raise_format || kind == command_kind::time) && argument != 0)
     return "an unexpected argument";
   if (kind > command_kind::upload_piece) return in_session ? "an unexpected session" : nullptr;
   if (kind == command_kind::session_open) {
     command.time_to_live_ms = argument;
-    return in_session                                       ? "opening a session inside another session"
+    return in_session ? "a request to open a session already has a session id"
            : argument == 0 || argument > max_session_ttl_ms ? "a time to live out of range"
                                                             : nullptr;
   }
-  return !in_session || command.sequence != 0 || argument != 0 ? "a session command without its session"
-                                                               : nullptr;
+  return !in_session || command.sequence != 0 || argument != 0
+             ? "a session command has no session id, or has unexpected fields"
+             : nullptr;
 }
 
 }  // namespace detail::command_codec
@@ -229,14 +230,15 @@ CONFMAN_DECL shared_bytes encode(const command_view& command) {
 CONFMAN_DECL result<command_view> decode(const shared_bytes& bytes, format_number reads) {
   namespace codec = detail::command_codec;
   if (bytes.size() < codec::command_header_bytes)
-    return codec::bad_command(std::to_string(bytes.size()) + " bytes, the header alone has " +
+    return codec::bad_command(std::to_string(bytes.size()) +
+                              " bytes are too few, because the header alone has " +
                               std::to_string(codec::command_header_bytes));
   const char* const at = bytes.data();
   const unsigned format = codec::load<std::uint8_t>(at);
   const auto tagged = codec::load<std::uint8_t>(at + 1);
   const bool guarded = codec::is_guarded(format, tagged);
   const unsigned kind = tagged & (guarded ? codec::guarded_kinds - 1u : codec::kind_mask);
-  if (format == 0 || kind == 0) return codec::bad_command("format 0 or kind 0");
+  if (format == 0 || kind == 0) return codec::bad_command("its format number or its kind is 0");
   // The header stays the same in every format: fewer bytes were never a command.
   const unsigned since = guarded ? 2 : codec::format_of_kind(kind);
   if (std::max(format, since) > reads)
@@ -245,7 +247,8 @@ CONFMAN_DECL result<command_view> decode(const shared_bytes& bytes, format_numbe
                                                  std::to_string(reads) + " are supported here");
   const bool raises = kind == static_cast<unsigned>(command_kind::raise_format);
   if (raises ? format < since : format != since)
-    return codec::bad_command("kind " + std::to_string(kind) + " in format " + std::to_string(format));
+    return codec::bad_command("command kind " + std::to_string(kind) + " does not belong to format " +
+                              std::to_string(format));
   const std::size_t key_bytes = codec::load<std::uint16_t>(at + 2);
   const std::size_t value_bytes = codec::load<std::uint32_t>(at + 4);
   const std::size_t before_key = codec::command_header_bytes + codec::section_bytes(tagged);
@@ -253,7 +256,7 @@ CONFMAN_DECL result<command_view> decode(const shared_bytes& bytes, format_numbe
     return codec::bad_command(std::to_string(bytes.size()) + " bytes, but the header declares a key of " +
                               std::to_string(key_bytes) + " and a value of " + std::to_string(value_bytes));
   if (value_bytes > max_large_value_bytes)
-    return codec::bad_command("a value of " + std::to_string(value_bytes) + " bytes");
+    return codec::bad_command("a value of " + std::to_string(value_bytes) + " bytes is too large");
   command_view command;
   command.kind = static_cast<command_kind>(kind);
   command.guarded = guarded;
@@ -276,7 +279,7 @@ CONFMAN_DECL result<command_view> decode(const shared_bytes& bytes, format_numbe
   if (value_bytes != 0 && !codec::carries_value(command.kind))
     return codec::bad_command("an erase that carries a value");
   if (command.expected_revision != 0 && !codec::compares(command.kind))
-    return codec::bad_command("an expected revision in a command that does not compare");
+    return codec::bad_command("it has an expected revision, but is not a compare-and-swap");
   return command;
 }
 

@@ -18,7 +18,7 @@ CONFMAN_DECL failure doubt_prefix(std::string_view prefix) {
   if (!prefix.ends_with('*')) return {};
   return {errc::bad_option,
           "watch(" + quoted(prefix) +
-              "): '*' is not a wildcard, so only keys with a literal '*' there are watched: remove it"};
+              "): '*' is not a wildcard and matches only a literal '*' in a key: remove it from the prefix"};
 }
 
 }  // namespace detail

@@ -91,7 +91,7 @@ class past_version {
 CONFMAN_DECL failure no_history(const std::string& what) {
   return {errc::compacted, what +
                                " isn't known here: this member keeps no history; set options.history_bytes, "
-                               "such as 16 << 20, and restart it"};
+                               "such as 16 << 20, and restart the member"};
 }
 
 CONFMAN_DECL void map_history::stage(version at, const record* before, const record& after) {

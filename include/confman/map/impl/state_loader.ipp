@@ -23,7 +23,7 @@ CONFMAN_DECL failure state_loader::fail(const char* why) {
 CONFMAN_DECL failure state_loader::feed(std::string_view block) {
   namespace format = detail::state_format;
   if (failed_) return failed_;
-  if (!state_) return fail("blocks after the end");
+  if (!state_) return fail("more blocks follow the end marker");
   if (block.size() <= format::block_header_bytes || block.size() > max_state_block_bytes)
     return fail("a block of invalid size");
   if (detail::load_integer<std::uint32_t>(block.data()) != crc32c(block.substr(4)))
@@ -65,12 +65,13 @@ CONFMAN_DECL const char* state_loader::read_items() {
 // Whether an item may stand here, and whether its fields are there.
 CONFMAN_DECL const char* state_loader::check_place(tag t) noexcept {
   namespace format = detail::state_format;
-  if (ended_) return "items after the end";
-  if ((missing_ != 0) != (t == tag::more)) return "a value's bytes are missing or in excess";
-  if ((answers_ != 0) != (t == tag::answer)) return "a session's responses are missing or in excess";
+  if (ended_) return "more items follow the end marker";
+  if ((missing_ != 0) != (t == tag::more)) return "a value has too few or too many bytes";
+  if ((answers_ != 0) != (t == tag::answer)) return "a session has too few or too many stored responses";
   if ((last_ == tag{0}) != (t == tag::header)) return "the header is not first";
-  if (last_ == tag::note && t != tag::entry) return "a note without its entry";
-  if (last_ == tag::owner && t != tag::note && t != tag::entry) return "an owner without its entry";
+  if (last_ == tag::note && t != tag::entry) return "an audit note is not followed by its key";
+  if (last_ == tag::owner && t != tag::note && t != tag::entry)
+    return "a lease id is not followed by the key that it owns";
   const tag section = last_ == tag::answer ? tag::session : last_ == tag::entry ? tag::owner : last_;
   if (t != tag::more && t != tag::answer && section != tag::more && t < section) return "items out of order";
   std::size_t least = 0;
@@ -175,7 +176,8 @@ CONFMAN_DECL const char* state_loader::read_header() {
   clocks_ = get<std::uint32_t>();
   sessions_ = get<std::uint32_t>();
   uploads_ = get<std::uint32_t>();
-  if (!good_time || sessions_ > max_sessions || uploads_ > max_uploads) return "invalid counts";
+  if (!good_time || sessions_ > max_sessions || uploads_ > max_uploads)
+    return "the header has invalid counts";
   return nullptr;
 }
 
@@ -217,7 +219,7 @@ CONFMAN_DECL const char* state_loader::read_answer() {
   const bool after = session_.answers.empty() || session_.answers.back().sequence < a.sequence;
   if (!after || a.sequence < session_.acknowledged || a.at.index > state_->at.index ||
       a.at.index.value() <= session_.id)
-    return "an invalid answer";
+    return "a session has an invalid stored response";
   session_.answers.push_back(a);
   return --answers_ == 0 ? finish_session() : nullptr;
 }
@@ -328,8 +330,7 @@ CONFMAN_DECL const char* state_loader::read_entry() {
 CONFMAN_DECL const char* state_loader::read_more() {
   const std::size_t size = get<std::uint32_t>();
   const std::string_view bytes = get_bytes(size);
-  if (size == 0 || bytes.size() != size || size > missing_)
-    return "a value's bytes are truncated or in excess";
+  if (size == 0 || bytes.size() != size || size > missing_) return "a value is truncated or too long";
   (builder_ ? *builder_ : state_->uploads.last()).append(bytes);
   missing_ -= size;
   if (missing_ != 0 || !builder_) return nullptr;
@@ -357,8 +358,8 @@ CONFMAN_DECL const char* state_loader::read_end() {
 
 CONFMAN_DECL result<loaded_map> state_loader::finish() {
   if (failed_) return failed_;
-  if (!state_ || !ended_) return fail("the end is missing");
-  if (!state_->sessions->restored()) return fail("two sessions were used by one entry");
+  if (!state_ || !ended_) return fail("the end marker is missing");
+  if (!state_->sessions->restored()) return fail("two sessions claim the same log entry as their last use");
   const std::uint64_t hash = state_->hash + state_->sessions->hash() + state_->uploads.hash() +
                              state_->clock.hash() + state_->extra.hash() + state_->live.hash();
   if (hash != expected_hash_) return fail("the state's hash doesn't match");

@@ -72,18 +72,18 @@ CONFMAN_DECL const char* wrong_transaction(std::string_view bytes) noexcept {
     const bool first = begins;
     begins = item.kind == item_kind::otherwise || (begins && item.describes());
     if (item.describes()) {
-      if (!first) return "a note or an owner that isn't at the start of its branch";
+      if (!first) return "a note or an owner must come first in its transaction branch";
       if (item.kind == item_kind::owner) {
-        if (item.revision == 0 || !item.key.empty()) return "an owner that is not a lease";
+        if (item.revision == 0 || !item.key.empty()) return "the transaction's owner is not a valid lease id";
       } else if (const char* const wrong = wrong_note(item.key, item.value)) {
         return wrong;
       }
       continue;
     }
     const bool carries = item.kind == item_kind::put || item.kind == item_kind::expect_value;
-    if (!carries && !item.value.empty()) return "an unexpected value";
+    if (!carries && !item.value.empty()) return "a transaction item has an unexpected value";
     if (item.kind == item_kind::otherwise) {
-      if (!item.key.empty()) return "a branch with a key";
+      if (!item.key.empty()) return "a branch marker has an unexpected key";
       if (++branches > max_transaction_branches) return "a transaction with too many branches";
       continue;
     }
@@ -91,7 +91,7 @@ CONFMAN_DECL const char* wrong_transaction(std::string_view bytes) noexcept {
     if (item.kind == item_kind::erase_below ? !is_directory(item.key) : !is_valid_key(item.key))
       return "an invalid key";
   }
-  return reader.damaged() ? "an item that is truncated or of an unknown kind" : nullptr;
+  return reader.damaged() ? "a transaction item is truncated or of an unknown kind" : nullptr;
 }
 
 }  // namespace confman::detail

@@ -211,9 +211,9 @@ CONFMAN_DECL result<watch_id> watch_hub::add(watch_pointer w, std::optional<std:
   };
   if (w->after > known)
     return refusal(errc::revision_in_future,
-                   "this member is at revision " + std::to_string(known) + ", wait until it has caught up");
+                   "this member is at revision " + std::to_string(known) + "; wait until it has caught up");
   if (w->after < floor_)
-    return refusal(errc::compacted, "the history reaches back to revision " + std::to_string(floor_) +
+    return refusal(errc::compacted, "the history only reaches back to revision " + std::to_string(floor_) +
                                         "; read the keys again, and watch after the revision of that read");
   if (!w->gap) w->through = w->after;
   replay(*w);
