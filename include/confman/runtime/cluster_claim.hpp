@@ -138,9 +138,9 @@ std::optional<std::string> read_small_file(FileSystem& fs, const std::string& pa
       record->address != claim.members.begin()->second)
     return {errc::wrong_cluster,
             directory + " belongs to a cluster whose only member was at " + record->address +
-                " when it last ran, but options.members lists one at " + claim.members.begin()->second +
+                ", but options.members now gives the address " + claim.members.begin()->second +
                 ". Nothing was changed. If the member has moved to that address, name the cluster with "
-                "options.cluster; otherwise choose another directory"};
+                "options.cluster. If you meant a different cluster, choose another directory"};
   if (claim.name.empty() || id == cluster_of_name(claim.name)) return {};
   if (id == of_other_kind(cluster_of_name(claim.name)))
     return {errc::wrong_cluster, directory +
@@ -148,11 +148,12 @@ std::optional<std::string> read_small_file(FileSystem& fs, const std::string& pa
                                      "Nothing was changed. Choose another directory"};
   const std::string known = remembered ? record->name : std::string();
   if (claim.began_unnamed && (known.empty() || known == claim.name)) return {};
-  return {errc::wrong_cluster,
-          directory + " belongs to " + (known.empty() ? "another cluster" : "cluster '" + known + "'") +
-              ", but this member is configured for cluster '" + claim.name +
-              "'. Nothing was changed. Correct options.cluster, or leave it empty to continue with the "
-              "directory's cluster (regardless of options.members), or choose another directory"};
+  return {
+      errc::wrong_cluster,
+      directory + " belongs to " + (known.empty() ? "another cluster" : "cluster '" + known + "'") +
+          ", but this member is configured for cluster '" + claim.name +
+          "'. Nothing was changed. Correct options.cluster, or choose another directory. If you leave "
+          "options.cluster empty, the member uses the directory's cluster, regardless of options.members"};
 }
 
 // For a host of a partitioned_map, whose cluster's id is always made of its name: the log would refuse the

@@ -240,7 +240,7 @@ class disk_queue {
     bool told = false;
     const descriptor_patience::waiting wait = [&](const failure& why) {
       if (!std::exchange(told, true))
-        tell({why.code, "writes wait until this process has a free file descriptor again: " + why.what},
+        tell({why.code, "writes are paused until this process has a free file descriptor again: " + why.what},
              false);
       std::unique_lock lock(waiting_mutex_);
       return !waiting_.wait_for(lock, std::chrono::milliseconds(20), [this] { return impatient_; });

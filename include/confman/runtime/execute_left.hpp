@@ -38,11 +38,10 @@ template <class Storage, class Applied>
     const entry& first = entries.front();
     if (first.hash !=
         extend_chain(at.hash, first.term, static_cast<std::uint8_t>(first.type), first.payload.view()))
-      return found.snapshot
-                 ? snapshot_of_another_log(*found.snapshot)
-                 : failure(
-                       errc::log_damaged,
-                       "the log is corrupt: its remaining entries don't follow on from its compacted part");
+      return found.snapshot ? snapshot_of_another_log(*found.snapshot)
+                            : failure(errc::log_damaged,
+                                      "the log is corrupt: its remaining entries don't continue the hash "
+                                      "chain of the compacted entries");
     const std::size_t known = map.apply_all(
         entries.size(), [&](std::size_t i) -> const entry& { return entries[i]; },
         [&](const entry& e, const apply_result& result) {

@@ -56,13 +56,12 @@ class node_reports {
   }
   // A member refuses this one.
   void refused(node_id by, const std::string& directory) {
-    failed(
-        detail::event_source::group,
-        {errc::wrong_incarnation,
-         "node " + std::to_string(status().id.value()) + ", directory '" + directory + "': node " +
-             std::to_string(by.value()) +
-             " rejects this member, because its id is bound to another data directory; restore the original "
-             "directory, or remove the member and add it again so that it joins with this directory"});
+    failed(detail::event_source::group,
+           {errc::wrong_incarnation, "node " + std::to_string(status().id.value()) + ", directory '" +
+                                         directory + "': node " + std::to_string(by.value()) +
+                                         " rejects this member, because this member's id is bound to another "
+                                         "data directory; restore the original directory. To use the current "
+                                         "directory instead, remove this member and add it again"});
   }
   // The options may name members that the cluster doesn't have: somebody began with a shorter list, or
   // removed one. Told once, by a node that knows who the members are. On the queue.
@@ -75,8 +74,8 @@ class node_reports {
     if (strangers.empty()) return;
     failed(detail::event_source::host,
            {errc::not_a_member, "options.members names " + strangers +
-                                    ", which the cluster's member list doesn't contain: let it join "
-                                    "(options.join), or remove it from options.members"});
+                                    ", which the cluster's member list doesn't contain: start each such "
+                                    "process with options.join, or remove it from options.members"});
   }
   void members(const configuration& members) {
     const std::lock_guard lock(mutex_);

@@ -60,19 +60,20 @@ class past_reads {
   [[nodiscard]] result<transaction> revert(key_prefix what, std::uint64_t to) const {
     if (failure wrong = validate_key(what)) return wrong;
     if (to == 0)
-      return failure(errc::bad_option,
-                     "revert(" + detail::quoted(what) +
-                         "): no write has revision 0, and reverting to it would erase every selected key; a "
-                         "write returns revision 0 when it fails or leaves its key unchanged. Pass a real "
-                         "revision, or use erase_below()");
+      return failure(
+          errc::bad_option,
+          "revert(" + detail::quoted(what) +
+              "): reverting to revision 0 would erase every selected key. Pass a real revision, or use "
+              "erase_below() to erase the keys. A write returns revision 0 if it failed or changed nothing");
     const result<map_snapshot> then = at(to);
     if (!then) return then.error();
     const map_snapshot now = self().node_->map().snapshot();
     if (const std::string_view directory = what; directory.size() > 1 && directory.ends_with('/') &&
                                                  !has_keys(*then, directory) && !has_keys(now, directory))
-      return failure(errc::bad_option,
-                     "revert(" + detail::quoted(what) +
-                         "): there is no such directory, at that revision or now: check its spelling");
+      return failure(
+          errc::bad_option,
+          "revert(" + detail::quoted(what) +
+              "): there is no such directory, neither now nor at the requested revision: check its spelling");
     return detail::make_revert(*then, now, what);
   }
 
@@ -89,7 +90,7 @@ class past_reads {
     if (all.empty() && key.ends_with('/'))
       return failure(errc::bad_option, "history(" + detail::quoted(key) +
                                            "): that is a directory, but history() takes a single key: pass a "
-                                           "key in it, or use diff() to see what has changed there");
+                                           "key in it, or use diff() to see the changes in the directory");
     return all;
   }
 

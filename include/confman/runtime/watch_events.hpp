@@ -29,20 +29,20 @@ namespace confman::detail {
 // Says that the watch `name` has ended, why, and what to do. `through` is that of its last batch.
 [[nodiscard]] inline failure watch_ended(const std::string& name, const failure& why, std::uint64_t through) {
   const std::string resume = "start a new watch after revision " + std::to_string(through);
-  const std::string prevent = "; a watch created from watch_options with `after` and without every_change ";
+  const std::string prevent = "; if you set watch_options::after and leave every_change off, a watch ";
   std::string text = why.what + "; correct the cause and start a new watch";
   if (why.code == errc::watch_lagged)
     text = "the program consumed its changes too slowly, and its buffer overflowed; " + resume +
            ", or raise watch_buffer_changes and watch_buffer_bytes" + prevent + "resumes by itself";
   else if (why.code == errc::compacted)
     text =
-        "the changes that it needs next are no longer available; read the keys, and start a new watch "
-        "after their revision" +
+        "its next changes are no longer available; read the keys, and start a new watch after the revision "
+        "of that read" +
         prevent + "resumes by itself";
   else if (why.code == errc::revision_in_future)
     text =
-        "the member has not reached the requested revision; wait until it has caught up, read the keys, "
-        "and start a new watch after their revision";
+        "the member has not reached the requested revision; wait until it has caught up, read the keys, and "
+        "start a new watch after the revision of that read";
   else if (why.code == errc::stopped)
     text = why.what + "; correct the cause, restart the map, and " + resume;
   return {why.code, name + " has ended and delivers no more changes: " + text};

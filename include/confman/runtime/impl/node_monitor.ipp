@@ -264,7 +264,7 @@ CONFMAN_DECL void node_monitor::follow_queues() {
            which + (news == alarm::news::began ? " is full" : " is still full") + " with options." +
                q.option + " = " + std::to_string(shown_.queues[static_cast<std::size_t>(q.kind)].bound) +
                ", so new requests fail as busy: check that the leader and a majority keep up, reduce the "
-               "load, or raise the option"});
+               "load, or raise that limit"});
   }
 }
 
