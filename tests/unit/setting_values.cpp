@@ -124,9 +124,10 @@ TEST_CASE("check() of a key that no setting has names the one that may be meant"
   CHECK(misspelt.code == errc::bad_option);
   CHECK(misspelt.what == "no setting has the key '/billing/timeuot': the nearest is '/billing/timeout'");
   CHECK(s.check("/billing/quota2", "1").what.ends_with("the nearest is '/billing/quota'"));
-  CHECK(s.check("/billing/quota/rate", "1").what ==
-        "no setting has the key '/billing/quota/rate': '/billing/quota' is one key, so write all of it as "
-        "one value, such as '1'");
+  CHECK(
+      s.check("/billing/quota/rate", "1").what ==
+      "no setting has the key '/billing/quota/rate': '/billing/quota' is one key, so write all its fields as "
+      "one value, such as '1'");
 }
 
 TEST_CASE("explain() lists the settings that there are, by key") {
@@ -467,7 +468,7 @@ TEST_CASE("a member that starts while a key holds a bad value looks back for the
   CHECK(*erased == 1);
   CHECK(*never == 2);
   CHECK(names(map.told,
-              "'/never' is refused, and this process knows no earlier valid value: the default is in force"));
+              "'/never' is refused, and there is no earlier valid value, so the default is in force"));
   CHECK(names(s.problems(), "no earlier valid value: the default, 2, is in force"));
   CHECK(s.problems().size() == 3);
   const setting<long> later{s, "/n", 0};

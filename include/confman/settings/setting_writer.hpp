@@ -26,7 +26,7 @@ class setting_writer {
     try {
       own = write_text(value);
     } catch (...) {
-      why = "writing it failed: " + what_was_thrown();
+      why = "serializing the value failed: " + what_was_thrown();
     }
     setting_value::content ignored;
     if (failure refused = why.empty() ? read_text_of(*of_, own, ignored) : refuse_text_of(*of_, own, why))

@@ -109,7 +109,7 @@ class typed_value final : public setting_value {
       why = refuse(*fresh);
       return why.empty() ? fresh : nullptr;
     } catch (...) {
-      why = "reading it failed: " + what_was_thrown();
+      why = "parsing the value failed: " + what_was_thrown();
     }
     return nullptr;
   }
@@ -122,14 +122,14 @@ class typed_value final : public setting_value {
     try {
       return rules_.check ? rules_.check(v) : "";
     } catch (...) {
-      return "checking it failed: " + what_was_thrown();
+      return "validating the value failed: " + what_was_thrown();
     }
   }
   [[nodiscard]] std::string text(const pinnable& value) const override {
     try {
       return write_text(value_of(value));
     } catch (...) {
-      return "(writing it failed: " + what_was_thrown() + ")";
+      return "(serializing the value failed: " + what_was_thrown() + ")";
     }
   }
   [[nodiscard]] bool same(const pinnable& one, const pinnable& other) const override {

@@ -342,12 +342,12 @@ template <class T>
   if constexpr (!std::same_as<T, std::string> && !std::is_arithmetic_v<T>) {
     if (binary_value::is(text)) {
       if constexpr (needs_unit<T>()) {
-        why = "it is binary, which carries no unit: write it as text, with the unit";
+        why = "it is a binary value, which has no unit: write it as text, with the unit";
         return false;
       } else {
         binary_value whole(text);
         whole.read(value);
-        if (!whole.complete()) why = "it is binary, of another type or version: write it as text";
+        if (!whole.complete()) why = "it is a binary value of another type or version: write it as text";
         return whole.complete();
       }
     }

@@ -235,8 +235,7 @@ CONFMAN_DECL std::string settings_book::refusal(const kept_value& value, audienc
   }
   const std::string key = source_ != nullptr ? source_->whole_key(record.key) : record.key;
   return value.place + ": the value of " + detail::quoted(key) + " is refused, " +
-         (is_default ? "and this process knows no earlier valid value: " + in_force + " is"
-                     : in_force + " stays") +
+         (is_default ? "and there is no earlier valid value, so " + in_force + " is" : in_force + " stays") +
          " in force: " + record.describe(*value.refused, to);
 }
 
@@ -539,9 +538,8 @@ CONFMAN_DECL subscription follow(setting_value& value, std::unique_ptr<setting_f
 
 CONFMAN_DECL void read_too_early() noexcept {
   std::fputs(
-      "confman: a setting was read before its constructor ran, by the constructor of another global: make "
-      "the "
-      "setting a static of a function that returns it\n",
+      "confman: a setting was read before its constructor ran, by the constructor of another global: declare "
+      "the setting as a static variable inside a function that returns it\n",
       stderr);
   std::fflush(stderr);
   std::abort();
