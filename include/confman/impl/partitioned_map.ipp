@@ -129,8 +129,8 @@ CONFMAN_DECL failure partitioned_map::check_blocking() const {
   if (node_->forked()) return failure(errc::process_forked);
   if (node_->on_queue() || (owned_ && owned_->running_in_this_thread()))
     return {errc::would_deadlock,
-            "a blocking call was made on one of the partitioned_map's own threads: use its asynchronous form "
-            "there"};
+            "a blocking call was made on one of the partitioned_map's own threads: use the asynchronous form "
+            "of the call instead"};
   node_->begin();  // this thread may be the one that is to run the program's executor
   return {};
 }
@@ -198,10 +198,9 @@ CONFMAN_DECL failure partitioned_map::wait_until_ready(std::chrono::milliseconds
     why = std::to_string(leaderless) +
           " of its partitions have no known leader; check that the other hosts are running";
   else if (missing != 0)
-    why =
-        std::to_string(missing) +
-        " of its replicas are still being copied from other hosts; wait longer, and check that a majority of "
-        "each partition's hosts runs";
+    why = std::to_string(missing) +
+          " of its replicas are still being copied from other hosts; wait longer, and check that a majority "
+          "of each partition's hosts are running";
   if (const std::string refusal = node_->last_refusal(); !refusal.empty())
     why += " (the last refusal: " + refusal + ")";
   return {none_yet, "host " + std::to_string(options_.self) + " is not ready after " +

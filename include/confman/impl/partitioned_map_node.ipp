@@ -433,7 +433,7 @@ CONFMAN_DECL void host_node::on_refused(node_id by) {
          {errc::wrong_incarnation,
           "host " + std::to_string(by.value()) + " refuses host " + std::to_string(self().value()) +
               ", whose id is bound to another data directory than '" + options_.node.directory +
-              "': restore the original directory, or call remove_host() on another host, and start this one "
+              "': restore the original directory, or call remove_host() on another host, and start this host "
               "with options.join and an empty directory"});
 }
 
@@ -473,8 +473,8 @@ CONFMAN_DECL void host_node::on_shard_map(const shard_map& shards) {
                     {errc::bad_option,
                      "partitioning.partitions is " + std::to_string(options_.host.partitions) +
                          ", but the cluster was bootstrapped with " + std::to_string(shards.shards.size()) +
-                         ", which can't change: correct the option, because this host divides "
-                         "options.max_state_bytes and its other limits by that number"});
+                         ", which can't change: correct the option. Until then, this host divides "
+                         "options.max_state_bytes and its other limits by the wrong number"});
   if (before->shards.empty() && shards.replicas != options_.host.replicas)
     reports_.log({severity::warning, event_kind::host, errc::bad_option,
                   "partitioning.replicas is " + std::to_string(options_.host.replicas) +
@@ -486,7 +486,7 @@ CONFMAN_DECL void host_node::on_shard_map(const shard_map& shards) {
   for (const shard_host& h : shards.hosts) {
     const shard_host* const known = before->find(h.id);
     if (before->hosts.empty() || (known && *known == h)) continue;
-    if (h.state == host_state::active) tell(h.id, known ? " may have partitions again" : " has joined");
+    if (h.state == host_state::active) tell(h.id, known ? " accepts partitions again" : " has joined");
     if (h.state == host_state::draining)
       tell(h.id, " is being drained: its partitions are moving to other hosts");
     if (h.state == host_state::leaving)

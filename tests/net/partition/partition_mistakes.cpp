@@ -74,7 +74,7 @@ TEST_CASE("a host hears of a wrong partitioning, of the largest value, and of wh
   socket_hosts hosts(1);
   hosts.start_founders();
   CHECK_THROWS_WITH(hosts[1].put("/a", std::string(max_partitioned_value_bytes + 1, 'x')),
-                    doctest::Contains("a partitioned map takes at most"));
+                    doctest::Contains("the limit in a partitioned map is"));
 
   hosts.how.partitions = 5;
   hosts.how.replicas = 7;

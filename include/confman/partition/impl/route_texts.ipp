@@ -40,13 +40,14 @@ namespace route_texts {
     return what + " had no answer from " + where +
            " in time, and may or may not be applied: check with a linearizable read";
   if (code == errc::lock_taken)
-    return what + " waited for a transaction that holds a key in " + where + nothing +
+    return what + " timed out waiting for a transaction that holds a key in " + where + nothing +
            "retry, and if this persists, check for a partition without a leader";
   if (code == errc::no_leader || code == errc::timed_out)
     return what + " found no leader of " + where + " in time" +
-           (request.freshness == route_freshness::at_least ? ", or no replica that has reached that version"
-                                                           : "") +
-           nothing + "check that a majority of its hosts are running and reachable";
+           (request.freshness == route_freshness::at_least
+                ? ", or no replica that has reached the requested version"
+                : "") +
+           nothing + "check that a majority of the partition's hosts are running and reachable";
   if (code == errc::compare_failed)
     return what + " expected revision " + std::to_string(request.expected) + ", but the key is at revision " +
            std::to_string(answer.applied.previous_revision) + ": read it again, and retry";
@@ -55,7 +56,7 @@ namespace route_texts {
            where + ": read fewer keys at once";
   if (code == errc::state_full)
     return what + " doesn't fit into " + where + ", which has an equal share of options.max_state_bytes" +
-           nothing + "erase keys of that partition, or raise the option on every host";
+           nothing + "erase keys of that partition, or raise that limit on every host";
   return what + ", " + where + ": " + code.message();
 }
 
@@ -65,14 +66,14 @@ CONFMAN_DECL failure check_request(const route_request& request) {
   if (request.kind == route_kind::commit) return request.value.empty() ? transaction().problem() : failure();
   if (request.kind == route_kind::list || request.kind == route_kind::barrier) {
     if (std::max(request.key.size(), request.start_after.size()) <= max_key_bytes) return {};
-    return {errc::key_too_long, "a list's prefix, and the key that it starts after, may have at most " +
-                                    std::to_string(max_key_bytes) + " bytes, as keys do"};
+    return {errc::key_too_long, "the list's prefix or start key is too long: each may have at most " +
+                                    std::to_string(max_key_bytes) + " bytes"};
   }
   if (request.kind != route_kind::get_many) {
     if (request.value.size() <= max_partitioned_value_bytes) return route_texts::check_key(request.key);
     return {errc::value_too_large, "the value of " + quoted(request.key) + " has " +
                                        std::to_string(request.value.size()) +
-                                       " bytes: a partitioned map takes at most " +
+                                       " bytes, but the limit in a partitioned map is " +
                                        std::to_string(max_partitioned_value_bytes) + "; split it up"};
   }
   if (request.keys.size() > max_keys_read_together)

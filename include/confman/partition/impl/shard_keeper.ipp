@@ -57,7 +57,8 @@ CONFMAN_DECL bool shard_keeper::follow_map() {
   result<shard_map> next = decode_shard_map(stored->value());
   if (next && !map_.shards.empty() && next->shards.size() != map_.shards.size())
     next = failure(errc::bad_command,
-                   "the shard map is invalid: its number of partitions has changed, which no host ever does");
+                   "the shard map is invalid: its number of partitions has changed, although that number is "
+                   "fixed at bootstrap");
   if (!next) return groups_.fail(next.error()), false;
   groups_.note_commit(*directory_);
   const bool first = revision_ == 0;
@@ -78,8 +79,8 @@ CONFMAN_DECL void shard_keeper::start_found() {
         r.id.generation > map_.shards[partition].generations)
       return groups_.fail({errc::log_damaged, "the data directory has a replica of group " +
                                                   std::to_string(r.id.group.value()) +
-                                                  " that its shard map doesn't account for; remove this "
-                                                  "host, and let it rejoin with an empty directory"});
+                                                  ", but the shard map never assigned that replica; remove "
+                                                  "this host, and let it rejoin with an empty directory"});
     const shard& wanted = map_.shards[partition];
     configuration bootstrap = r.id.generation == 0 ? founding_members(map_, partition) : configuration{};
     groups_.start(std::move(r), std::move(bootstrap), wanted.leader == self());
@@ -269,7 +270,9 @@ CONFMAN_DECL failure shard_keeper::unfinished(const request& r, errc unsent) {
   if (r.sent || r.in_doubt)
     return {errc::outcome_unknown, "the shard map may or may not have been changed; check it, or retry"};
   if (unsent != errc::no_leader) return failure(unsent);
-  return {unsent, "the shard map wasn't changed: a majority of the hosts that vote on it must be running"};
+  return {unsent,
+          "the shard map wasn't changed: its Raft group has no leader; check that a majority of its hosts "
+          "are running"};
 }
 
 CONFMAN_DECL void shard_keeper::end_requests(bool current) {

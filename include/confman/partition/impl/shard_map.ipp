@@ -175,7 +175,7 @@ inline void rebalance_shards(shard_map& map) {
   if (!shard_planner::stays_on(s, change.host))
     return {errc::not_a_member, host_name(change.host) + " has no replica of partition " +
                                     std::to_string(change.partition) +
-                                    ", or its replica is moving away; move one there first"};
+                                    ", or its replica is moving away; first move a replica to that host"};
   s.leader = change.host;
   return {};
 }
@@ -205,9 +205,9 @@ inline void rebalance_shards(shard_map& map) {
   if (host == map.hosts.end()) return no_such_host(change.host);
   if (change.what == shard_change::action::remove) return vacate_host(map, *host, host_state::leaving);
   if (host->state == host_state::leaving)
-    return {
-        errc::bad_change,
-        host_name(host->id) + " is being removed; when it is gone, it can rejoin with an empty directory"};
+    return {errc::bad_change,
+            host_name(host->id) +
+                " is being removed; after the removal has finished, it can rejoin with an empty directory"};
   if (change.what == shard_change::action::drain) return vacate_host(map, *host, host_state::draining);
   if (std::exchange(host->state, host_state::active) != host_state::active) rebalance_shards(map);
   return {};

@@ -23,10 +23,11 @@ void read_shard_list(bounded_reader& a, std::vector<T>& list, std::size_t least,
 
 // Why nobody can have written this shard; null if somebody can.
 [[nodiscard]] inline const char* fault_of_shard(const shard_map& map, const shard& s) {
-  if (s.generations > max_generation) return "a generation is too high";
+  if (s.generations > max_generation) return "a replica's generation number is too high";
   for (const shard_replica& r : s.replicas) {
-    if (!map.find(r.host) || s.find(r.host) != &r) return "a replica's host is unknown, or has two replicas";
-    if (r.generation > s.generations) return "a generation is too high";
+    if (!map.find(r.host) || s.find(r.host) != &r)
+      return "a replica is on an unknown host, or one host has two replicas of a partition";
+    if (r.generation > s.generations) return "a replica's generation number is too high";
     if (r.leaving && !s.moving) return "a replica is marked as leaving, but its partition is not moving";
   }
   const shard_replica* const leader = s.find(s.leader);

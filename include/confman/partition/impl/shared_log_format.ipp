@@ -87,7 +87,8 @@ CONFMAN_DECL void encode(std::string& out, const record& r, std::span<const entr
     if (const entry_type type = take_entry(entries).type; type > entry_type::configuration)
       return {errc::format_unsupported, "an entry of type " + std::to_string(static_cast<int>(type))};
   }
-  return entries.empty() ? failure() : failure(errc::log_damaged, "a record holds more than its entries");
+  return entries.empty() ? failure()
+                         : failure(errc::log_damaged, "a record has extra bytes after its entries");
 }
 
 CONFMAN_DECL failure decode(std::string_view& bytes, record& r) {

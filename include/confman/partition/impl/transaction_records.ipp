@@ -66,8 +66,8 @@ void for_each_item(std::string_view items, Visit&& visit) {
             "keys in a config_map"};
   if (item.kind == item_kind::erase_below && item.key == "/")
     return {errc::bad_option,
-            "erase_below(\"/\"): a partitioned map keeps internal records under that prefix; erase its "
-            "subtrees one by one"};
+            "erase_below(\"/\"): a partitioned map can't erase the root, which also holds internal records; "
+            "erase your subtrees one by one"};
   return has_key(item) ? refuse_reserved(item.key) : failure();
 }
 
@@ -81,10 +81,11 @@ void for_each_item(std::string_view items, Visit&& visit) {
   });
   if (items <= max_transaction_items && bytes <= max_transaction_bytes) return {};
   return {errc::bad_option,
-          "the transaction has " + std::to_string(items) + " changes and locks totalling " +
+          "the transaction is too large: it has " + std::to_string(items) + " changes and locks totalling " +
               std::to_string(bytes) + " bytes in partition " + std::to_string(part.partition) + ": at most " +
               std::to_string(max_transaction_items) + " totalling " + std::to_string(max_transaction_bytes) +
-              " bytes are allowed, and each key takes a lock; split it into several transactions"};
+              " bytes are allowed (each key also counts as one lock); split the transaction into several "
+              "transactions"};
 }
 
 // The partitions of an item are first to last, both included. A directory without a tag is in all.

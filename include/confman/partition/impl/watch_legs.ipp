@@ -148,10 +148,11 @@ CONFMAN_DECL void watch_legs::go_on(leg_name name, time now) {
   l.failures = 0;
   if (std::exchange(l.compacted, false) && !l.lenient) {
     if (w.what.every_change)
-      return end(name.watch, {errc::compacted, "watch after revision " + std::to_string(l.after.value_or(0)) +
-                                                   " of partition " + std::to_string(name.partition) +
-                                                   ": no replica knows the changes since then; list the keys "
-                                                   "and watch after the versions of that list"});
+      return end(name.watch,
+                 {errc::compacted, "watch after revision " + std::to_string(l.after.value_or(0)) +
+                                       " of partition " + std::to_string(name.partition) +
+                                       ": no replica still has the changes since that revision; list the "
+                                       "keys again, and watch after the versions that the list returns"});
     l.lenient = true;
     return ask(name, w, l, now);
   }
@@ -295,8 +296,8 @@ CONFMAN_DECL void watch_legs::check(time now) {
   const std::string others = silent.size() == 1 ? "" : " and " + std::to_string(silent.size() - 1) + " more";
   to_.warn({errc::timed_out,
             "watches may be missing changes of partition " + std::to_string(silent.front()) + others +
-                ", because this host reaches no majority of the replicas; they continue when "
-                "it does: check that the other hosts run and can be reached"});
+                ", because this host can't reach a majority of the replicas. The watches resume "
+                "automatically; check that the other hosts are running and reachable"});
 }
 
 // A replica refuses a feed after a revision that it has not reached. Hosts of every release answer so.
