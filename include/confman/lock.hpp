@@ -230,10 +230,9 @@ inline held_lock any_config_map::lock(std::string_view key, const lock_options& 
 }
 inline held_lock any_config_map::lock(std::string_view key, const lock_options& how) {
   if (!may_block())
-    detail::throw_failure(
-        {errc::would_deadlock,
-         "lock(" + detail::quoted(key) +
-             ") was called on one of the map's own threads, such as in a callback: use async_lock() there"});
+    detail::throw_failure({errc::would_deadlock, "lock(" + detail::quoted(key) +
+                                                     ") was called on one of the map's own threads, such as "
+                                                     "in a callback: use async_lock() instead"});
   failure why;
   held_lock got = detail::lock_blocking(*locks(), key, how, why);
   if (why) detail::throw_failure(why);
@@ -287,7 +286,7 @@ inline failure any_config_map::announce(std::string_view key, std::string_view v
     wrong = {errc::value_too_large, "the value has " + std::to_string(value.size()) +
                                         " bytes, but the limit for an ephemeral key's value is " +
                                         std::to_string(most) +
-                                        ": put() it under another key, and announce that"};
+                                        ": put() the value under another key, and announce that key's name"};
   if (!wrong) wrong = check_time_to_live(settle_time_to_live(time_to_live));
   if (wrong) {
     wrong.what = "announce(" + detail::quoted(key) + "): " + wrong.what;

@@ -178,7 +178,8 @@ CONFMAN_DECL result<prepared_write> prepare_session(const options& o, command_ki
     const auto limit = static_cast<std::int64_t>(max_session_ttl_ms);
     if (time_to_live.count() < 1 || time_to_live.count() > limit)
       return failure(errc::bad_option, "a session's time to live is " + std::to_string(time_to_live.count()) +
-                                           " ms: choose 1 to " + std::to_string(limit) + " ms (7 days)");
+                                           " ms, which is out of range: choose 1 to " +
+                                           std::to_string(limit) + " ms (7 days)");
     command.time_to_live_ms = static_cast<std::uint64_t>(time_to_live.count());
   } else if (session == 0) {
     return failure(errc::bad_option, "0 is not a valid session id: open one with async_open_session()");

@@ -103,7 +103,9 @@ CONFMAN_DECL const std::shared_ptr<any_node>& any_config_map::node_that_calls() 
 }
 
 CONFMAN_DECL failure any_config_map::start() {
-  if (!may_block()) return {errc::would_deadlock, "start() was called on the map's own thread"};
+  if (!may_block())
+    return {errc::would_deadlock,
+            "start() would deadlock on the map's own thread: call it from another thread"};
   if (node_->forked()) return failure(errc::process_forked);
   if (ended_) return {errc::stopped, "start() was already called: create a new map to start again"};
   try {
@@ -120,7 +122,9 @@ CONFMAN_DECL failure any_config_map::start() {
 
 CONFMAN_DECL failure any_config_map::wait() {
   if (!ended_) return {errc::stopped, "wait(): the map was not started with start()"};
-  if (!may_block()) return {errc::would_deadlock, "wait() was called on the map's own thread"};
+  if (!may_block())
+    return {errc::would_deadlock,
+            "wait() would deadlock on the map's own thread: call it from another thread"};
   if (node_->forked()) return failure(errc::process_forked);
   const auto ended = ended_;
   const auto node = node_;

@@ -53,8 +53,8 @@ template <class Transport, class Storage>
 struct transport_without_tls {
   [[nodiscard]] static failure listen() {
     return {errc::bad_option,
-            "options.tls is set, but this map has a custom transport, to which it does not apply: secure "
-            "that transport itself and leave options.tls empty, or use config_map"};
+            "options.tls does not apply to this map's custom transport: leave options.tls empty and secure "
+            "the transport yourself, or use config_map"};
   }
   void start(cluster_id, incarnation_id, const transport_handlers&) {}
   void stop() {}

@@ -46,9 +46,9 @@ CONFMAN_DECL result<std::string> settings_of_map::key_of(const setting_value& va
   const std::lock_guard lock(mutex_);
   for (const auto& one : all_)
     if (one->leads_to(value)) return one->whole_key(key);
-  return failure(errc::bad_option,
-                 "the setting " + quoted(key) +
-                     " is not attached to this map: attach() its settings before you write it");
+  return failure(errc::bad_option, "the setting " + quoted(key) +
+                                       " is not attached to this map: call attach() with its `settings` "
+                                       "object before you write the setting");
 }
 
 CONFMAN_DECL void settings_of_map::leave_behind() noexcept {

@@ -57,9 +57,10 @@ CONFMAN_DECL failure check_lock_key(std::string_view key) {
             "lock(" + detail::quoted(key) + "): the key ends in '/': remove the trailing slash"};
   const std::size_t most = max_key_bytes - 1 - name_place(~std::uint64_t{0}, ~std::uint64_t{0}).size();
   if (key.size() <= most) return {};
-  return {errc::key_too_long, fmt::format("lock({}): the key has {} bytes, which leaves no room for the keys "
-                                          "of the lock's wait queue: shorten it to {}",
-                                          detail::quoted(key), key.size(), most)};
+  return {errc::key_too_long,
+          fmt::format("lock({}): the key has {} bytes, which is too long for a lock: shorten it to {} bytes, "
+                      "because the lock's wait queue appends a suffix",
+                      detail::quoted(key), key.size(), most)};
 }
 
 [[nodiscard]] inline std::string_view lock_of(const lock_place& place) noexcept {
@@ -73,11 +74,12 @@ CONFMAN_DECL bool lasts(const lock_place& place, std::chrono::nanoseconds margin
   const std::shared_ptr<lock_desk> desk = place.desk.lock();
   if (!desk || desk->forked()) return false;
   try {
-    desk->report({errc::bad_option,
-                  fmt::format("still_held() of {} is never true with a margin of {} ms, since the time to "
-                              "live is {} ms: use a smaller margin, or raise the time to live",
-                              detail::quoted(lock_of(place)), margin.count() / 1'000'000,
-                              time_to_live.count() / 1'000'000)});
+    desk->report(
+        {errc::bad_option,
+         fmt::format("still_held() of {} is never true, because the margin of {} ms is too large when the "
+                     "time to live is {} ms: use a smaller margin, or raise the time to live",
+                     detail::quoted(lock_of(place)), margin.count() / 1'000'000,
+                     time_to_live.count() / 1'000'000)});
   } catch (const std::bad_alloc&) {
     place.margin_told = false;
   }
@@ -223,7 +225,7 @@ struct elected::candidate {
       desk->report(
           {errc::timed_out, "the destructor of `elected` waits for the `work` function of the election " +
                                 detail::quoted(key) +
-                                ", which doesn't return: make it return when office.wait_for() or "
+                                ", which doesn't return: make `work` return when office.wait_for() or "
                                 "still_held() returns false"});
     if (thread.joinable()) thread.join();
   }

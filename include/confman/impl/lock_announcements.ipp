@@ -73,8 +73,8 @@ CONFMAN_DECL void working_desk::published(const std::string& key, const failure&
       (!there || (there->owner() != 0 && (there->owner() == a.former || is_ours(there->owner()))));
   if (!is_transient(why.code) && !soon && !std::exchange(a.told, true))
     report({why.code, "announce(" + detail::quoted(key) + "): " +
-                          (occupied ? "the key already exists, and belongs to another process or is not "
-                                      "ephemeral; erase it, or wait"
+                          (occupied ? "the key already exists, either as another process's ephemeral key or "
+                                      "as an ordinary key; erase it, or wait until it is gone"
                                     : why.what) +
                           "; confman keeps retrying"});
   if (std::exchange(a.retries, true)) return;

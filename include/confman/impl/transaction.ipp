@@ -16,7 +16,7 @@ CONFMAN_DECL transaction& transaction::add(const detail::transaction_item& item)
   if (item.value.size() > max_transaction_bytes) {
     refuse({errc::value_too_large,
             "the value of " + detail::quoted(item.key) + " has " + std::to_string(item.value.size()) +
-                " bytes: a transaction takes at most " + std::to_string(max_transaction_bytes) +
+                " bytes, but the limit for a transaction is " + std::to_string(max_transaction_bytes) +
                 "; write it with a separate put()"});
     return *this;
   }
@@ -66,8 +66,8 @@ CONFMAN_DECL transaction& transaction::erase(std::string_view key) & {
 CONFMAN_DECL transaction& transaction::erase_below(key_prefix directory) & {
   if (!validate_key(directory) && !detail::is_directory(directory))
     refuse({errc::bad_option, "erase_below(" + detail::quoted(directory) +
-                                  "): pass a prefix that ends in '/'; otherwise sibling keys that begin with "
-                                  "the same text would be erased too"});
+                                  "): pass a prefix that ends in '/'. Without the slash, a prefix such as "
+                                  "/app would also match /apple"});
   return add({detail::item_kind::erase_below, directory, {}, 0});
 }
 
@@ -184,8 +184,8 @@ CONFMAN_DECL result<transaction> make_revert(const map_view& then, const map_vie
   const bool one_key = !is_directory(what);
   if (one_key && !then.find(what) && !now.find(what))
     return failure(errc::bad_option, "revert(" + quoted(what) +
-                                         "): there is no such key, at that revision or now; to revert a "
-                                         "subtree, pass a prefix that ends in '/'");
+                                         "): there is no such key, neither now nor at the requested "
+                                         "revision; to revert a subtree, pass a prefix that ends in '/'");
   transaction all;
   failure too_much;
   std::size_t keys = 0;
@@ -227,7 +227,8 @@ CONFMAN_DECL result<transaction> make_revert(const map_view& then, const map_vie
 
 [[nodiscard]] inline std::string what_differs(const transaction_item& expected) {
   const std::string key = quoted(expected.key);
-  if (expected.kind == item_kind::expect_value) return key + " has another value, or doesn't exist";
+  if (expected.kind == item_kind::expect_value)
+    return key + " doesn't have the expected value, or doesn't exist";
   if (expected.kind == item_kind::expect_present) return key + " doesn't exist";
   if (expected.revision == 0) return key + " exists already";
   if (const std::string_view lock = lock_of_place(expected.key); !lock.empty())
@@ -251,8 +252,8 @@ CONFMAN_DECL result<transaction> make_revert(const map_view& then, const map_vie
     if (item.kind == item_kind::expect_revision && expected.kind == item.kind &&
         item.revision != expected.revision)
       return text + "; the transaction also expects revision " + std::to_string(item.revision) +
-             " of that key, because a reused transaction keeps its earlier expectations: create a new "
-             "transaction for each retry";
+             " of that key. A reused transaction keeps its earlier expectations, so create a new transaction "
+             "for each retry";
   }
   if (!put_before || expected.kind == item_kind::expect_revision) return text;
   return text + "; expectations are checked before any change, so they don't see the transaction's own put()";
@@ -274,9 +275,9 @@ CONFMAN_DECL result<transaction> make_revert(const map_view& then, const map_vie
 [[nodiscard]] inline std::string why_owned(std::string_view items, const map_reader* map) {
   const std::string key = map ? owned_key(items, *map) : std::string();
   return "the transaction would change " + (key.empty() ? "a key that" : "the key " + key + ", which") +
-         " belongs to a lease (live session), as locks and ephemeral keys (announcements) do: nothing was "
-         "changed; use another key, or have its owner change it; list() shows such keys: their owner() is "
-         "not 0";
+         " belongs to a lease (live session): nothing was changed. Only the lease's owner can change its "
+         "locks and ephemeral keys (announcements), so use another key; list() shows such keys: their "
+         "owner() is not 0";
 }
 
 CONFMAN_DECL commit_result explain_commit(std::string_view items, std::error_code code,
@@ -303,8 +304,8 @@ CONFMAN_DECL commit_result explain_commit(std::string_view items, std::error_cod
         "keys that it owned";
   if (code == errc::bad_option && why.empty())
     why = "the transaction would change more than " + std::to_string(max_transaction_keys) +
-          " keys, or its lease would own more than that: nothing was changed; erase smaller subtrees one at "
-          "a time";
+          " keys, or its lease would own more than that many keys: nothing was changed; erase smaller "
+          "subtrees one at a time";
   if (code) result.what = why.empty() ? code.message() : std::move(why);
   return result;
 }

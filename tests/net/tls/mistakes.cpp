@@ -79,7 +79,8 @@ TEST_CASE_FIXTURE(lone_member, "mistake: a setting is written through a map that
   settings attached, other;
   const setting<int> workers{other, "/workers", 4};
   REQUIRE_FALSE(map.attach(attached));
-  says(thrown_by([&] { map.put(workers, 8); }), errc::bad_option, {"'/workers'", "attach() its settings"});
+  says(thrown_by([&] { map.put(workers, 8); }), errc::bad_option,
+       {"'/workers'", "attach() with its `settings`"});
 }
 
 TEST_CASE_FIXTURE(lone_member, "mistake: a function that follows a setting writes to the map, and blocks") {
@@ -169,7 +170,7 @@ TEST_CASE_FIXTURE(lone_member, "mistake: a directory is erased that has an annou
   transaction t;
   t.erase_below("/services/");
   says(commit_of(map, t), errc::key_owned,
-       {"announcement", "nothing was changed", "have its owner", "owner() is not 0"});
+       {"announcement", "nothing was changed", "Only the lease's owner", "owner() is not 0"});
 }
 
 TEST_CASE_FIXTURE(lone_member, "mistake: a transaction is committed after its lock was released") {
@@ -372,7 +373,8 @@ TEST_CASE_FIXTURE(lone_member, "mistake: an announcement has no key, and nobody 
 
 TEST_CASE_FIXTURE(lone_member, "mistake: an announcement carries a large document") {
   const failure why = map.announce("/services/a", std::string(200'000, 'v'));
-  says(why, errc::value_too_large, {"announce('/services/a')", "200000 bytes", "put() it under another key"});
+  says(why, errc::value_too_large,
+       {"announce('/services/a')", "200000 bytes", "put() the value under another key"});
   CHECK(why.what.find("max_value_bytes") == std::string::npos);  // raising that wouldn't help
 }
 
