@@ -147,9 +147,10 @@ void run_rollback(const invocation& asked) {
   writer out(in, explained);
   const plan changes = plan_rollback(in.diff(key, revision, in.revision(key)));
   if (changes.empty() && !key.ends_with('/') && !in.get(key))
-    throw command_error(exit_code::no,
-                        fmt::format("there is no key {}, at that revision or now; for a directory, write {}",
-                                    word(key), word(key + '/')));
+    throw command_error(
+        exit_code::no,
+        fmt::format("there is no key {}, either now or at the requested revision; for a directory, write {}",
+                    word(key), word(key + '/')));
   out.propose(changes);
 }
 

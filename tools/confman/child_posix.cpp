@@ -179,7 +179,8 @@ child_end run_child(const std::vector<std::string>& command, const std::vector<s
     if (waits == 50)
       tell(fmt::format(
           "confman: the command has ended; keeping the lock until the processes that it started end, too. {}",
-          spares_daemons ? "Start a daemon with setsid" : "Another signal will be forwarded to them"));
+          spares_daemons ? "To leave a daemon running without the lock, start it with setsid"
+                         : "Further signals are forwarded to those processes"));
   }
   if (guard_was_killed()) throw interrupted{SIGKILL};
   return {how ? status_of(*how) : 128 + SIGKILL, lost};

@@ -144,7 +144,8 @@ calls::handle start(std::vector<std::string> command, const std::string& program
   const std::optional<std::string> text = batch ? batch_line(command) : program_line(command);
   if (!text)
     return refuse(
-        "cmd would interpret the \", % or line break in a batch file's arguments: pass them in a variable");
+        "a batch file's arguments can't contain \", % or a line break, because cmd would interpret them: use "
+        "an environment variable");
   const std::wstring file = batch ? command_interpreter() : wide(program);
   std::wstring line = wide(*text);
   standard_handles handles;

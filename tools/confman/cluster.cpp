@@ -37,7 +37,8 @@ std::shared_ptr<security> security_of(const invocation& asked) {
   if (!asked.has("ca") && !asked.has("cert") && !asked.has("key")) return nullptr;
 #if defined(CONFMAN_CLI_TLS)
   if (!asked.has("ca") || !asked.has("cert"))
-    wrong_usage("TLS needs --ca and --cert, and --key unless the key is in the certificate's file");
+    wrong_usage(
+        "TLS needs --ca and --cert. It also needs --key, unless the key is in the certificate's file");
   return value_of(load_tls({.certificate = asked.text("cert"),
                             .key = asked.text(asked.has("key") ? "key" : "cert"),
                             .authority = asked.text("ca")}));

@@ -85,7 +85,7 @@ class dump_reader {
   void read_head(const rapidjson::Value& line) {
     const auto version = line.FindMember("confman_dump");
     if (version == line.MemberEnd())
-      wrong_usage("this isn't a dump that `confman export` wrote: see --format");
+      wrong_usage("this isn't a dump that `confman export` wrote: specify the file's format with --format");
     if (!version->value.IsInt() || version->value.GetInt() != 1)
       wrong_usage("a newer confman has written this dump: import it with that version");
     directory_ = bytes_in(line, "directory");

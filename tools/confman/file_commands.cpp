@@ -55,7 +55,8 @@ std::optional<file_format> format_of(const invocation& asked) {
 
 [[noreturn]] void refuse_file(const failure& why) {
   if (why.code == std::errc::not_supported)
-    throw command_error(exit_code::no, why.what + ". Nothing was written; --format dump holds everything");
+    throw command_error(exit_code::no,
+                        why.what + ". Nothing was written; --format dump can represent any key and value");
   throw command_error(why);
 }
 
@@ -130,9 +131,9 @@ backup_source up_to_date_member(const invocation& asked) {
       if (best.leader && all.answer_of(r.node.id) == &r && r.node.applied.value() >= needed)
         return {r.address, needed};
     if (std::chrono::steady_clock::now() >= deadline)
-      throw command_error(
-          failure(errc::no_leader,
-                  "no reachable member has a leader, so a backup could miss recent writes: none was taken"));
+      throw command_error(failure(
+          errc::no_leader,
+          "no backup was taken, because it could miss recent writes: no reachable member knows a leader"));
   }
 }
 
@@ -164,7 +165,7 @@ void run_export(const invocation& asked) {
   for (item& one : all.items)
     if (!one.owned) tree.entries.push_back({std::move(one.key), std::move(one.value)});
   if (tree.entries.size() != all.items.size())
-    tell(fmt::format("confman: leaving out {}: locks and ephemeral keys belong to their processes' leases",
+    tell(fmt::format("confman: leaving out {}: locks and ephemeral keys are not exported",
                      counted(all.items.size() - tree.entries.size(), "key")));
   // A mistyped name must not give a file that erases everything when it is imported with --prune.
   if (tree.entries.empty() && tree.prefix != "/")
@@ -209,10 +210,9 @@ void run_backup(const invocation& asked) {
   const std::uint64_t revision = made.meta.at.index.value();
   if (revision < source.revision) {  // the client has gone on to another member
     (void)native_file_system().remove(path);
-    throw command_error(exit_code::not_done,
-                        fmt::format("the backup came from a member that is behind, at revision {} of {}, and "
-                                    "was not kept: try again",
-                                    revision, source.revision));
+    throw command_error(exit_code::not_done, fmt::format("the backup was discarded, because its member is "
+                                                         "behind (at revision {} instead of {}): try again",
+                                                         revision, source.revision));
   }
   print(asked.has("json")
             ? json_line().text("file", path).number("bytes", made.bytes).number("revision", revision).finish()

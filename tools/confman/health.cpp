@@ -113,14 +113,14 @@ class examination {
       return problem(
           "there is no leader yet: the first election of a new cluster needs all members; start them");
     if (to_spare() < 0)
-      return problem(fmt::format(
-          "there is no leader, so nothing can be written: {} of {} answer, and {} are needed. Start the "
-          "others; if they are lost for good, see \"Majority lost\" in the operations guide",
-          working(members_.incoming), counted(members_.incoming.size(), "voter"),
-          members_.incoming.size() / 2 + 1));
+      return problem(
+          fmt::format("there is no leader, so nothing can be written: {} of {} answer, and {} are needed. "
+                      "Start the others; if they are lost for good, see \"Majority lost\" in the runbooks",
+                      working(members_.incoming), counted(members_.incoming.size(), "voter"),
+                      members_.incoming.size() / 2 + 1));
     return problem(
-        "there is no leader, although enough voters answer: if this lasts, they can't reach each "
-        "other; see their logs");
+        "there is no leader, although enough voters answer: if this persists, check their logs and the "
+        "network between them");
   }
 
   [[nodiscard]] std::string silence_of(const member& m) const {
@@ -131,7 +131,8 @@ class examination {
       const bool just_silent = r.silent.code == errc::unreachable || r.silent.code == errc::timed_out;
       if (r.silent && !just_silent) text += fmt::format(" ({})", cause_of_silence(r));
     }
-    if (works(m.id)) return text + ", but the leader hears from it: the fault is between this machine and it";
+    if (works(m.id))
+      return text + ", but the leader hears from it: check the network from this machine to that member";
     if (!members_.is_voter(m.id)) return text + "; it is a learner, so writes don't need it";
     return text + (leader_ && to_spare() == 0 ? "; one more failure stops all writes" : "");
   }
@@ -143,10 +144,10 @@ class examination {
       if (!r)
         problem(silence_of(*members_.find_member(id)));
       else if (r->node.refused_by)
-        problem(
-            fmt::format("{} is refused by {}, because its data directory was replaced: restore the original "
-                        "directory, or remove the member and let it join again",
-                        node(id), node(r->node.refused_by)));
+        problem(fmt::format(
+            "{0} is refused by {1}, because the data directory of {0} was replaced: restore the original "
+            "directory, or remove the member and let it join again",
+            node(id), node(r->node.refused_by)));
       else if (seen && !seen->healthy && (!seen->lagging || !seen->connected))
         problem(
             fmt::format("{} runs, but the leader hasn't heard from it for {}: check the network between them",
@@ -160,8 +161,9 @@ class examination {
     const std::ptrdiff_t voters = std::ssize(members_.incoming), good = working(members_.incoming);
     if (to_spare() > 0) return counted(static_cast<std::uint64_t>(to_spare()), "voter") + " may fail";
     if (good == voters && voters < 3)
-      return problem(fmt::format("with {} any failure stops all writes: three voters tolerate one failure",
-                                 counted(members_.incoming.size(), "voter")));
+      return problem(
+          fmt::format("with {} any failure stops all writes: use three voters to tolerate one failure",
+                      counted(members_.incoming.size(), "voter")));
     return problem(
         fmt::format("{} of {} voters {}: {}", good, voters, good == 1 ? "works" : "work",
                     to_spare() == 0 ? "one more failure loses the quorum" : "that is not a majority"));
@@ -169,7 +171,7 @@ class examination {
 
   std::string members() {
     if (members_.joint() || all_.best().node.change_under_way)
-      problem("a membership change is in progress: if this persists, a member that it needs is unreachable");
+      problem("a membership change is in progress: if it doesn't finish, look for an unreachable member");
     for (const member_report& r : all_.reports) {
       if (r.silent.code == errc::wrong_cluster || (!r.silent && !same_cluster(r, all_.best())))
         problem(fmt::format("a member of another cluster answers at {}", word(r.address)));
@@ -210,7 +212,9 @@ class examination {
                         revision, groups(by_hash)));
     if (holders.size() < 2) return skip("there is no second member to compare with");
     if (!same)
-      return skip("the members were at different revisions each time, and keep no history to compare");
+      return skip(
+          "could not compare the members: they were at different revisions on every attempt; set their "
+          "option history_bytes");
     return fmt::format("{} members hold the same {}", holders.size(),
                        counted(holders[0]->figures.keys, "key"));
   }
@@ -221,9 +225,10 @@ class examination {
       std::uint64_t slow = syncs.count();
       for (std::size_t i = 0; histogram::bounds[i] <= slow_sync; ++i) slow -= syncs.buckets[i];
       if (slow >= least_slow_syncs && slow > syncs.count() / 100)
-        problem(fmt::format(
-            "the disk of {} is slow: since its start {} of {} took over {}. Check what else uses the disk",
-            node(r->node.id), slow, counted(syncs.count(), "sync"), time_in_words(slow_sync)));
+        problem(
+            fmt::format("the disk of {} is slow: {} of {} since the member started took over {}. Check what "
+                        "else uses the disk",
+                        node(r->node.id), slow, counted(syncs.count(), "sync"), time_in_words(slow_sync)));
     }
     return "no disk is slow";
   }
@@ -236,7 +241,7 @@ class examination {
         if (q.bound == 0 || q.used < q.bound - q.bound / 10) continue;
         if (kind == queue_kind::state)
           problem(
-              fmt::format("the map of {} takes {} of {}, and puts fail at that limit: erase keys, or raise "
+              fmt::format("the map of {} uses {} of {}; puts fail once it is full: erase keys, or raise "
                           "max_state_bytes on every member",
                           node(r->node.id), size_in_words(q.used), size_in_words(q.bound)));
         else

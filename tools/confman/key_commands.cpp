@@ -32,7 +32,7 @@ void write_and_print(cluster& to, const invocation& asked, const std::string& ke
     const std::optional<item> now = to.get(key);
     throw command_error(
         exit_code::no,
-        fmt::format("{} {}, so --if-revision {} doesn't hold. Nothing was changed", word(key),
+        fmt::format("{} {}, so the condition --if-revision {} failed. Nothing was changed", word(key),
                     now ? fmt::format("is at revision {}", now->written.revision) : "doesn't exist",
                     *expected));
   }
@@ -118,7 +118,7 @@ void run_erase(const invocation& asked) {
                         fmt::format("{} is at revision {}", word(key), found[0].written.revision));
   const plan changes = plan_erase(found);
   if (changes.size() != found.size())
-    tell(fmt::format("confman: leaving out {}: locks and ephemeral keys belong to their processes' leases",
+    tell(fmt::format("confman: leaving out {}: locks and ephemeral keys are erased when their lease ends",
                      counted(found.size() - changes.size(), "key")));
   writer(in, asked).propose(changes);
 }
@@ -150,7 +150,7 @@ void run_txn(const invocation& asked) {
   const txn_text::line* const failed =
       done.failed && *done.failed < parsed.expectations.size() ? &parsed.expectations[*done.failed] : nullptr;
   if (error.code == errc::compare_failed && failed)
-    throw command_error(exit_code::no, fmt::format("{}:{}: `{}` doesn't hold. Nothing was changed",
+    throw command_error(exit_code::no, fmt::format("{}:{}: the condition `{}` failed. Nothing was changed",
                                                    input_name(path), failed->number, failed->text));
   require_success(error);
   if (asked.has("json")) {
@@ -159,8 +159,8 @@ void run_txn(const invocation& asked) {
     return print(json.number("failed_line", failed ? std::optional(failed->number) : std::nullopt).finish());
   }
   if (failed)
-    tell(
-        fmt::format("line {} doesn't hold, so `otherwise` number {} was taken", failed->number, done.branch));
+    tell(fmt::format("the condition on line {} failed, so `otherwise` branch {} was applied", failed->number,
+                     done.branch));
   print(fmt::format("revision {}\n", done.revision));
 }
 

@@ -17,7 +17,7 @@ namespace {
 using namespace std::chrono_literals;
 
 std::string holder_in_words(const item& holder) {
-  return fmt::format("{}, who asked for it at {}",
+  return fmt::format("{}, who requested the lock at {}",
                      holder.value.empty() ? "a process without a name" : excerpt(holder.value),
                      utc_time(holder.written.time));
 }

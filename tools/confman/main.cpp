@@ -26,7 +26,7 @@ invocation parse(const std::vector<std::string>& words) {
 void run_completion(const invocation& asked) {
   const std::string_view script = completion_script(asked.arguments[0]);
   if (script.empty())
-    wrong_usage("there is completion for bash, zsh and fish, not for " + excerpt(asked.arguments[0]));
+    wrong_usage("completion is available for bash, zsh and fish, not for " + excerpt(asked.arguments[0]));
   print(script);
 }
 

@@ -81,10 +81,11 @@ void check_backup(const invocation& asked) {
 // Open connections go on after a mistyped address, so nothing would show it until one of them breaks.
 void check_move(cluster& in, const member& who, const std::string& address) {
   if (in.node_at(who.address) != who.id || in.node_at(address) == who.id) return;
-  throw command_error(exit_code::no,
-                      fmt::format("node {} still answers at {}, and not at {}: correct the address, or move "
-                                  "the member first. If only the members can reach it there, add --force",
-                                  who.id.value(), word(who.address), word(address)));
+  throw command_error(
+      exit_code::no,
+      fmt::format("node {} still answers at {}, and not at {}: correct the address, or move the member "
+                  "first. If only other members can reach the new address, add --force",
+                  who.id.value(), word(who.address), word(address)));
 }
 
 // Nothing: the member is as wanted already.
@@ -161,11 +162,10 @@ std::optional<node_status> hand_over(cluster& in, const node_status& before, nod
     }
   }
   if (!failed) return std::nullopt;
-  throw command_error(
-      exit_code::unknown,
-      fmt::format("{} has not taken over in time, and may still do so: `confman status` says who "
-                  "leads, and what is wrong",
-                  to ? fmt::format("node {}", to.value()) : "another member"));
+  throw command_error(exit_code::unknown,
+                      fmt::format("{} has not become the leader in time, but may still do so: `confman "
+                                  "status` says who leads, and what is wrong",
+                                  to ? fmt::format("node {}", to.value()) : "another member"));
 }
 
 }  // namespace
@@ -180,7 +180,7 @@ void run_check(const invocation& asked) {
   const std::vector<std::string_view> skipped = split(skip, ','), known = split(check_names, ' ');
   for (const std::string_view name : skipped)
     if (std::find(known.begin(), known.end(), name) == known.end())
-      wrong_usage(fmt::format("there is no check {}: they are {}", excerpt(name), check_names));
+      wrong_usage(fmt::format("there is no check {}: the checks are {}", excerpt(name), check_names));
   const auto deadline = std::chrono::steady_clock::now() + asked.time("wait").value_or(0ms);
   for (;; std::this_thread::sleep_for(250ms)) {
     const bool last = std::chrono::steady_clock::now() >= deadline;
@@ -240,9 +240,12 @@ void run_leader(const invocation& asked) {
   node_status now = in.overview();
   if (to && !now.members.is_voter(member_of(now.members, to).id))
     throw command_error(
-        exit_code::no, fmt::format("node {0} is a learner: `confman members promote {0}` first", to.value()));
+        exit_code::no,
+        fmt::format("node {0} is a learner and can't lead: run `confman members promote {0}` first",
+                    to.value()));
   if (change && !to && now.members.incoming.size() == 1)
-    throw command_error(exit_code::no, "there is no other voter to hand over to: see `confman members`");
+    throw command_error(exit_code::no,
+                        "there is no other voter to transfer leadership to: see `confman members`");
   if (change && (!to || to != now.leader)) {
     const std::optional<node_status> after = hand_over(in, now, to);
     if (!after)

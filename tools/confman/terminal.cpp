@@ -57,7 +57,7 @@ std::string input_name(const std::string& path) {
 
 std::string read_input(const std::string& path, std::size_t limit) {
   if (path == "-" && is_terminal(standard::input))
-    tell(fmt::format("reading from the terminal; {} ends it", end_of_input_keys()));
+    tell(fmt::format("reading from the terminal; press {} to end the input", end_of_input_keys()));
   std::string bytes;
   const std::error_code error = read_all(path, limit, bytes);
   if (bytes.size() > limit)

@@ -25,8 +25,8 @@ char take_escape(std::string_view& rest) {
   if (rest.size() < 3 || rest[0] != 'x' ||
       std::from_chars(&rest[1], &rest[1] + 2, byte, 16).ptr != &rest[1] + 2)
     wrong_usage(
-        "in double quotes a backslash begins \\n, \\r, \\t, \\\", \\\\ or \\xNN: write \\\\ for a literal "
-        "backslash");
+        "unknown escape; double quotes allow only \\n, \\r, \\t, \\\", \\\\ and \\xNN: write \\\\ for a "
+        "literal backslash");
   rest.remove_prefix(3);
   return static_cast<char>(byte);
 }
@@ -61,7 +61,7 @@ std::vector<std::string> words_of(std::string_view rest) {
       continue;
     }
     if (rest.starts_with("\u201c") || rest.starts_with("\u2018"))
-      wrong_usage("these are the curved quotes of a word processor: write straight ones");
+      wrong_usage("the line has curly quotes, as from a word processor: write straight quotes");
     words.emplace_back(rest.substr(0, rest.find_first_of(blanks)));
     rest.remove_prefix(words.back().size());
   }

@@ -21,35 +21,37 @@ constexpr flag_usage flags[] = {
      "time limit for each request, such as 500ms or 1m; default 10s"},
     {"ca", 0, "FILE", "CONFMAN_CA", "TLS: the certificate of the cluster's CA"},
     {"cert", 0, "FILE", "CONFMAN_CERT", "TLS: your certificate"},
-    {"key", 0, "FILE", "CONFMAN_KEY", "TLS: its private key"},
+    {"key", 0, "FILE", "CONFMAN_KEY", "TLS: your certificate's private key"},
     {"json", 0, "", "", "print JSON, for scripts"},
     {"help", 'h', "", "", "show help and examples"},
     {"version", 0, "", "", "print the version"},
     {"comment", 'm', "TEXT", "", "reason for the change; `history` shows it"},
-    {"actor", 0, "NAME", "CONFMAN_ACTOR", "your name, as others see it; default user@host"},
+    {"actor", 0, "NAME", "CONFMAN_ACTOR", "name to record as the author or lock holder; default user@host"},
     {"no-note", 0, "", "", "record no actor or comment, and use no transaction"},
     {"yes", 'y', "", "", "don't ask for confirmation"},
     {"dry-run", 'n', "", "", "show what would change, and change nothing"},
     {"revision", 0, "REVISION", "", "read the data as of this revision"},
-    {"if-revision", 0, "REVISION", "", "only if the key was last written at that revision; 0: if it is new"},
+    {"if-revision", 0, "REVISION", "",
+     "only if the key was last written at REVISION; 0 means that the key must not exist"},
     {"stale", 0, "", "", "use the member's local data, even without a leader; it may be stale"},
     {"file", 'f', "FILE", "", "take the value from this file"},
     {"exact", 0, "", "", "treat KEY as one key even if it ends with a /"},
     {"long", 'l', "", "", "show size, revision, time and actor"},
-    {"recursive", 'r', "", "", "list all keys below, not just one level"},
+    {"recursive", 'r', "", "", "list keys at every depth, not just one level"},
     {"keys-only", 0, "", "", "omit values"},
     {"after", 0, "REVISION", "", "start after this revision instead of now"},
     {"count", 0, "NUMBER", "", "exit after this many changes"},
     {"limit", 0, "NUMBER", "", "show only the newest NUMBER changes"},
     {"format", 0, "FORMAT", "", "dump, json, yaml, toml, env, properties, ini or directory"},
     {"encoding", 0, "NAME", "", "encoding of a file that isn't UTF-8, such as windows-1252"},
-    {"prune", 0, "", "", "also erase the directory's keys that the file lacks"},
+    {"prune", 0, "", "", "also erase keys below DIRECTORY that are not in the file"},
     {"output", 'o', "FILE", "", "write to this file; its extension selects the format"},
     {"wait", 0, "TIME", "", "maximum time to wait; 0: don't wait"},
     {"ttl", 0, "TIME", "",
      "lease TTL: the lock expires if this process fails to renew it for this long; default 10s"},
     {"learner", 0, "", "", "add it as a learner, which does not vote"},
-    {"priority", 0, "NUMBER", "", "0 to 255; the voter with the highest is the preferred leader; default 1"},
+    {"priority", 0, "NUMBER", "",
+     "0 to 255; the voter with the highest priority is the preferred leader; default 1"},
     {"force", 0, "", "", "make the change even if it leaves too few members reachable"},
     {"skip", 0, "CHECK,...", "", "skip these checks"},
 };
@@ -63,21 +65,22 @@ const std::vector<command_usage> commands = {
      "put /billing/timeout 400ms -m 'ticket 4711'\nput /billing/logo --file logo.png\n"
      "put /billing/timeout 1s --if-revision 1200"},
     {"erase", "KEY", "if-revision exact yes dry-run comment actor no-note", "erase a key, or a directory/",
-     "With a final / it erases all keys below. It first shows how many there are, and\n"
-     "asks for confirmation.",
+     "If KEY ends with /, all keys below it are erased. The command first shows their\n"
+     "number and asks for confirmation.",
      "erase /billing/old\nerase /staging/ --dry-run\nerase /staging/ --yes"},
     {"ls", "[DIRECTORY]", "long recursive revision stale", "list a directory", "",
      "ls\nls /billing/ --long\nls /billing/ --recursive --json"},
     {"tree", "[DIRECTORY]", "keys-only revision stale", "show keys and values as a tree", "",
      "tree /billing/"},
     {"watch", "KEY...", "after count keys-only", "print changes as they come",
-     "With a final / it watches all keys below. If its member fails, it resumes on\nanother member.",
+     "If KEY ends with /, all keys below it are watched. If the connected member\n"
+     "fails, the watch resumes on another member.",
      "watch /billing/\nwatch /billing/timeout --count 1\nwatch / --after 1200 --json"},
     {"history", "KEY", "limit", "show who changed a key, when and why",
      "Lists changes oldest first, as far back as the member's history reaches.\nFor a directory, see diff.",
      "history /billing/timeout\nhistory /billing/timeout --limit 5 --json"},
     {"diff", "KEY [FROM] [TO]", "", "show what differs between two revisions",
-     "Compares a key, or with a final / a directory. FROM defaults to the oldest\n"
+     "Compares a key, or a directory if KEY ends with /. FROM defaults to the oldest\n"
      "revision in the member's history, and TO to the current revision.",
      "diff /billing/ 1200\ndiff / 1200 1300 --json"},
     {"rollback", "KEY REVISION", "yes dry-run comment actor", "restore a key or a directory/ to a revision",
@@ -92,8 +95,8 @@ const std::vector<command_usage> commands = {
      "import app.yaml /prod/ --dry-run\nimport app.yaml /prod/ --prune --yes\n"
      "export /prod/ | confman import - /staging/ --yes"},
     {"export", "[DIRECTORY]", "output format revision stale", "write a directory's keys to a file",
-     "A dump, the default, holds every key and value. With another format, the export\n"
-     "fails if the format can't represent a key or value.",
+     "The default format, dump, can represent any key and value. With another format,\n"
+     "the export fails if that format can't represent a key or value.",
      "export /prod/ > prod.dump\nexport /prod/ --output app.yaml\nexport /prod/ --format toml"},
     {"txn", "[FILE]", "dry-run comment actor", "change several keys atomically",
      "Reads these lines from FILE or standard input:\n"
@@ -106,9 +109,10 @@ const std::vector<command_usage> commands = {
      "The lines after `otherwise` are tried if an `expect` before it fails.\n# begins a comment.",
      "txn change.txn -m 'new rates'\ntxn --dry-run < change.txn"},
     {"lock", "KEY [COMMAND...]", "wait ttl actor", "run a command while holding a lock",
-     "The command follows --. It finds the fencing token in CONFMAN_FENCE. confman\n"
-     "forwards signals to it, exits with its exit status, and terminates it before\n"
-     "the lock can be lost. Without --wait, confman waits for the lock indefinitely.\n"
+     "Put COMMAND after --. It receives the fencing token in CONFMAN_FENCE. confman\n"
+     "forwards signals to the command and exits with its exit status. If the lock\n"
+     "can't be renewed, confman terminates the command before the lock expires.\n"
+     "Without --wait, confman waits for the lock indefinitely.\n"
      "Without a command, confman shows who holds the lock.",
      "lock /locks/migrate -- ./migrate.sh --all\nlock /locks/nightly --wait 0 -- make report\n"
      "lock /locks/migrate"},
@@ -129,7 +133,7 @@ const std::vector<command_usage> commands = {
      "highest priority is the preferred leader.",
      "members priority 1 10"},
     {"leader", "[ID]", "", "show the leader, or transfer leadership",
-     "With an ID, that member becomes the leader. With `any`, the most suitable\nother voter does.",
+     "With an ID, that member becomes the leader. With `any`, the cluster chooses\nanother voter.",
      "leader\nleader 2\nleader any"},
     {"backup", "FILE", "stale", "back up the whole state to a new local file",
      "The file is verified, and only you can read it. A new cluster can be restored\n"

@@ -113,8 +113,7 @@ void writer::propose(const plan& changes) {
                                 : "this would " + plan_summary(changes, false));
   }
   const std::size_t steps = parts_of(changes, max_transaction_bytes).size();
-  const std::string in_steps =
-      steps == 1 ? "" : fmt::format(", in {} steps that readers see one by one", steps);
+  const std::string in_steps = steps == 1 ? "" : fmt::format(", in {} steps (not atomically)", steps);
   if (!asked_.has("yes")) {
     std::string shown = plan_text(changes, changes_shown);
     shown.pop_back();

@@ -86,8 +86,8 @@ TEST_CASE("cli: members that are silent or behind") {
   SUBCASE("only this machine can't reach it") {
     c.silence(3);
     CHECK(c.said() ==
-          "node 3 does not answer at h:3, but the leader hears from it: the fault is between this machine "
-          "and it\n");
+          "node 3 does not answer at h:3, but the leader hears from it: check the network from this machine "
+          "to that member\n");
   }
   SUBCASE("only the leader can't") {
     c.seen(2).healthy = false;
@@ -121,7 +121,7 @@ TEST_CASE("cli: members that are silent or behind") {
   }
   SUBCASE("two voters") {
     CHECK(made_up(2).said() ==
-          "with 2 voters any failure stops all writes: three voters tolerate one failure\n");
+          "with 2 voters any failure stops all writes: use three voters to tolerate one failure\n");
   }
   SUBCASE("a removed member still runs") {
     for (member_report& r : c.reports) r.node.members.incoming.pop_back();
@@ -157,8 +157,8 @@ TEST_CASE("cli: states, disks, bounds, certificates and versions") {
     c.of(2).figures.disk_sync_duration.add(101ms, 5);
     CHECK(c.said().empty());
     c.of(2).figures.disk_sync_duration.add(20s);
-    CHECK(
-        c.said().starts_with("the disk of node 2 is slow: since its start 6 of 501 syncs took over 100 ms"));
+    CHECK(c.said().starts_with(
+        "the disk of node 2 is slow: 6 of 501 syncs since the member started took over 100 ms"));
   }
   SUBCASE("bounds") {
     queue_use& writes = c.of(3).figures.queues[static_cast<std::size_t>(queue_kind::writes)];

@@ -135,7 +135,7 @@ def case_txn(c):
     c("txn", "change.txn", "-m", "new rates")
     equal((c("get", "/x/raw").data, c("get", "/x/rate", "--json").json()["comment"]),
           (b"\0\xff\n", "new rates"))
-    c("txn", "change.txn", code=1).says("change.txn:2:", "doesn't hold")
+    c("txn", "change.txn", code=1).says("change.txn:2: the condition", "` failed")
     other = c("txn", "--json", stdin=text + "otherwise\nerase-below /x/\n").json()
     equal((other["branch"], other["failed_line"], c.value("/x/rate")), (1, 2, None))
     c("txn", stdin="put /x/a 1\n\nput /x/b two words\n", code=2).says("standard input:3:", "quotes")
