@@ -105,7 +105,8 @@ void fields(auto& a, value_answer& x) {
 void fields(auto& a, list_page& x) {
   a(x.entries, x.value_bytes, x.directories, x.at, x.truncated);
   for (const map_entry& entry : x.entries) a.require(static_cast<bool>(entry), "an entry has no key");
-  a.require(x.value_bytes.empty() || x.value_bytes.size() == x.entries.size(), "sizes and keys don't match");
+  a.require(x.value_bytes.empty() || x.value_bytes.size() == x.entries.size(),
+            "the number of value sizes differs from the number of keys");
 }
 void fields(auto& a, write_answer& x) {
   a(x.result.at, x.result.revision, x.result.previous_revision, x.result.existed, x.result.replayed);

@@ -117,8 +117,8 @@ class watched_keys {
     made.through = through_;
     made.restart_at = all.through;
     made.error = {errc::compacted,
-                  "the member no longer knows which keys were erased, and the client has no complete list of "
-                  "the watched keys: read the keys again, then watch after the revision of that read"};
+                  "the watch can't resume, because neither the member nor the client can tell which keys "
+                  "were erased: read the keys again, then watch after the revision of that read"};
     return made;
   }
 

@@ -68,18 +68,18 @@ namespace detail {
                                    std::to_string(max_address_bytes) + " bytes"};
   if (const auto ip = numeric_address(parsed->host); ip && ip->is_unspecified())
     return {errc::bad_address, field + " is " + shown_address(told) +
-                                   ", where no other reader can reach this relay: name this machine's "
-                                   "address in reader_options.advertise"};
+                                   ", a wildcard address that other readers can't connect to: set "
+                                   "reader_options.advertise to this machine's address"};
   if (std::all_of(o.addresses.begin(), o.addresses.end(), [&](const std::string& a) { return a == told; }))
     return {errc::bad_option,
             field + " is " + shown_address(told) +
-                ", and reader_options.addresses has no other, so this relay would have no source: list the "
-                "members in addresses, and give the relay an address of its own"};
+                ", which is also the only entry in reader_options.addresses, so this relay would have no "
+                "source: list the members there, and give the relay its own address"};
   if (!o.clients.enabled || (o.tls && o.tls->stage() == tls_stage::only && o.clients.roles.empty()))
     return {errc::bad_option,
-            std::string("this relay could serve no readers, since reader_options.clients ") +
+            std::string("this relay can't serve readers, because reader_options.clients ") +
                 (o.clients.enabled ? "has no roles" : "is not enabled") +
-                ": give it what the members have in options.clients, or leave reader_options.listen empty"};
+                ": copy the members' options.clients into it, or leave reader_options.listen empty"};
   return {};
 }
 
@@ -88,8 +88,8 @@ namespace detail {
   if (now.problem) return now.problem.what;
   if (now.source.empty())
     return "no source has answered yet; check that members are running at reader_options.addresses";
-  return "it is fed by " + now.source + ", at depth " + std::to_string(now.depth) +
-         "; a large state takes time to load, and each level of relays adds about 200 ms to the age";
+  return "its source is " + now.source + ", at depth " + std::to_string(now.depth) +
+         "; a large state takes time to load, and each level of relays adds about 200 ms of delay";
 }
 
 CONFMAN_DECL void when_fresh(any_node& node, read_operation& who, std::chrono::milliseconds max_age) {
@@ -116,7 +116,8 @@ CONFMAN_DECL failure validate(const reader_options& o) {
     if (time.count() < 1 || time > std::chrono::hours(24))
       return wrong(std::string(name) + " is " + std::to_string(time.count()) +
                    " ms: it must be between 1 ms and one day");
-  if (o.max_state_bytes == 0) return wrong("max_state_bytes is 0, which holds no key: raise it");
+  if (o.max_state_bytes == 0)
+    return wrong("max_state_bytes is 0, which leaves no room for any key: raise it");
   if (const tls_identity self = o.tls ? o.tls->self() : tls_identity(); self.member)
     return {errc::bad_certificate, "reader_options.tls has the certificate of " + to_string(self) +
                                        ": a reader needs a client certificate with a role"};
@@ -166,9 +167,9 @@ CONFMAN_DECL failure reader::wait_until_fresh(std::chrono::milliseconds max_age,
   detail::cancel_wait{operation->id}(*own_node_);
   const reader_status now = status();
   return {code, "after " + std::to_string(limit.count()) + " ms the age of this reader's state is " +
-                    (now.age ? std::to_string(now.age->count()) + " ms" : "not known") + ", and " +
+                    (now.age ? std::to_string(now.age->count()) + " ms" : "not known") + ", but at most " +
                     std::to_string(max_age.count()) +
-                    " ms were asked for: " + detail::what_reader_waits_for(now)};
+                    " ms was requested: " + detail::what_reader_waits_for(now)};
 }
 
 CONFMAN_DECL reader_status reader::status() const {
@@ -182,9 +183,9 @@ CONFMAN_DECL std::optional<std::chrono::milliseconds> reader::age() const noexce
 CONFMAN_DECL failure reader::attach(settings& which, std::string_view below) {
   const std::string& prefix = own_node_->prefix();
   if (below.starts_with('/') && !below.starts_with(prefix) && !prefix.starts_with(below))
-    return {errc::bad_option, "reader::attach(): this reader holds " + detail::quoted(prefix) +
-                                  ", and no key below " + detail::quoted(below) +
-                                  ": correct that directory, or reader_options.prefix"};
+    return {errc::bad_option, "reader::attach(): this reader holds only " + detail::quoted(prefix) +
+                                  ", so it has no key below " + detail::quoted(below) +
+                                  ": correct the directory of the settings, or change reader_options.prefix"};
   return any_config_map::attach(which, below);
 }
 

@@ -457,7 +457,7 @@ CONFMAN_DECL void reader_node::accept(read_operation& operation) {
 }
 
 CONFMAN_DECL void reader_node::accept(cluster_operation& operation) {
-  operation.complete(only_for_members("administrative role in the cluster, and takes no snapshots"), {});
+  operation.complete(only_for_members("membership changes, leadership transfers or snapshots"), {});
 }
 
 CONFMAN_DECL void reader_node::accept_cancel(std::uint64_t operation) {

@@ -22,7 +22,7 @@ namespace confman::detail {
 
 [[nodiscard]] inline failure only_for_members(const std::string& what) {
   return {errc::not_a_member,
-          "a reader has no " + what + ": use reader::client(), or a config_map; nothing was done"};
+          "a reader doesn't support " + what + ": use reader::client(), or a config_map; nothing was done"};
 }
 
 // A write learns its revision from a member, and then waits until the feed has brought the reader's own map

@@ -80,11 +80,11 @@ CONFMAN_DECL void reader_requests::accept(write_operation& write, bool cancelled
 CONFMAN_DECL failure reader_requests::send(write_operation& write, const command_view& command) {
   const command_kind kind = command.kind;
   if (command.session != 0 || (kind > command_kind::compare_erase && kind != command_kind::transaction))
-    return only_for_members("sessions except its client's own, which applies each write exactly once");
+    return only_for_members("explicit sessions (it already applies each write exactly once)");
   const bool held_here = kind == command_kind::transaction || command.key.starts_with(options_.prefix);
   // update() would compare with a key that it can't see, again and again.
   if ((kind == command_kind::compare_exchange || kind == command_kind::compare_erase) && !held_here)
-    return {errc::bad_option, "this reader holds " + detail::quoted(options_.prefix) +
+    return {errc::bad_option, "this reader holds only " + detail::quoted(options_.prefix) +
                                   ", so it can't compare " + detail::quoted(command.key) +
                                   ": use reader::client(), or widen reader_options.prefix"};
   const std::int64_t number = ++last_number_;
@@ -180,7 +180,7 @@ CONFMAN_DECL void reader_requests::end_late_ones(instant now) {
         late.complete(late.read ? errc::timed_out : errc::compare_failed);
         continue;
       }
-      late.write->why = "the cluster has applied it, as revision " + std::to_string(late.outcome.revision) +
+      late.write->why = "the write was committed as revision " + std::to_string(late.outcome.revision) +
                         ", but this reader didn't receive that revision within "
                         "reader_options.request_timeout: see its status()";
       late.complete(errc::outcome_unknown);

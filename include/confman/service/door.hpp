@@ -36,9 +36,10 @@ class door {
     const std::uint64_t free = files - std::min<std::uint64_t>(files, descriptor);
     ticket given;
     if (free <= reserve)
-      given.refusal = {errc::busy, "this member's process may open " + std::to_string(files) +
-                                       " files, and reserves the last " + std::to_string(reserve) +
-                                       " for its own use: try another member, or raise the limit (" +
+      given.refusal = {errc::busy, "this member is short of file descriptors: it may open " +
+                                       std::to_string(files) + " files, and reserves the last " +
+                                       std::to_string(reserve) +
+                                       " for its own use; try another member, or raise the limit (" +
                                        detail::remedy.files_tool + ", " + detail::remedy.files_setting + ")"};
     else if (counters_->clients >= max_connections_)
       given.refusal = {errc::busy, "this member has reached options.clients.max_connections (" +

@@ -71,7 +71,7 @@ TEST_CASE("the log hears of every request of an administrator") {
   change.changes = {{member_change::action::remove, {node_id(7), {}, {}, 1}}};
   CHECK(admin.error_of(change));
   CHECK(c.logs(event_kind::client, "asks to change the members: remove node 7"));
-  CHECK(c.events(event_kind::client, "asks to hand leadership over to node 9") == 8);
+  CHECK(c.events(event_kind::client, "asks to transfer leadership to node 9") == 8);
 }
 
 TEST_CASE("a session or sequence that can't be is named") {

@@ -113,7 +113,7 @@ TEST_CASE("mistake: TLS is set up, and roles are forgotten") {
 
 TEST_CASE_FIXTURE(member_with_roles, "mistake: a client gets the files of a member") {
   says(thrown_by([&] { client(as("member-1")).put("/billing/rate", "1"); }), errc::not_allowed,
-       {"node 1", "a client's certificate"});
+       {"node 1", "use a client certificate"});
 }
 
 TEST_CASE_FIXTURE(member_with_roles, "mistake: a role that only writes calls update()") {

@@ -104,7 +104,7 @@ CONFMAN_DECL void client_engine::hear_of(std::vector<std::string> members) {
 
 CONFMAN_DECL void client_engine::cancel(std::uint64_t number) noexcept {
   with(number, [this](client_call& call) {
-    if (!call.held) fail(call, {asio::error::operation_aborted, "it was cancelled"});
+    if (!call.held) fail(call, {asio::error::operation_aborted, "the call was cancelled"});
   });
 }
 
@@ -286,7 +286,7 @@ CONFMAN_DECL void client_engine::turn() {
 // After a lack of memory or descriptors nobody knows what was sent: all calls end, and the client goes on.
 CONFMAN_DECL void client_engine::recover() {
   const failure why(std::make_error_code(std::errc::not_enough_memory),
-                    "the client ran out of memory or descriptors; raise the limits of the process");
+                    "the client ran out of memory or file descriptors; raise the limits of the process");
   // So that finish() neither posts nor sends: without memory for that it would lose the call.
   turn_asked_ = true;
   for (const auto& [number, call] : calls_)

@@ -51,14 +51,15 @@ CONFMAN_DECL void client_engine::welcomed(member_link& from, const protocol::wel
                                           client_time now) {
   // A member that was dialed before the first one had told the name was asked for any cluster.
   if (!cluster_.empty() && welcome.cluster != cluster_)
-    return on_lost(from, {errc::wrong_cluster, "it is not a member of cluster " + detail::quoted(cluster_) +
-                                                   ", which answered first: correct the address, and set "
-                                                   "client_options.cluster"});
+    return on_lost(
+        from, {errc::wrong_cluster,
+               "it is not a member of cluster " + detail::quoted(cluster_) +
+                   ", which this client reached first: correct the address, and set client_options.cluster"});
   known_member& who = from.member;
   if (is_of_other_cluster(who, welcome))
     return on_lost(from, {errc::wrong_cluster,
-                          "it belongs to another cluster than this client: correct the address, or restart "
-                          "this process if the cluster was replaced"});
+                          "it belongs to another cluster than the one this client has been using: correct "
+                          "the address, or restart this process if the cluster was replaced"});
   const bool fit = welcome.leader && welcome.ready;
   using identity = member_roster::identity;
   const bool named = who.from == known_member::origin::named;

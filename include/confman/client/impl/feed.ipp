@@ -61,8 +61,8 @@ class watch_call final : public client_call {
     if (keys_ && position_.after() != before) keys_->passed(*position_.after());
     if (position_.kept_bytes() > engine.options().max_result_bytes)
       return engine.fail(*this, {errc::value_too_large,
-                                 "the resync is larger than client_options.max_result_bytes: raise that "
-                                 "limit, or watch fewer keys"});
+                                 "the watched keys and values together are larger than "
+                                 "client_options.max_result_bytes: raise that limit, or watch fewer keys"});
     if (!goes_on || answer.last) return engine.take_back(*this, now);
     tries = 0;
     owes_more_ = true;
@@ -72,8 +72,8 @@ class watch_call final : public client_call {
   void cluster_replaced(client_engine& engine) override {
     if (!position_.forget() || !wanted_.every_change) return;
     engine.fail(*this, {errc::compacted,
-                        "the cluster was bootstrapped again, and has none of the old cluster's changes: read "
-                        "the keys again, then watch after the revision of that read"});
+                        "the watch can't resume, because the cluster was bootstrapped again and its old "
+                        "history is gone: read the keys again, then watch after the revision of that read"});
   }
 
   // A watch that has begun waits without a deadline. Its consumer could mistake that for a lack of changes.
@@ -172,7 +172,8 @@ class watch_call final : public client_call {
 CONFMAN_DECL void client_feed::begin(watch_options what, bool derives_erases) {
   failure wrong;
   if (what.keys.empty() && what.prefixes.empty())
-    wrong = {errc::bad_option, "a watch needs at least one key or prefix; the prefix \"/\" is every key"};
+    wrong = {errc::bad_option,
+             "a watch needs at least one key or prefix; use the prefix \"/\" to watch all keys"};
   for (const auto* paths : {&what.keys, &what.prefixes})
     for (const std::string& path : *paths)
       if (!wrong) wrong = validate_key(path);

@@ -25,7 +25,7 @@ inline void doubt_margin(client_lease& lease, std::chrono::nanoseconds margin) n
                                                 std::to_string(margin_ms) +
                                                 " ms, since the time to live is " +
                                                 std::to_string(lease.granted.time_to_live_ms) +
-                                                " ms: ask for less margin, or raise the time to live");
+                                                " ms: use a smaller margin, or raise the time to live");
     client_engine* const engine = lease.engine.get();
     engine->with(lease.number, [engine, mistake](client_call&) { engine->log(severity::warning, mistake); });
   } catch (const std::bad_alloc&) {
@@ -40,7 +40,7 @@ CONFMAN_DECL void client_watch::cancel() noexcept {
 }
 
 CONFMAN_DECL result<std::uint64_t> client_watch::wait_until_begun() const {
-  if (!feed_) return failure(errc::stopped, "there is no watch: it was cancelled, or moved");
+  if (!feed_) return failure(errc::stopped, "this handle has no watch: it was cancelled or moved from");
   return feed_->wait_until_begun();
 }
 
@@ -89,9 +89,10 @@ CONFMAN_DECL failure client_lock::release_and_wait() {
                             protocol::holder{lease->lock, detail::freshness_of(linearizable)}, name}));
     if (error || !first || first->key() != lease->granted.place) return error;
     if (std::chrono::steady_clock::now() >= deadline)
-      return {errc::timed_out, name +
-                                   ": the member that holds it hasn't confirmed the release; the lock is "
-                                   "freed when its time to live expires"};
+      return {
+          errc::timed_out,
+          name +
+              ": the member hasn't confirmed the release; the lock is freed when its time to live expires"};
     std::this_thread::sleep_for(pause);
   }
 }

@@ -86,8 +86,8 @@ CONFMAN_DECL void member_link::broken(failure why) {
   if (heard_ || member.met) return lose({errc::unreachable, why.what});
   // Once, that may be a member that is stopping.
   const std::string mute =
-      "it closed the connection without a response, like confman 0.1.0, which serves no clients: upgrade it, "
-      "or check what listens there";
+      "the server closed the connection without responding: check that it runs confman 0.2.0 or later (0.1.0 "
+      "serves no clients)";
   lose({member.why.what == mute ? errc::protocol_mismatch : errc::unreachable, mute});
 }
 
@@ -123,13 +123,14 @@ CONFMAN_DECL void member_link::on_frame(const frame& f) {
     return broken({errc::bad_frame, "its answers are out of order"});
   if (greeting) {
     if (greeting->version < protocol::oldest_version || greeting->version > protocol::newest_version)
-      return broken({errc::protocol_mismatch,
-                     "it speaks version " + std::to_string(greeting->version) +
-                         " of the client protocol, which this client doesn't: upgrade the older of the two"});
+      return broken(
+          {errc::protocol_mismatch, "it speaks version " + std::to_string(greeting->version) +
+                                        " of the client protocol, which this client doesn't support: upgrade "
+                                        "the member or the client, whichever is older"});
     if (const tls_identity* const proven = stream_.peer(); proven && proven->member != greeting->member)
       return broken({errc::bad_certificate, "it is node " + std::to_string(greeting->member.value()) +
-                                                ", with the certificate of " + to_string(*proven) +
-                                                ": give it its own certificate"});
+                                                ", but presents the certificate of " + to_string(*proven) +
+                                                ": give each member its own certificate"});
     if (!greeting->member && !takes_relays)
       return lose({errc::unreachable, "it is a relay, which serves only readers: add a member's address"});
     welcome_ = *greeting;

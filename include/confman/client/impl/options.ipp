@@ -20,7 +20,7 @@ CONFMAN_DECL failure validate(const client_options& o) {
     if (parsed->port == 0 || parsed->host.find_first_of(" \t,/") != std::string::npos)
       return {errc::bad_address, "client_options.addresses: '" + address +
                                      "' is not the address of one member; write host:port alone, such as "
-                                     "10.0.0.1:7401, and each member as an element of its own"};
+                                     "10.0.0.1:7401, with one member per element"};
   }
   for (const auto& [name, time] :
        {std::pair("request_timeout", o.request_timeout), std::pair("connect_timeout", o.connect_timeout),
@@ -30,7 +30,7 @@ CONFMAN_DECL failure validate(const client_options& o) {
     if (time.count() < 1 || time > std::chrono::hours(24))
       return wrong(std::string(name) + " is " + std::to_string(time.count()) +
                    " ms: it must be between 1 ms and one day");
-  if (o.backoff_min > o.backoff_max) return wrong("backoff_min is above backoff_max: lower it");
+  if (o.backoff_min > o.backoff_max) return wrong("backoff_min is above backoff_max: lower backoff_min");
   if (o.breaker_failures == 0) return wrong("breaker_failures is 0: it must be at least 1");
   if (o.max_pending_requests == 0) return wrong("max_pending_requests is 0: it must be at least 1");
   return {};

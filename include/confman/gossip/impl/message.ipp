@@ -23,7 +23,7 @@ inline void read_rumour(bounded_reader& in, rumour& one) {
   std::uint8_t state = 0;
   in(one.who, one.incarnation, state);
   if (!well_formed(one.who)) in.fail("a relay's address or prefix is invalid");
-  if (one.incarnation > max_incarnation) in.fail("an incarnation is too high");
+  if (one.incarnation > max_incarnation) in.fail("a relay's incarnation number is too high");
   if (state > static_cast<std::uint8_t>(health::left)) in.fail("a relay's health is unknown");
   one.state = static_cast<health>(state);
 }
@@ -54,7 +54,8 @@ CONFMAN_DECL result<message> decode(std::string_view bytes) {
   in(its_version);
   if (its_version > format_version)
     return failure(errc::protocol_mismatch, "gossip: a peer speaks version " + std::to_string(its_version) +
-                                                ", this process only " + std::to_string(format_version) +
+                                                ", but this process supports only version " +
+                                                std::to_string(format_version) +
                                                 "; upgrade confman in this process");
   if (its_version == 0) in.fail("the version is missing");
   message m;

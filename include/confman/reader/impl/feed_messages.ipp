@@ -29,8 +29,9 @@ template <class Message, class Check>
   in(written);
   if (written > feed_version)
     return failure(errc::protocol_mismatch, what + " has version " + std::to_string(written) +
-                                                ", this program knows up to " + std::to_string(feed_version) +
-                                                ": build it with a newer confman");
+                                                ", but this program supports versions up to " +
+                                                std::to_string(feed_version) +
+                                                ": rebuild this program with a newer confman");
   if (written == 0) in.fail("it has no version");
   if (bytes.size() > max_answer_bytes) in.fail("it is too large");
   Message m;
@@ -57,7 +58,7 @@ CONFMAN_DECL std::string encode(const feed_answer& answer) {
 
 CONFMAN_DECL result<feed_request> decode_request(std::string_view bytes) {
   return message_bytes::read<feed_request>(bytes, "a reader's request", [](const feed_request& m) {
-    return !detail::is_valid_key(m.prefix)             ? "no key can have this prefix"
+    return !detail::is_valid_key(m.prefix)             ? "the prefix is invalid"
            : m.offer && !gossip::well_formed(*m.offer) ? "the relay's address or prefix is invalid"
                                                        : nullptr;
   });
@@ -66,7 +67,7 @@ CONFMAN_DECL result<feed_request> decode_request(std::string_view bytes) {
 CONFMAN_DECL result<feed_answer> decode_answer(std::string_view bytes) {
   return message_bytes::read<feed_answer>(bytes, "a source's answer", [](const feed_answer& m) {
     const bool named_well = std::all_of(m.others.begin(), m.others.end(), gossip::well_formed);
-    return m.path.size() > max_depth      ? "the path is too long"
+    return m.path.size() > max_depth      ? "the chain of relays is too long"
            : m.others.size() > max_others ? "it names too many sources"
            : !named_well                  ? "a source's address or prefix is invalid"
                                           : nullptr;

@@ -235,7 +235,7 @@ CONFMAN_DECL failure reader_core::objection(const link& from, const feed_answer&
   if (answer.said == verdict::other_cluster || answer.cluster.contradicts(cluster_) ||
       (!options_.cluster.empty() && answer.cluster.name != options_.cluster)) {
     const auto named = [](const cluster_identity& c) {
-      return c.name.empty() ? "one without a name" : "'" + c.name + "'";
+      return c.name.empty() ? "an unnamed cluster" : "'" + c.name + "'";
     };
     return refused(other_cluster_code(from.address), "belongs to another cluster, " + named(answer.cluster) +
                                                          ", while this reader's cluster is " +
@@ -261,7 +261,8 @@ CONFMAN_DECL failure reader_core::objection(const link& from, const feed_answer&
       return refused(errc::unreachable,
                      "doesn't hold all keys of this reader's prefix: add a member's address");
     case verdict::descendant:
-      return refused(errc::busy, "is fed by this relay, or is too deep in the tree");
+      return refused(errc::busy,
+                     "gets its own data from this relay, or is too many relays away from a member");
     default:
       return refused(errc::busy, "accepts no more readers: start more relays");
   }

@@ -142,7 +142,7 @@ CONFMAN_DECL void reader_core::end_round(instant now) {
       owner_.report(
           reader_event::stale, severity::warning,
           {errc::no_leader,
-           "this reader's state is becoming stale, and it finds no up-to-date source: " + problem_.what});
+           "this reader's state is becoming stale, because it finds no up-to-date source: " + problem_.what});
   } else if (search_.rounds >= 4 && !std::exchange(told_no_source_, true)) {
     if (!problem_) problem_ = {errc::unreachable, "none has answered yet"};
     owner_.report(reader_event::no_source, severity::warning,

@@ -116,8 +116,8 @@ CONFMAN_DECL result<saved_state> read_state(const file_supply& read, const std::
   result<file_format::header> head = blocks.read_header();
   if (!head) return head.error();
   if (!prefix.starts_with(head->prefix))
-    return failure(errc::bad_option, "the saved state '" + path + "' has the keys of " +
-                                         detail::quoted(head->prefix) + ", not all of " +
+    return failure(errc::bad_option, "the saved state '" + path + "' covers only the prefix " +
+                                         detail::quoted(head->prefix) + ", but this reader needs " +
                                          detail::quoted(prefix) +
                                          "; the reader starts without it, and replaces it");
   state_builder built;

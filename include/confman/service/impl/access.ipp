@@ -52,7 +52,9 @@ class judge {
   failure operator()(const protocol::close_session&) const { return has_sessions(); }
 
   failure operator()(const protocol::change_members&) const { return administers("change the members"); }
-  failure operator()(const protocol::transfer_leadership&) const { return administers("choose the leader"); }
+  failure operator()(const protocol::transfer_leadership&) const {
+    return administers("transfer leadership");
+  }
   failure operator()(const protocol::take_snapshot&) const { return administers("take a snapshot"); }
   failure operator()(const protocol::backup&) const { return administers("take a backup"); }
 
@@ -118,7 +120,7 @@ class judge {
     if (item.kind == detail::item_kind::note || item.kind == detail::item_kind::otherwise) return {};
     return need(write, item.key, item.kind == detail::item_kind::erase_below ? prefix : one_key);
   }
-  [[nodiscard]] failure has_sessions() const { return writes_anywhere("have a session"); }
+  [[nodiscard]] failure has_sessions() const { return writes_anywhere("use a session"); }
   [[nodiscard]] failure administers(const char* what) const {
     return who_.rights->administer ? failure() : refusal(what, "administer");
   }
@@ -136,8 +138,9 @@ class judge {
 
 CONFMAN_DECL result<caller> identify(const client_access& access, const tls_identity* certificate) {
   if (!access.enabled)
-    return failure(errc::not_allowed,
-                   "this member serves no clients: ask another one, or set options.clients.enabled here");
+    return failure(
+        errc::not_allowed,
+        "this member serves no clients: use another member, or set options.clients.enabled on this one");
   if (certificate == nullptr) {
     // Never destroyed: a member may still serve while the process ends.
     static const client_role* const everything = new client_role(client_role::everything());
@@ -145,11 +148,12 @@ CONFMAN_DECL result<caller> identify(const client_access& access, const tls_iden
   }
   if (certificate->member)
     return failure(errc::not_allowed, "the certificate belongs to " + to_string(*certificate) +
-                                          ", and has no role: use a client's certificate");
+                                          ", and has no role: use a client certificate");
   const auto found = access.roles.find(certificate->role);
   if (found == access.roles.end())
-    return failure(errc::not_allowed, "this member knows no role " + detail::quoted(certificate->role) +
-                                          ": use another certificate, or add it to options.clients.roles");
+    return failure(errc::not_allowed,
+                   "this member knows no role " + detail::quoted(certificate->role) +
+                       ": use another certificate, or add the role to options.clients.roles");
   caller who{certificate->role, certificate->role, &found->second};
   if (!certificate->name.empty()) who.actor += "/" + certificate->name;
   if (const char* const wrong = detail::wrong_note(who.actor, {}))

@@ -62,7 +62,7 @@ CONFMAN_DECL void reader_desk::dismiss(readers::link_id link) {
   if (found == links_.end()) return;
   const std::shared_ptr<connection> client = found->second->client();
   client->guard([&] {
-    client->dismiss({errc::timed_out, "it is a reader, and has stopped asking for changes"});
+    client->dismiss({errc::timed_out, "it is a reader that has stopped requesting changes"});
   });
 }
 

@@ -41,18 +41,19 @@ CONFMAN_DECL result<protocol::welcome> make_welcome(server& home, const caller& 
                                                     const protocol::hello& hello) {
   const options& o = home.settings;
   if (hello.oldest > protocol::newest_version || hello.newest < protocol::oldest_version)
-    return failure(errc::protocol_mismatch,
-                   "the client speaks versions " + std::to_string(hello.oldest) + " to " +
-                       std::to_string(hello.newest) + " of the client protocol, this member (confman " +
-                       CONFMAN_VERSION_STRING ") " + std::to_string(protocol::oldest_version) + " to " +
-                       std::to_string(protocol::newest_version) + ": upgrade the older one");
+    return failure(
+        errc::protocol_mismatch,
+        "the client speaks versions " + std::to_string(hello.oldest) + " to " + std::to_string(hello.newest) +
+            " of the client protocol, but this member (confman " CONFMAN_VERSION_STRING ") speaks " +
+            std::to_string(protocol::oldest_version) + " to " + std::to_string(protocol::newest_version) +
+            ": upgrade whichever is older");
   // A relay that knows no name yet leaves this to its feed, which compares the clusters, too.
   if (!hello.cluster.empty() && hello.cluster != o.cluster && !(home.is_relay() && o.cluster.empty()))
     return failure(errc::wrong_cluster,
                    "the client wants cluster " + detail::quoted(hello.cluster) +
                        (home.is_relay() ? ", but this is a relay of " : ", but this is a member of ") +
-                       (o.cluster.empty() ? "one without a name" : detail::quoted(o.cluster)) +
-                       ": correct the address, or the name");
+                       (o.cluster.empty() ? "an unnamed cluster" : detail::quoted(o.cluster)) +
+                       ": correct the address or the cluster name");
   node_status now = home.source.status();
   digest_incarnations(now.members);
   protocol::welcome w;
@@ -81,11 +82,11 @@ CONFMAN_DECL failure check_size(const options& o, const caller& who, std::size_t
   if (bytes <= payload + protocol::request_overhead_bytes)
     return authorize_any_write(who, "send a write or transaction of " + std::to_string(bytes) + " bytes");
   return {errc::value_too_large,
-          "the request has " + std::to_string(bytes) + " bytes, and " +
-              (writes ? "a value may have " + std::to_string(payload) + " (options.max_value_bytes)"
-               : commits
-                   ? "a transaction may have " + std::to_string(payload)
-                   : "a request of this type may have " + std::to_string(protocol::request_overhead_bytes)) +
+          "the request has " + std::to_string(bytes) + " bytes, but " +
+              (writes ? "a value may have at most " + std::to_string(payload) + " (options.max_value_bytes)"
+               : commits ? "a transaction may have at most " + std::to_string(payload)
+                         : "a request of this type may have at most " +
+                               std::to_string(protocol::request_overhead_bytes)) +
               ": nothing was done; split it into smaller requests"};
 }
 
@@ -112,9 +113,10 @@ CONFMAN_DECL void order::when_fresh(const protocol::freshness& fresh,
                                                                            std::error_code code) {
     waiting->client->guard([&] {
       if (code != errc::timed_out) return then(code ? failure(code, code.message()) : failure());
-      then({code, by_majority ? "no majority of the members has confirmed the read in time: check that they "
-                                "are running and can reach each other. A local read needs no majority"
-                              : "this member has not reached that revision in time: ask another one"});
+      then({code, by_majority
+                      ? "no majority of the members has confirmed the read in time: check that they "
+                        "are running and can reach each other. A local read needs no majority"
+                      : "this member has not reached the requested revision in time: try another member"});
     });
   });
 }
@@ -230,7 +232,7 @@ inline void carry_out(const order& o, protocol::change_members&& r) {
 
 inline void carry_out(const order& o, protocol::transfer_leadership&& r) {
   const std::string to = r.to ? " to node " + std::to_string(r.to.value()) : "";
-  administer(o, "hand leadership over" + to, [&](served_map::cluster_done done) {
+  administer(o, "transfer leadership" + to, [&](served_map::cluster_done done) {
     o.client.home.map().transfer_leadership(r.to, std::move(done));
   });
 }

@@ -19,8 +19,8 @@ namespace confman::service {
   if (session.id == client.proven.id && session.proof == client.proven.proof) return {};
   if (!is_proven(client.home.map().status().members, client.who().role, session))
     return {errc::session_expired, "session " + std::to_string(session.id) +
-                                       " belongs to another role or cluster, or dates from a member that has "
-                                       "since left: open a new session"};
+                                       " belongs to another role or cluster, or was opened through a member "
+                                       "that has since left: open a new session"};
   client.proven = session;
   return {};
 }
@@ -64,10 +64,11 @@ using write_pointer = std::shared_ptr<client_write>;
 // The map refuses the same, but gives a write's caller the code alone.
 [[nodiscard]] inline failure check_token(const protocol::once_token& t) {
   if (t.session.id == 0 ? t.sequence == 0 : t.sequence != 0 && t.acknowledged <= t.sequence) return {};
-  return {errc::bad_option,
-          "the write names session " + std::to_string(t.session.id) + ", sequence " +
-              std::to_string(t.sequence) + ", acknowledged " + std::to_string(t.acknowledged) +
-              ": the session must be open, the sequence at least 1, and acknowledged at most the sequence"};
+  return {errc::bad_option, "the write has invalid session data: session " + std::to_string(t.session.id) +
+                                ", sequence " + std::to_string(t.sequence) + ", acknowledged " +
+                                std::to_string(t.acknowledged) +
+                                "; the session must be open, the sequence must be at least 1, and "
+                                "acknowledged must not exceed the sequence"};
 }
 
 inline void write_plainly(const write_pointer& waiting, const protocol::write& r) {
