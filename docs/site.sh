@@ -20,5 +20,10 @@ install_missing mkdocs=mkdocs mkdocs-material=/usr/share/mkdocs/themes/material 
 
 ./docs/reference.sh
 python3 docs/site/make_site.py
+if command -v node >/dev/null; then
+  node docs/site/check_search.js build/site
+else
+  echo "the search was not checked, because Node.js is not installed"
+fi
 echo "the site is in build/site"
 if [ $# -gt 0 ]; then exec python3 -m http.server --bind 127.0.0.1 --directory build/site "${2:-8000}"; fi

@@ -11,6 +11,7 @@ import re
 import shutil
 import subprocess
 import sys
+from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
 from xml.etree import ElementTree
@@ -20,6 +21,7 @@ SOURCE = ROOT / 'build/site-source'
 SITE = ROOT / 'build/site'
 DOXYGEN = ROOT / 'build/reference'
 INDEX = Path('docs/README.md')
+KEYWORDS = Path('docs/site/keywords.txt')
 IMAGES = {'.svg', '.png'}
 LANGUAGES = {'.hpp': 'cpp', '.ipp': 'cpp', '.cpp': 'cpp', '.py': 'python', '.sh': 'sh', '.toml': 'toml',
              '.yaml': 'yaml', '.yml': 'yaml'}
@@ -140,17 +142,44 @@ def location_of(page: Path) -> str:
     return str(page.with_name('index.html') if page.name == 'README.md' else page.with_suffix('.html'))
 
 
+def keywords() -> dict[str, list[str]]:
+    """Returns the search keywords for the location of each page in the index."""
+    rows = dict(re.findall(r'^([^#\s]+): (.*(?:\n .*)*)', read(KEYWORDS), re.MULTILINE))
+    if odd := rows.keys() ^ {link for _, link, _ in INDEX_ROW.findall(read(INDEX))}:
+        sys.exit(f'{KEYWORDS} and {INDEX} must list the same pages, but only one lists {sorted(odd)}')
+    # The theme splits a query at spaces and hyphens, but does not split a tag.
+    tags = {location_of(resolve(INDEX, link)): sorted(set(re.split(r'[\s-]+', words)))
+            for link, words in rows.items()}
+    # A match in a short list would score higher, so the lists are padded to the same length.
+    longest = max(map(len, tags.values()))
+    return {location: words + ['_'] * (longest - len(words)) for location, words in tags.items()}
+
+
+def searchable(docs: list[dict[str, str]], pages: list[Path]) -> Iterator[dict[str, str]]:
+    """Omits source listings, the pages under tests/, and the sections of format pages."""
+    wanted = {location_of(page) for page in pages if not page.is_relative_to('tests')}
+    seen: Counter[str] = Counter()
+    for doc in docs:
+        page = doc['location'].partition('#')[0]
+        seen[page] += 1
+        # A page's first entry has its whole text, and its second has the heading that the theme shows.
+        # Without the other headings, a format page is still found by its text, but ranks lower.
+        if page in wanted and (seen[page] <= 2 or not page.startswith('docs/format/')):
+            yield doc
+
+
 def complete_search(pages: list[Path]) -> None:
-    """Adds the API reference to the search index, and removes the listings of source files from it."""
+    """Adds the keywords and the API reference to the search index."""
     path = SITE / 'search/search_index.json'
     index = json.loads(path.read_text(encoding='utf-8'))
-    wanted = {location_of(page) for page in pages}
-    index['docs'] = [doc for doc in index['docs'] if doc['location'].partition('#')[0] in wanted]
-    # The theme searches a page's own title but shows its first heading, so the title can carry keywords.
-    keywords = {location_of(resolve(INDEX, link)): f'{title} {contents}'
-                for title, link, contents in INDEX_ROW.findall(read(INDEX))}
+    index['docs'] = list(searchable(index['docs'], pages))
+    # The theme searches a page's own title but shows its first heading, so the title can carry a description.
+    titles = {location_of(resolve(INDEX, link)): f'{title} {contents}'
+              for title, link, contents in INDEX_ROW.findall(read(INDEX))}
+    tags = keywords()
     for doc in index['docs']:
-        doc['title'] = keywords.get(doc['location'], doc['title'])
+        if doc['location'] in titles:
+            doc.update(title=titles[doc['location']], tags=tags[doc['location']])
     index['docs'] += api_entries()
     path.write_text(json.dumps(index), encoding='utf-8')
 
