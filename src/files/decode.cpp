@@ -30,13 +30,12 @@ std::string with_line_feeds(std::string text) {
                   std::errc::illegal_byte_sequence);
   std::string hint;
   if (const std::optional<converted> western = to_utf8(byte, "windows-1252"); western && western->read == 1)
-    hint = fmt::format(", in which it is \"{}\"", western->text);
-  so_far.refuse(
-      so_far.text().size(),
-      fmt::format("{} isn't UTF-8. Save the file as UTF-8, or name its encoding: the option `encoding`, "
-                  "for example \"windows-1252\"{}",
-                  what, hint),
-      std::errc::illegal_byte_sequence);
+    hint = fmt::format(", where this byte means \"{}\"", western->text);
+  so_far.refuse(so_far.text().size(),
+                fmt::format("{} isn't UTF-8. Save the file as UTF-8, or set the option `encoding`, for "
+                            "example to \"windows-1252\"{}",
+                            what, hint),
+                std::errc::illegal_byte_sequence);
 }
 
 std::string convert(std::string_view bytes, const std::string& encoding, const std::string& name) {
@@ -98,7 +97,7 @@ std::string decode(std::string_view bytes, const std::string& encoding, const st
   source(name, std::move(text))
       .refuse(offset,
               fmt::format("the control character 0x{:02X} is not allowed: the file is binary or corrupt. "
-                          "Remove the character, or write it as the format's escape, if it has one",
+                          "Remove the character, or write it as an escape sequence if the format has them",
                           byte));
 }
 

@@ -9,7 +9,7 @@
 namespace confman::files::detail {
 
 std::string problem_of_path(std::string_view path) {
-  if (path.empty()) return "a name is empty: each part of a key needs one";
+  if (path.empty()) return "a name is empty: each part of a key must have a name";
   if (path.front() == '/' || path.back() == '/' || path.find("//") != std::string_view::npos) {
     return fmt::format(
         "the name {} has an empty part: a '/' is allowed only between two names. To put a path before all "
@@ -32,8 +32,8 @@ void path_budget::add(std::size_t path_bytes, std::size_t at) {
   bytes_ += std::min(path_bytes, max_key_bytes);
   if (bytes_ <= spare_bytes + usual_path_bytes * keys_ + from_.text().size()) return;
   from_.refuse(at,
-               fmt::format("{} keys repeat long names, and take {} MiB without their values: shorten the "
-                           "names that they have in common, or split the file",
+               fmt::format("the full paths of {} keys take {} MiB, which is too much: shorten their common "
+                           "prefixes, or split the file",
                            keys_, bytes_ >> 20),
                std::errc::value_too_large);
 }
@@ -91,8 +91,9 @@ void refuse_numbers(const source& from, const node& part) {
     const std::string number = as_json_number(part.text);
     from.refuse(
         part.at,
-        fmt::format("lists are kept as JSON, which has no number {0}: write {1}{2}\"{0}\" if it is text",
-                    part.text, number, number.empty() ? "" : ", or "));
+        fmt::format(
+            "lists are stored as JSON, and {0} is not a valid JSON number: write {1}{2}\"{0}\" if it is text",
+            part.text, number, number.empty() ? "" : ", or "));
   }
   for (const node& item : part.items) refuse_numbers(from, item);
 }
@@ -142,7 +143,7 @@ file_tree keys_of(const source& from, node root, const read_options& options) {
     if (!root.text.empty())
       from.refuse(
           root.at,
-          "the file is only null, which suggests a failed export: write {} if it should have no keys");
+          "the file contains only null, which suggests a failed export: write {} if it should have no keys");
   } else {
     from.refuse(root.at,
                 "the file must consist of names with values, such as {\"port\": 80} in JSON, port: 80 in "

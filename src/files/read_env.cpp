@@ -65,8 +65,8 @@ class env_reader {
                       std::string_view("_{($?!@*#-").find(next) != std::string_view::npos;
     if (text_[i] == '`' || (text_[i] == '$' && name)) {
       from_.refuse(i,
-                   "some programs replace this by a variable's value or a command's output, others don't: "
-                   "write the value itself, or put single quotes around the text");
+                   "some programs expand this as a variable or a command, others don't: write the value "
+                   "itself, or put single quotes around the text");
     }
   }
 
@@ -89,8 +89,8 @@ class env_reader {
     skip_blanks();
     if (peek() != '\n' && (peek() != '#' || at_ == behind)) {
       from_.refuse(at_,
-                   "there is text after the closing quote: put all of the value in quotes, and a space "
-                   "before the # of a comment");
+                   "there is text after the closing quote: put all of the value in quotes; a comment needs a "
+                   "space before its #");
     }
     next_line();
     return value;
@@ -143,13 +143,14 @@ class env_reader {
   [[noreturn]] void refuse_end(std::size_t i, std::size_t end) const {
     const std::size_t next = std::min(text_.find_first_not_of(" \t", i), end);
     if (next < end && text_[next] == '#') {
-      from_.refuse(next,
-                   "for some programs a comment begins here, others keep it: put quotes around the value if "
-                   "the # belongs to it, or move the comment to a line of its own");
+      from_.refuse(
+          next,
+          "for some programs a comment begins here, for others the # belongs to the value: put quotes around "
+          "the value if the # belongs to it, or move the comment to a line of its own");
     }
     from_.refuse(i,
-                 "shells end the value at this space, others drop or keep it: remove it, or put quotes "
-                 "around the value if it belongs to it");
+                 "shells end the value at this space, but other programs may not: remove the space, or put "
+                 "quotes around the value to keep it");
   }
 
   const source& from_;

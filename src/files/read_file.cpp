@@ -72,7 +72,7 @@ void check_prefix(const read_options& options) {
     throw refusal(failure(
         errc::bad_option,
         fmt::format(
-            "the option `prefix` is {}: write a directory of the map, such as /prod/, or / for all of it",
+            "the option `prefix` is {}: write a directory of the map, such as /prod/, or / for the whole map",
             confman::detail::quoted(options.prefix))));
 }
 
@@ -127,8 +127,8 @@ class directory_reader {
   void refuse_repetition(const fs::path& path) const {
     if (paths_.again <= 10'000 + 100 * paths_.first && bytes_.again <= (32u << 20) + 4 * bytes_.first) return;
     throw refusal(std::errc::value_too_large,
-                  fmt::format("{}: links lead to the same files too often ({} paths and {} bytes were read "
-                              "again): remove links, or read the directories below one by one",
+                  fmt::format("{}: too many symbolic links lead to the same files ({} paths and {} bytes "
+                              "were read again): remove links, or read the directories below one by one",
                               from_path(path), paths_.again, bytes_.again));
   }
 

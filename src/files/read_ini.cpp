@@ -35,7 +35,7 @@ class ini_reader {
  private:
   void section(std::string_view line, std::size_t at) {
     const std::size_t end = line.find(']');
-    if (end == std::string_view::npos) from_.refuse(at, "the name of a section ends with ]");
+    if (end == std::string_view::npos) from_.refuse(at, "the name of a section must end with ]");
     const std::string_view rest = trimmed(line.substr(end + 1));
     if (!rest.empty() && !begins_comment(rest))
       from_.refuse(at + end + 1, "there is text after the section's name: begin a new line");
@@ -96,11 +96,10 @@ class ini_reader {
       if (const std::size_t found = value.find(reference); found != value.npos)
         from_.refuse(
             begin + found,
-            "some programs replace this by the value of another name, others don't: write that value "
-            "itself");
+            "some programs expand this as a reference to another name, others don't: write the value itself");
     }
     if (const std::size_t found = value.find("%%"); found != value.npos)
-      from_.refuse(begin + found, "Python reads %% as one %, others as two: write one");
+      from_.refuse(begin + found, "Python reads %% as one %, other programs as two: write a single %");
   }
 
   [[nodiscard]] std::string_view without_quotes(std::string_view value, std::size_t at) const {

@@ -107,8 +107,8 @@ class properties_reader {
         next < text_.size() ? text_.substr(at_, end_of_line() - at_) : std::string_view();
     if (line.empty())
       from_.refuse(backslash,
-                   "this backslash joins the next line, which is empty: remove it, or write \\\\ for a "
-                   "backslash");
+                   "this backslash continues the value on the next line, which is empty: remove the "
+                   "backslash, or write \\\\ for a backslash");
     if (line.front() == '#' || line.front() == '!')
       from_.refuse(at_,
                    "the backslash above makes this line part of the value, not a comment: remove the "
@@ -135,7 +135,7 @@ class properties_reader {
     } else if (themselves.find(what) != themselves.npos) {
       to += what;
     } else {
-      from_.refuse(backslash, "Java would drop this backslash: write \\\\ for one");
+      from_.refuse(backslash, "Java would drop this backslash: write \\\\ to keep it");
     }
   }
 

@@ -46,7 +46,7 @@ class toml_builder {
     const std::size_t digits = made.text.find_first_not_of("+-");
     if (value.is_integer() && made.text.find_first_of("xob", digits) != std::string::npos) {
       from_.refuse(made.at,
-                   fmt::format("{0} is the number {1} here and text elsewhere: write {1}, or \"{0}\"",
+                   fmt::format("{0} means {1} in TOML, but is text in other formats: write {1}, or \"{0}\"",
                                made.text, value.as_integer()->get()));
     }
     if (is_literal(made.text))

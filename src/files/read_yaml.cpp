@@ -374,18 +374,16 @@ class yaml_events {
   [[noreturn]] void refuse_syntax() const {
     if (parser_.it.error == YAML_MEMORY_ERROR) throw std::bad_alloc();
     if (input_.exhausted()) {
-      from_.refuse(
-          input_.longest_at(),
-          "this long run of spaces or empty lines makes the text after it too slow to read: shorten it",
-          std::errc::value_too_large);
+      from_.refuse(input_.longest_at(),
+                   "there are too many consecutive spaces or empty lines to parse efficiently: remove some",
+                   std::errc::value_too_large);
     }
     const std::string& text = from_.text();
     if (parser_.it.error == YAML_READER_ERROR) {  // has an offset, and no mark
-      from_.refuse(
-          parser_.it.problem_offset,
-          fmt::format("YAML doesn't allow the invisible character U+{0:04X}, often a trace of a wrong "
-                      "encoding: remove it, or write \\u{0:04X} in double quotes",
-                      parser_.it.problem_value));
+      from_.refuse(parser_.it.problem_offset,
+                   fmt::format("YAML doesn't allow the invisible character U+{0:04X}, often a sign of a "
+                               "wrong encoding: remove it, or write \\u{0:04X} in double quotes",
+                               parser_.it.problem_value));
     }
     const std::size_t at = place_of(parser_.it.problem_mark);
     // Behind a colon it looks like a space and is none; what libyaml then complains of is elsewhere.
@@ -474,7 +472,7 @@ class yaml_builder {
     const bool whole = is_json_number(name) && name.find_first_of(".eE") == std::string::npos;
     if (is_one_of(name, nothing) || is_one_of(name, truths) || !ambiguity(name).empty() ||
         (!whole && is_json_number(name)) || is_other_number(name))
-      from_.refuse(at, fmt::format("not every program reads the name {0} as this text: write \"{0}\"", name));
+      from_.refuse(at, fmt::format("some programs don't read the name {0} as text: write \"{0}\"", name));
   }
 
   // Appends the members of the map at event `i`. Returns the event of the value of its "<<", if it has one.

@@ -35,7 +35,7 @@ inline constexpr std::string_view no_regular_file =
     ": not a regular file, so it can't be replaced: for a pipe or device, write the result of to_text() "
     "yourself";
 inline constexpr std::string_view needs_its_directory =
-    ": it is written under a temporary name first, so its directory has to be writable";
+    ": its directory has to be writable, because a temporary file is created there first";
 inline constexpr std::string_view same_file_name =
     "on this file system its name collides with another key, such as one that differs only in case";
 

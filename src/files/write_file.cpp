@@ -41,7 +41,7 @@ written_tree written(const file_tree& tree) {
   if (!std::is_sorted(all.begin(), all.end(), before)) std::sort(all.begin(), all.end(), before);
   const auto twice = std::adjacent_find(all.begin(), all.end(),
                                         [](const auto& a, const auto& b) { return a.path == b.path; });
-  if (twice != all.end()) refuse_key(*twice->from, "the tree has it twice");
+  if (twice != all.end()) refuse_key(*twice->from, "it occurs twice in the tree");
   return all;
 }
 
@@ -112,7 +112,7 @@ std::string difference_after_reading(const std::string& text, const written_tree
   if (!again) return again.error().what;
   const bool same = std::equal(again->entries.begin(), again->entries.end(), tree.begin(), tree.end(),
                                [](const file_entry& a, const written_entry& b) { return a == *b.from; });
-  return same ? "" : "it would be read as another key or value";
+  return same ? "" : "it would be read back as a different key or value";
 }
 
 // Each writer knows what its format can't hold. This asks the reader, which has the last word.
@@ -156,7 +156,8 @@ void write_directory(const fs::path& path, const written_tree& tree) {
   refuse_values_with_names(tree);
   refuse_unless_empty(path);
   if (tree.empty())
-    throw refusal(std::errc::not_supported, from_path(path) + ": an empty tree can't be a directory");
+    throw refusal(std::errc::not_supported,
+                  from_path(path) + ": a tree without keys can't be written as a directory");
   for (const written_entry& entry : tree) {
     refuse_file_names(entry);
     if (!is_plain_text(entry.path)) refuse_key(*entry.from, "it has control characters");

@@ -15,7 +15,7 @@ std::string write_env(const written_tree& tree) {
     if (is_digit(entry.path.front()) || !std::all_of(entry.path.begin(), entry.path.end(), fits)) {
       refuse_key(*entry.from,
                  "a name in this format may contain only letters, digits, '_', '.' and '-', and can't begin "
-                 "with a digit. For keys in a directory, set the tree's `prefix` to it");
+                 "with a digit. If the keys are in a directory, set the tree's `prefix` to that directory");
     }
     const std::string& value = entry.from->value;
     if (!is_plain_text(value) && value.find('\r') == std::string::npos)
@@ -85,7 +85,8 @@ std::string write_ini(const written_tree& tree) {
   for (const section& part : sections_of(tree)) {
     if (!part.name.empty()) {
       if (part.name.find(']') != std::string_view::npos || trimmed(part.name) != part.name)
-        refuse_key(*part.entries.front().from, "the name of a section can't have a ], or a space at its end");
+        refuse_key(*part.entries.front().from,
+                   "the name of a section can't contain ']', or begin or end with a space");
       out += fmt::format("{}[{}]\n", out.empty() ? "" : "\n", part.name);
     }
     for (const written_entry& entry : part.entries) {

@@ -91,7 +91,8 @@ TEST_CASE("a YAML scalar with a huge run of white space before many words is ref
   const std::string empty_lines(50'000, '\n'), lines = numbered(" x\n", 20'000);
   for (const std::string& text : {"a: x" + spaces + words, "a: 'x" + spaces + words + "'",
                                   "a: x" + empty_lines + lines, "a: |\n x" + empty_lines + lines})
-    check_too_large(from_text(text, file_format::yaml), "long run of spaces or empty lines", "shorten it");
+    check_too_large(from_text(text, file_format::yaml), "too many consecutive spaces or empty lines",
+                    "remove some");
   CHECK(keys_in(file_format::yaml, "a: 'x" + spaces + "x'\nb: " + words) == 2);
   CHECK(keys_in(file_format::yaml, "a: " + words + spaces + "x") == 1);
 }
@@ -129,12 +130,12 @@ TEST_CASE("a long name above very many keys is refused") {
   const std::string name(500, 'n');
   const read_options many = with_max_keys(5'000'000);
   const std::string lines = "[" + name + "]\n" + numbered("k@=1\n", 120'000);
-  check_too_large(from_text(lines, file_format::ini, many), "repeat long names", "shorten");
+  check_too_large(from_text(lines, file_format::ini, many), "the full paths of", "shorten");
   // These are refused before the error of syntax at their end is reached.
   const std::string nested = "{\"" + name + "\": {" + numbered("\"k@\": 1,", 120'000) + "]";
-  check_too_large(from_text(nested, file_format::json, many), "repeat long names", "shorten");
-  check_too_large(from_text(nested, file_format::yaml, many), "repeat long names", "shorten");
-  check_too_large(from_text(lines + "?", file_format::toml, many), "repeat long names", "shorten");
+  check_too_large(from_text(nested, file_format::json, many), "the full paths of", "shorten");
+  check_too_large(from_text(nested, file_format::yaml, many), "the full paths of", "shorten");
+  check_too_large(from_text(lines + "?", file_format::toml, many), "the full paths of", "shorten");
   // The default of `max_keys` is reached first.
   check_too_large(from_text(lines, file_format::ini), "more than 100000 keys", "max_keys");
 }

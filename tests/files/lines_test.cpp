@@ -19,8 +19,8 @@ TEST_CASE(".env: what its readers agree on") {
   }
   refused(file_format::env, "A=it's", "1:5", "double quotes");
   refused(file_format::env, "A=~/x", "1:3", "single quotes");
-  refused(file_format::env, "A= b", "1:3", "remove it");
-  refused(file_format::env, "A=b ", "1:4", "remove it");
+  refused(file_format::env, "A= b", "1:3", "remove the space");
+  refused(file_format::env, "A=b ", "1:4", "remove the space");
   refused(file_format::env, "A=b c", "1:4", "quotes around the value");
   refused(file_format::env, "A =b", "1:2", "remove the space");
   refused(file_format::env, "A=pa$$word", "1:5", "single quotes");
@@ -66,13 +66,13 @@ TEST_CASE("INI: sections, quotes and comments") {
   refused(file_format::ini, "a = #fff", "1:5", "quotes around the value");
   refused(file_format::ini, "a =\n  b==1", "2:3", "indented line");
   refused(file_format::ini, "a: b", "1:1", "name=value");
-  refused(file_format::ini, "a = %(home)s/x", "1:5", "write that value");
-  refused(file_format::ini, "a = \"x${HOME}\"", "1:7", "write that value");
-  refused(file_format::ini, "a = 5%%", "1:6", "write one");
+  refused(file_format::ini, "a = %(home)s/x", "1:5", "write the value itself");
+  refused(file_format::ini, "a = \"x${HOME}\"", "1:7", "write the value itself");
+  refused(file_format::ini, "a = 5%%", "1:6", "write a single %");
   refused(file_format::ini, "a=1\n[DEFAULT]\nb=1", "2:1", "rename the section");
   refused(file_format::ini, "[s]\nRate=1\nrate=2", "3:1", "s/Rate in line 2");
   CHECK(read(file_format::ini, "[s]\nRate=5%\n[t]\nrate=2") == "s/Rate=5% t/rate=2");
-  refused(file_format::ini, "[a", "1:1", "ends with ]");
+  refused(file_format::ini, "[a", "1:1", "must end with ]");
   refused(file_format::ini, "[a] b=1", "1:4", "new line");
   refused(file_format::ini, "a=\"b\" c", "1:6", "after the closing quote");
   refused(file_format::ini, "a='tis", "1:3", "not closed");
@@ -90,7 +90,7 @@ TEST_CASE("text as Windows, Mac and old programs save it") {
   CHECK(read(file_format::env, "\xfe\xff\0A\0=\0\xfc"sv) == "A=ü");
   CHECK(read(file_format::env, "A\0=\0"sv).find("\"UTF-16LE\"") != std::string::npos);
   refused(file_format::env, "A=1\r\nB=\xc3\xbc\xfc", "2:4", "0xFC isn't UTF-8");
-  refused(file_format::env, "B=\xfc", "1:3", "in which it is \"ü\"");
+  refused(file_format::env, "B=\xfc", "1:3", "where this byte means \"ü\"");
   refused(file_format::env, "B=1\n\x1b[0m", "2:1", "control character 0x1B");
   refused(file_format::env, "B=\"a\0\""sv, "1:5", "control character 0x00");
   refused(file_format::env, "B=\xed\xa0\x80", "1:3", "isn't UTF-8");
