@@ -184,7 +184,7 @@ def released(run, platform):
                 status = child.wait(2 * PATIENCE)
             except subprocess.TimeoutExpired:
                 raise Wrong(f"it doesn't end: {last_line(log)}") from None
-            good = status == 1 and b"this build is without it" in content(log) if refused else status == 0
+            good = status == 1 and b"this build has no zstd" in content(log) if refused else status == 0
             expect(good, f"status {status}: {last_line(log)}")
     if not sets:
         with run.check("there are sets"):

@@ -259,7 +259,7 @@ TEST_CASE("a newer format is refused with both versions, in the identity and in 
     CHECK_FALSE(o.opened);
     CHECK(o.error.code == make_error_code(errc::format_unsupported));
     CHECK(o.error.what.find(path) != std::string::npos);
-    CHECK(o.error.what.find("version 2, this build reads version 1") != std::string::npos);
+    CHECK(o.error.what.find("version 2, but this build reads version 1") != std::string::npos);
     CHECK(o.after == newer);
   }
 }

@@ -239,7 +239,7 @@ TEST_CASE("what is missing, or of the wrong kind, is a failure of the storage") 
     CHECK_MESSAGE(f.what.ends_with("check the configured data directory"), f.what);
   }
   for (const char* name : {"file", "file/below"})
-    CHECK(fs.make_directory(dir / name).what.find("a file is in the way") != std::string::npos);
+    CHECK(fs.make_directory(dir / name).what.find("is a file, not a directory") != std::string::npos);
   CHECK(fs.list_directory(dir / "file").error().code == errc::storage_failed);
 }
 

@@ -28,6 +28,6 @@ TEST_CASE("a description of a later format is no damage: nobody is told to remov
     const auto refused = snapshot_format::decode_header(later, "file");
     REQUIRE_FALSE(refused);
     CHECK(refused.error().code == errc::format_unsupported);
-    CHECK(refused.error().what.find("start the one that wrote it") != std::string::npos);
+    CHECK(refused.error().what.find("start the version that wrote it") != std::string::npos);
   }
 }

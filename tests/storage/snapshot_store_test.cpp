@@ -238,7 +238,7 @@ TEST_CASE(
     REQUIRE_FALSE(saved);
     REQUIRE(saved.error().code == make_error_code(errc::storage_failed));
     REQUIRE(mentions(saved.error(), "No space left"));
-    REQUIRE(mentions(saved.error(), "the log and earlier snapshots are as before"));
+    REQUIRE(mentions(saved.error(), "the log and earlier snapshots are unchanged"));
     REQUIRE(fs.image().empty());
     REQUIRE(store.newest() == nullptr);
     fs.space = size;
@@ -322,7 +322,7 @@ TEST_CASE("a snapshot of another cluster or group, a newer format and a wrong na
     return store ? failure() : store.error();
   };
   CHECK(patched(8, 2).code == make_error_code(errc::format_unsupported));
-  CHECK(mentions(patched(8, 2), "version 2, this build reads version 1"));
+  CHECK(mentions(patched(8, 2), "version 2, but this build reads version 1"));
   CHECK(patched(32, 9).code == make_error_code(errc::format_unsupported));  // compressed in another way
   crash_file_system renamed(
       disk_image{{"data/snapshot-0000000000000011-0000000000000002.snap", image.at(first_path)}});

@@ -56,8 +56,8 @@ TEST_CASE("a failed sync of the directory is told apart wherever it comes, and i
     CHECK(f.code == make_error_code(errc::sync_failed));
     CHECK(mentions(f, "sync directory data"));
     CHECK(mentions(f, "Input/output error"));
-    CHECK(mentions(f, "start it again"));
-    CHECK_FALSE(mentions(f, "as before"));
+    CHECK(mentions(f, "Check the disk, then restart the member"));
+    CHECK_FALSE(mentions(f, "are unchanged"));
     CHECK(written(store, 32).code == make_error_code(errc::sync_failed));
     CHECK((!store.newest() || store.newest()->meta.at.index < log_index(32)));
     fs.lose_power([] { return false; });
@@ -91,7 +91,7 @@ TEST_CASE(
     fs.failing_sync = 1;
     const failure f = act(store, 16);
     CHECK(f.code == make_error_code(errc::storage_failed));
-    CHECK(mentions(f, "the log and earlier snapshots are as before"));
+    CHECK(mentions(f, "the log and earlier snapshots are unchanged"));
     CHECK(fs.image() == before);
     CHECK_FALSE(act(store, 16));
   }

@@ -62,7 +62,7 @@ class locked_directories {
     if (done.unsupported && !held) return {};
     if (done.unsupported)
       done.failed.what +=
-          "; this kind of file system doesn't support that: put the directory on a local file system";
+          "; this kind of file system can't sync directories: put the directory on a local file system";
     if (held) note_loss(name, done.failed);
     return done.failed;
   }

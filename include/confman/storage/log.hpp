@@ -58,7 +58,7 @@ class log {
       if (e.payload.size() > options_.max_entry_bytes)
         return {errc::value_too_large,
                 "entry " + std::to_string(e.index.value()) + " has " + std::to_string(e.payload.size()) +
-                    " bytes, log_options.max_entry_bytes is " + std::to_string(options_.max_entry_bytes)};
+                    " bytes, but log_options.max_entry_bytes is " + std::to_string(options_.max_entry_bytes)};
     if (failure f = check(batch)) return fail(std::move(f));
     if (batch.release_before) later_release_ = std::max(later_release_, *batch.release_before);
     const std::uint64_t frame = encode(batch);
@@ -96,7 +96,8 @@ class log {
     if (failed_) return stopped();
     if (from <= start_.at.index)
       return failure(errc::compacted, "entry " + std::to_string(from.value()) + " of the log in " +
-                                          directory_.path() + " was released; the oldest kept is " +
+                                          directory_.path() +
+                                          " was compacted; the oldest remaining entry is " +
                                           std::to_string(first_index().value()));
     std::vector<entry> found;
     last = std::min(last, last_index());
@@ -226,7 +227,7 @@ class log {
                          " to the log in " + directory_.path() + ", which holds entries " +
                          std::to_string(first_index().value()) + " to " +
                          std::to_string(last_index().value()) +
-                         ": it does not continue the log; this is a bug, please report it");
+                         ": the write does not follow from those entries; this is a bug, please report it");
     };
     if (batch.reset && batch.reset->at.index > highest_index)
       return misplaced("a reset to entry", batch.reset->at.index);

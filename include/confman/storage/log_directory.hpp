@@ -181,16 +181,17 @@ class log_directory {
       case log_format::decoded::good:
         break;
       case log_format::decoded::damaged:
-        return failure(errc::log_damaged,
-                       path + " (" + std::to_string(bytes.size()) +
-                           " bytes) is damaged or not confman's. Nothing was changed. If this is the "
-                           "member's directory, restore this file from a copy, or remove the member and let "
-                           "it join again with an empty directory; otherwise choose another directory");
+        return failure(
+            errc::log_damaged,
+            path + " (" + std::to_string(bytes.size()) +
+                " bytes) is damaged or not confman's. Nothing was changed. If this is the wrong directory, "
+                "choose another directory. If it is the member's own, restore this file from a copy, or "
+                "remove the member and let it join again with an empty directory");
       case log_format::decoded::other_version:
         return failure(errc::format_unsupported,
                        path + " has format version " + std::to_string(version) +
-                           ", this build reads version " + std::to_string(log_format::version) +
-                           ". Nothing was changed. Start the confman that wrote it");
+                           ", but this build reads version " + std::to_string(log_format::version) +
+                           ". Nothing was changed. Start the confman version that wrote it");
     }
     if (failure mismatch = check_owner(found)) return mismatch;
     who_ = found;
@@ -232,7 +233,7 @@ class log_directory {
                      "Start the program that wrote it");
     if (found.node != options_.node)
       return differs(errc::wrong_node, "node", found.node.value(), options_.node.value(),
-                     "The id is options.self: correct it");
+                     "Correct options.self");
     return {};
   }
 

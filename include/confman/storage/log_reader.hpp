@@ -132,7 +132,7 @@ class log_reader {
     // The chain hash covers 56 bits of the term only.
     if (e.term != terms_->at(e.index))
       return log_replay::damage(path_, offset,
-                                "entry " + std::to_string(e.index.value()) + " has another term");
+                                "entry " + std::to_string(e.index.value()) + " has an unexpected term");
     return take(std::move(e), offset, static_cast<std::size_t>(length - fields));
   }
 

@@ -42,7 +42,7 @@ class memory_storage {
   [[nodiscard]] result<std::vector<entry>> read(log_index from, log_index last, std::size_t max_bytes) {
     if (from <= base_.at.index)
       return failure(errc::compacted, "memory storage: entry " + std::to_string(from.value()) +
-                                          " was released; the oldest kept is " +
+                                          " was compacted; the oldest remaining entry is " +
                                           std::to_string(base_.at.index.value() + 1));
     std::vector<entry> found;
     for (log_index i = from; i <= last && i < next(); ++i) {

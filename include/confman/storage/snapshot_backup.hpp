@@ -27,8 +27,7 @@ namespace detail {
     for (const member& m : *list)
       if (m.address.size() > 0xffff)
         return {errc::bad_option, "restore: the address of member " + std::to_string(m.id.value()) + " has " +
-                                      std::to_string(m.address.size()) +
-                                      " bytes, at most 65,535 are possible"};
+                                      std::to_string(m.address.size()) + " bytes, but the limit is 65,535"};
   const auto head = confman::snapshot_format::encode({identity.cluster, identity.group, {}, meta});
   return head ? failure{} : head.error();
 }

@@ -48,7 +48,7 @@ class snapshot_blocks {
   [[nodiscard]] result<bool> next(snapshot_format::block_head& head, std::string& stored) {
     if (offset_ == limit_) return false;
     char bytes[snapshot_format::block_head_bytes];
-    if (limit_ - offset_ <= sizeof bytes) return bad("no room for a block");
+    if (limit_ - offset_ <= sizeof bytes) return bad("the file ends before the next block");
     if (failure f = read(offset_, bytes)) return f;
     if (!snapshot_format::decode(bytes, head) || (!compressed_ && head.stored_bytes != head.raw_bytes))
       return bad("no valid block");

@@ -29,10 +29,11 @@ class snapshot_receiver {
   [[nodiscard]] failure write(std::uint64_t offset, std::string_view bytes) {
     if (failed_) return failed_;
     if (offset != next_ || bytes.size() > key_.bytes - next_)
-      return {errc::bad_frame, "a piece of " + std::to_string(bytes.size()) + " bytes at offset " +
-                                   std::to_string(offset) + " of a snapshot of " +
-                                   std::to_string(key_.bytes) + " bytes, of which " + std::to_string(next_) +
-                                   " have arrived, is out of order or too long: send the next piece"};
+      return {errc::bad_frame, "a snapshot piece is out of order or too long: received " +
+                                   std::to_string(bytes.size()) + " bytes at offset " +
+                                   std::to_string(offset) + ", but the snapshot has " +
+                                   std::to_string(key_.bytes) + " bytes and the next expected offset is " +
+                                   std::to_string(next_) + "; send the piece at that offset"};
     if (bytes.empty()) return {};
     if (failure f = store_->fs_->write(*file_, offset, {&bytes, 1})) return fail(f);
     next_ += bytes.size();
@@ -86,9 +87,10 @@ class snapshot_receiver {
   [[nodiscard]] static result<snapshot_receiver> begin(snapshot_store<FileSystem>& store,
                                                        const snapshot_format::partial_key& key, GoOn& go_on) {
     if (key.bytes > store.options_.max_receive_bytes)
-      return failure(errc::value_too_large, "a snapshot of " + std::to_string(key.bytes) +
-                                                " bytes is offered, snapshot_options.max_receive_bytes is " +
-                                                std::to_string(store.options_.max_receive_bytes));
+      return failure(errc::value_too_large,
+                     "a snapshot of " + std::to_string(key.bytes) +
+                         " bytes is offered, but snapshot_options.max_receive_bytes is " +
+                         std::to_string(store.options_.max_receive_bytes));
     if (key.bytes < snapshot_format::preamble_bytes + snapshot_format::footer_bytes)
       return failure(errc::bad_frame, "a snapshot of " + std::to_string(key.bytes) +
                                           " bytes is offered: that is too short to be valid");

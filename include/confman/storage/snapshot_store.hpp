@@ -178,7 +178,7 @@ class snapshot_store {
   [[nodiscard]] static failure of_one(const failure& f, version at, const char* how) {
     if (f.code == errc::sync_failed) return f;
     return {f.code, "the snapshot at " + text(at) + " was not " + how +
-                        "; the log and earlier snapshots are as before: " + f.what};
+                        "; the log and earlier snapshots are unchanged. Cause: " + f.what};
   }
 
   // By place in the log.
@@ -221,10 +221,10 @@ class snapshot_store {
     if (unsynced_) return unsynced_;
     const failure f = fs_->sync_directory(directory_);
     if (f)
-      unsynced_ = {errc::sync_failed,
-                   f.what + ". The names of new files in " + directory_ +
-                       ", including log files, may not be durable, and a later sync can't confirm them: this "
-                       "member has to stop. Check the disk, then start it again"};
+      unsynced_ = {errc::sync_failed, f.what + ". This member has to stop, because new files in " +
+                                          directory_ +
+                                          ", including log files, may not be durable even after another "
+                                          "sync. Check the disk, then restart the member"};
     return unsynced_;
   }
 

@@ -40,7 +40,7 @@ class snapshot_writer {
   [[nodiscard]] failure write(std::string_view block) {
     if (failed_) return failed_;
     if (block.empty() || block.size() > snapshot_format::max_block_bytes)
-      return fail({errc::bad_option, "a block of a snapshot has 1 to " +
+      return fail({errc::bad_option, "a snapshot block must have 1 to " +
                                          std::to_string(snapshot_format::max_block_bytes) + " bytes, not " +
                                          std::to_string(block.size())});
     const std::string_view stored = compress_ && compress_block(block, compressed_) ? compressed_ : block;

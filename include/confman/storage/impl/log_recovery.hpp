@@ -104,9 +104,9 @@ failure log<FileSystem>::read_header(const log_format::identity& who, std::uint6
   const log_format::decoded outcome = log_format::decode(bytes, header, version);
   if (outcome == log_format::decoded::other_version)
     return {errc::format_unsupported, path + " has format version " + std::to_string(version) +
-                                          ", this build reads version " +
+                                          ", but this build reads version " +
                                           std::to_string(log_format::version) +
-                                          ". Nothing was changed. Start the confman that wrote it"};
+                                          ". Nothing was changed. Start the confman version that wrote it"};
   if (outcome == log_format::decoded::damaged)
     return log_replay::damage(path, 0, "the segment header is unreadable");
   if (header.cluster != who.cluster || header.node != who.node || header.group != who.group ||
@@ -140,7 +140,7 @@ failure log<FileSystem>::check_unused(const std::vector<log_format::segment_head
                               replayed.last_frame() + 1))
     return {};
   return log_replay::damage(before, replayed.end().offset,
-                            "the segment has no end marker (seal), though the next one is in use");
+                            "the segment has no end marker (seal), although the next segment is in use");
 }
 
 template <file_system FileSystem>

@@ -10,13 +10,12 @@ namespace confman {
 
 CONFMAN_DECL failure log_replay::damage(const std::string& path, std::uint64_t offset,
                                         const std::string& why) {
-  return {
-      errc::log_damaged,
-      "log damaged: " + path + " at offset " + std::to_string(offset) + ": " + why +
-          ". Nothing was changed. Check the disk (" + detail::disk_tools +
-          "); then either restore this directory from a copy, but only if the member has not run since the "
-          "copy was taken; or remove this member from the cluster (confman members remove ID), move its "
-          "directory away, and let it join again as a new member, which copies the data from its peers"};
+  return {errc::log_damaged,
+          "log damaged: " + path + " at offset " + std::to_string(offset) + ": " + why +
+              ". Nothing was changed. Check the disk (" + detail::disk_tools +
+              "). Then remove this member from the cluster (confman members remove ID), move its directory "
+              "away, and let it join again as a new member; it copies the data from its peers. Or restore "
+              "this directory from a copy, but only if the member has not run since the copy was taken"};
 }
 
 CONFMAN_DECL log_replay::log_replay(const log_format::identity& who, const log_format::segment_header& first)
@@ -77,8 +76,9 @@ CONFMAN_DECL failure log_replay::segment(const std::string& path, std::string_vi
     end_.sealed = true;
     frame.previous = before;
     if (next != nullptr) return continues(path, *next, frame);
-    return damage(path, end_.last_frame,
-                  "the segment after this one is missing: this segment records that the log continues");
+    return damage(
+        path, end_.last_frame,
+        "the segment after this one is missing, although this segment records that the log continues");
   }
 }
 
@@ -90,11 +90,11 @@ CONFMAN_DECL bool log_replay::frame_at(std::string_view bytes, std::uint64_t off
     return false;
   };
   const std::uint64_t room = bytes.size() - offset;
-  if (room < log_format::frame_header_bytes) return bad("no room for a batch header");
+  if (room < log_format::frame_header_bytes) return bad("the segment ends before the batch header");
   if (!log_format::decode(bytes.data() + offset, frame, where.seed(offset)))
     return bad("no valid batch header");
   if (frame.number != expected_ || frame.previous != link_ || frame.synced >= frame.number)
-    return bad("the batch header does not continue the batch before it");
+    return bad("the batch header does not follow from the previous batch");
   // All but a seal leave room for one.
   const bool seals = (frame.flags & log_format::frame_header::seal) != 0;
   const std::uint64_t taken = (seals ? 1 : 2) * log_format::frame_header_bytes;
@@ -113,13 +113,13 @@ CONFMAN_DECL failure log_replay::stopped(const std::string& path, std::string_vi
   const auto lost = [&](const std::string& proof) {
     return damage(path, end_.offset,
                   why + " where batch " + std::to_string(expected_) + " is expected: " + proof +
-                      " says that it was written and synced");
+                      " shows that this batch was written and synced");
   };
   if (expected_ <= proven_)
     return lost(expected_ <= who_.known_frame ? "the identity file" : "an earlier batch");
-  if (next != nullptr && next->synced() >= expected_) return lost("the header of the segment after it");
+  if (next != nullptr && next->synced() >= expected_) return lost("the next segment's header");
   if (next != nullptr && next->first_frame != expected_ + 1)
-    return damage(path, end_.offset, why + " and the segment after it does not continue this one");
+    return damage(path, end_.offset, why + ", and the next segment does not start where this one ends");
   if (const auto proof = find_proof(bytes, header, end_.offset, expected_); proof)
     return lost("the batch header at offset " + std::to_string(*proof));
   end_.seal_missing = next != nullptr;
@@ -176,7 +176,7 @@ CONFMAN_DECL failure log_replay::records(const std::string& path, std::string_vi
     at += log_format::record_head_bytes + length;
   }
   if (body.size() - at < log_format::alignment) return {};
-  return damage(path, offset + at, "a batch with a valid checksum holds more than its records");
+  return damage(path, offset + at, "a batch with a valid checksum has extra bytes after its last record");
 }
 
 CONFMAN_DECL failure log_replay::record(const std::string& path, std::uint64_t offset, std::uint8_t kind,
@@ -231,7 +231,8 @@ CONFMAN_DECL failure log_replay::entry_record(const std::string& path, std::uint
                       std::to_string(before.at.index.value()));
   if (e.hash != extend_chain(before.hash, e.term, type, payload))
     return damage(path, offset,
-                  "entry " + std::to_string(e.index.value()) + " does not continue the hash chain");
+                  "entry " + std::to_string(e.index.value()) +
+                      " has a hash that does not follow from the previous entry");
   e.payload = keep(payload);
   if (!first_in_frame_) first_in_frame_ = e.index;
   entries_.push_back(std::move(e));
@@ -251,8 +252,8 @@ CONFMAN_DECL shared_bytes log_replay::keep(std::string_view payload) {
 CONFMAN_DECL failure log_replay::truncate(const std::string& path, std::uint64_t offset, log_index from) {
   if (from > last().at.index + 1)
     return damage(path, offset,
-                  "a truncation from entry " + std::to_string(from.value()) + " in a log that ends at " +
-                      std::to_string(last().at.index.value()));
+                  "a record truncates the log from entry " + std::to_string(from.value()) +
+                      ", but the log ends at " + std::to_string(last().at.index.value()));
   lowest_truncations_.back() = std::min(lowest_truncations_.back(), from);
   places_.truncate_from(from);
   if (from > before().at.index) {
@@ -267,9 +268,9 @@ CONFMAN_DECL failure log_replay::truncate(const std::string& path, std::uint64_t
   // Everything is void, and the segments that held it are gone: possible only back to where the log started
   // then.
   if (from != origin_.at.index + 1)
-    return damage(
-        path, offset,
-        "a truncation from entry " + std::to_string(from.value()) + " reaches before the oldest entry kept");
+    return damage(path, offset,
+                  "a record truncates the log from entry " + std::to_string(from.value()) +
+                      ", which is before the oldest stored entry");
   cut_left(start_.at.index + 1);
   start_ = origin_;
   return {};
@@ -309,10 +310,10 @@ CONFMAN_DECL void log_replay::cut_left(log_index from) {
 
 CONFMAN_DECL failure log_replay::reset(const std::string& path, std::uint64_t offset, const log_place& at) {
   if (!frames_.empty() || offset != log_format::segment_header_bytes + log_format::frame_header_bytes)
-    return damage(path, offset, "a reset of the log that isn't at the beginning of its segment");
+    return damage(path, offset, "a record that resets the log is not the first in its segment");
   if (at.at.index > highest_index)
     return damage(path, offset,
-                  "a reset of the log to entry " + std::to_string(at.at.index.value()) +
+                  "a record resets the log to entry " + std::to_string(at.at.index.value()) +
                       ", beyond the highest possible log index");
   entries_.clear();
   cut_left(start_.at.index + 1);

@@ -27,7 +27,7 @@ namespace detail {
 
 inline std::string disk_advice(int error) {
   if (posix_files::cannot_lock(error))
-    return "this file system can't lock files (a network share?): put the directory on a local one";
+    return "this file system can't lock files (a network share?): put the directory on a local file system";
   switch (error) {
     case ENOSPC:
     case EDQUOT:
@@ -35,14 +35,14 @@ inline std::string disk_advice(int error) {
     case EACCES:
     case EPERM:
     case EBADF:  // a write gets this if open_file() fell back to reading
-      return "give the user that runs this process read and write permission there";
+      return "give the user that runs this process read and write permission for that path";
     case EROFS:
       return std::string("the file system is mounted read-only: find out why (") + posix_files::system_log +
              "), remount it, then restart the member";
     case ENOENT:
       return "the file or directory is missing: check the configured data directory";
     case ENOTDIR:
-      return "a file is in the way of the directory: choose another data directory";
+      return "part of the path is a file, not a directory: choose another data directory";
     case EMFILE:
       return "raise the limit of open files (ulimit -n)";
     case ENFILE:
@@ -311,7 +311,7 @@ CONFMAN_DECL failure posix_file_system::check_place(const file& lock, const std:
 
 CONFMAN_DECL result<std::uint64_t> posix_file_system::size(file& f) {
   struct stat info {};
-  if (::fstat(f.descriptor(), &info) != 0) return detail::disk_failure("size of", f.path(), errno);
+  if (::fstat(f.descriptor(), &info) != 0) return detail::disk_failure("get the size of", f.path(), errno);
   return static_cast<std::uint64_t>(info.st_size);
 }
 

@@ -75,7 +75,7 @@ CONFMAN_DECL result<std::string> encode(const header& head) {
   const std::size_t size = log_format::align(preamble_bytes + detail::header_fields + meta.size() + 4);
   if (size > max_header_bytes)
     return failure(errc::value_too_large, "the snapshot's metadata has " + std::to_string(size) +
-                                              " bytes, at most " + std::to_string(max_header_bytes) +
+                                              " bytes, but at most " + std::to_string(max_header_bytes) +
                                               " are possible: the members' addresses are too long");
   std::string block(size, '\0');
   std::copy(detail::header_magic.begin(), detail::header_magic.end(), block.begin());
@@ -105,25 +105,25 @@ CONFMAN_DECL result<header> decode_header(std::string_view bytes, const std::str
   };
   const auto found = log_format::get<std::uint32_t>(bytes.data() + 8);
   if (found != version)
-    return unsupported("has format version " + std::to_string(found) + ", this build reads version " +
-                       std::to_string(version) + ": start the confman that wrote it");
+    return unsupported("has format version " + std::to_string(found) + ", but this build reads version " +
+                       std::to_string(version) + ": start the confman version that wrote it");
   header head;
   std::uint32_t compressed = 0, length = 0;
   log_format::detail::reader(bytes.data() + preamble_bytes)(head.cluster)(head.group)(compressed)(length);
   if (compressed > static_cast<std::uint32_t>(compression::zstd))
     return unsupported("uses a compression method (" + std::to_string(compressed) +
-                       ") that this build does not know: start the confman that wrote it");
+                       ") that this build does not know: start the confman version that wrote it");
   head.compressed = static_cast<compression>(compressed);
   if (head.compressed == compression::zstd && !zstd_available())
     return unsupported(
-        "is compressed with zstd, and this build is without it: build confman with -DCONFMAN_ZSTD=ON "
+        "is compressed with zstd, but this build has no zstd support: build confman with -DCONFMAN_ZSTD=ON "
         "(Debian: libzstd-dev), or have the other members write snapshots uncompressed");
   if (length > bytes.size() - preamble_bytes - detail::header_fields - 4)
     return damage(path, 0, "the header has a valid checksum but invalid values");
   result<snapshot_meta> meta =
       decode_snapshot_meta(bytes.substr(preamble_bytes + detail::header_fields, length));
   if (!meta && meta.error().code == errc::format_unsupported)
-    return unsupported("has metadata that only a newer confman can read: start the one that wrote it");
+    return unsupported("has metadata that only a newer confman can read: start the version that wrote it");
   if (!meta) return damage(path, preamble_bytes + detail::header_fields, meta.error().what);
   head.meta = *std::move(meta);
   return head;

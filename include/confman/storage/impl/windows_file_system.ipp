@@ -45,13 +45,13 @@ inline const char* advice(DWORD error) {
            "scanners, indexers and backup programs";
   switch (error) {
     case ERROR_ACCESS_DENIED:
-      return "give the account that runs this process full control there (icacls), and check that the file "
-             "is neither read-only nor kept open by another program";
+      return "give the account that runs this process full control of that path (icacls), and check that the "
+             "file is neither read-only nor kept open by another program";
     case ERROR_WRITE_PROTECT:
       return "the volume is read-only: find out why (Event Viewer), make it writable, then restart the "
              "member";
     case ERROR_DIRECTORY:
-      return "a file is in the way of the directory: choose another data directory";
+      return "part of the path is a file, not a directory: choose another data directory";
     case ERROR_INVALID_NAME:
     case ERROR_BAD_PATHNAME:
     case ERROR_FILENAME_EXCED_RANGE:
@@ -324,7 +324,7 @@ CONFMAN_DECL failure windows_file_system::check_place(const file& lock, const st
 CONFMAN_DECL result<std::uint64_t> windows_file_system::size(file& f) {
   LARGE_INTEGER bytes{};
   if (const DWORD error = detail::windows_files::error_unless(::GetFileSizeEx(f.handle_, &bytes)))
-    return detail::windows_files::failed("size of", f.path(), error);
+    return detail::windows_files::failed("get the size of", f.path(), error);
   return static_cast<std::uint64_t>(bytes.QuadPart);
 }
 
