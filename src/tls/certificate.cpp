@@ -93,9 +93,9 @@ result<tls_identity> name_in(X509* certificate) {
     return failure(errc::bad_certificate, "has several names, " + shown(ours[0]) + " and " + shown(ours[1]) +
                                               ": issue one certificate for each name");
   if (std::optional<tls_identity> who = parse_name(ours[0].substr(scheme.size()))) return *std::move(who);
-  return failure(errc::bad_certificate, "has the name " + shown(ours[0]) + ": issue one with " +
-                                            wanted_names +
-                                            ", with an id from 1 up and parts of 1 to 128 bytes");
+  return failure(errc::bad_certificate,
+                 "has the invalid name " + shown(ours[0]) + ": issue one with " + wanted_names +
+                     ". The id must be 1 or more, and each part must have 1 to 128 bytes");
 }
 
 std::int64_t seconds_of(const ASN1_TIME* time) {
@@ -138,7 +138,8 @@ std::string why_not(X509_STORE_CTX* check) {
     case X509_V_ERR_INVALID_PURPOSE:
       return which +
              "is not meant for this use: a member's certificate needs the extended key usages serverAuth and "
-             "clientAuth, a client's needs clientAuth, and a key usage must include digitalSignature";
+             "clientAuth, and a client's needs clientAuth. If keyUsage is set, it must include "
+             "digitalSignature";
     default:
       return which + "can't be used (" + X509_verify_cert_error_string(error) + "): issue another";
   }

@@ -53,7 +53,7 @@ const BIO_METHOD* memory_method() {
 
 // What the other end means by an alert (RFC 8446, 6.2), or OpenSSL by a reason of its own.
 failure meaning_of(int reason, const std::string& in_words, const tls_identity& self) {
-  const std::string refuses = "it refuses the certificate of " + to_string(self);
+  const std::string refuses = "the peer refuses the certificate of " + to_string(self);
   switch (reason) {
     case SSL_R_TLSV1_ALERT_UNKNOWN_CA:
     case SSL_R_TLSV1_ALERT_DECRYPT_ERROR:
@@ -61,19 +61,19 @@ failure meaning_of(int reason, const std::string& in_words, const tls_identity& 
                                          ", whose CA it doesn't trust: use a certificate from the cluster's "
                                          "CA, or add the issuing CA to the peer's CA file"};
     case SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED:
-      return {errc::bad_certificate, refuses + " as expired: renew it, or correct the clock there"};
+      return {errc::bad_certificate, refuses + " as expired: renew it, or correct the peer's clock"};
     case SSL_R_SSLV3_ALERT_BAD_CERTIFICATE:
     case SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN:
     case SSL_R_SSLV3_ALERT_UNSUPPORTED_CERTIFICATE:
       return {errc::bad_certificate, refuses +
-                                         ": the peer is in another cluster, or by its clock the certificate "
-                                         "is not valid yet; the peer's log says which"};
+                                         ": either the peer is in another cluster, or the certificate is not "
+                                         "valid yet by the peer's clock; see the peer's log"};
     case SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE:
-      return {errc::bad_certificate, "it presented no certificate: give it one from the cluster's CA"};
+      return {errc::bad_certificate, "the peer presented no certificate: give it one from the cluster's CA"};
     case SSL_R_UNSUPPORTED_PROTOCOL:
     case SSL_R_TLSV1_ALERT_PROTOCOL_VERSION:
       return {errc::tls_mismatch,
-              "it doesn't support TLS 1.3, which confman requires: is it a confman member or client?"};
+              "the peer doesn't support TLS 1.3, which confman requires: is it a confman member or client?"};
     default:
       return {
           errc::bad_frame,
@@ -111,7 +111,7 @@ class channel final : public secure_channel {
     const int outcome = SSL_do_handshake(ssl_.get());
     if (outcome != 1) note(outcome);
     if (!broken_ && (ended_ || (outcome == 1 && trusted_until_ == 0)))
-      broken_ = {errc::bad_certificate, "it ended the TLS handshake without a certificate"};
+      broken_ = {errc::bad_certificate, "the peer ended the TLS handshake without a certificate"};
     if (broken_) return broken_;
     return outcome == 1;
   }

@@ -101,7 +101,7 @@ int no_passphrase(char* /*buffer*/, int /*size*/, int /*writing*/, void* asked) 
 failure check_nothing_is_passed_over(const file_name& file, std::string_view text) {
   if (has(text, "-----BEGIN") && text.find('\0') != std::string_view::npos)
     return file.fault(
-        "has binary data or UTF-16 in addition to its PEM text: convert that part, and append it again");
+        "has binary data or UTF-16 in addition to its PEM text: convert that part to plain PEM text");
   constexpr std::string_view begin = "-----BEGIN CERTIFICATE";
   std::size_t number = 1;
   for (std::size_t at = 0; at < text.size(); ++number) {
@@ -135,8 +135,8 @@ result<owned<EVP_PKEY>> parse_key(const file_name& file, const std::string& text
   if (key) return {std::move(key)};
   if (!encrypted) return not_found(file, text, "pkey");
   return file.fault(
-      "is encrypted: write it without a passphrase (`openssl pkey -in FILE -out NEW`), readable by this user "
-      "alone");
+      "is encrypted: remove the passphrase (`openssl pkey -in FILE -out NEW`), and make the new file "
+      "readable only by this user");
 }
 
 result<owned<SSL_CTX>> make_context() {
@@ -189,9 +189,10 @@ std::string try_handshake(SSL_CTX* context) {
 std::string wanted_keys(const SSL_CTX* context) {
   const int level = SSL_CTX_get_security_level(context);
   if (level > 2)
-    return "openssl.cnf asks for security level " + std::to_string(level) + ", so issue one with longer keys";
-  return "issue one with SHA-256 and an ECDSA (P-256, P-384 or P-521), Ed25519 or RSA (at least 2,048 bits) "
-         "key";
+    return "openssl.cnf asks for security level " + std::to_string(level) +
+           ", so issue a certificate with a longer key";
+  return "issue a certificate with SHA-256 and an ECDSA (P-256, P-384 or P-521), Ed25519 or RSA (at least "
+         "2,048 bits) key";
 }
 
 // A member dials and accepts; a client only dials.
@@ -264,8 +265,8 @@ result<std::shared_ptr<const credentials>> make_credentials(const file_contents&
                                               "': the certificate " + found.error().what);
   if (const std::string why = try_handshake(context.get()); !why.empty())
     return certificate_file.fault("can't be used for TLS 1.3 (" + why + "): " + wanted_keys(context.get()) +
-                                  "; keep the certificates in this file within 32 KiB; and check that "
-                                  "openssl.cnf forbids neither TLS 1.3 nor this kind of key");
+                                  ". Also check that the certificates in this file total at most 32 KiB, and "
+                                  "that openssl.cnf allows TLS 1.3 and this kind of key");
   return std::make_shared<const credentials>(
       credentials{std::move(context), *found, files.authority, files.digest()});
 }

@@ -157,7 +157,7 @@ class file_security final : public security {
     if (now.who.cluster != before->own.who.cluster || now.who.member != before->own.who.member)
       return {errc::bad_certificate, "'" + options_.certificate + "' is the certificate of " +
                                          to_string(now.who) + ", but this is " + to_string(before->own.who) +
-                                         ": install its own certificate"};
+                                         ": install the certificate that was issued for this process"};
     current_->replace(*next);
     warned_at_ = 0;
     tell({severity::info,
@@ -182,7 +182,7 @@ class file_security final : public security {
     return event{now < end ? severity::warning : severity::error, event_kind::security, errc::bad_certificate,
                  which + options_.certificate + (now < end ? "' expires on " : "' expired on ") +
                      date_text(end) + ", and peers reject " + to_string(in_use->own.who) +
-                     " after that: replace the files, which needs no restart"};
+                     " after that date: replace the files; no restart is needed"};
   }
 
   void warn_if_due() {
@@ -251,8 +251,8 @@ result<tls_stage> parse_tls_stage(std::string_view text) {
   if (text == "dial") return tls_stage::dial;
   if (text == "only") return tls_stage::only;
   return failure(errc::bad_option, "'" + std::string(text) +
-                                       "' is not a TLS stage: write accept, dial or only; to enable TLS on a "
-                                       "plain-text cluster, use them in that order");
+                                       "' is not a TLS stage: write 'accept', 'dial' or 'only'; to enable "
+                                       "TLS on a plain-text cluster, use them in that order");
 }
 
 }  // namespace confman

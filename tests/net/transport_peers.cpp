@@ -149,7 +149,8 @@ TEST_CASE("another process under the id of a member that runs is told so, and ke
   stray.start(the_cluster, 9);
   REQUIRE(run_until(io, [&] { return stray.reported(errc::wrong_node); }));
   CHECK(stray.text_of(errc::wrong_node).find("node 2 runs already, at " + b.address()) != std::string::npos);
-  CHECK(stray.text_of(errc::wrong_node).find("the one at " + stray.address()) != std::string::npos);
+  CHECK(stray.text_of(errc::wrong_node).find("the second process at " + stray.address()) !=
+        std::string::npos);
   CHECK(b.transport.connected(node_id(1)));
   b.send(1, 7);
   REQUIRE(run_until(io, [&] { return a.received.size() == 1; }));

@@ -76,7 +76,7 @@ TEST_CASE("where the cluster has left a format behind, its readers are told what
   CHECK(f.code == errc::protocol_mismatch);
   CHECK(f.what ==
         "node 2 at 10.0.0.2 reads formats up to 1, but node 1 and its cluster write format 2: start "
-        "confman 0.2.0 or later there, with the same directory");
+        "confman 0.2.0 or later on that peer, with its existing data directory");
   ours.least = 1;
   CHECK_FALSE(check_hello(old, ours));
   // The other way round: this node is the one left behind.
@@ -84,5 +84,5 @@ TEST_CASE("where the cluster has left a format behind, its readers are told what
   old.oldest_version = 3;
   f = check_hello(old, ours);
   CHECK(f.code == errc::protocol_mismatch);
-  CHECK(f.what.find("start that peer's confman version on this member") != std::string::npos);
+  CHECK(f.what.find("upgrade this member to the peer's confman version") != std::string::npos);
 }

@@ -212,7 +212,7 @@ TEST_CASE("a hello is refused with what differs, where, and what to do") {
   h.cluster = cluster_id(6);
   failure f = check_hello(h, expect_from_2());
   CHECK(f.code == errc::wrong_cluster);
-  CHECK(f.what.find("node 2 at 10.0.0.2 belongs to cluster 6, node 1 to cluster 5") == 0);
+  CHECK(f.what.find("node 2 at 10.0.0.2 belongs to cluster 6, but node 1 belongs to cluster 5") == 0);
 
   h = make_hello();
   h.to = node_id(7);

@@ -215,7 +215,7 @@ template <class T>
                                      std::size_t max_bytes = default_max_typed_value_bytes) {
   if (bytes.size() > max_bytes)
     return failure(errc::value_too_large, "value of " + std::to_string(bytes.size()) + " bytes: at most " +
-                                              std::to_string(max_bytes) + " are decoded");
+                                              std::to_string(max_bytes) + " bytes can be decoded");
   if constexpr (std::is_same_v<T, std::string>) {
     return std::string(bytes);
   } else if constexpr (std::is_same_v<T, bool>) {

@@ -156,9 +156,9 @@ TEST_CASE("a certificate of another authority or cluster, or a client's that ans
   check_refused({ca.member(3), ca.member(2)},
                 "of cluster 'test', but this side's certificate is for cluster 'staging'", "another cluster");
   const auto client = [&] { return ca.load(ca.files("client-admin")); };
-  check_refused({ca.member(1), client()}, "not meant for this use", "it refuses the certificate");
+  check_refused({ca.member(1), client()}, "not meant for this use", "the peer refuses the certificate");
   ca.set_extension("client-admin", NID_ext_key_usage, "serverAuth,clientAuth");
-  check_refused({ca.member(1), client()}, "not to a member", "it refuses the certificate");
+  check_refused({ca.member(1), client()}, "not to a member", "the peer refuses the certificate");
 }
 
 TEST_CASE("callers that check nothing themselves are refused all the same, and told why") {

@@ -157,11 +157,11 @@ TEST_CASE("a cluster changes from plain text to TLS in three rolling restarts, a
   stage.reset();
   REQUIRE_FALSE(cluster.stop(3));
   REQUIRE_FALSE(cluster.start(3));
-  CHECK(log.comes("refused this connection: it speaks plain text"));
+  CHECK(log.comes("refused this connection: the connecting side speaks plain text"));
   std::error_code error;
   (void)cluster[cluster.leader()].put("/secret", "1", error);
   CHECK_FALSE(error);
-  CHECK(log.comes("it answers the TLS handshake in plain text"));
+  CHECK(log.comes("the peer answers the TLS handshake in plain text"));
   CHECK_FALSE(cluster[3].get("/secret"));
 }
 

@@ -231,14 +231,15 @@ TEST_CASE("neighbouring stages talk to each other, and others tell both sides wh
         continue;
       }
       if (low == 0) {
-        CHECK(nodes.says(nodes.a, errc::tls_mismatch, "it speaks TLS, and this member has no certificate"));
-        CHECK(nodes.says(nodes.b, errc::tls_mismatch, "it answers the TLS handshake in plain text"));
+        CHECK(nodes.says(nodes.a, errc::tls_mismatch, "speaks TLS, but the member has no certificate"));
+        CHECK(nodes.says(nodes.b, errc::tls_mismatch, "the peer answers the TLS handshake in plain text"));
         // It has tried again, and not in plain text, which would have got in.
         CHECK(run_until(nodes.io, [&] { return refusals(lower, refusal_reason::tls_mismatch) >= 3; }));
         CHECK_FALSE(nodes.b.transport.connected(node_id(1)));
       }
       if (high == 3) {
-        CHECK(nodes.says(nodes.a, errc::tls_mismatch, "refused this connection: it speaks plain text"));
+        CHECK(nodes.says(nodes.a, errc::tls_mismatch,
+                         "refused this connection: the connecting side speaks plain text"));
         CHECK(nodes.says(nodes.b, errc::tls_mismatch, "node 2 refused a connection from 127.0.0.1"));
         CHECK_FALSE(nodes.a.transport.connected(node_id(2)));
       }
@@ -323,7 +324,7 @@ TEST_CASE("a client is handed over behind its preamble, or told that none is ser
   tcp::socket unwanted(nodes.io);
   unwanted.connect({asio::ip::address_v4::loopback(), nodes.b.transport.port()});
   asio::write(unwanted, asio::buffer(confman::detail::client_preamble));
-  REQUIRE(nodes.says(nodes.b, errc::not_allowed, "serves none"));
+  REQUIRE(nodes.says(nodes.b, errc::not_allowed, "the member serves no clients"));
   frame_reader reader(max_greeting_bytes, max_greeting_bytes);
   frame f;
   while (!reader.next(f)) reader.commit(unwanted.read_some(asio::buffer(reader.prepare()[0].data(), 1024)));

@@ -52,12 +52,12 @@ void append_frame(frame_kind kind, gather_buffer& out, F write_body) {
             they + " reads formats up to " + std::to_string(theirs.newest_version) + ", but " + self +
                 (ours.least > oldest_format ? " and its cluster write format " : " reads no format below ") +
                 std::to_string(ours.least) + ": start " + first_release(ours.least) +
-                " there, with the same directory"};
+                " on that peer, with its existing data directory"};
   if (theirs.oldest_version > ours.reads)
     return {errc::protocol_mismatch,
             they + " speaks no format below " + std::to_string(theirs.oldest_version) + ", but " + self +
                 " reads formats up to " + std::to_string(ours.reads) +
-                ": start that peer's confman version on this member, with the same directory"};
+                ": upgrade this member to the peer's confman version, and keep its data directory"};
   return {};
 }
 
@@ -135,8 +135,8 @@ CONFMAN_DECL bool frame_reader::parse_header(header& head) {
   }
   head.kind = static_cast<frame_kind>(kind);
   if (head.length <= max_body_) return true;
-  error_ = failure(errc::bad_frame, "frame of " + std::to_string(head.length) + " bytes, at most " +
-                                        std::to_string(max_body_) +
+  error_ = failure(errc::bad_frame, "frame of " + std::to_string(head.length) +
+                                        " bytes is too large; at most " + std::to_string(max_body_) +
                                         " are accepted here: give all members the same max_frame_bytes");
   return false;
 }
@@ -230,7 +230,7 @@ CONFMAN_DECL failure check_hello(const hello& theirs, const hello_expectation& o
   if (failure older = detail::check_formats(theirs, ours)) return older;
   if (theirs.cluster != ours.cluster)
     return {errc::wrong_cluster, who + " belongs to cluster " + std::to_string(theirs.cluster.value()) +
-                                     ", node " + to_text(ours.self) + " to cluster " +
+                                     ", but node " + to_text(ours.self) + " belongs to cluster " +
                                      std::to_string(ours.cluster.value()) +
                                      ": correct the address, or give both the same options.cluster"};
   if (ours.peer && theirs.from != ours.peer)
@@ -240,8 +240,8 @@ CONFMAN_DECL failure check_hello(const hello& theirs, const hello_expectation& o
     return {errc::wrong_node, who + " wants to talk to node " + to_text(theirs.to) + ", but this is node " +
                                   to_text(ours.self) + ": correct the members' addresses or ids"};
   if (!ours.peer_known && !theirs.guest)
-    return {errc::unknown_peer, who + " is not a member that node " + to_text(ours.self) +
-                                    " knows: add it to the cluster first, or stop it"};
+    return {errc::unknown_peer, who + " is not in the member list of node " + to_text(ours.self) +
+                                    ": add it to the cluster first, or stop it"};
   return {};
 }
 

@@ -99,14 +99,14 @@ CONFMAN_DECL void stream::tell_kind(std::shared_ptr<security> tls, open_handler 
   if (error) return done(explain(error));
   if (!begins_tls(received_)) {
     if (!tls || tls->stage() != tls_stage::only) return done({});
-    return done(
-        {errc::tls_mismatch,
-         "it speaks plain text, and this member accepts only TLS: give it a certificate of the cluster"});
+    return done({errc::tls_mismatch,
+                 "the connecting side speaks plain text, but the member accepts only TLS: give the "
+                 "connecting side a certificate from the cluster's CA"});
   }
   if (!tls)
     return done({errc::tls_mismatch,
-                 "it speaks TLS, and this member has no certificate: set options.tls here, or turn TLS off "
-                 "on the peer"});
+                 "the connecting side speaks TLS, but the member has no certificate: set options.tls on the "
+                 "member, or turn TLS off on the connecting side"});
   heard_ = true;
   channel_ = tls->make_channel(security::side::accepts);
   shake_hands(std::move(done));
@@ -121,8 +121,8 @@ CONFMAN_DECL void stream::shake_hands(open_handler done) {
       heard_ = (received_[0] == 0x15 || received_[0] == 0x16) && received_[1] == 0x03;  // alert, handshake
       if (!heard_) {
         give_up({errc::tls_mismatch,
-                 "it answers the TLS handshake in plain text: give it a certificate (options.tls), or turn "
-                 "TLS off here"});
+                 "the peer answers the TLS handshake in plain text: give the peer a certificate "
+                 "(options.tls), or turn TLS off here"});
         return done(broken_);
       }
     }
@@ -149,7 +149,7 @@ CONFMAN_DECL void stream::shake_hands(open_handler done) {
 
 CONFMAN_DECL failure stream::ended_in_handshake(std::error_code error) const {
   return {error,
-          "it ended the connection during the TLS handshake (" + socket_error_text(error) + ")" +
+          "the peer ended the connection during the TLS handshake (" + socket_error_text(error) + ")" +
               (heard_ ? "" : ": it is stopping, has too many connections, or runs a version without TLS")};
 }
 

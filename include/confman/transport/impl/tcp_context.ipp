@@ -121,19 +121,19 @@ CONFMAN_DECL failure tcp_context::check(const hello& theirs, const hello_expecta
   failure wrong = check_hello(theirs, ours);
   if (wrong.code != errc::wrong_cluster) return wrong;
   if (theirs.cluster == of_other_kind(ours.cluster)) {
-    wrong.what = "of node " + std::to_string(theirs.from.value()) + " at " + std::string(ours.where) +
+    wrong.what = "node " + std::to_string(theirs.from.value()) + " at " + std::string(ours.where) +
                  " and node " + std::to_string(options.self.value()) +
-                 ", one is a config_map and the other a partitioned_map, which can't be in one cluster: "
+                 " can't be in one cluster, because one is a config_map and the other a partitioned_map: "
                  "correct the address, or run the same kind on both";
     return wrong;
   }
   const std::string mine = options.cluster_name.empty()
                                ? "which is in an unnamed cluster"
                                : "which is in cluster '" + options.cluster_name + "'";
-  wrong.what = "node " + std::to_string(theirs.from.value()) + " at " + std::string(ours.where) +
-               " belongs to another cluster than node " + std::to_string(options.self.value()) + ", " + mine +
-               ": correct the address, or, if they belong together, options.cluster; a new member joins with "
-               "options.join and an empty directory";
+  wrong.what =
+      "node " + std::to_string(theirs.from.value()) + " at " + std::string(ours.where) +
+      " belongs to another cluster than node " + std::to_string(options.self.value()) + ", " + mine +
+      ": correct the address or options.cluster. A new member joins with options.join and an empty directory";
   return wrong;
 }
 

@@ -275,10 +275,8 @@ CONFMAN_DECL void tcp_dial::on_welcome(const connection_ptr& c, hello theirs) {
   if (failure wrong = context_->check(theirs, ours)) return fail(c, std::move(wrong));
   if (theirs.guest && !plan_.guest)
     return fail(
-        c,
-        {errc::bad_frame,
-         name(c->address) +
-             " treats this process as a non-member that wants to join, although it connected as a member"});
+        c, {errc::bad_frame, name(c->address) + " answered as if this process were asking to join, but this "
+                                                "process is already a member: compare their member lists"});
   c->welcome = std::move(theirs);
   c->up_since = std::chrono::steady_clock::now();
   c->limit.cancel();

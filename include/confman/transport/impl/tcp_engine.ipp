@@ -58,7 +58,7 @@ CONFMAN_DECL failure tcp_engine::check_own_certificate() const {
   if (named == wanted) return {};
   return {errc::bad_certificate,
           "options.tls has the certificate of " + to_string(named) + ", but this is " + to_string(wanted) +
-              ": install its own certificate, or correct options.self or options.cluster"};
+              ": install this member's own certificate, or correct options.self or options.cluster"};
 }
 
 CONFMAN_DECL void tcp_engine::observe_certificate() {
@@ -233,8 +233,9 @@ CONFMAN_DECL bool tcp_engine::make_room() {
   });
   if (sessions_.size() < context_->options.max_incoming) return true;
   context_->count_refusal(errc::busy);
-  context_->report({errc::busy, "closed a new connection at once: " + std::to_string(sessions_.size()) +
-                                    " are open already; is something other than a member connecting?"});
+  context_->report(
+      {errc::busy, "rejected a new connection: " + std::to_string(sessions_.size()) +
+                       " connections are already open; is something other than a member connecting?"});
   for (const auto& weak : sessions_) {
     const auto session = weak.lock();
     if (session->admitted()) continue;

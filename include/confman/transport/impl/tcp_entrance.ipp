@@ -156,18 +156,16 @@ CONFMAN_DECL void tcp_entrance::sort(const arrival_ptr& a) {
   }
   if (a->wire->adopt(descriptor, a->first())) return drop(a);
   if (client)
-    return refuse(
-        a,
-        {errc::not_allowed,
-         "it is a client, and this member serves none: connect to a member that has options.clients.enabled, "
-         "or set tcp_options.on_client here. A partitioned_map serves neither clients nor readers"});
+    return refuse(a, {errc::not_allowed,
+                      "the member serves no clients: connect to a member that has options.clients.enabled, "
+                      "or set tcp_options.on_client. A partitioned_map serves neither clients nor readers"});
   if (begins_tls(a->first())) return options.tls ? wait_for_turn(a) : open(a);
   if (options.tls && options.tls->stage() == tls_stage::only) return open(a);  // which refuses it
   if (load_integer<std::uint32_t>(a->bytes.data()) <= max_greeting_bytes) return wait_for_turn(a);
   context_->count_refusal(errc::bad_frame);
   report({errc::bad_frame, "a connection from " + a->from.to_string() +
-                               " was closed: it began with no hello (handshake): is the other side a confman "
-                               "member? check the address and port"});
+                               " was closed: it sent no hello (handshake); check that the other side is a "
+                               "confman member and uses the right address and port"});
   drop(a);
 }
 
@@ -199,7 +197,7 @@ CONFMAN_DECL tcp_entrance::arrival_ptr tcp_entrance::most_pressing(const std::ve
 CONFMAN_DECL void tcp_entrance::wait_for_turn(const arrival_ptr& a) {
   waiting_.push_back(a);
   if (waiting_.size() > max_waiting_for_turn)
-    crowd_out(most_pressing(waiting_), "connections are arriving faster than members would open them");
+    crowd_out(most_pressing(waiting_), "new connections are arriving too fast");
   if (!turn_armed_) give_turns();
 }
 

@@ -67,10 +67,11 @@ CONFMAN_DECL void tcp_link::send(const message& m) {
   if (queue_.push(m, size, speaks_) != outbox::pushed::full) return;
   const lane l = lane_of(m.body);
   if (l == lane::bulk) return;  // its sender notices by the missing answers
-  context_->report({errc::busy, "the queue to " + name() + " is full with " +
-                                    std::to_string(queue_.messages(l)) + " messages and " +
-                                    std::to_string(queue_.bytes(l)) +
-                                    " bytes: messages are dropped until the peer or the network keeps up"});
+  context_->report(
+      {errc::busy,
+       "the queue to " + name() + " is full with " + std::to_string(queue_.messages(l)) + " messages and " +
+           std::to_string(queue_.bytes(l)) +
+           " bytes: messages are dropped until the queue drains; check the peer and the network"});
   context_->unreachable(peer_);
 }
 
@@ -209,7 +210,7 @@ CONFMAN_DECL void tcp_link::tell_address(const tcp_connection& c, bool list_sile
   if (guest_ || context_->stray(c.welcome) || !addresses_.is_news(c.address, list_silent)) return;
   context_->found_at(peer_, to_string(c.address));
   context_->report({errc::bad_address, "node " + std::to_string(peer_.value()) + " answers at " +
-                                           to_string(c.address) + ", and not at " +
+                                           to_string(c.address) + ", not at " +
                                            to_string(*addresses_.in_list()) +
                                            " as the cluster's member list says: the leader will correct the "
                                            "list; if options.members has the old address, correct it too"});

@@ -122,10 +122,9 @@ CONFMAN_DECL failure tcp_listener::open_at(const asio::ip::tcp::endpoint& endpoi
   }
   if (error == asio::error::address_in_use) return {errc::address_in_use, where + port_is_taken()};
   if (foreign_address(error))
-    return {errc::bad_address,
-            where +
-                "no interface of this machine has that address; if peers reach this machine through it (NAT, "
-                "a container), set options.listen to 0.0.0.0 and the port"};
+    return {errc::bad_address, where +
+                                   "no interface of this machine has that address; behind NAT or in a "
+                                   "container, set options.listen to 0.0.0.0:PORT"};
   if (error == asio::error::access_denied)
     return {errc::bad_address, where + "permission denied; choose a port from 1024 up"};
   return {error, where + with_advice(error)};
@@ -183,11 +182,11 @@ CONFMAN_DECL void tcp_listener::look_up() {
 }
 
 CONFMAN_DECL void tcp_listener::look_up_later(const failure& why) {
-  context_->report({why.code, "node " + std::to_string(context_->options.self.value()) +
-                                  " can't accept connections at '" + context_->options.listen +
-                                  "' yet, so no peer can reach it: " + why.what +
-                                  ". The member keeps retrying; an IP address in options.listen (0.0.0.0 and "
-                                  "the port) needs no lookup"});
+  context_->report(
+      {why.code,
+       "node " + std::to_string(context_->options.self.value()) + " can't accept connections at '" +
+           context_->options.listen + "' yet, so no peer can reach it: " + why.what +
+           ". The member keeps retrying; to avoid the name lookup, set options.listen to 0.0.0.0:PORT"});
   timer_.expires_after(std::chrono::milliseconds(500));
   timer_.async_wait([self = shared_from_this()](std::error_code error) {
     if (!error && !self->stopped_) self->look_up();
@@ -210,7 +209,7 @@ CONFMAN_DECL failure tcp_listener::unreached(const asio::ip::address& local, boo
     return {errc::bad_address,
             "no member has reached " + who + " yet: its own name '" + wanted_.host + "' resolves to " +
                 here->to_string() + " on this machine, which other machines can't reach. " +
-                (also ? "It listens at " + endpoint_text({local, wanted_.port}) + " as well now. " : "") +
+                (also ? "It now also listens at " + endpoint_text({local, wanted_.port}) + ". " : "") +
                 "Correct the name's line in " + remedy.hosts_file +
                 ", or set options.listen to 0.0.0.0:" + std::to_string(wanted_.port)};
   }

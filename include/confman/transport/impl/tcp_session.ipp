@@ -68,7 +68,7 @@ CONFMAN_DECL void tcp_session::on_frame(const frame& f) {
 
 CONFMAN_DECL void tcp_session::on_hello(const frame& f) {
   if (f.kind != frame_kind::hello)
-    return fail({errc::bad_frame, "no hello (handshake) was in the first frame"});
+    return fail({errc::bad_frame, "the first frame was not a hello (handshake)"});
   result<hello> theirs = decode_hello(f.body);
   if (!theirs) return refuse(theirs.error());
   if (failure other = check_certified(wire_->peer(), *theirs, where_)) return refuse(other);
@@ -104,7 +104,8 @@ CONFMAN_DECL void tcp_session::tell_cluster(const hello& theirs) {
   if (!theirs.cluster && !name.empty())
     return refuse({errc::wrong_cluster, "node " + std::to_string(theirs.from.value()) + " at " + where_ +
                                             " wants to join but names no cluster, and this cluster is '" +
-                                            name + "': set its options.cluster to that"});
+                                            name +
+                                            "': set options.cluster to that name on the joining member"});
   refused_ = true;
   hello mine = context_->greeting(theirs.from);
   mine.guest = true;
@@ -146,9 +147,9 @@ CONFMAN_DECL failure tcp_session::taken(const hello& theirs) const {
   const auto member = place->second.lock();
   if (!member || member->closed() || context_->stray(member->peer_)) return {};
   return {errc::wrong_node, "node " + std::to_string(theirs.from.value()) + " runs already, at " +
-                                member->peer_.address + " (from " + member->where_ + "): give the one at " +
-                                theirs.address + " (from " + where_ +
-                                ") an id of its own (options.self) and an empty directory"};
+                                member->peer_.address + " (from " + member->where_ +
+                                "): give the second process at " + theirs.address + " (from " + where_ +
+                                ") its own id (options.self) and an empty directory"};
 }
 
 // A peer sends on one connection: an older one is left over from before it lost touch, or restarted. True:

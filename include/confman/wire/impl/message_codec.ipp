@@ -150,7 +150,7 @@ inline void wire_fields(bounded_reader& a, snapshot_piece& m) {
   a(m.at, m.digest, m.total, m.offset, m.bytes);
   if (m.bytes.size() > max_snapshot_piece_bytes) a.fail("a piece of a snapshot is too long");
   if (m.offset > m.total || m.bytes.size() > m.total - m.offset)
-    a.fail("a piece of a snapshot reaches beyond its end");
+    a.fail("a piece of a snapshot extends past the end of the snapshot");
 }
 template <class A>
 void wire_fields(A& a, snapshot_piece_response& m) {
