@@ -133,7 +133,7 @@ TEST_CASE_FIXTURE(with_backup, "a restore that can't be right is refused, and ch
 #if defined(_WIN32)
   for (const char* name : {"new ", "new.", "new /", "above.\\new"}) {
     o.directory = directory / name;
-    refused(file, o, errc::bad_option, "can't end in a space or a dot");
+    refused(file, o, errc::bad_option, "ends in a space or a dot");
   }
   for (const char* fine : {".", "..\\a.b/./ c", "C:..", R"(\\.\C:\a\)"}) {
     o.directory = fine;

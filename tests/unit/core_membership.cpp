@@ -321,7 +321,8 @@ TEST_CASE("a learner is promoted only when it answers and is close behind") {
   const raft_core::change_proposed refused = cluster[1]->propose_change(std::array{add_voter(4)});
   CHECK(refused.error.code == errc::learner_behind);
   CHECK(refused.error.what ==
-        "membership change: node 4 is 6 entries behind, more than 5: it stays a learner; promote it when it "
+        "membership change: node 4 is 6 entries behind, and the limit for promotion is 5: it stays a "
+        "learner; promote it when it "
         "has "
         "caught up");
   CHECK(voters_of(cluster[1]) == ids{1, 2, 3});

@@ -101,7 +101,7 @@ std::vector<bad_case> bad_membership() {
          o.members = {{1, "127.0.0.1:7401"}};
        },
        errc::bad_option,
-       {"options.join", "options.members", "add one"}},
+       {"options.join", "options.members", "add a running member"}},
       {"to stay a learner without joining",
        [](options& o) { o.join_as_learner = true; },
        errc::bad_option,

@@ -17,12 +17,12 @@ inline constexpr const char* address_in_use_text =
 
 #if defined(_WIN32)
 inline constexpr const char* process_forked_text =
-    "the process is exiting, and Windows has ended the threads of the map or the client: destroy it before "
-    "main() returns";
+    "the process is exiting, and Windows has already ended confman's threads: destroy every map and client "
+    "before main() returns";
 #else
 inline constexpr const char* process_forked_text =
-    "the map was started, or the client was used, before a fork(), so its threads exist only in the parent "
-    "process: make it after the fork";
+    "this map or client was in use before a fork(), so its threads exist only in the parent process: create "
+    "it after the fork";
 #endif
 
 class category_t final : public std::error_category {
@@ -42,17 +42,17 @@ class category_t final : public std::error_category {
       case errc::busy:
         return "a queue is full, so the request was not applied: retry later";
       case errc::stopped:
-        return "the map is not running, or the client was destroyed: call the map's start() or async_run(); "
-               "if the map has stopped, last_failure() says why";
+        return "the map is not running, or the client was destroyed: start a map with start() or "
+               "async_run(); if it has stopped, last_failure() says why";
       case errc::would_deadlock:
         return "this blocking call would deadlock, because it runs on the thread that must complete it: use "
                "the async form here, or call from another thread";
       case errc::outcome_unknown:
-        return "the deadline passed, or this member stopped, while the write was in progress: it may or may "
-               "not have been applied; check the key with a linearizable read before retrying";
+        return "the write may or may not have been applied, because it timed out or this member stopped: "
+               "check the key with a linearizable read before retrying";
       case errc::timed_out:
-        return "the deadline passed before a majority answered, or before this process reached the requested "
-               "version: check that the members are running, or allow more time (options.request_timeout)";
+        return "timed out waiting for a quorum or for the requested version: check that the members are "
+               "running, or raise options.request_timeout";
       case errc::key_empty:
         return "the key is empty: keys are paths such as /billing/timeout_ms";
       case errc::key_not_a_path:
@@ -62,10 +62,10 @@ class category_t final : public std::error_category {
       case errc::key_too_long:
         return "the key is longer than 512 bytes: shorten it (validate_key() finds such keys)";
       case errc::value_too_large:
-        return "the value is larger than options.max_value_bytes: raise it on every member, or split the "
-               "value";
+        return "the value is larger than options.max_value_bytes: raise that limit on every member, or split "
+               "the value";
       case errc::bad_option:
-        return "an option or argument is invalid, or names something that can't be used: correct it";
+        return "an option or argument is invalid: correct it";
       case errc::bad_command:
         return "a command could not be decoded: upgrade the members that run an older confman";
       case errc::compare_failed:
@@ -88,11 +88,11 @@ class category_t final : public std::error_category {
         return "the data directory or peer belongs to another member id: correct options.self, the directory "
                "or the address";
       case errc::wrong_incarnation:
-        return "this member id is bound to another data directory: use the original directory, or remove the "
-               "member and add it again";
+        return "the cluster knows this member id with a different data directory: use the original "
+               "directory, or remove the member and add it again";
       case errc::format_unsupported:
-        return "this build or another member may not support a format that is needed here: upgrade confman "
-               "there, or start that member if it is down; nothing is lost";
+        return "this operation needs a format that not every member is known to support: upgrade older "
+               "builds and start stopped members; no data is lost";
       case errc::log_damaged:
         return "acknowledged data in the log is damaged or missing: check the disk, then remove this member "
                "and let it join again with an empty directory";
@@ -102,8 +102,8 @@ class category_t final : public std::error_category {
       case errc::unknown_peer:
         return "the peer is not a member of this cluster: add it, or stop it";
       case errc::bad_frame:
-        return "received data that is not valid in the confman protocol: check that the address and port "
-               "belong to a member";
+        return "the peer sent data that is not valid in the confman protocol: check that the address and "
+               "port belong to a member";
       case errc::protocol_mismatch:
         return "this process and the peer have no protocol version in common: upgrade the one that runs the "
                "older confman";
@@ -138,8 +138,8 @@ class category_t final : public std::error_category {
       case errc::upload_expired:
         return "the upload of this large value expired before all its pieces arrived: write the value again";
       case errc::bad_value:
-        return "a value can't be decoded as the requested type, or a setting's rules reject it: read it as "
-               "the type that it was written as, or write one that the rules allow";
+        return "the value has the wrong type or breaks a setting's rules: check the requested type, or write "
+               "a valid value";
       case errc::sync_failed:
         return "a sync of the data directory failed, so recent writes may not be on disk: check the disk, "
                "then restart the member";
@@ -152,13 +152,14 @@ class category_t final : public std::error_category {
         return process_forked_text;
       case errc::history_lost:
         return "this member and its leader have different committed entries, because a data directory was "
-               "reverted to an earlier state: keep all data directories; last_failure() says how to recover";
+               "reverted to an earlier state: do not delete any data directory; last_failure() says how to "
+               "recover";
       case errc::directory_lost:
-        return "the data directory was removed or replaced while the member used it: put it back and start "
-               "again, or remove the member and let it join with an empty one";
+        return "the data directory was removed or replaced while the member used it: put it back and "
+               "restart, or remove the member and let it join with an empty directory";
       case errc::key_owned:
-        return "the key belongs to a lease (live_session), as a lock or an ephemeral key, and is erased when "
-               "the lease ends: use another key, or have its owner change it";
+        return "the key is a lock or an ephemeral key that belongs to a lease (live_session): use another "
+               "key, or have the lease's owner change it";
       case errc::clock_ahead:
         return "a timestamp was rejected because it is further ahead than the allowed clock skew: correct "
                "the clock that produced it";
@@ -170,20 +171,20 @@ class category_t final : public std::error_category {
                "options.clients on every member";
       case errc::bad_certificate:
         return "a certificate or its key is unreadable, expired, not yet valid, not trusted, or issued to "
-               "another identity: install one that the cluster's CA has issued for this member or client";
+               "another identity: install a valid certificate from the cluster's CA";
       case errc::tls_mismatch:
         return "one side speaks TLS and the other plain text: give both a certificate, or neither";
       case errc::unreachable:
         return "no member could be reached: check the addresses, and that the members are running";
       case errc::bad_address:
-        return "the address is not of the form host:port, can't be resolved, does not belong to this "
-               "machine, or is used by another member: correct it";
+        return "the address can't be used: check that it has the form host:port, resolves to the right "
+               "machine, and is not another member's address";
       case errc::two_leaders:
         return "two members claim to be leader in the same term: a data directory was restored or shared, or "
                "two clusters with the same name were bootstrapped separately; see the members' logs";
       case errc::log_diverged:
-        return "two logs, or a log and a snapshot, differ at the same log index: a data directory was "
-               "reverted to an earlier state, or the hardware is faulty";
+        return "two copies of the same log entry differ: a data directory was reverted to an earlier state, "
+               "or the hardware is faulty";
     }
     return "unknown confman error";
   }

@@ -29,8 +29,8 @@ inline failure validate_directory_names([[maybe_unused]] const std::string& dire
     const std::string_view name = std::string_view(directory).substr(at, end - at);
     if (name.ends_with(' ') || (name.ends_with('.') && name != "." && name != ".."))
       return bad_option(
-          fmt::format("options.directory is '{}': on Windows a name can't end in a space or a dot, as '{}' "
-                      "does. Remove that character, or choose another name",
+          fmt::format("options.directory is '{}': the name '{}' ends in a space or a dot, which Windows "
+                      "doesn't allow. Remove that character, or choose another name",
                       directory, name));
     at = end + 1;
   }
@@ -56,7 +56,7 @@ inline failure validate_priorities(const options& o) {
   }
   if (!leads)
     return bad_option(
-        "options.priorities gives every member 0: no leader could be elected; give at least one member a "
+        "options.priorities gives every member 0, so no leader could be elected: give at least one member a "
         "higher priority");
   return {};
 }
@@ -74,7 +74,8 @@ inline failure validate_members(const options& o) {
   }
   if (o.join && o.members.size() < 2)
     return bad_option(
-        "options.join is set, but options.members names no member to ask: add one, and its address");
+        "options.join is set, but options.members names no member to ask: add a running member and its "
+        "address");
   if (o.join_as_learner && !o.join)
     return bad_option("options.join_as_learner is set, but options.join is not: set both");
   if (o.compress_snapshots && !zstd_available())
@@ -135,7 +136,7 @@ inline failure validate_clients(const client_access& c) {
     if (name.empty() || name.size() > 128 || name.find('/') != std::string::npos)
       return bad_option(
           fmt::format("options.clients.roles names {}, which is not a valid role name: a role has 1 to 128 "
-                      "bytes and no '/'; clients without a certificate get options.clients.plain",
+                      "bytes and no '/'; for clients without a certificate, use options.clients.plain",
                       detail::quoted(name)));
     if (failure error = validate_role("roles[\"" + name + "\"].", role)) return error;
   }
@@ -152,9 +153,9 @@ inline failure validate_clients(const client_access& c) {
 inline failure validate_roles_apply(const options& o) {
   if (o.tls || o.clients.roles.empty() || o.clients.plain || !o.clients.enabled) return {};
   return bad_option(
-      "options.clients.roles is set, but options.tls is not: only a certificate names a role, so every "
-      "client could do everything; set options.tls, or say in options.clients.plain what clients without a "
-      "certificate may do");
+      "options.clients.roles is set, but options.tls is not: roles come from certificates, so every client "
+      "could do everything. Set options.tls, or restrict clients without a certificate in "
+      "options.clients.plain");
 }
 
 inline failure validate_sizes(const options& o) {

@@ -109,8 +109,9 @@ inline result<log_format::identity> read_identity(const std::string& directory) 
     case log_format::decoded::good:
       return found;
     case log_format::decoded::other_version:
-      return failure(errc::format_unsupported, fmt::format("{} has format version {}, this build reads {}",
-                                                           path, version, log_format::version));
+      return failure(errc::format_unsupported,
+                     fmt::format("{} has format version {}, but this build reads {}", path, version,
+                                 log_format::version));
     case log_format::decoded::damaged:
       break;
   }
@@ -164,12 +165,14 @@ inline void describe(recovery_report& report, const std::string& survivor, const
   const std::uint64_t sure = std::min(report.known_committed.value(), last);
   report.what = fmt::format(
       "recovery from a lost majority: '{}' (node {}, in term {}) holds {} keys, up to entry {}:{}. Entries "
-      "up to {} are known to be committed{}. Every write that a majority without this member acknowledged "
-      "after entry {} will be LOST, even if its client was told that it succeeded. Compare the directories "
-      "of all surviving members and use the one with the highest term and, among those, the highest entry. "
-      "The other members of the old cluster must be stopped permanently: their data can't be merged later",
+      "up to {} are known to be committed{}. Any write that the other members committed after entry {} will "
+      "be LOST, even if its client was told that it succeeded. Compare the directories of all surviving "
+      "members and use the one with the highest term; if the terms are equal, use the one with the highest "
+      "entry. The other members of the old cluster must be stopped permanently: their data can't be merged "
+      "later",
       survivor, who.node.value(), state.term.value(), report.keys, report.last.term.value(), last, sure,
-      last > sure ? fmt::format("; the {} after that may be uncommitted, but will be kept", last - sure) : "",
+      last > sure ? fmt::format("; the {} later entries may be uncommitted, but will be kept", last - sure)
+                  : "",
       last);
   report.what = one_line(std::move(report.what));
 }
@@ -207,7 +210,7 @@ inline result<survived_state> load_survivor(const std::string& survivor, const s
   const result<log_place> last = replay(found, meta, map);
   if (!last) return last.error();
   if (!last->at.index)
-    return failure(errc::bad_option, "recovery: '" + survivor + "' holds nothing; nothing was changed");
+    return failure(errc::bad_option, "recovery: '" + survivor + "' holds no data; nothing was changed");
   out.report.last = last->at;
   out.report.known_committed = std::max(found.state.commit, meta ? meta->at.index : log_index{});
   out.report.keys = map.read().size();

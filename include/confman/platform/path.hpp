@@ -71,9 +71,10 @@ inline constexpr std::string_view path_separators = "\\/";
   std::string shown(text);
   for (char& c : shown)
     if (c == '\0' || static_cast<unsigned char>(c) >= 0x80) c = '?';
-  return failure(errc::bad_option, "the path " + shown +
-                                       " is not UTF-8, or has a NUL in it; convert it from your code page "
-                                       "first (std::filesystem::path::u8string() does)");
+  return failure(
+      errc::bad_option,
+      "the path " + shown +
+          " is not UTF-8, or has a NUL in it; convert it to UTF-8 with std::filesystem::path::u8string()");
 }
 
 [[nodiscard]] inline std::string from_path(const std::filesystem::path& path) {

@@ -36,8 +36,8 @@ CONFMAN_DECL failure hybrid_clock::observe(hybrid_time stamp) {
                                    std::to_string(ahead / 1000 + (ahead % 1000 != 0 ? 1 : 0)) +
                                    " ms ahead of this server's clock, and at most " +
                                    std::to_string(max_ahead_ / 1000) +
-                                   " ms are allowed (max_ahead): see which of the two servers has the wrong "
-                                   "time, and correct its clock"};
+                                   " ms are allowed (max_ahead): correct the clock of this server or of the "
+                                   "server that made the time stamp"};
   }
   raise(stamp.micros());
   return {};

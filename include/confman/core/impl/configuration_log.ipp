@@ -68,10 +68,10 @@ CONFMAN_DECL shared_bytes encode_configuration(const configuration& members) {
 
 CONFMAN_DECL result<configuration> decode_configuration(std::string_view bytes) {
   const failure bad(errc::bad_command,
-                    "configuration entry: malformed, or in a format that this build can't read");
+                    "a membership entry in the log is malformed, or in a format that this build can't read");
   if (!bytes.empty() && static_cast<unsigned char>(bytes.front()) > detail::configuration_format)
     return failure(errc::format_unsupported,
-                   "configuration entry: its format is unknown to this build; upgrade confman");
+                   "a membership entry in the log has a format unknown to this build; upgrade confman");
   if (bytes.size() < 2 || bytes.front() != detail::configuration_format) return bad;
   configuration members;
   const auto auto_leave = static_cast<unsigned char>(bytes[1]);

@@ -97,11 +97,11 @@ inline failure check_change(const configuration& current, const member_change& c
   if (change.what == action::add_voter && in_list(current.incoming, id))
     return {errc::already_a_member,
             "add voter: " + member_name(id) +
-                " is a voter already; give another id, or update its address and priority"};
+                " is a voter already; use another id, or use an update to change its address or priority"};
   if (change.what == action::add_learner && in_list(current.learners, id))
     return {errc::already_a_member,
             "add learner: " + member_name(id) +
-                " is a learner already; give another id, or update its address and priority"};
+                " is a learner already; use another id, or use an update to change its address or priority"};
   if (change.what == action::remove && !current.contains(id))
     return {errc::not_a_member, "remove: there is no " + member_name(id) + "; see the list of members"};
   if (change.what == action::update && !current.contains(id))
@@ -148,18 +148,19 @@ CONFMAN_DECL failure check_configuration(const configuration& c) {
   if (c.incoming.empty()) return detail::broken(1, {}, "there is no voter");
   for (const auto* list : {&c.incoming, &c.outgoing, &c.learners, &c.learners_next})
     if (failure bad = detail::check_list(*list)) return bad;
-  if (!c.joint() && c.auto_leave) return detail::broken(2, {}, "auto_leave is set, but it isn't joint");
+  if (!c.joint() && c.auto_leave) return detail::broken(2, {}, "auto_leave is set outside joint consensus");
   for (const member& m : c.learners)
     if (c.is_voter(m.id)) return detail::broken(3, m.id, "is both a learner and a voter");
   for (const auto* list : {&c.outgoing, &c.learners_next})
     for (const member& m : *list)
       if (const member* first = c.find_member(m.id); first && *first != m)
-        return detail::broken(3, m.id, "has two incarnations, addresses or priorities");
+        return detail::broken(
+            3, m.id, "has a different data directory, address or priority in the old and new voter lists");
   for (const member& m : c.learners_next) {
     if (!detail::in_list(c.outgoing, m.id))
-      return detail::broken(4, m.id, "waits to become a learner, but is not an outgoing voter");
+      return detail::broken(4, m.id, "is due to become a learner, but is not in the old voter list");
     if (detail::in_list(c.incoming, m.id))
-      return detail::broken(4, m.id, "waits to become a learner, but is an incoming voter");
+      return detail::broken(4, m.id, "is due to become a learner, but is in the new voter list");
   }
   return {};
 }
@@ -167,7 +168,7 @@ CONFMAN_DECL failure check_configuration(const configuration& c) {
 CONFMAN_DECL failure check_changes(const configuration& current, std::span<const member_change> changes) {
   if (current.joint()) return detail::change_while_joint();
   if (changes.empty())
-    return {errc::bad_change, "membership change: it is empty; name at least one member to change"};
+    return {errc::bad_change, "the membership change is empty; name at least one member to change"};
   if (const node_id twice = detail::named_twice(changes))
     return {errc::bad_change,
             "membership change: " + detail::member_name(twice) +
@@ -196,9 +197,9 @@ CONFMAN_DECL result<configuration> enter_joint_leniently(const configuration& cu
                                                          bool auto_leave) {
   if (current.joint()) return detail::change_while_joint();
   if (current.incoming.empty())
-    return failure(
-        errc::bad_change,
-        "membership change: a configuration without voters can't be joint; add its first voter by itself");
+    return failure(errc::bad_change,
+                   "membership change: joint consensus needs an existing voter; add the first voter in a "
+                   "separate change");
   configuration next = current;
   next.outgoing = current.incoming;
   next.auto_leave = auto_leave;
@@ -214,8 +215,8 @@ CONFMAN_DECL result<configuration> change_one_leniently(const configuration& cur
   if (next.incoming.empty()) return detail::no_voter_left();
   if (const std::size_t differ = detail::voters_that_differ(current, next); differ > 1)
     return failure(errc::bad_change, "membership change: " + std::to_string(differ) +
-                                         " voters would change at once, which needs a joint phase; enter a "
-                                         "joint configuration, or change one voter at a time");
+                                         " voters would change at once, which needs joint consensus; use a "
+                                         "joint change, or change one voter at a time");
   return next;
 }
 
@@ -233,7 +234,8 @@ CONFMAN_DECL result<configuration> change_one(const configuration& current,
 
 CONFMAN_DECL result<configuration> leave_joint(const configuration& joint) {
   if (!joint.joint())
-    return failure(errc::bad_change, "leave joint: the configuration isn't joint; there is nothing to leave");
+    return failure(errc::bad_change,
+                   "can't leave joint consensus: no joint membership change is in progress");
   configuration next = joint;
   for (const member& m : joint.learners_next) detail::put_member(next.learners, m);
   next.outgoing.clear();

@@ -87,7 +87,7 @@ CONFMAN_DECL raft_core::change_proposed raft_core::check_majority_after(const co
        "membership change: " + names_of(silent) + (silent.size() == 1 ? " doesn't answer" : " don't answer") +
            ", so the cluster would have no majority after the change and could accept no more writes or "
            "membership changes. First start the unreachable members, or remove those that are permanently "
-           "lost; or force the change if you know that they will return"},
+           "lost. If you know that they will return, you can force the change"},
       {}};
 }
 
@@ -140,7 +140,8 @@ CONFMAN_DECL failure raft_core::refuse_promotion(const member_change& change) co
     return {errc::learner_behind, learner + " has not answered lately" + advice};
   if (!close_behind(*p))
     return {errc::learner_behind, learner + " is " + std::to_string(last_for(*p) - p->match) +
-                                      " entries behind, more than " + std::to_string(options_.promotion_lag) +
+                                      " entries behind, and the limit for promotion is " +
+                                      std::to_string(options_.promotion_lag) +
                                       ": it stays a learner; promote it when it has caught up"};
   return {};
 }

@@ -27,9 +27,10 @@ namespace detail {
 // Terms never decrease along a log, and none is above what a peer may have.
 [[nodiscard]] inline failure check_terms(const recovered_log& recovered) {
   const auto bad = [](const std::string& where, term_t term) {
-    return failure(errc::log_damaged, where + " has term " + std::to_string(term.value()) +
-                                          ", which is impossible at that position; keep the data directory "
-                                          "for analysis, and let the member join again with an empty one");
+    return failure(errc::log_damaged,
+                   where + " has term " + std::to_string(term.value()) +
+                       ", which is impossible, so the data is corrupt; keep the data directory for analysis, "
+                       "and let the member join again with an empty one");
   };
   term_t before = recovered.base.term;
   if (recovered.left)
@@ -42,7 +43,7 @@ namespace detail {
     before = e.term;
   }
   if (before > highest_term) return bad("the end of the log", before);
-  if (recovered.state.term > highest_term) return bad("the log's state", recovered.state.term);
+  if (recovered.state.term > highest_term) return bad("the stored election state", recovered.state.term);
   if (recovered.snapshot && recovered.snapshot->at.term > highest_term)
     return bad("the newest snapshot", recovered.snapshot->at.term);
   return {};
@@ -63,10 +64,9 @@ CONFMAN_DECL failure check_recovered(const recovered_log& recovered) {
   for (const auto* entries : {recovered.left ? &recovered.left->configurations : &none, &recovered.entries})
     for (const entry& e : *entries)
       if (e.type == entry_type::configuration && !decode_configuration(e.payload.view()))
-        return {errc::format_unsupported,
-                "log entry " + std::to_string(e.index.value()) +
-                    " is a configuration that this version of confman can't read; start the version that "
-                    "wrote it"};
+        return {errc::format_unsupported, "log entry " + std::to_string(e.index.value()) +
+                                              " holds a member list that this version of confman can't read; "
+                                              "start the version that wrote it"};
   // Equal index and term mean equal histories (log matching, paper 5.3); to begin at the snapshot would drop
   // the log, which may be the sound one of the two.
   if (recovered.snapshot && detail::diverges(recovered, *recovered.snapshot))
@@ -74,7 +74,8 @@ CONFMAN_DECL failure check_recovered(const recovered_log& recovered) {
   if (!recovered.base.index) return {};
   const std::string gone = "log entries up to " + std::to_string(recovered.base.index.value()) +
                            " were compacted into a snapshot, but ";
-  const std::string advice = "; restore the file, or clear the directory and let the member join again";
+  const std::string advice =
+      "; restore the snapshot file, or clear the directory and let the member join again";
   if (!recovered.snapshot) return {errc::log_damaged, gone + "no readable snapshot exists" + advice};
   const log_place held{recovered.snapshot->at, recovered.snapshot->hash};
   if (held.at.index < recovered.base.index)
