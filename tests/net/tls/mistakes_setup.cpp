@@ -92,7 +92,7 @@ TEST_CASE("mistake: options.cluster isn't the name that the certificates were ma
 TEST_CASE("mistake: roles are listed, and options.tls is forgotten") {
   const auto with_roles = [](options& o) { o.clients.roles["billing"] = {.read = {"/billing"}}; };
   says(start_with(with_roles), errc::bad_option,
-       {"options.clients.roles", "every client could do everything", "set options.tls", "clients.plain"});
+       {"options.clients.roles", "every client could do everything", "Set options.tls", "clients.plain"});
   CHECK_FALSE(start_with([&](options& o) {
     with_roles(o);
     o.clients.plain = client_role::everything();
@@ -158,7 +158,7 @@ TEST_CASE("mistake: a client is destroyed before its asynchronous call has ended
 
 #if !defined(_WIN32)  // which has no fork
 TEST_CASE("mistake: a client's handler in the child of a fork prints the code alone") {
-  says(make_error_code(errc::process_forked).message(), {"the client was used", "make it after the fork"});
+  says(make_error_code(errc::process_forked).message(), {"client was in use", "create it after the fork"});
 }
 #endif
 
@@ -220,7 +220,7 @@ TEST_CASE("mistake: the prefix of a file comes from a variable that isn't set") 
   const temporary_directory directory;
   replace_file(directory / "app.yaml", "rate: 3\n");
   says(files::read_file(directory / "app.yaml", {.prefix = ""}).error(), errc::bad_option,
-       {"`prefix` is ''", "/ for all of it"});
+       {"`prefix` is ''", "/ for the whole map"});
 }
 
 TEST_CASE_FIXTURE(lone_member, "mistake: a file is imported at each start, also where nothing differs") {
