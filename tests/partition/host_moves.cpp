@@ -375,3 +375,44 @@ TEST_CASE("host: it tells its owner which replicas rest") {
   c.step(200);
   CHECK(!c[3].table->rests(0));
 }
+
+TEST_CASE("host: after a restart, a ready host doesn't serve a leaving replica that has a backlog") {
+  for (const bool knew_of_move : {true, false}) {
+    CAPTURE(knew_of_move);
+    called_cluster c({.hosts = 4, .partitions = 4});
+    c.calm_down();
+    // The new replica gets nothing, so the move doesn't end.
+    const auto to_new = [](const message& m) { return group_of(m) == group_of(0) && m.to == node_id(4); };
+    c.loses = to_new;
+    if (!knew_of_move) c.crash(3);
+    c.begin(1, {shard_action::move, 0, node_id(3), node_id(4)});
+    c.step(100);
+    if (knew_of_move) CHECK(c[3]->serves(0));
+    c.crash(3);
+    REQUIRE(!c.await(c.put(1, 0)));
+    // The next leader doesn't learn where the log of host 3 ends, so that replica stays behind.
+    c.loses = [&](const message& m) {
+      return to_new(m) || (group_of(m) == group_of(0) && m.from == node_id(3));
+    };
+    c.crash(c.leader(group_of(0)).value());
+    for (const std::uint64_t id : {1u, 2u, 3u})
+      if (!c[id].up()) c.start(id);
+    REQUIRE(c.run_until([&] { return c[3]->ready() && c[3]->find(group_of(0))->core().leader(); }));
+    REQUIRE(!c[3]->state(group_of(0))->get(c.writes.back().key));
+    CHECK(!c[3]->serves(0));
+  }
+}
+
+TEST_CASE("host: a leaving replica that leads serves again after a restart") {
+  called_cluster c({.partitions = 3, .replicas = 1});
+  c.calm_down();
+  const node_id from = c.leader(group_of(0)), to(from.value() % 3 + 1);
+  c.loses = [](const message& m) { return group_of(m) == group_of(0); };
+  c.begin(to.value(), {shard_action::move, 0, from, to});
+  c.step(100);
+  c.crash(from.value());
+  c.start(from.value());
+  REQUIRE(c.run_until([&] { return c[from]->ready(); }));
+  REQUIRE(c[from]->shards().shards[0].find(from)->leaving);
+  CHECK(c.run_until([&] { return c[from]->serves(0); }));
+}

@@ -251,4 +251,24 @@ TEST_CASE("routed hosts: where every host has every partition, get(key) stays lo
   CHECK(c.wait(c.begin(3, route_kind::list, "/", {})).succeeded());
 }
 
+TEST_CASE("routed hosts: a host with a backlog uses other replicas until it is ready") {
+  routed_cluster c(3, 3);
+  const std::string key = key_in(0, c.partitions);
+  c.wait(c.begin(3, route_kind::put, key, "old"));
+  c.hosts.crash(3);
+  REQUIRE(c.wait(c.begin(1, route_kind::put, key, "missed")).succeeded());
+  c.starve(3);
+  c.hosts.start(3);
+  c.hosts.step(100);
+  REQUIRE(c.hosts[3]->serves(0));
+  REQUIRE(!c.hosts[3]->ready());
+  CHECK(c.wait(c.begin(3, route_kind::get, key, {}, route_freshness::read_index)).succeeded());
+  CHECK(c.wait(c.begin(3, route_kind::put, key, "new")).succeeded());
+  CHECK(c.plain_get(3, key) == "new");
+  CHECK(!c.hosts[3].table->keep_reads_local());
+  c.hosts.loses = nullptr;
+  REQUIRE(c.hosts.run_until([&] { return c.hosts[3]->ready() && c.hosts[3].table->keep_reads_local(); }));
+  CHECK(c.is_local(3, key));
+}
+
 }  // namespace route_test

@@ -483,6 +483,8 @@ TEST_CASE("transactions: a local read waits for its host's commit that a partiti
     // A local read may not wait in a fully replicated cluster, so the commit is not acknowledged there.
     CHECK(w.wait(commit).code() ==
           (fully_replicated ? make_error_code(errc::outcome_unknown) : std::error_code()));
+    CHECK((commit.answer->error.what.find("partition 2") != std::string::npos) == fully_replicated);
+    CHECK(commit.answer->partition == 0);
     w.timeout = 5000;
     asked& get = w.begin(4, w.read(route_kind::get, w.key(2), route_freshness::stale));
     w.pass(50);

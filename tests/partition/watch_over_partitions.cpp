@@ -1,8 +1,10 @@
 // The legs and feeds of watches over partitions, on three hosts without I/O.
 #include <doctest/doctest.h>
 
+#include <atomic>
 #include <deque>
 #include <set>
+#include <thread>
 
 #include "confman/map/map_state.hpp"
 #include "confman/partition/watch_feeds.hpp"
@@ -48,6 +50,7 @@ class watched_hosts {
     e.index = log_index(++revision_);
     e.type = entry_type::command;
     e.payload = encode(command);
+    log_.push_back(e);
     for (auto& [id, state] : states_) {
       if (stale.contains(id)) continue;
       state->apply(e);
@@ -67,6 +70,23 @@ class watched_hosts {
   void add_own_replica() {
     tables_[1].serve(0, states_[1] = std::make_shared<map_state>(history_limits{100}));
   }
+  // The watcher's host gets a replica that has all entries so far, and every host has the partition.
+  void join_fully() {
+    shard_map map = *tables_[1].shards();
+    map.shards[0].replicas.push_back({node_id(1)});
+    map.hosts.resize(map.replicas = 3);
+    tables_[1].set_shards(map);
+    add_own_replica();
+    catch_up(1);
+    legs_.look_again(now_);
+  }
+  void catch_up(std::uint64_t id) {
+    stale.erase(id);
+    map_state& state = *states_.at(id);
+    for (std::uint64_t i = state.revision(); i < log_.size(); ++i) state.apply(log_[i]);
+    state.publish();
+  }
+  watch_hub& hub(std::uint64_t id) { return states_.at(id)->watches(); }
   replica_table& own_table() { return tables_[1]; }
   void run(std::chrono::milliseconds time = 0ms) {
     for (const auto end = now_ + time;; now_ += watch_legs::pause) {
@@ -113,6 +133,7 @@ class watched_hosts {
 
   std::chrono::milliseconds now_{0}, next_check_{0};
   std::uint64_t revision_ = 0;
+  std::vector<entry> log_;
   std::deque<std::function<void()>> later_;
   std::map<std::uint64_t, replica_table> tables_;
   std::map<std::uint64_t, std::shared_ptr<map_state>> states_;
@@ -325,4 +346,73 @@ TEST_CASE("a watch from now on begins after what its host has seen, and later re
   hosts.run();
   CHECK(hosts.keys == "/a");
   CHECK(hosts.own_table().floors().revision(0) == 3);
+}
+
+TEST_CASE("a watch that began before its host had a replica reports only what get(key) finds") {
+  watched_hosts hosts;
+  hosts.put("/first");
+  hosts.watch(std::nullopt);
+  hosts.join_fully();
+  hosts.stale = {1};
+  std::optional<map_entry> found;
+  SUBCASE("reads go elsewhere before the host is ready, and readiness waits") {
+    hosts.put("/a");
+    hosts.run();
+    CHECK(hosts.keys == "/a");
+    CHECK_FALSE(hosts.own_table().get("/a", found));
+    CHECK_FALSE(hosts.own_table().keep_reads_local());
+    hosts.catch_up(1);
+    CHECK(hosts.own_table().keep_reads_local());
+  }
+  SUBCASE("the batch waits for the replica of a ready host") {
+    REQUIRE(hosts.own_table().keep_reads_local());
+    hosts.put("/a");
+    hosts.run(300ms);
+    CHECK(hosts.keys == "");
+    hosts.catch_up(1);
+    hosts.run(watch_legs::pause);
+    CHECK(hosts.keys == "/a");
+    CHECK(hosts.feeds(2).size() == 0);
+  }
+  SUBCASE("the watch continues when that replica is cut off") {
+    REQUIRE(hosts.own_table().keep_reads_local());
+    hosts.put("/a");
+    hosts.run(1s);
+    hosts.put("/b");
+    hosts.run();
+    CHECK(hosts.keys == "/a/b");
+  }
+  CHECK(hosts.own_table().get("/a", found));
+}
+
+TEST_CASE("the checks of a stalled watch start no watch on other replicas") {
+  watched_hosts hosts;
+  hosts.add_own_replica();
+  hosts.watch(std::nullopt);
+  hosts.run(5s);
+  REQUIRE(hosts.remote_messages != 0);
+  CHECK_FALSE(hosts.hub(2).wants_replaced());
+  CHECK_FALSE(hosts.hub(3).wants_replaced());
+}
+
+TEST_CASE("a replica that is current answers get(key) while writes raise the floor") {
+  watched_hosts hosts;
+  hosts.add_own_replica();
+  replica_table& table = hosts.own_table();
+  std::atomic<bool> done{false};
+  std::atomic<std::size_t> refused{0};
+  // With more readers than cores, some are preempted in the middle of a read.
+  std::vector<std::thread> readers;
+  for (int i = 0; i < 4; ++i)
+    readers.emplace_back([&] {
+      for (std::optional<map_entry> found; !done;)
+        if (!table.get("/a", found)) ++refused;
+    });
+  for (std::uint64_t revision = 1; revision <= 10'000; ++revision) {
+    hosts.put("/a");
+    table.floors().raise(0, revision);
+  }
+  done = true;
+  for (std::thread& reader : readers) reader.join();
+  CHECK(refused == 0);
 }

@@ -182,10 +182,16 @@ CONFMAN_DECL failure partitioned_map::wait_until_ready(std::chrono::milliseconds
   const partitioned_status now = status();
   const auto leaderless = std::count_if(now.partitions.begin(), now.partitions.end(),
                                         [](const partition_status& p) { return p.here && !p.leader; });
-  std::size_t missing = 0;
-  for (partition_id p = 0; p < now.partitions.size(); ++p)
-    if (const shard_replica* const place = now.shards.shards[p].find(now.id))
-      missing += !place->leaving && !now.partitions[p].here ? 1 : 0;
+  constexpr std::size_t most_named = 8;
+  std::size_t missing = 0, awaited = 0;
+  std::string names;
+  for (partition_id p = 0; p < now.partitions.size(); ++p) {
+    const shard_replica* const place = now.shards.shards[p].find(now.id);
+    if (!place || place->leaving || (now.partitions[p].here && now.partitions[p].leader)) continue;
+    missing += now.partitions[p].here ? 0 : 1;
+    if (++awaited <= most_named) names += (awaited == 1 ? "partition " : ", partition ") + std::to_string(p);
+  }
+  if (awaited > most_named) names += " and " + std::to_string(awaited - most_named) + " more";
   std::string why = "it is catching up; wait longer";
   const shard_host* const listed = now.shards.find(now.id);
   if (listed && listed->state == host_state::leaving && replicas_on(now.shards, now.id) == 0)
@@ -201,6 +207,10 @@ CONFMAN_DECL failure partitioned_map::wait_until_ready(std::chrono::milliseconds
         std::to_string(missing) +
         " of its replicas are still being copied from other hosts; wait longer, and check that a majority of "
         "each partition's hosts runs";
+  if (awaited != 0)
+    why += " (it waits for " + names +
+           "; if a partition has lost the majority of its replicas, restore that majority, or move this "
+           "host's replica of it to another host)";
   if (const std::string refusal = node_->last_refusal(); !refusal.empty())
     why += " (the last refusal: " + refusal + ")";
   return {none_yet, "host " + std::to_string(options_.self) + " is not ready after " +

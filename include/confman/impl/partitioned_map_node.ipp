@@ -281,8 +281,8 @@ CONFMAN_DECL void host_node::pump() {
   pumping_ = false;
   transport_->flush();
   awake_.store(host_->figures().awake, std::memory_order_relaxed);
-  if (read_operation* const caught_up = ready_.next_read(host_->now(), host_->ready()))
-    caught_up->complete({});
+  const bool turns_ready = !ready_.ready() && host_->ready() && replicas_.keep_reads_local();
+  if (read_operation* const caught_up = ready_.next_read(host_->now(), turns_ready)) caught_up->complete({});
   if (failure why = host_->failed()) {
     if (why.code != errc::storage_failed && why.code != errc::sync_failed)
       why.what += " (directory '" + options_.node.directory + "')";

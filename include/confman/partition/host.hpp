@@ -121,6 +121,7 @@ class host {
   [[nodiscard]] CONFMAN_DECL bool silent(node_id peer) const noexcept;
 
   // The replica here is a voter of its group, so it has caught up once, and it isn't left over from a move.
+  // One that is leaving must also have caught up since this host started.
   [[nodiscard]] CONFMAN_DECL bool serves(partition_id partition) const noexcept;
   // As the replica here knows; else, or if it knows none, who should lead. 0 without a shard map.
   [[nodiscard]] CONFMAN_DECL node_id leader_of(partition_id partition) const noexcept;

@@ -42,6 +42,7 @@ class hosted_replica final : private group_owner {
   bool changed = true;    // the listener hasn't heard of it yet
   bool serving = false;   // see host::serves()
   bool leaving = false;   // by the shard map
+  bool current = false;   // it is leaving, and has caught up since this host started
   bool collects = false;  // its state has memory left to free
   tick_count worked_at = 0;
   group raft;  // last: it reports while it is made

@@ -10,7 +10,7 @@
 namespace confman::detail {
 
 // Whether every host should have a replica of every partition. Programs rely on get(key) never blocking in
-// such a cluster, so a host must not answer a call with anything that its own replica lacks.
+// such a cluster, so a ready host must not answer a call with anything that its own replica lacks.
 [[nodiscard]] inline bool is_fully_replicated(const shard_map& map) noexcept {
   return !map.hosts.empty() && map.hosts.size() <= map.replicas;
 }

@@ -35,10 +35,13 @@ class replica_table {
     const partition_id partition = partition_of(key, count);
     const map_reader* const map = readable_[partition].load();
     if (map == nullptr) return false;
+    // The floors are loaded after the replica, because its predecessor raises them. They are loaded before
+    // the view, because a concurrent write raises them above a view that is new enough for this read.
+    const std::uint64_t locks = floors_.locks(partition), floor = floors_.revision(partition);
     const read_guard view = map->read();
     // The floor doesn't cover what a replica applies after it has stopped serving.
-    if (readable_[partition].load() != map || view.revision() < floors_.revision(partition)) return false;
-    if (floors_.locks(partition) != 0 && awaits_commit(view, partition, key)) return false;
+    if (readable_[partition].load() != map || view.revision() < floor) return false;
+    if (locks != 0 && awaits_commit(view, key, locks)) return false;
     found = view.get(key);
     return true;
   }
@@ -49,6 +52,10 @@ class replica_table {
   [[nodiscard]] bool rests(partition_id partition) const noexcept { return resting_[partition].load(); }
   // The router and the watches raise these.
   [[nodiscard]] read_floors& floors() const noexcept { return floors_; }
+  // A watch is about to report this revision, so later reads must not be older. Raises the floor, unless
+  // reads have to stay local. Returns false if they have to and the replica here has not applied the
+  // revision.
+  [[nodiscard]] CONFMAN_DECL bool try_show(partition_id partition, std::uint64_t revision) const;
   // The partition's state, to keep; null if it isn't served here.
   [[nodiscard]] CONFMAN_DECL std::shared_ptr<map_reader> share(partition_id partition) const;
   // Never null.
@@ -60,6 +67,9 @@ class replica_table {
   void set_resting(partition_id partition, bool rests) noexcept { resting_[partition].store(rests); }
   // Writer: this state answers reads of the partition from now on; null: none does.
   CONFMAN_DECL void serve(partition_id partition, std::shared_ptr<map_reader> map);
+  // Writer: the host is ready, so reads have to stay local from now on wherever is_fully_replicated() holds.
+  // Returns false while a replica of such a cluster is behind floors that were raised earlier.
+  [[nodiscard]] CONFMAN_DECL bool keep_reads_local();
   // Writer: whether take_unread() has anything to wait for.
   [[nodiscard]] bool retiring() const noexcept { return !retired_.empty(); }
   // Writer: the states that have left, and that get() doesn't read any more.
@@ -70,8 +80,8 @@ class replica_table {
     void operator()(reader_slot* slot) const noexcept { epoch_domain::leave(slot); }
   };
 
-  [[nodiscard]] CONFMAN_DECL bool awaits_commit(const map_view& view, partition_id partition,
-                                                std::string_view key) const;
+  [[nodiscard]] CONFMAN_DECL static bool awaits_commit(const map_view& view, std::string_view key,
+                                                       std::uint64_t locks);
 
   epoch_domain epochs_;
   mutable read_floors floors_;
@@ -82,6 +92,7 @@ class replica_table {
       retired_;               // with the epoch that ended it
   mutable std::mutex mutex_;  // guards everything below
   std::array<std::shared_ptr<map_reader>, max_partitions> kept_;
+  bool keeps_reads_local_ = false;
   std::shared_ptr<const shard_map> shards_ = std::make_shared<const shard_map>();
 };
 

@@ -25,6 +25,7 @@ class route_host {
   [[nodiscard]] virtual node_id self() const noexcept = 0;
   [[nodiscard]] virtual tick_count now() const noexcept = 0;
   [[nodiscard]] virtual const shard_map& shards() const noexcept = 0;
+  [[nodiscard]] virtual bool ready() const noexcept { return true; }
   [[nodiscard]] virtual bool silent(node_id peer) const noexcept = 0;
   [[nodiscard]] virtual bool serves(partition_id partition) const noexcept = 0;
   [[nodiscard]] virtual node_id leader_of(partition_id partition) const noexcept = 0;

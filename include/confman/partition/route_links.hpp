@@ -54,7 +54,7 @@ class route_links {
   read_floors* shared_floors = nullptr;
   // Whether get(key) must keep reading the replica here: see is_fully_replicated().
   [[nodiscard]] bool stays_local(partition_id partition) const noexcept {
-    return is_fully_replicated(below.shards()) && below.serves(partition);
+    return below.ready() && is_fully_replicated(below.shards()) && below.serves(partition);
   }
   // Whether a caller may see this revision now. If not, get(key) would return something older afterwards.
   [[nodiscard]] bool may_show(partition_id partition, std::uint64_t revision) const noexcept {

@@ -10,6 +10,8 @@ namespace confman::detail {
 [[nodiscard]] CONFMAN_DECL failure check_request(const route_request& request);
 // Gives an error its sentence, unless it has one, and a commit its result.
 CONFMAN_DECL void explain_answer(const route_request& request, route_answer& answer);
+// Returns the outcome_unknown of a commit that this partition has not confirmed.
+[[nodiscard]] CONFMAN_DECL failure unconfirmed_commit(std::uint32_t partition);
 
 }  // namespace confman::detail
 

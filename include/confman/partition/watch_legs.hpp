@@ -27,6 +27,10 @@ namespace confman::detail {
 // A replica that is cut off from its leader looks like one without changes. So while a partition makes no
 // progress, check() asks its other replicas in turn, and the legs continue at one that is ahead.
 //
+// A callback that reads a key must find the change. So a batch raises the host's read floor. Where reads have
+// to stay local, a batch from another host waits for the replica here instead, unless that replica fails to
+// keep up.
+//
 // Free of I/O, threads and clocks: the caller says what time it is, and calls everything on one thread.
 class watch_legs {
  public:
@@ -91,6 +95,8 @@ class watch_legs {
     std::optional<std::uint64_t> checked;  // its position at the last check()
     std::uint64_t exists = 0;              // some replica is known to have reached this revision
     node_id next;                          // the next feed is to begin there
+    std::optional<watch_answer> held;      // it waits for the replica on this host until `due`
+    bool ahead = false;  // the replica on this host doesn't keep up, so answers don't wait for it
   };
   // The state of the checks of a partition that makes no progress. All watches share it.
   struct partition_check {
@@ -122,9 +128,13 @@ class watch_legs {
   [[nodiscard]] CONFMAN_DECL bool can_go_on_here(partition_id partition, std::uint64_t after) const;
   // Asks the leg's feed, or begins one at the next host.
   CONFMAN_DECL void ask(leg_name name, const watched& w, leg& l, time now);
-  // These two may end the watch.
+  // These three may end the watch.
+  CONFMAN_DECL void take_answer(leg_name name, watch_answer&& answer, time now);
   CONFMAN_DECL void go_on(leg_name name, time now);
   CONFMAN_DECL void end(std::uint64_t id, failure why);
+  // Returns false if get(key) would miss a change of this page: see replica_table::try_show().
+  [[nodiscard]] CONFMAN_DECL bool try_show(partition_id partition, leg& l, const watch_batch& page) const;
+  CONFMAN_DECL void release_held(time now);
   CONFMAN_DECL void give_up_feed(leg& l, bool tell);
   CONFMAN_DECL void notice_beginning(std::uint64_t id, watched& w);
   [[nodiscard]] CONFMAN_DECL static version_vector reached(const watched& w);
@@ -139,7 +149,6 @@ class watch_legs {
   CONFMAN_DECL void take_check(partition_check& c, node_id from, const watch_answer& answer);
   // Returns true once when a majority of the replicas has stopped answering.
   [[nodiscard]] CONFMAN_DECL bool turns_silent(partition_id partition, partition_check& c) const;
-  CONFMAN_DECL void raise_floor(const partitioned_batch& batch) const;
 
   const node_id self_;
   const replica_table& replicas_;

@@ -261,8 +261,10 @@ CONFMAN_DECL void host_groups::pump() {
 CONFMAN_DECL void host_groups::notice(hosted_replica& r) {
   r.changed = false;
   const partition_id partition = partition_of(r.id.group);
+  // A leader has no backlog once it has applied an entry of its term, and nobody else takes the writes.
+  if (r.leaving && r.leads() && r.map->applied().term == r.core().term()) r.current = true;
   const bool serves =
-      r.votes() && r.core().applied() >= r.known_at_start && (!r.leaving || r.core().leader());
+      r.votes() && r.core().applied() >= r.known_at_start && (!r.leaving || (r.current && r.core().leader()));
   if (std::exchange(r.serving, serves) != serves) owner_.on_serving(partition, serves ? r.map : nullptr);
   if (listener) listener->on_changed(partition);
 }

@@ -7,10 +7,31 @@
 
 namespace confman::detail {
 
-CONFMAN_DECL bool replica_table::awaits_commit(const map_view& view, partition_id partition,
-                                               std::string_view key) const {
+CONFMAN_DECL bool replica_table::awaits_commit(const map_view& view, std::string_view key,
+                                               std::uint64_t locks) {
   const std::uint64_t lock = oldest_lock(root_of(view), key);
-  return lock != 0 && lock <= floors_.locks(partition);
+  return lock != 0 && lock <= locks;
+}
+
+CONFMAN_DECL bool replica_table::try_show(partition_id partition, std::uint64_t revision) const {
+  const std::lock_guard lock(mutex_);
+  if (keeps_reads_local_ && kept_[partition] && is_fully_replicated(*shards_))
+    return revision <= kept_[partition]->revision();
+  floors_.raise(partition, revision);
+  return true;
+}
+
+CONFMAN_DECL bool replica_table::keep_reads_local() {
+  const std::lock_guard lock(mutex_);
+  keeps_reads_local_ = true;
+  if (!is_fully_replicated(*shards_)) return true;
+  for (partition_id p = 0; p < partitions(); ++p) {
+    if (!kept_[p]) continue;
+    const read_guard view = kept_[p]->read();
+    const std::uint64_t oldest = floors_.locks(p) == 0 ? 0 : oldest_lock_below(root_of(view), "/");
+    if (view.revision() < floors_.revision(p) || (oldest != 0 && oldest <= floors_.locks(p))) return false;
+  }
+  return true;
 }
 
 CONFMAN_DECL std::shared_ptr<map_reader> replica_table::share(partition_id partition) const {

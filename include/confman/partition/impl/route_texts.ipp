@@ -99,4 +99,13 @@ CONFMAN_DECL void explain_answer(const route_request& request, route_answer& ans
   error.what = answer.committed.what;
 }
 
+CONFMAN_DECL failure unconfirmed_commit(std::uint32_t partition) {
+  route_request request;
+  request.kind = route_kind::commit;
+  route_answer answer;
+  answer.partition = partition;
+  answer.error.code = errc::outcome_unknown;
+  return {errc::outcome_unknown, route_texts::sentence(request, answer)};
+}
+
 }  // namespace confman::detail

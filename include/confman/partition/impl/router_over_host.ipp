@@ -31,6 +31,7 @@ class routed_host final : public route_host {
   [[nodiscard]] node_id self() const noexcept override { return host_.self(); }
   [[nodiscard]] tick_count now() const noexcept override { return host_.now(); }
   [[nodiscard]] const shard_map& shards() const noexcept override { return host_.shards(); }
+  [[nodiscard]] bool ready() const noexcept override { return host_.ready(); }
   [[nodiscard]] bool silent(node_id peer) const noexcept override { return host_.silent(peer); }
   [[nodiscard]] bool serves(partition_id p) const noexcept override { return host_.serves(p); }
   [[nodiscard]] node_id leader_of(partition_id p) const noexcept override { return host_.leader_of(p); }

@@ -101,6 +101,7 @@ CONFMAN_DECL void shard_keeper::place_replicas() {
                           place->generation == 0 ? founding_members(map_, p) : configuration{},
                           wanted.leader == self());
     if (std::exchange(r->leaving, place->leaving) == place->leaving) continue;
+    r->current = ready_ && r->serving;  // readiness doesn't wait for a replica that leaves
     r->changed = true;
     groups_.touch(*r);
   }
@@ -130,6 +131,9 @@ CONFMAN_DECL void shard_keeper::become_ready() {
   for (partition_id p = 0; p < map_.shards.size(); ++p) {
     const shard_replica* const place = map_.shards[p].find(self());
     if (place && !place->leaving && !has_caught_up(p)) all = false;
+    const hosted_replica* const r = groups_.find(group_of(p));
+    if (r && r->leaving && r->serving && !r->current)
+      all = false, waits_ = true;  // it is about to stop serving
   }
   ready_ = all && groups_.knows_time();
 }

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "confman/map/transaction_plan.hpp"
+#include "confman/partition/route_texts.hpp"
 #include "confman/partition/transaction_coordinator.hpp"
 
 namespace confman::detail {
@@ -190,7 +191,7 @@ inline void transaction_coordinator::acknowledge() {
     const partition_id partition = parts_[i].part.partition;
     if (parts_[i].may_be_locked ? links.stays_local(partition)
                                 : !links.may_show(partition, answer_.versions.changes_of(partition)))
-      answer_.error.code = errc::outcome_unknown;
+      answer_.error = unconfirmed_commit(partition);
     else if (parts_[i].may_be_locked)
       links.floors().raise_locks(partition, parts_[i].locked_at);
   }

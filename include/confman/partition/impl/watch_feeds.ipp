@@ -24,6 +24,12 @@ inline void drop_reserved_changes(watch_batch& batch) {
   return error.code == errc::compacted ? feed_fate::compacted : feed_fate::gone;
 }
 
+// Whether the asker only wants to know if the replica has reached a revision: see watch_legs::ask_another().
+[[nodiscard]] inline bool is_progress_check(const watch_options& what) noexcept {
+  return what.after && what.every_change && what.prefixes.empty() && what.keys.size() == 1 &&
+         what.keys[0] == reserved_prefix;
+}
+
 CONFMAN_DECL void watch_feeds::ask(node_id from, const watch_question& question, time now) {
   const name which{from, question.feed};
   const place at = feeds_.find(which);
@@ -48,6 +54,11 @@ CONFMAN_DECL void watch_feeds::begin(name which, const watch_question& question,
   made.map = replicas_.share(question.partition);
   if (!made.map || (for_other && for_others_ >= max_for_others))
     return to_.answer(which.first, {question.feed, 0, feed_fate::gone});
+  // A real watch would make this replica keep replaced values for good. The asker takes `compacted` for yes.
+  if (is_progress_check(question.what)) {
+    const bool reached = made.map->revision() >= *question.what.after;
+    return to_.answer(which.first, {question.feed, 0, reached ? feed_fate::compacted : feed_fate::gone});
+  }
   const result<watch_id> added =
       begin_watch(*made.map, question.what, limits_, [wake = to_.wake, which] { wake(which); });
   if (!added) return to_.answer(which.first, {question.feed, 0, fate_after(added.error())});

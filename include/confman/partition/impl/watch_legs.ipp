@@ -90,6 +90,7 @@ CONFMAN_DECL void watch_legs::give_up_feed(leg& l, bool tell) {
   if (tell) to_.ask(l.host, {l.feed, l.turn, true});
   by_feed_.erase(std::exchange(l.feed, 0));
   l.pages = {};
+  l.held.reset();
   ++l.failures;
 }
 
@@ -165,9 +166,39 @@ CONFMAN_DECL void watch_legs::answered(node_id from, watch_answer&& answer, time
   if (known == by_feed_.end()) return;
   const leg_name name = known->second;
   if (name.watch == 0) return take_check(checks_.at(name.partition), from, answer);
+  leg& l = watches_.at(name.watch).legs.at(name.partition);
+  if (from != l.host || answer.turn != l.turn || l.is != step::asked || l.held) return;
+  if (try_show(name.partition, l, answer.batch) || l.ahead || from == self_)
+    return take_answer(name, std::move(answer), now);
+  l.held = std::move(answer);
+  l.due = now + patience_;
+}
+
+CONFMAN_DECL bool watch_legs::try_show(partition_id partition, leg& l, const watch_batch& page) const {
+  std::uint64_t newest = page.anew ? page.through : 0;
+  for (const change& c : page.changes) newest = std::max(newest, c.revision());
+  if (newest == 0) return true;
+  if (!replicas_.try_show(partition, newest)) return false;
+  l.ahead = false;
+  return true;
+}
+
+CONFMAN_DECL void watch_legs::release_held(time now) {
+  std::vector<leg_name> released;
+  for (auto& [id, w] : watches_)
+    for (auto& [partition, l] : w.legs) {
+      if (!l.held) continue;
+      l.ahead = now >= l.due;
+      if (try_show(partition, l, l.held->batch) || l.ahead) released.push_back({id, partition});
+    }
+  for (const leg_name name : released)
+    if (const auto at = watches_.find(name.watch); at != watches_.end())
+      take_answer(name, *std::exchange(at->second.legs.at(name.partition).held, std::nullopt), now);
+}
+
+CONFMAN_DECL void watch_legs::take_answer(leg_name name, watch_answer&& answer, time now) {
   watched& w = watches_.at(name.watch);
   leg& l = w.legs.at(name.partition);
-  if (from != l.host || answer.turn != l.turn || l.is != step::asked) return;
   watch_batch& page = answer.batch;
   l.idle = answer.taken && page.changes.empty() && !page.anew && !page.from_snapshot;
   if (l.idle && l.turn == 0 && page.through < l.exists && page.through <= l.after.value_or(page.through)) {
@@ -198,16 +229,7 @@ CONFMAN_DECL void watch_legs::answered(node_id from, watch_answer&& answer, time
   if (batch.changes.empty() && !batch.anew) return go_on(name, now);
   l.is = step::delivered;
   batch.through = reached(w);
-  raise_floor(batch);
   to_.deliver(name.watch, std::move(batch));
-}
-
-// A callback that reads the key must find the change, except where get(key) has to stay local.
-CONFMAN_DECL void watch_legs::raise_floor(const partitioned_batch& batch) const {
-  if (replicas_.serves(batch.partition) && is_fully_replicated(*replicas_.shards())) return;
-  std::uint64_t newest = batch.anew ? batch.through.changes_of(batch.partition) : 0;
-  for (const change& c : batch.changes) newest = std::max(newest, c.revision());
-  replicas_.floors().raise(batch.partition, newest);
 }
 
 CONFMAN_DECL void watch_legs::taken(std::uint64_t watch, partition_id partition, time now) {
@@ -237,6 +259,7 @@ CONFMAN_DECL void watch_legs::look_again(time now) {
 
 CONFMAN_DECL void watch_legs::tick(time now) {
   timed_ = false;
+  release_held(now);
   restart_if(
       [&](const leg& l) {
         const bool waits = l.is == step::paused || (l.is == step::asked && l.host != self_);
@@ -249,7 +272,7 @@ CONFMAN_DECL void watch_legs::tick(time now) {
 // --- replicas that fall behind ---
 
 CONFMAN_DECL std::optional<std::uint64_t> watch_legs::waits_at(partition_id partition, const leg& l) const {
-  if (l.is == step::delivered) return std::nullopt;
+  if (l.is == step::delivered || l.held) return std::nullopt;
   if (l.feed == 0 || l.turn == 0) return l.after.value_or(0);
   if (l.host != self_) return l.idle ? l.after : std::nullopt;
   const std::shared_ptr<map_reader> map = replicas_.rests(partition) ? nullptr : replicas_.share(partition);
@@ -270,6 +293,7 @@ CONFMAN_DECL void watch_legs::check(time now) {
       if (may_change && c.reached && *position < c.revision && c.asked != l.host) {
         l.exists = std::max(l.exists, c.revision);
         l.next = c.asked;
+        l.ahead = l.ahead || feeding == self_;
         // A feed on this host first has to say how far it has come, or the next one would begin too early.
         feeding == self_ ? to_.ask(self_, {l.feed, l.turn}) : go_on({id, partition}, now);
         continue;
