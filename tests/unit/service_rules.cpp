@@ -106,7 +106,7 @@ TEST_CASE("clients' protocol: answers keep entries, metrics and errors") {
   CHECK_FALSE(batch.before.at(0));
   CHECK(batch.before.at(1).comment() == "why");
   CHECK(batch.error.code == errc::compacted);
-  CHECK(got.error.what == "bell?");
+  CHECK(got.error.what == "bell\\x07");
 
   p::status_answer status;
   status.metrics.peers.emplace_back().lag = 3min;

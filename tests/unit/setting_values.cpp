@@ -469,7 +469,7 @@ TEST_CASE("a member that starts while a key holds a bad value looks back for the
   CHECK(*never == 2);
   CHECK(names(map.told,
               "'/never' is refused, and there is no earlier valid value, so the default is in force"));
-  CHECK(names(s.problems(), "no earlier valid value: the default, 2, is in force"));
+  CHECK(names(s.problems(), "no earlier valid value, so the default, 2, is in force"));
   CHECK(s.problems().size() == 3);
   const setting<long> later{s, "/n", 0};
   CHECK(*later == 10);

@@ -91,7 +91,7 @@ def a_wrong_file_says_where_and_what_to_do(c):
                          ('plain-clients = ["read"]', "line 6", "read:/PATH"),
                          ("a." * 100_000 + "a = 1", "dots"), ("a." * 3000 + "a = 1", "name is too long"),
                          ("read-only = true\nread_only = false", "twice"), ("check = true", "command line"),
-                         ('config = "other.toml"', "command line"), ('"\\u001b[2J" = 1', "'--?[2J'")):
+                         ('config = "other.toml"', "command line"), ('"\\u001b[2J" = 1', r"'--\x1b[2J'")):
         said = run(c.confmand, "--config", saved(c, "wrong.toml", settings(c, "never") + more))
         require(said.returncode == 2 and all(w in said.stderr for w in words), more[:80],
                 "gives", said.stderr)
@@ -148,7 +148,8 @@ def log_lines_have_time_severity_and_kind(c):
     lines = [line.fullmatch(text) for text in c.log_of(5, 100_000).splitlines()]
     require(all(lines), "not every line is an event:", c.log_of(5))
     require({("info", "life"), ("info", "leader")} <= {found.groups() for found in lines}, c.log_of(5))
-    require("two?lines ? ? ? ? \u00e9" in c.log_of(5, 100_000), "what steers a terminal:", c.log_of(5))
+    escaped = r"two\x0alines \xc2\x9b \xe2\x80\xae \xe2\x80\x8f \xff " + "\u00e9"
+    require(escaped in c.log_of(5, 100_000), "what steers a terminal:", c.log_of(5))
     require("no TLS and no roles" not in c.log_of(5), "a warning for loopback")
     # With few files it serves fewer connections, and says so.
     with started(c, "--config", path, "--log-level", "warning", before=("prlimit", "--nofile=512:1024")):

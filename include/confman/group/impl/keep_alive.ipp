@@ -150,11 +150,11 @@ inline void keep_alive::speak_in(tick_count ticks, tick_count now) noexcept {
 }
 
 CONFMAN_DECL tick_count keep_alive::next_in(tick_count now) const noexcept {
-  const tick_count due = std::min(next_, check_again_);
-  if (now >= due) return 1;
-  if (open_.empty()) return due - now;
+  // A holder's reliance ends by the other clock, so any tick may find a session that can end.
+  if (now >= next_ || check_again_ != never) return 1;
+  if (open_.empty()) return next_ - now;
   const std::int64_t left = (renew_by_ - owner_.boot_time()) / longest_tick();
-  return std::min(due - now, static_cast<tick_count>(std::max<std::int64_t>(left, 1)));
+  return std::min(next_ - now, static_cast<tick_count>(std::max<std::int64_t>(left, 1)));
 }
 
 // Looks once in a tick.
