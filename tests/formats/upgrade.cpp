@@ -80,7 +80,7 @@ TEST_CASE("an old build that comes back after the format was raised stops or is 
   CHECK((c[3]->failed().code == errc::format_unsupported || !c.refused.empty()));
   REQUIRE_FALSE(c.refused.empty());
   CHECK(c.refused.front().code == errc::protocol_mismatch);
-  CHECK(c.refused.front().what.find("start") != std::string::npos);
+  CHECK(c.refused.front().what.find("data directory") != std::string::npos);
   for (int i = 0; i < 5; ++i) CHECK_FALSE(c.put(c.leader()));
   c.start(3, next);
   c.tick(60);

@@ -313,7 +313,7 @@ TEST_CASE("a function that throws on the map's own thread is an event, and the w
   std::atomic<int> told{0}, last{0};
   options o = c.options_of(1);
   o.on_event = [&](const failure& event) {
-    if (event.what.find("threw: no number: abc") != std::string::npos) ++told;
+    if (event.what.find("threw an exception: no number: abc") != std::string::npos) ++told;
   };
   config_map map(o);
   REQUIRE_FALSE(map.start());

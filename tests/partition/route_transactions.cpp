@@ -105,7 +105,8 @@ TEST_CASE("transactions: what can't be done is refused, and nothing changes") {
   transaction root, owned, reserved, wide, deep;
   CHECK(refusal(root.erase_below("/"), "one by one") == errc::bad_option);
   CHECK(refusal(owned.owned_by(3).put("/a", ""), "live sessions") == errc::bad_option);
-  CHECK(refusal(reserved.expect("/\xffi", 0).put("/a", ""), "of its own") == errc::key_not_a_path);
+  CHECK(refusal(reserved.expect("/\xffi", 0).put("/a", ""), "reserves for internal records") ==
+        errc::key_not_a_path);
   for (int i = 0; i < 2100; ++i) wide.put("/w/{t}/a" + std::to_string(i), "");
   for (int i = 0; i < 2100; ++i) deep.put("/w/{t}/b" + std::to_string(i), "");
   CHECK(w.run(5, w.commit(wide)).succeeded());

@@ -290,7 +290,10 @@ TEST_CASE("a leader sees a follower go, lag and catch up, while another thread r
 
   REQUIRE_FALSE(cluster.stop(gone));
   auto writer = std::async(std::launch::async, [&] {
-    for (int i = 0; i < 20; ++i) cluster[other].put("/b", "2");
+    // The writes share their syncs, so that a slow disk finishes them before the leader's one warning.
+    std::vector<std::future<write_result>> puts;
+    for (int i = 0; i < 20; ++i) puts.push_back(cluster[other].async_put("/b", "2", asio::use_future));
+    for (std::future<write_result>& put : puts) put.get();
   });
   while (writer.wait_for(1ms) != std::future_status::ready)
     REQUIRE(cluster[other].metrics().count(write_outcome::ok) <= 20);
