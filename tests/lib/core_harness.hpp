@@ -308,7 +308,7 @@ class test_node {
   return {member_change::action::remove, {node_id(id), {}}};
 }
 // Whatever the voters after it would say.
-[[nodiscard]] inline std::error_code change(raft_core& core, const std::vector<member_change>& changes) {
+[[nodiscard]] inline std::error_code try_change(raft_core& core, const std::vector<member_change>& changes) {
   return core.propose_change(changes, true).error.code;
 }
 

@@ -238,13 +238,13 @@ TEST_CASE("a node that listens on loopback on purpose is open nowhere else, thou
   tunnel.look_up = [](const std::string&) -> result<host_addresses> {
     return host_addresses{loopback(2, 0).address()};
   };
-  tcp_options local = tunnel;
-  local.listen = local.advertise = "localhost:" + other;
-  tcp_node a(io, 1, tunnel), b(io, 2), c(io, 3, local);
+  tcp_options direct = tunnel;
+  direct.listen = direct.advertise = "localhost:" + other;
+  tcp_node a(io, 1, tunnel), b(io, 2), c(io, 3, direct);
   for (tcp_node* n : {&a, &b, &c}) REQUIRE_FALSE(n->transport.listen());
   for (tcp_node* n : {&a, &c}) (void)n->transport.add_peer(node_id(2), b.address());
   (void)b.transport.add_peer(node_id(1), tunnel.advertise);
-  (void)b.transport.add_peer(node_id(3), local.advertise);
+  (void)b.transport.add_peer(node_id(3), direct.advertise);
   for (tcp_node* n : {&a, &b, &c}) n->start();
   REQUIRE(
       run_until(io, [&] { return a.transport.connected(node_id(2)) && c.transport.connected(node_id(2)); }));

@@ -35,7 +35,7 @@ test_node changing(const confman::configuration& members, const confman::member_
   win(leader, voter);
   acknowledge(leader, voter, 1);
   for (std::size_t i = 0; i < commands; ++i) propose(leader, "x");
-  REQUIRE_FALSE(change(leader.core(), {what}));
+  REQUIRE_FALSE(try_change(leader.core(), {what}));
   leader.work();
   return leader;
 }
@@ -114,7 +114,7 @@ TEST_CASE("a configuration may follow as long as nothing else is committed in it
     return c.judge.for_possible_members([](const auto& members) { return members.contains(three); });
   };
   CHECK(all_have_three());
-  REQUIRE_FALSE(change(leader.core(), {remove_member(3)}));
+  REQUIRE_FALSE(try_change(leader.core(), {remove_member(3)}));
   leader.work();
   confman::write_batch batch;
   batch.entries.push_back(leader.disk.entries.back());

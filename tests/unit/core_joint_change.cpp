@@ -20,10 +20,10 @@ namespace {
 
 using action = member_change::action;
 
-enum class role { absent, voter, learner };
+enum class member_role { absent, voter, learner };
 
 constexpr std::size_t most_ids = 5;
-using roles = std::array<role, most_ids>;                   // of ids 1 to 5
+using roles = std::array<member_role, most_ids>;            // of ids 1 to 5
 using asked = std::array<std::optional<action>, most_ids>;  // at most one change for each id
 constexpr unsigned all_roles = 243, all_asked = 3125;       // 3^5, 5^5
 constexpr unsigned masks = 1u << most_ids;
@@ -46,7 +46,7 @@ member updated(std::size_t i) {
 
 roles roles_from(unsigned code) {
   roles r{};
-  for (role& one : r) one = static_cast<role>(code % 3), code /= 3;
+  for (member_role& one : r) one = static_cast<member_role>(code % 3), code /= 3;
   return r;
 }
 
@@ -61,15 +61,15 @@ asked asked_from(unsigned code) {
 
 unsigned voters_of(const roles& r) {
   unsigned mask = 0;
-  for (std::size_t i = 0; i < most_ids; ++i) mask |= r[i] == role::voter ? 1u << i : 0u;
+  for (std::size_t i = 0; i < most_ids; ++i) mask |= r[i] == member_role::voter ? 1u << i : 0u;
   return mask;
 }
 
 configuration configuration_of(const roles& r) {
   configuration c;
   for (std::size_t i = 0; i < most_ids; ++i) {
-    if (r[i] == role::voter) c.incoming.push_back(present(i));
-    if (r[i] == role::learner) c.learners.push_back(present(i));
+    if (r[i] == member_role::voter) c.incoming.push_back(present(i));
+    if (r[i] == member_role::learner) c.learners.push_back(present(i));
   }
   return c;
 }
@@ -83,9 +83,9 @@ std::vector<member_change> changes_of(const asked& a) {
 
 roles after(roles r, const asked& a) {
   for (std::size_t i = 0; i < most_ids; ++i) {
-    if (a[i] == action::add_voter) r[i] = role::voter;
-    if (a[i] == action::add_learner) r[i] = role::learner;
-    if (a[i] == action::remove) r[i] = role::absent;
+    if (a[i] == action::add_voter) r[i] = member_role::voter;
+    if (a[i] == action::add_learner) r[i] = member_role::learner;
+    if (a[i] == action::remove) r[i] = member_role::absent;
   }
   return r;
 }
@@ -94,10 +94,10 @@ roles after(roles r, const asked& a) {
 std::set<errc> errors_of(const roles& r, const asked& a) {
   std::set<errc> errors;
   for (std::size_t i = 0; i < most_ids; ++i) {
-    if ((a[i] == action::add_voter && r[i] == role::voter) ||
-        (a[i] == action::add_learner && r[i] == role::learner))
+    if ((a[i] == action::add_voter && r[i] == member_role::voter) ||
+        (a[i] == action::add_learner && r[i] == member_role::learner))
       errors.insert(errc::already_a_member);
-    if ((a[i] == action::remove || a[i] == action::update) && r[i] == role::absent)
+    if ((a[i] == action::remove || a[i] == action::update) && r[i] == member_role::absent)
       errors.insert(errc::not_a_member);
   }
   if (std::none_of(a.begin(), a.end(), [](const auto& one) { return one.has_value(); }))
@@ -107,7 +107,7 @@ std::set<errc> errors_of(const roles& r, const asked& a) {
 }
 
 member member_after(std::size_t i, const roles& before, const asked& a) {
-  if (before[i] == role::absent) return given(i);
+  if (before[i] == member_role::absent) return given(i);
   return a[i] == action::update ? updated(i) : present(i);
 }
 
@@ -115,8 +115,8 @@ configuration plain_after(const roles& before, const asked& a) {
   const roles then = after(before, a);
   configuration c;
   for (std::size_t i = 0; i < most_ids; ++i) {
-    if (then[i] == role::voter) c.incoming.push_back(member_after(i, before, a));
-    if (then[i] == role::learner) c.learners.push_back(member_after(i, before, a));
+    if (then[i] == member_role::voter) c.incoming.push_back(member_after(i, before, a));
+    if (then[i] == member_role::learner) c.learners.push_back(member_after(i, before, a));
   }
   return c;
 }
@@ -127,9 +127,10 @@ configuration joint_after(const roles& before, const asked& a, bool auto_leave) 
   c.auto_leave = auto_leave;
   for (std::size_t i = 0; i < most_ids; ++i) {
     const member m = member_after(i, before, a);
-    if (before[i] == role::voter) c.outgoing.push_back(m);
-    if (then[i] == role::voter) c.incoming.push_back(m);
-    if (then[i] == role::learner) (before[i] == role::voter ? c.learners_next : c.learners).push_back(m);
+    if (before[i] == member_role::voter) c.outgoing.push_back(m);
+    if (then[i] == member_role::voter) c.incoming.push_back(m);
+    if (then[i] == member_role::learner)
+      (before[i] == member_role::voter ? c.learners_next : c.learners).push_back(m);
   }
   return c;
 }
@@ -250,22 +251,24 @@ namespace {
 
 // The lenient rules again, one id at a time: its role, and whether the outgoing voters keep it.
 struct place {
-  role now = role::absent;
+  member_role now = member_role::absent;
   bool outgoing = false;
   bool waits = false;  // to become a learner
   bool from_change = false;
   bool changed = false;  // address and priority
 
   void apply(action what) {
-    const bool known = now != role::absent || outgoing;
+    const bool known = now != member_role::absent || outgoing;
     if (what == action::update) {
       changed = changed || known;
     } else if (what == action::remove) {
-      now = role::absent, waits = false;
+      now = member_role::absent, waits = false;
       if (!outgoing) from_change = changed = false;
     } else {
       if (!known) from_change = true;
-      now = what == action::add_voter ? role::voter : outgoing ? role::absent : role::learner;
+      now = what == action::add_voter ? member_role::voter
+            : outgoing                ? member_role::absent
+                                      : member_role::learner;
       waits = what == action::add_learner && outgoing;
     }
   }
@@ -279,9 +282,9 @@ configuration configuration_of(const places& all) {
   for (std::size_t i = 0; i < few_ids; ++i) {
     const place& p = all[i];
     const member m = p.from_change ? given(i) : p.changed ? updated(i) : present(i);
-    if (p.now == role::voter) c.incoming.push_back(m);
+    if (p.now == member_role::voter) c.incoming.push_back(m);
     if (p.outgoing) c.outgoing.push_back(m);
-    if (p.now == role::learner) c.learners.push_back(m);
+    if (p.now == member_role::learner) c.learners.push_back(m);
     if (p.waits) c.learners_next.push_back(m);
   }
   return c;
@@ -314,8 +317,8 @@ TEST_CASE("exhaustive: the lenient rules take any sequence, with repetitions, jo
       const bool joint = code >= 27;
       places all;
       for (unsigned rest = code % 27, i = 0; i < few_ids; ++i, rest /= 3) {
-        all[i].now = static_cast<role>(rest % 3);
-        all[i].outgoing = joint && all[i].now == role::voter;
+        all[i].now = static_cast<member_role>(rest % 3);
+        all[i].outgoing = joint && all[i].now == member_role::voter;
       }
       const configuration base = configuration_of(all);
       for (const auto& [what, i] : sequence)
@@ -353,7 +356,7 @@ TEST_CASE("a joint configuration can be left and nothing else; a plain one can't
 
 TEST_CASE("remove and add again under one id: nothing is kept, not even the incarnation") {
   roles r{};
-  r[0] = r[1] = role::voter;
+  r[0] = r[1] = member_role::voter;
   const std::vector<member_change> removal = {{action::remove, {node_id(2), {}}}};
   const std::vector<member_change> addition = {{action::add_voter, {node_id(2), {}, "host-9:7402", 7}}};
   const auto without = change_one(configuration_of(r), removal);
@@ -366,7 +369,7 @@ TEST_CASE("remove and add again under one id: nothing is kept, not even the inca
 
 TEST_CASE("promotion and demotion keep what a member is; only an update changes its address and priority") {
   roles r{};
-  r[0] = role::voter, r[1] = role::learner;
+  r[0] = member_role::voter, r[1] = member_role::learner;
   const auto promoted =
       change_one(configuration_of(r), std::vector<member_change>{{action::add_voter, given(1)}});
   REQUIRE(promoted);
@@ -387,7 +390,7 @@ TEST_CASE("promotion and demotion keep what a member is; only an update changes 
 
 TEST_CASE("what makes no sense is refused with a text that names the member and says what to do") {
   roles r{};
-  r[0] = role::voter, r[1] = role::learner;
+  r[0] = member_role::voter, r[1] = member_role::learner;
   const configuration current = configuration_of(r);
   member long_address{node_id(7), {}};
   long_address.address.assign(max_address_bytes + 1, 'a');

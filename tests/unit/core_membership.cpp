@@ -55,7 +55,8 @@ TEST_CASE("change: several voters go through a joint configuration, which is lef
   REQUIRE(cluster.elect(1));
   REQUIRE(cluster.join() == 4);
   REQUIRE(cluster.join() == 5);
-  CHECK_FALSE(change(cluster[1].core(), {add_voter(4), add_voter(5), remove_member(2), remove_member(3)}));
+  CHECK_FALSE(
+      try_change(cluster[1].core(), {add_voter(4), add_voter(5), remove_member(2), remove_member(3)}));
   CHECK(cluster[1]->members().joint());
   CHECK(voters_of(cluster[1]) == ids{1, 4, 5});
   CHECK(ids_of(cluster[1]->members().outgoing) == ids{1, 2, 3});
@@ -73,7 +74,7 @@ TEST_CASE("change: a joint configuration commits and elects by both majorities o
   cluster[2].crash();
   cluster[3].crash();
   const log_index before = cluster[1]->commit();
-  CHECK_FALSE(change(cluster[1].core(), {add_voter(4), add_voter(5)}));
+  CHECK_FALSE(try_change(cluster[1].core(), {add_voter(4), add_voter(5)}));
   CHECK(cluster.tick_all(8));
   CHECK(cluster[1]->commit() == before);  // 1, 4, 5 are a majority of the new one, 1 isn't of the old one
   CHECK(cluster.tick_all(100));
@@ -88,21 +89,21 @@ TEST_CASE("change: a joint configuration commits and elects by both majorities o
 TEST_CASE("change: refused by who doesn't lead, for no reason, and while another is in flight") {
   test_cluster_of cluster(3);
   REQUIRE(cluster.elect(1));
-  CHECK(change(cluster[2].core(), {add_voter(4)}) == errc::not_leader);
-  CHECK(change(cluster[1].core(), {}) == errc::bad_change);
-  CHECK(change(cluster[1].core(), {add_voter(2)}) == errc::already_a_member);
-  CHECK(change(cluster[1].core(), {remove_member(9)}) == errc::not_a_member);
-  CHECK(change(cluster[1].core(), {remove_member(1), remove_member(2), remove_member(3)}) ==
+  CHECK(try_change(cluster[2].core(), {add_voter(4)}) == errc::not_leader);
+  CHECK(try_change(cluster[1].core(), {}) == errc::bad_change);
+  CHECK(try_change(cluster[1].core(), {add_voter(2)}) == errc::already_a_member);
+  CHECK(try_change(cluster[1].core(), {remove_member(9)}) == errc::not_a_member);
+  CHECK(try_change(cluster[1].core(), {remove_member(1), remove_member(2), remove_member(3)}) ==
         errc::last_voter);
   const log_index last = cluster[1]->log().last_index();
   CHECK_FALSE(cluster[1]->change_under_way());
-  CHECK_FALSE(change(cluster[1].core(), {remove_member(3)}));
+  CHECK_FALSE(try_change(cluster[1].core(), {remove_member(3)}));
   CHECK(cluster[1]->log().last_index() == last + 1);
-  CHECK(change(cluster[1].core(), {remove_member(2)}) == errc::change_in_flight);
+  CHECK(try_change(cluster[1].core(), {remove_member(2)}) == errc::change_in_flight);
   CHECK(cluster.settle());
-  CHECK_FALSE(change(cluster[1].core(), {add_voter(4), remove_member(2)}));
+  CHECK_FALSE(try_change(cluster[1].core(), {add_voter(4), remove_member(2)}));
   CHECK(cluster[1]->members().joint());
-  CHECK(change(cluster[1].core(), {add_voter(5)}) == errc::change_in_flight);
+  CHECK(try_change(cluster[1].core(), {add_voter(5)}) == errc::change_in_flight);
   const std::vector<member_change> none;
   CHECK_FALSE(cluster[2]->propose_change(none).error.what.empty());
 }
@@ -111,11 +112,11 @@ TEST_CASE("trap: no change before a commit in the leader's own term") {
   test_node node(1, bound_voters(3), {}, disk_of(4, {1, 1}, 0, 2));
   lead(node);
   REQUIRE(node->role() == role::leader);
-  CHECK(change(node.core(), {add_voter(4)}) == errc::change_in_flight);
+  CHECK(try_change(node.core(), {add_voter(4)}) == errc::change_in_flight);
   CHECK_FALSE(node.receive(2, 5, append_ok{log_index(2)}));
-  CHECK(change(node.core(), {add_voter(4)}) == errc::change_in_flight);
+  CHECK(try_change(node.core(), {add_voter(4)}) == errc::change_in_flight);
   CHECK_FALSE(node.receive(2, 5, append_ok{log_index(3)}));
-  CHECK_FALSE(change(node.core(), {add_voter(4)}));
+  CHECK_FALSE(try_change(node.core(), {add_voter(4)}));
 }
 
 TEST_CASE("trap: configuration follows truncation, also the leader's own change on the minority side") {
@@ -123,13 +124,13 @@ TEST_CASE("trap: configuration follows truncation, also the leader's own change 
   REQUIRE(cluster.elect(1));
   REQUIRE(cluster.join() == 4);
   cluster.isolate(1);
-  CHECK_FALSE(change(cluster[1].core(), {add_voter(4), remove_member(2)}));
+  CHECK_FALSE(try_change(cluster[1].core(), {add_voter(4), remove_member(2)}));
   CHECK(cluster[1]->members().joint());
   CHECK(cluster.tick_all(100));
   CHECK(cluster[1]->role() != role::leader);
   REQUIRE(cluster.leader() != 0);
   CHECK(cluster[1]->change_under_way());
-  CHECK_FALSE(change(cluster[cluster.leader()].core(), {remove_member(1)}));
+  CHECK_FALSE(try_change(cluster[cluster.leader()].core(), {remove_member(1)}));
   CHECK(cluster.settle());
   cluster.heal();
   CHECK(cluster.tick_all(100));
@@ -145,7 +146,7 @@ TEST_CASE("trap: a change issued on the minority side is taken back when the log
   REQUIRE(cluster.elect(1));
   cluster.isolate(1);
   const log_index committed = cluster[1]->members_at();
-  CHECK_FALSE(change(cluster[1].core(), {remove_member(2)}));
+  CHECK_FALSE(try_change(cluster[1].core(), {remove_member(2)}));
   CHECK(voters_of(cluster[1]) == ids{1, 3});
   CHECK(cluster.tick_all(100));
   cluster.heal();
@@ -162,7 +163,7 @@ TEST_CASE("trap: a new leader inside a joint configuration leaves it after commi
   REQUIRE(cluster.join() == 4);
   REQUIRE(cluster.join() == 5);
   CHECK(cluster.tick_all(5));
-  CHECK_FALSE(change(cluster[1].core(), {add_voter(4), add_voter(5)}));
+  CHECK_FALSE(try_change(cluster[1].core(), {add_voter(4), add_voter(5)}));
   // The joint configuration reaches everybody, and then its leader is gone before it can commit it.
   cluster.collect();
   for (std::uint64_t i = 1; i <= 5; ++i) cluster[i].persist();
@@ -183,7 +184,7 @@ TEST_CASE("trap: a removed leader does not count itself, leads until its removal
   REQUIRE(cluster.elect(1));
   cluster.cut_one_way(2, 1);
   cluster.cut_one_way(3, 1);
-  CHECK_FALSE(change(cluster[1].core(), {remove_member(1)}));
+  CHECK_FALSE(try_change(cluster[1].core(), {remove_member(1)}));
   const log_index removal = cluster[1]->members_at();
   cluster[1].work();
   // On the disks of 1 and of 2: two of three, but one of two.
@@ -207,7 +208,7 @@ TEST_CASE("trap: a removed leader does not count itself, leads until its removal
 TEST_CASE("a removed leader with nobody to hand over to steps down all the same") {
   test_cluster_of cluster(3);
   REQUIRE(cluster.elect(1));
-  CHECK_FALSE(change(cluster[1].core(), {remove_member(1)}));
+  CHECK_FALSE(try_change(cluster[1].core(), {remove_member(1)}));
   const log_index removal = cluster[1]->members_at();
   cluster[1].work();
   const std::uint64_t term = cluster[1]->term().value();
@@ -220,7 +221,7 @@ TEST_CASE("a removed leader with nobody to hand over to steps down all the same"
 TEST_CASE("a demoted leader becomes a learner of the next one") {
   test_cluster_of cluster(3);
   REQUIRE(cluster.elect(1));
-  CHECK_FALSE(change(cluster[1].core(), {add_learner(1)}));
+  CHECK_FALSE(try_change(cluster[1].core(), {add_learner(1)}));
   CHECK(cluster.tick_all(20));
   REQUIRE(cluster.leader() > 1);
   const raft_core::proposed next = cluster[cluster.leader()]->propose(text("x"));
@@ -233,7 +234,7 @@ TEST_CASE("who is struck off only by an entry of its own may be needed to win, a
   // {1,2} -> {2}: the entry is on 1's disk alone. 2 can't win, its log is shorter; 1 must (thesis, 4.2.2).
   test_cluster_of cluster(2);
   REQUIRE(cluster.elect(1));
-  CHECK_FALSE(change(cluster[1].core(), {remove_member(1)}));
+  CHECK_FALSE(try_change(cluster[1].core(), {remove_member(1)}));
   cluster[1].pump();
   cluster[1].sent.clear();
   cluster[1].crash(1);
@@ -249,7 +250,7 @@ TEST_CASE("trap: a removed server that keeps campaigning disturbs nobody") {
   test_cluster_of cluster(4);
   REQUIRE(cluster.elect(1));
   cluster.isolate(4);
-  CHECK_FALSE(change(cluster[1].core(), {remove_member(4)}));
+  CHECK_FALSE(try_change(cluster[1].core(), {remove_member(4)}));
   CHECK(cluster.settle());
   cluster.heal();
   const term_t term = cluster[1]->term();
@@ -271,7 +272,7 @@ TEST_CASE("a candidate that we don't know yet may have our vote: its configurati
   // 3 misses that 4 was added; 2 misses the entry after that. With 1 gone, only 4 can win, by 2's and 3's
   // votes.
   cluster.isolate(3);
-  CHECK_FALSE(change(cluster[1].core(), {add_voter(4)}));
+  CHECK_FALSE(try_change(cluster[1].core(), {add_voter(4)}));
   CHECK(cluster.tick_all(3));
   REQUIRE(voters_of(cluster[4]) == ids{1, 2, 3, 4});
   cluster.isolate(2);
@@ -288,7 +289,7 @@ TEST_CASE("learners never count: not for commit, not for check-quorum, not for r
   test_cluster_of cluster(3);
   REQUIRE(cluster.elect(1));
   for (int i = 0; i < 3; ++i) (void)cluster.join();
-  CHECK_FALSE(change(cluster[1].core(), {add_learner(4), add_learner(5), add_learner(6)}));
+  CHECK_FALSE(try_change(cluster[1].core(), {add_learner(4), add_learner(5), add_learner(6)}));
   CHECK_FALSE(cluster[1]->members().joint());
   CHECK(cluster.tick_all(8));
   CHECK(cluster[6]->commit() == cluster[1]->commit());
@@ -309,10 +310,10 @@ TEST_CASE("a learner is promoted only when it answers and is close behind") {
   test_cluster_of cluster(3, [](raft_options& o) { o.promotion_lag = 5; });
   REQUIRE(cluster.elect(1));
   (void)cluster.join();
-  CHECK_FALSE(change(cluster[1].core(), {add_learner(4)}));
+  CHECK_FALSE(try_change(cluster[1].core(), {add_learner(4)}));
   cluster[4].crash();
   CHECK(cluster.tick_all(25));
-  CHECK(change(cluster[1].core(), {add_voter(4)}) == errc::learner_behind);  // silent
+  CHECK(try_change(cluster[1].core(), {add_voter(4)}) == errc::learner_behind);  // silent
   cluster[4].restart();
   CHECK(cluster.tick_all(10));
   cluster.cut(1, 4);
@@ -328,7 +329,7 @@ TEST_CASE("a learner is promoted only when it answers and is close behind") {
   CHECK(voters_of(cluster[1]) == ids{1, 2, 3});
   cluster.heal();
   CHECK(cluster.tick_all(10));
-  CHECK_FALSE(change(cluster[1].core(), {add_voter(4)}));
+  CHECK_FALSE(try_change(cluster[1].core(), {add_voter(4)}));
   CHECK(cluster.tick_all(5));
   CHECK(voters_of(cluster[4]) == ids{1, 2, 3, 4});
 }
@@ -337,7 +338,7 @@ TEST_CASE("a learner is sent what is committed, and no more") {
   test_cluster_of cluster(3);
   REQUIRE(cluster.elect(1));
   (void)cluster.join();
-  CHECK_FALSE(change(cluster[1].core(), {add_learner(4)}));
+  CHECK_FALSE(try_change(cluster[1].core(), {add_learner(4)}));
   CHECK(cluster.tick_all(5));
   CHECK(cluster[4]->log().last_index() == cluster[1]->log().last_index());
   cluster.cut(1, 2), cluster.cut(1, 3);
@@ -356,14 +357,14 @@ TEST_CASE("a learner that is added again gets no entries until that addition is 
   test_cluster_of cluster(3);
   REQUIRE(cluster.elect(1));
   test_node& leader = cluster[1];
-  CHECK_FALSE(change(leader.core(), {add_learner(4)}));
+  CHECK_FALSE(try_change(leader.core(), {add_learner(4)}));
   CHECK(cluster.tick_all(5));
   const log_index first_addition = leader->commit();
-  CHECK_FALSE(change(leader.core(), {remove_member(4)}));
+  CHECK_FALSE(try_change(leader.core(), {remove_member(4)}));
   CHECK(cluster.tick_all(5));
   REQUIRE(cluster.join() == 4);
   cluster.isolate(1);
-  CHECK_FALSE(change(leader.core(), {add_learner(4)}));
+  CHECK_FALSE(try_change(leader.core(), {add_learner(4)}));
   CHECK(cluster.settle());
   leader.crash();
   leader.disk.state.commit = first_addition;
@@ -385,10 +386,10 @@ TEST_CASE("a learner that was about to be promoted doesn't stand in the way of a
   test_cluster_of cluster(3);
   REQUIRE(cluster.elect(1));
   (void)cluster.join();
-  CHECK_FALSE(change(cluster[1].core(), {add_learner(4)}));
+  CHECK_FALSE(try_change(cluster[1].core(), {add_learner(4)}));
   CHECK(cluster.tick_all(10));
   cluster.isolate(1);
-  CHECK_FALSE(change(cluster[1].core(), {add_voter(4)}));
+  CHECK_FALSE(try_change(cluster[1].core(), {add_voter(4)}));
   CHECK(cluster.settle());
   REQUIRE(voters_of(cluster[1]) == ids{1, 2, 3, 4});
   // 2 is elected by 3, and its first entry doesn't reach that any more.
@@ -418,23 +419,23 @@ TEST_CASE("a learner that has acknowledged nothing to this leader isn't promoted
   test_cluster_of cluster(3);
   REQUIRE(cluster.elect(1));
   (void)cluster.join();
-  CHECK_FALSE(change(cluster[1].core(), {add_learner(4)}));
+  CHECK_FALSE(try_change(cluster[1].core(), {add_learner(4)}));
   CHECK(cluster.tick_all(8));
   cluster[4].crash();
   cluster[1].crash();
   REQUIRE(cluster.elect(2));
   REQUIRE(cluster[2]->log().last_index().value() < cluster[2]->options().promotion_lag);
-  CHECK(change(cluster[2].core(), {add_voter(4)}) == errc::learner_behind);
+  CHECK(try_change(cluster[2].core(), {add_voter(4)}) == errc::learner_behind);
   cluster[4].restart();
   CHECK(cluster.tick_all(10));
-  CHECK_FALSE(change(cluster[2].core(), {add_voter(4)}));
+  CHECK_FALSE(try_change(cluster[2].core(), {add_voter(4)}));
 }
 
 TEST_CASE("a leader's progress follows the configuration") {
   test_cluster_of cluster(3);
   REQUIRE(cluster.elect(1));
   CHECK(cluster[1]->progress_of(node_id(4)) == nullptr);
-  CHECK_FALSE(change(cluster[1].core(), {add_learner(4)}));
+  CHECK_FALSE(try_change(cluster[1].core(), {add_learner(4)}));
   const progress* added = cluster[1]->progress_of(node_id(4));
   REQUIRE(added != nullptr);
   CHECK(added->state == progress_state::probe);
@@ -442,7 +443,7 @@ TEST_CASE("a leader's progress follows the configuration") {
   CHECK(added->match == log_index(0));
   CHECK(cluster.settle());
   const log_index match = cluster[1]->progress_of(node_id(2))->match;
-  CHECK_FALSE(change(cluster[1].core(), {remove_member(4)}));
+  CHECK_FALSE(try_change(cluster[1].core(), {remove_member(4)}));
   CHECK(cluster[1]->progress_of(node_id(4)) == nullptr);
   CHECK(cluster[1]->progress_of(node_id(2))->match == match);
 }
@@ -451,7 +452,7 @@ TEST_CASE("an unbound voter that joins is bound by its first acknowledgement") {
   test_cluster_of cluster(3);
   REQUIRE(cluster.elect(1));
   (void)cluster.join();
-  CHECK_FALSE(change(cluster[1].core(), {unbound_voter(4)}));
+  CHECK_FALSE(try_change(cluster[1].core(), {unbound_voter(4)}));
   CHECK(cluster.tick_all(10));
   for (std::uint64_t i = 1; i <= 4; ++i)
     CHECK(cluster[i]->members().find_member(node_id(4))->incarnation == incarnation_of(4));
@@ -462,7 +463,7 @@ TEST_CASE("a single node and a voter that joins unbound get over a restart in be
   test_cluster_of cluster(1);
   REQUIRE(cluster.elect(1));
   (void)cluster.join();
-  CHECK_FALSE(change(cluster[1].core(), {unbound_voter(2)}));
+  CHECK_FALSE(try_change(cluster[1].core(), {unbound_voter(2)}));
   cluster[1].pump();
   cluster[1].persist();
   cluster[1].crash();
@@ -502,10 +503,10 @@ TEST_CASE("trap: same id with an empty disk: refused, and welcome again after re
   cluster.replace(3, std::make_unique<test_node>(3, configuration{}, renewed));
   CHECK(cluster.tick_all(20));
   CHECK(cluster[3]->refused_by() == node_id(1));
-  CHECK_FALSE(change(cluster[1].core(), {remove_member(3)}));
+  CHECK_FALSE(try_change(cluster[1].core(), {remove_member(3)}));
   CHECK(cluster.settle());
   CHECK_FALSE(
-      change(cluster[1].core(), {{member_change::action::add_voter, {node_id(3), incarnation_id(5)}}}));
+      try_change(cluster[1].core(), {{member_change::action::add_voter, {node_id(3), incarnation_id(5)}}}));
   CHECK(cluster.tick_all(10));
   CHECK_FALSE(cluster[1]->change_under_way());
   CHECK(cluster[3]->commit() == cluster[1]->commit());

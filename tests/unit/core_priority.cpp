@@ -117,7 +117,7 @@ TEST_CASE("no hand-over while a change of members is under way") {
   test_cluster_of cluster = cluster_of({5, 1, 9});
   REQUIRE(cluster.elect(1));
   // 4 and 5 don't exist: neither the joint phase nor anything else can be left.
-  CHECK_FALSE(change(cluster[1].core(), {add_voter(4), add_voter(5), add_voter(6), add_voter(7)}));
+  CHECK_FALSE(try_change(cluster[1].core(), {add_voter(4), add_voter(5), add_voter(6), add_voter(7)}));
   for (int i = 0; i < 25; ++i) {
     CHECK(cluster.tick_all(9));
     for (const std::uint64_t id : {4u, 5u, 6u, 7u})  // they only keep check-quorum content

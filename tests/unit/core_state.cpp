@@ -188,7 +188,7 @@ TEST_CASE("each part of a leader's state shows") {
       {"remote read", [](test_node& n) { (void)n.receive(2, 1, read_index_request{9}); }},
       {"read under way", [](test_node& n) { (void)n->read(read_id(1)), n.pump(); }},
       {"transfer", [](test_node& n) { (void)n->transfer_leadership(node_id(2)); }},
-      {"change of members", [](test_node& n) { (void)change(n.core(), {remove_member(3)}); }},
+      {"change of members", [](test_node& n) { (void)try_change(n.core(), {remove_member(3)}); }},
       {"window",
        [](test_node& n) {
          (void)n->propose(text("x"));

@@ -24,7 +24,7 @@ TEST_CASE("transfer: refused to who is no voter and from who doesn't lead; to on
   REQUIRE(cluster.elect(1));
   CHECK(cluster[2]->transfer_leadership(node_id(3)) == errc::not_leader);
   CHECK(cluster[1]->transfer_leadership(node_id(9)) == errc::not_a_member);
-  CHECK_FALSE(change(cluster[1].core(), {add_learner(4)}));
+  CHECK_FALSE(try_change(cluster[1].core(), {add_learner(4)}));
   CHECK(cluster[1]->transfer_leadership(node_id(4)) == errc::not_a_member);
   CHECK_FALSE(cluster[1]->transfer_leadership(node_id(1)));
   CHECK(cluster[1]->transferring_to() == node_id(0));
@@ -42,7 +42,7 @@ TEST_CASE("transfer: proposals and changes are refused meanwhile, reads are answ
   cluster.cut_one_way(1, 3);  // 3 never hears that it should stand
   CHECK_FALSE(cluster[1]->transfer_leadership(node_id(3)));
   CHECK(cluster[1]->propose(text("x")).code == errc::busy);
-  CHECK(change(cluster[1].core(), {remove_member(2)}) == errc::busy);
+  CHECK(try_change(cluster[1].core(), {remove_member(2)}) == errc::busy);
   CHECK_FALSE(cluster[1]->read(read_id(7)));
   CHECK(cluster.settle());
   REQUIRE(cluster[1].answers.size() == 1);

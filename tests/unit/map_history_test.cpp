@@ -20,7 +20,7 @@ namespace {
 
 constexpr std::size_t plenty = 64 << 20;
 
-std::string listing(const result<map_snapshot>& version) {
+std::string contents(const result<map_snapshot>& version) {
   if (!version) return version.error().code.message();
   std::string all;
   version->for_each_prefix("", [&](const record& r) {
@@ -51,13 +51,13 @@ TEST_CASE("the map can be read as it was at any revision, also in the middle of 
   put(map, "/c", "6");
   CHECK(map.at(1).error().code == errc::revision_in_future);  // not before it is published
   map.publish();
-  CHECK(listing(map.at(0)) == "");
-  CHECK(listing(map.at(1)) == "/a=1 ");
-  CHECK(listing(map.at(2)) == "/a=1 /b=2 ");
-  CHECK(listing(map.at(3)) == "/a=3 /b=2 ");
-  CHECK(listing(map.at(4)) == "/a=3 ");
-  CHECK(listing(map.at(5)) == "/a=3 ");
-  CHECK(listing(map.at(6)) == "/a=3 /c=6 ");
+  CHECK(contents(map.at(0)) == "");
+  CHECK(contents(map.at(1)) == "/a=1 ");
+  CHECK(contents(map.at(2)) == "/a=1 /b=2 ");
+  CHECK(contents(map.at(3)) == "/a=3 /b=2 ");
+  CHECK(contents(map.at(4)) == "/a=3 ");
+  CHECK(contents(map.at(5)) == "/a=3 ");
+  CHECK(contents(map.at(6)) == "/a=3 /c=6 ");
   CHECK(map.at(5)->revision() == 5);
   CHECK(map.at(7).error().code == errc::revision_in_future);
   CHECK(map.at(7).error().what.find("this member is at revision 6") != std::string::npos);
@@ -93,7 +93,7 @@ TEST_CASE("a key's history has each put and erase, and what it had before them")
   loaded.publish();
   CHECK(story(loaded, "/a") == "1:6=not published 1:7=7 ");
   CHECK(story(loaded, "/b") == "1:8=8 ");
-  CHECK(listing(loaded.at(6)) == "/a=not published /other=4 ");
+  CHECK(contents(loaded.at(6)) == "/a=not published /other=4 ");
   CHECK(loaded.at(5).error().code == errc::compacted);
 }
 
@@ -104,7 +104,7 @@ TEST_CASE("without a history only the current version is there") {
   put(map, "/a", "2");
   map.publish();
   CHECK(map.oldest_revision() == 2);
-  CHECK(listing(map.at(2)) == "/a=2 ");
+  CHECK(contents(map.at(2)) == "/a=2 ");
   CHECK(map.at(1).error().code == errc::compacted);
   CHECK(map.at(1).error().what.find("set options.history_bytes") != std::string::npos);
   CHECK(map.at(3).error().code == errc::revision_in_future);
@@ -175,7 +175,7 @@ TEST_CASE("an earlier version can be read, compared and copied while the map goe
   put(later, "/5", "new");
   later.publish();
   std::optional<map_snapshot> past = *map.at(200);
-  const std::string before = listing(*past);
+  const std::string before = contents(*past);
   adopt(map, save(later));
   CHECK(map.at(300).error().code == errc::compacted);
   CHECK(map.oldest_revision() == 301);
@@ -184,7 +184,7 @@ TEST_CASE("an earlier version can be read, compared and copied while the map goe
   for (int i = 0; i < 300; ++i) put(map, "/" + std::to_string(i % 100), "x"), map.publish();
   while (map.collect() != 0 || !map.take_discarded().empty()) {
   }
-  CHECK(listing(copy) == before);
+  CHECK(contents(copy) == before);
   CHECK(diff(copy, map.read()).size() == 100);
 }
 

@@ -37,7 +37,7 @@ void fill(map_state& map) {
   map.publish();
 }
 
-std::map<std::string, std::string> listing(const map_state& map) {
+std::map<std::string, std::string> contents(const map_state& map) {
   std::map<std::string, std::string> all;
   map.read().for_each_prefix("", [&](const record& r) {
     all.emplace(r.key(), std::string(r.value()) + "|" + std::to_string(r.create_revision()) + "|" +
@@ -84,7 +84,7 @@ TEST_CASE("save, load, save is byte-identical") {
   CHECK(other.read().replica_hash() == map.read().replica_hash());
   CHECK(other.read().state_hash() == map.read().state_hash());
   CHECK(other.read().size() == map.read().size());
-  CHECK(listing(other) == listing(map));
+  CHECK(contents(other) == contents(map));
   CHECK(save(other) == first);
   CHECK(save(map) == first);
   // What was replicated goes on where it was.
@@ -239,7 +239,7 @@ TEST_CASE("guards, snapshots and entries of the old state stay valid when anothe
     CHECK(guard.find("/old/5")->value() == "newer");
     CHECK(map.read().size() == from.read().size());
   }
-  CHECK(listing(map) == listing(from));
+  CHECK(contents(map) == contents(from));
   for (int i = 0; i < 100; ++i) map.collect(100);
   CHECK(held.size() == 200);
   CHECK(held.find("/old/5")->value() == "old");
@@ -446,7 +446,7 @@ TEST_CASE("a replica that keeps taking over snapshots of another can't be told f
       if (random() % 3 == 0) continue;
       adopt(two, all);
       REQUIRE(one.read().replica_hash() == two.read().replica_hash());
-      REQUIRE(listing(one) == listing(two));
+      REQUIRE(contents(one) == contents(two));
       if (random() % 2 == 0) two.collect(random() % 200);
     }
     free_all(two);

@@ -27,7 +27,7 @@ std::string key_name(int i) {
 }
 
 // Each batch writes the same value to every key, so any mixture a reader sees is an error.
-void write_batch(map_state& map, int batch) {
+void apply_batch(map_state& map, int batch) {
   for (int i = 0; i < keys; ++i) {
     if ((batch + i) % 9 == 0) erase(map, key_name(i));
     put(map, key_name(i), std::to_string(batch));
@@ -53,7 +53,7 @@ bool consistent(const View& view) {
 
 TEST_CASE("readers beside a writer always see one whole batch, and never go back") {
   map_state map;
-  write_batch(map, 0);
+  apply_batch(map, 0);
   std::atomic<bool> done{false};
   std::atomic<int> wrong{0};
   std::vector<std::thread> readers;
@@ -72,7 +72,7 @@ TEST_CASE("readers beside a writer always see one whole batch, and never go back
         if (kept.size() > 50) kept.clear();
       }
     });
-  for (int batch = 1; batch < batches; ++batch) write_batch(map, batch);
+  for (int batch = 1; batch < batches; ++batch) apply_batch(map, batch);
   done = true;
   for (auto& t : readers) t.join();
   CHECK(wrong == 0);
@@ -84,7 +84,7 @@ TEST_CASE("readers beside a writer always see one whole batch, and never go back
 
 TEST_CASE("snapshots taken and dropped by other threads stay consistent beside a writer") {
   map_state map;
-  write_batch(map, 0);
+  apply_batch(map, 0);
   std::atomic<bool> done{false};
   std::atomic<int> wrong{0}, taken{0};
   std::vector<std::thread> readers;
@@ -98,7 +98,7 @@ TEST_CASE("snapshots taken and dropped by other threads stay consistent beside a
         if (held.size() > 5) held.erase(held.begin() + static_cast<std::ptrdiff_t>(i % held.size()));
       }
     });
-  for (int batch = 1; batch < batches / 2 || taken.load() < 20; ++batch) write_batch(map, batch);
+  for (int batch = 1; batch < batches / 2 || taken.load() < 20; ++batch) apply_batch(map, batch);
   done = true;
   for (auto& t : readers) t.join();
   CHECK(wrong == 0);
@@ -109,7 +109,7 @@ TEST_CASE("snapshots taken and dropped by other threads stay consistent beside a
 
 TEST_CASE("other threads read earlier versions while the writer goes on and drops the oldest") {
   map_state map(history_limits{0, 0, 400'000});  // some 20 batches
-  write_batch(map, 0);
+  apply_batch(map, 0);
   std::atomic<bool> done{false};
   std::atomic<int> wrong{0}, given{0}, refused{0};
   std::vector<std::thread> readers;
@@ -137,7 +137,7 @@ TEST_CASE("other threads read earlier versions while the writer goes on and drop
       }
     });
   for (int batch = 1; batch < batches / 4 || given.load() < 20 || refused.load() < 20; ++batch)
-    write_batch(map, batch);
+    apply_batch(map, batch);
   done = true;
   for (auto& t : readers) t.join();
   CHECK(wrong == 0);
@@ -147,7 +147,7 @@ TEST_CASE(
     "threads come and go while the map is written: more of them than a table has places, and slots are "
     "reused") {
   map_state map;
-  write_batch(map, 0);
+  apply_batch(map, 0);
   std::atomic<int> wrong{0}, finished{0};
   std::thread spawner([&] {
     for (int wave = 0; wave < 12; ++wave) {
@@ -164,7 +164,7 @@ TEST_CASE(
     }
     ++finished;
   });
-  for (int batch = 1; finished == 0; ++batch) write_batch(map, batch);
+  for (int batch = 1; finished == 0; ++batch) apply_batch(map, batch);
   spawner.join();
   CHECK(wrong == 0);
   while (map.collect(100000) != 0) {
