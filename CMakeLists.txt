@@ -27,6 +27,8 @@ set(CONFMAN_ZSTD "AUTO" CACHE STRING "Snapshots compressed with zstd: AUTO (if i
 set_property(CACHE CONFMAN_ZSTD PROPERTY STRINGS AUTO ON OFF)
 option(CONFMAN_CCACHE "Compile through ccache where it is installed" OFF)
 option(CONFMAN_LIBRARY_BATCHES "Compile the library in two pieces: less in all, more after a change" OFF)
+option(CONFMAN_PCH "Compile tests, examples and tools with one precompiled header" OFF)
+option(CONFMAN_OPTIMISE_LOOPS "In an unoptimised build, optimise the code that the tests spend time in" OFF)
 option(CONFMAN_FUZZ "Build the fuzz targets with libFuzzer (clang only)" OFF)
 set(CONFMAN_SANITIZE "" CACHE STRING "Sanitizers for confman's own build: address,undefined or thread")
 
@@ -57,13 +59,14 @@ set_target_properties(confman PROPERTIES
 confman_own_target(confman)
 # Otherwise g++ inlines no function of a position-independent library into another one of the same file.
 target_compile_options(confman PRIVATE $<$<CXX_COMPILER_ID:GNU>:-fno-semantic-interposition>)
+set(confman_asio_sources client config_map lock own_policies partitioned_map reader_adapter runtime service
+                         transport)
+list(TRANSFORM confman_asio_sources REPLACE ".+" "${PROJECT_SOURCE_DIR}/src/\\0.cpp")
 if(CONFMAN_LIBRARY_BATCHES)
   # Two batches, with and without Asio. The simulation's suite replaces the core, so that stays apart.
   set_target_properties(confman PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
   set_source_files_properties(${confman_sources} PROPERTIES UNITY_GROUP plain)
-  foreach(name client config_map lock own_policies partitioned_map reader_adapter runtime service transport)
-    set_source_files_properties(src/${name}.cpp PROPERTIES UNITY_GROUP asio)
-  endforeach()
+  set_source_files_properties(${confman_asio_sources} PROPERTIES UNITY_GROUP asio)
   set_source_files_properties(src/core.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 endif()
 
@@ -92,15 +95,6 @@ endif()
 
 if(CONFMAN_TLS)
   include(cmake/confman-tls.cmake)
-endif()
-
-# A simulation with sanitizers takes minutes without any optimisation; the tests themselves do without.
-if(CONFMAN_SANITIZE MATCHES "address")
-  set_source_files_properties(src/core.cpp src/group.cpp src/map.cpp src/storage.cpp
-                              PROPERTIES COMPILE_OPTIONS -O1)
-  if(CONFMAN_SIM)
-    target_compile_options(confman_simulator PRIVATE -O1)
-  endif()
 endif()
 
 # The same library as headers alone.
@@ -145,4 +139,10 @@ if(CONFMAN_BUILD_EXAMPLES AND EXISTS "${PROJECT_SOURCE_DIR}/examples/CMakeLists.
 endif()
 if(CONFMAN_BUILD_BENCHMARKS AND EXISTS "${PROJECT_SOURCE_DIR}/benchmarks/CMakeLists.txt")
   add_subdirectory(benchmarks EXCLUDE_FROM_ALL)  # their scripts build them; all of them: benchmarks/all
+endif()
+if(CONFMAN_OPTIMISE_LOOPS)
+  include(cmake/confman-optimise-loops.cmake)
+endif()
+if(CONFMAN_PCH)
+  include(cmake/confman-pch.cmake)
 endif()

@@ -4,9 +4,27 @@ if(CONFMAN_CCACHE)
   find_program(CONFMAN_CCACHE_PROGRAM ccache)
   if(CONFMAN_CCACHE_PROGRAM)
     # With relative paths, all checkouts of a machine share what any of them has compiled.
-    set(CMAKE_CXX_COMPILER_LAUNCHER "${CMAKE_COMMAND}" -E env "CCACHE_BASEDIR=${PROJECT_SOURCE_DIR}"
-                                    CCACHE_NOHASHDIR=1 "${CONFMAN_CCACHE_PROGRAM}")
+    set(confman_ccache_settings "CCACHE_BASEDIR=${PROJECT_SOURCE_DIR}" CCACHE_NOHASHDIR=1)
+    if(CONFMAN_PCH)
+      # A precompiled header contains absolute paths, so another checkout must not get it.
+      set(confman_ccache_settings --unset=CCACHE_BASEDIR CCACHE_SLOPPINESS=pch_defines,time_macros)
+      add_compile_options("$<$<CXX_COMPILER_ID:Clang,AppleClang>:SHELL:-Xclang -fno-pch-timestamp>")
+    endif()
+    set(CMAKE_CXX_COMPILER_LAUNCHER "${CMAKE_COMMAND}" -E env ${confman_ccache_settings}
+                                    "${CONFMAN_CCACHE_PROGRAM}")
   endif()
+endif()
+
+# The default linker takes seconds per program for the sections of unoptimised templates.
+if(PROJECT_IS_TOP_LEVEL AND CONFMAN_BUILD_TESTS AND LINUX AND NOT CMAKE_CROSSCOMPILING)
+  include(CheckLinkerFlag)
+  foreach(linker mold gold)
+    check_linker_flag(CXX -fuse-ld=${linker} CONFMAN_HAS_LINKER_${linker})
+    if(CONFMAN_HAS_LINKER_${linker})
+      add_link_options(-fuse-ld=${linker})
+      break()
+    endif()
+  endforeach()
 endif()
 
 if(CONFMAN_SANITIZE)
@@ -47,4 +65,5 @@ function(confman_own_target target)
   endif()
   target_compile_options(${target} PRIVATE $<$<CXX_COMPILER_ID:MSVC>:/utf-8>)
   set_target_properties(${target} PROPERTIES CXX_EXTENSIONS OFF)
+  set_property(GLOBAL APPEND PROPERTY CONFMAN_OWN_TARGETS ${target})
 endfunction()

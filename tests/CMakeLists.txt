@@ -9,15 +9,6 @@ if(NOT TARGET doctest::doctest)
   target_include_directories(doctest::doctest INTERFACE "${DOCTEST_INCLUDE_DIR}")
 endif()
 
-# The usual linker takes many seconds for the sections of unoptimised templates.
-if(CMAKE_BUILD_TYPE STREQUAL "Release" AND LINUX AND NOT CMAKE_CROSSCOMPILING)
-  include(CheckLinkerFlag)
-  check_linker_flag(CXX -fuse-ld=gold CONFMAN_HAS_GOLD)
-  if(CONFMAN_HAS_GOLD)
-    add_link_options(-fuse-ld=gold)
-  endif()
-endif()
-
 # doctest's own body and main, compiled once for all suites.
 add_library(confman_test_main OBJECT unit/main.cpp)
 target_link_libraries(confman_test_main PUBLIC doctest::doctest)
@@ -82,9 +73,12 @@ confman_batches(confman_unit
   "unit/setting_[fsvw]*.cpp" "unit/clock_*.cpp unit/error_*.cpp unit/wire_[a-ln]*.cpp"
   "unit/metrics_*.cpp unit/service_*.cpp")
 # Without optimisation their loops take longer than optimising them does.
-set_source_files_properties(unit/core_churn.cpp unit/core_joint_change.cpp unit/core_quorum_exhaustive.cpp
-                            unit/core_random.cpp unit/core_snapshot_random.cpp
-                            PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON COMPILE_OPTIONS $<$<CONFIG:Release>:-O1>)
+set(confman_looping_tests unit/core_churn.cpp unit/core_joint_change.cpp unit/core_quorum_exhaustive.cpp
+                          unit/core_random.cpp unit/core_snapshot_random.cpp storage/log_damage_test.cpp)
+set_source_files_properties(${confman_looping_tests} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+if(CMAKE_BUILD_TYPE STREQUAL "Release" OR (CONFMAN_OPTIMISE_LOOPS AND NOT CONFMAN_SANITIZE))
+  set_source_files_properties(${confman_looping_tests} PROPERTIES SKIP_PRECOMPILE_HEADERS ON COMPILE_OPTIONS -O1)
+endif()
 confman_suite(confman_paper paper 300)
 confman_batches(confman_paper "paper/*.cpp")
 confman_suite(confman_storage storage 300)
@@ -236,6 +230,8 @@ add_custom_target(confman_suites)
 if(confman_suites)
   add_dependencies(confman_suites ${confman_suites})
 endif()
+list(JOIN confman_suites "\n" confman_suite_lines)
+file(CONFIGURE OUTPUT suites.txt CONTENT "${confman_suite_lines}\n")  # tests/run.sh checks that it runs each
 
 # Every public header, compiled alone and header-only, so that its impl/*.ipp is compiled alone as well (but
 # for the simulator's). All are linked into one program: a function that is not inline shows as defined twice.

@@ -1,0 +1,38 @@
+# CONFMAN_OPTIMISE_LOOPS: in an unoptimised build, -O1 for the code that the tests run for longer than it takes
+# to optimise. That is the library without its Asio parts, the simulator, the checkers and confmand's JSON.
+
+function(confman_optimise_sources target)  # source...
+  set_source_files_properties(${ARGN} TARGET_DIRECTORY ${target}
+                              PROPERTIES COMPILE_OPTIONS -O1 SKIP_PRECOMPILE_HEADERS ON)
+endfunction()
+
+if(CONFMAN_LIBRARY_BATCHES)
+  # A source with options of its own would leave its batch, so the batch gets them.
+  confman_optimise_sources(confman src/core.cpp
+                           "${PROJECT_BINARY_DIR}/CMakeFiles/confman.dir/Unity/unity_plain_cxx.cxx")
+else()
+  set(confman_plain_sources ${confman_sources})
+  list(REMOVE_ITEM confman_plain_sources ${confman_asio_sources})
+  confman_optimise_sources(confman ${confman_plain_sources})
+endif()
+if(TARGET confmand)
+  confman_optimise_sources(confmand "${PROJECT_SOURCE_DIR}/examples/cluster/json.cpp")
+endif()
+foreach(target confman_simulator confman_marked_core)
+  if(TARGET ${target})
+    target_compile_options(${target} PRIVATE -O1)
+  endif()
+endforeach()
+
+# The linker keeps the first copy of each template instance. The optimised objects come first, or they would
+# call the unoptimised copies of the tests; a simulation then takes half as long again.
+get_property(confman_suites GLOBAL PROPERTY CONFMAN_SUITES)
+foreach(suite IN LISTS confman_suites)
+  get_target_property(libraries ${suite} LINK_LIBRARIES)
+  if("confman::sim" IN_LIST libraries)
+    target_link_options(${suite} PRIVATE "$<TARGET_OBJECTS:confman_simulator>")
+  endif()
+  if("confman::confman" IN_LIST libraries)
+    target_link_options(${suite} PRIVATE "$<FILTER:$<TARGET_OBJECTS:confman>,INCLUDE,unity_plain>")
+  endif()
+endforeach()
