@@ -3,6 +3,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <csignal>
@@ -10,7 +11,6 @@
 #include <iomanip>
 #include <iostream>
 #include <mutex>
-#include <random>
 #include <stdexcept>
 #include <thread>
 
@@ -100,19 +100,18 @@ void write_until_end(const write_plan& plan, std::size_t thread, write_log& log)
 }  // namespace
 
 int run_ports(const arguments& args) {
-  // Below the range from which the kernel takes the ports of outgoing connections, so that none gets in the
-  // way of a process that restarts. Those below 16000 are left to the suites (tests/net/net_harness.hpp).
+  // The ports lie below the range of outgoing connections, which could take the port of a stopped process.
+  // The tests use those below 16000, and examples/service those from 27000.
   unsigned first_outgoing = 32768;
   std::ifstream("/proc/sys/net/ipv4/ip_local_port_range") >> first_outgoing;
-  const unsigned highest = std::max(first_outgoing, 12000u) - 1;
-  std::mt19937 random{std::random_device{}()};
-  std::uniform_int_distribution<unsigned> any(std::min(16000u, highest - 1000), highest);
+  const unsigned end = std::clamp(first_outgoing, 12000u, 27000u);
+  const unsigned first = std::min(16000u, end - 1000);
+  // Callers that start together have different process ids, so they get different ports.
+  const unsigned offset = static_cast<unsigned>(::getpid()) * 16;
   std::vector<unsigned> ports;
-  for (int tries = 0; tries < 10'000 && ports.size() < args.number("--count", 1); ++tries) {
-    const unsigned port = any(random);
-    if (std::find(ports.begin(), ports.end(), port) == ports.end() &&
-        is_free(static_cast<std::uint16_t>(port)))
-      ports.push_back(port);
+  for (unsigned i = 0; i < end - first && ports.size() < args.number("--count", 1); ++i) {
+    const unsigned port = first + (offset + i) % (end - first);
+    if (is_free(static_cast<std::uint16_t>(port))) ports.push_back(port);
   }
   if (ports.size() < args.number("--count", 1)) throw std::runtime_error("found no free ports");
   for (const unsigned port : ports) std::cout << port << ' ';

@@ -11,8 +11,8 @@ import threading
 import time
 import urllib.parse
 
-sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "net", "kill"))
-from driver import free_ports  # noqa: E402
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+from ports import free_port  # noqa: E402
 
 PATIENCE = 60  # seconds, as in member.cpp
 
@@ -76,12 +76,8 @@ def again_after(codes, call, *words):
             time.sleep(0.1)
 
 
-def new_address(taken=set(), lock=threading.Lock()):
-    with lock:
-        while (port := free_ports(1)[0]) in taken:
-            pass
-        taken.add(port)
-    return f"127.0.0.1:{port}"
+def new_address():
+    return f"127.0.0.1:{free_port()}"
 
 
 class Platform:

@@ -3,13 +3,15 @@ import contextlib
 import json
 import os
 import pty
-import random
 import select
 import signal
-import socket
 import subprocess
+import sys
 import termios
 import time
+
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "lib"))
+from ports import free_port  # noqa: E402
 
 PATIENCE = 40  # seconds, for a busy machine
 
@@ -34,20 +36,6 @@ def eventually(done, what):
         require(time.monotonic() < deadline, "not in time:", what)
         time.sleep(0.05)
     return value
-
-
-def free_port(taken=set()):
-    """Below the ports that the kernel gives to outgoing connections."""
-    while True:
-        port = random.randrange(20000, 32000)
-        with socket.socket() as s:
-            try:
-                s.bind(("127.0.0.1", port))
-            except OSError:
-                continue
-        if port not in taken:
-            taken.add(port)
-            return port
 
 
 class Outcome:

@@ -23,6 +23,9 @@ import stream_cases
 from cluster import (MAX_VALUE_BYTES, MAX_WATCHES, NODES, Cluster, Wrong, equal, eventually, in_parallel,
                      require)
 
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "lib"))
+from ports import free_ports  # noqa: E402
+
 CASES = []
 
 
@@ -390,14 +393,8 @@ def without_a_leader(c):
     c.ask(survivor, "PUT", "/v1/kv/alone", b"z").expect(200)
 
 
-def free_ports(programs):
-    ports = subprocess.run([os.path.join(programs, "confman_load"), "ports", "--count", "10"], check=True,
-                           capture_output=True, text=True, timeout=20).stdout.split()
-    return [int(port) for port in ports]
-
-
 def run(programs, directory, cases):
-    cluster = Cluster(os.path.join(programs, "confmand"), free_ports(programs), directory)
+    cluster = Cluster(os.path.join(programs, "confmand"), free_ports(10), directory)
     passed, failed = 0, []
     try:
         for i in NODES:

@@ -19,6 +19,9 @@ import tempfile
 import threading
 import time
 
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "lib"))
+from ports import free_ports  # noqa: E402
+
 NODES = (1, 2, 3)
 LEADER = "3"  # confman::role::leader
 OUTCOME_UNKNOWN = "6"  # confman::errc
@@ -102,29 +105,6 @@ class Node:
             self.process.kill()
             self.process.wait()
             return None
-
-
-def free_ports(count):
-    """Below the range from which the kernel takes the ports of outgoing connections: there a survivor that
-    tries to reconnect could take the port of a killed member, which could then not listen again.
-    Those below 16000 are left to the suites, which run at the same time (tests/net/net_harness.hpp)."""
-    try:
-        with open("/proc/sys/net/ipv4/ip_local_port_range", encoding="ascii") as file:
-            first_outgoing = int(file.read().split()[0])
-    except OSError:
-        first_outgoing = 32768
-    highest = max(first_outgoing, 12000) - 1
-    ports = []
-    for port in random.SystemRandom().sample(range(min(16000, highest - 1000), highest + 1), 1000):
-        with socket.socket() as s:
-            try:
-                s.bind(("127.0.0.1", port))
-            except OSError:
-                continue
-        ports.append(port)
-        if len(ports) == count:
-            return ports
-    raise RuntimeError("found no free ports")
 
 
 class Cluster:

@@ -6,7 +6,6 @@
 import os
 import shutil
 import signal
-import subprocess
 import sys
 import tempfile
 import time
@@ -15,6 +14,9 @@ import traceback
 from browser import Browser
 from cases import CASES
 from cluster import NODES, Cluster, equal
+
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "lib"))
+from ports import free_ports  # noqa: E402
 
 
 def run_case(case, cluster, browser):
@@ -33,9 +35,7 @@ def run_case(case, cluster, browser):
 
 
 def run(programs, cases, directory):
-    ports = subprocess.run([os.path.join(programs, "confman_load"), "ports", "--count", "10"], check=True,
-                           capture_output=True, text=True, timeout=20).stdout.split()
-    cluster = Cluster(os.path.join(programs, "confmand"), [int(port) for port in ports], directory)
+    cluster = Cluster(os.path.join(programs, "confmand"), free_ports(10), directory)
     browser = None
     try:
         for i in NODES:
