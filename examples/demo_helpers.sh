@@ -65,7 +65,7 @@ trap 'exit 129' HUP
 # --- building ---
 
 # Builds in BUILD_DIR; else in build/release, if that has PROGRAM; else in DIRECTORY. Sets `built` to the one
-# that it took. The options count only for a new directory.
+# that it took. The options count only for a new directory. With NO_BUILD=1 it takes the programs as they are.
 build() {  # DIRECTORY PROGRAM 'TARGET...' [CMAKE_OPTION...]
   local targets options=() log
   read -ra targets <<<"$3"
@@ -76,6 +76,7 @@ build() {  # DIRECTORY PROGRAM 'TARGET...' [CMAKE_OPTION...]
   fi
   mkdir -p "$built"
   built=$(cd "$built" && pwd)
+  if [ -n "${NO_BUILD:-}" ]; then return; fi
   log=$built/demo.log
   exec 9>"$built/demo.lock"
   flock 9  # another demo may be building

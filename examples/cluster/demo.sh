@@ -2,9 +2,10 @@
 # Shows confman at work: three processes on this machine, a real configuration tree, a leader killed, nothing
 # lost; a fourth member that joins, a leader that is replaced, a snapshot, a value of 100 MiB.
 #
-#   examples/cluster/demo.sh              on a bare Debian 12 this is all it takes
-#   examples/cluster/demo.sh --keep       leaves the cluster running, with the curl lines to try
-#   examples/cluster/demo.sh --tree DIR   loads another tree than /etc
+#   examples/cluster/demo.sh                   on a bare Debian 12 this is all it takes
+#   examples/cluster/demo.sh --keep            leaves the cluster running, with the curl lines to try
+#   examples/cluster/demo.sh --tree DIR        loads another tree than /etc
+#   examples/cluster/demo.sh --election-ms N   sets the election timeout, for a slow or busy machine
 #
 # Installs the Debian packages that are missing, builds in build/demo (BUILD_DIR names another build), chooses
 # free ports and a directory of its own, and removes all that it started and wrote. Exits 0 only if everything
@@ -13,6 +14,7 @@ set -euo pipefail
 
 keep=no
 tree=/etc
+timing=()
 while [ $# -gt 0 ]; do
   case "$1" in
     --keep) keep=yes ;;
@@ -20,8 +22,12 @@ while [ $# -gt 0 ]; do
       tree=${2:?--tree takes a directory}
       shift
       ;;
+    --election-ms)
+      timing=("$1" "${2:?--election-ms takes a number}")
+      shift
+      ;;
     *)
-      sed -n '2,11s/^# \{0,1\}//p' "$0" >&2
+      sed -n '2,12s/^# \{0,1\}//p' "$0" >&2
       exit 2
       ;;
   esac
@@ -52,7 +58,7 @@ start_node() {  # id [flags of a node that joins, with its own --members]
   if [ $# -gt 1 ]; then how=("${@:2}"); fi
   if [ "$keep" = no ]; then launch=("${tied[@]}"); fi
   "${launch[@]}" "$bin/confmand" --id "$id" "${how[@]}" --http "$(http "$id")" \
-    --http-peers "$(address_list 4 1 2 3 4)" --directory "$work/data/$id" --cluster "$cluster" \
+    --http-peers "$(address_list 4 1 2 3 4)" --directory "$work/data/$id" --cluster "$cluster" "${timing[@]}" \
     </dev/null >>"$work/node$id.log" 2>&1 &
   pids[id]=$!
 }
@@ -279,9 +285,12 @@ who_leads() {  # and in which term, as node $1 sees it
   ask "http://$(http "$1")/v1/status" | sed 's/.*"leader":\([0-9]*\),"term":\([0-9]*\).*/leader \1, term \2/'
 }
 
+disk_stalls() { cat "$work"/node*.log | grep -c 'steps down as leader; check the disk' || true; }
+
 put_large_value() {
-  local id started_us token before
+  local id started_us token before stalls
   before=$(who_leads 4)
+  stalls=$(disk_stalls)
   head -c 104857600 /dev/urandom >"$work/large"
   started_us=$(now_us)
   # Some 400 entries, one after the other: on a slow disk that takes a while.
@@ -294,7 +303,11 @@ put_large_value() {
   done
   ask -f -o /dev/null -X DELETE "http://$(http 4)/v1/kv/demo/large"
   echo "before: $before; after: $(who_leads 4)"
-  [ "$before" = "$(who_leads 4)" ]  # no election
+  if [ "$(disk_stalls)" -gt "$stalls" ]; then
+    echo "the leader stepped down, as it must when its disk stalls for an election timeout"
+  else
+    [ "$before" = "$(who_leads 4)" ]  # a large value causes no election
+  fi
 }
 
 sum_of() {  # NAME FILE...

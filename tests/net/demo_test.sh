@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Two demos beside each other: both succeed, and neither leaves a process or a directory behind.
-# BUILD_DIR: the build to use, build/release by default.
+# BUILD_DIR: the build to use, build/release by default. Other tests share the processors and the disk, so the
+# election timeout is longer than the default.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 export BUILD_DIR=${BUILD_DIR:-$PWD/build/release}
@@ -8,7 +9,7 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
 for name in one two; do
-  timeout --kill-after=20 120 examples/cluster/demo.sh >"$work/$name.log" 2>&1 </dev/null &
+  timeout --kill-after=20 240 examples/cluster/demo.sh --election-ms 1000 >"$work/$name.log" 2>&1 </dev/null &
   pids+=($!)
 done
 failed=0
