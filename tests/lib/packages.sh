@@ -43,9 +43,9 @@ install_missing() {
     fi
     as_root=(sudo)
   fi
-  "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get update -qq &&
-    "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive \
-      apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
+  # Tests run side by side, and a second apt-get would fail on the lock of the first.
+  local apt=("${as_root[@]}" env DEBIAN_FRONTEND=noninteractive flock -o /var/lib/apt apt-get -qq)
+  "${apt[@]}" update && "${apt[@]}" install -y --no-install-recommends "${missing[@]}" >/dev/null
 }
 
 # What building the library, the tests and the examples takes.
@@ -59,4 +59,9 @@ install_build_packages() {
     libssl-dev=openssl/ssl.h openssl=openssl libcli11-dev=CLI/App.hpp \
     libboost-dev=boost/beast/version.hpp liburiparser-dev=uriparser/Uri.h \
     libcpp-httplib-dev=/usr/include/httplib.h,/usr/local/include/httplib.h "$@"
+}
+
+# Debian's Python cannot make a virtual environment without this package.
+install_venv() {
+  python3 -c 'import ensurepip' 2>/dev/null || install_missing python3-venv=/usr/lib/python3.11/ensurepip
 }

@@ -33,42 +33,15 @@ build_release() {  # target...
   ) 9>build/release/demo.lock
 }
 
-# run_stage NAME [COMPANION...]: runs stage_NAME and reports it. The companions run beside it, one after the
-# other, and are reported after it.
-run_stage() {
-  local name=$1 companion beside=
-  shift
-  printf -- '-- %-14s ' "$name"
-  if [ $# -gt 0 ]; then
-    for companion in "$@"; do perform_companion "$companion"; done &
-    beside=$!
-  fi
-  perform_stage "$name"
-  report_stage "$name"
-  if [ -n "$beside" ]; then wait "$beside"; fi
-  for companion in "$@"; do
-    printf -- '-- %-14s ' "$companion"
-    report_stage "$companion"
-  done
+run_stage() {  # name
+  perform_stage "$1"
+  report_stage "$1"
 }
 
-# What only computes (run.sh names it in `patient`) gets the time that others leave: tests beside it have
-# clocks.
-perform_companion() {
-  if [[ " ${patient:-} " == *" $1 "* ]]; then
-    (
-      renice -n 19 -p "$BASHPID" >/dev/null
-      perform_stage "$1"
-    )
-  else
-    perform_stage "$1"
-  fi
-}
-
-# Its output goes to the log; beside that lie its status and how long it took.
-perform_stage() {
+# The output goes to NAME.log. NAME.end gets the status, the seconds, and the sources' checksum if it is known.
+perform_stage() {  # name
   local start=$SECONDS status=0
-  rm -f "$build/logs/$1.cases"
+  rm -f "$build/logs/$1".{cases,end}
   # A subshell under `set -e` must not stand in a condition, which would switch errexit off inside it.
   set +e
   current_stage=$1
@@ -78,13 +51,14 @@ perform_stage() {
   ) >"$build/logs/$1.log" 2>&1 </dev/null
   status=$?
   set -e
-  echo "$status $((SECONDS - start))" >"$build/logs/$1.end"
+  echo "$status $((SECONDS - start)) ${sources:-}" >"$build/logs/$1.end"
 }
 
 # Counts it, and shows the end of its log when it failed.
-report_stage() {
+report_stage() {  # name [remark]
   local name=$1 log=$build/logs/$1.log status seconds cases="" p=0 f=0
-  read -r status seconds <"$build/logs/$name.end"
+  read -r status seconds _ <"$build/logs/$name.end"
+  printf -- '-- %-18s ' "$name"
   if [ -f "$build/logs/$name.cases" ]; then
     while read -r more_passed more_failed; do
       p=$((p + more_passed))
@@ -96,12 +70,12 @@ report_stage() {
   failed=$((failed + f))
   if [ "$status" -eq 0 ]; then
     passed=$((passed + 1))
-    echo "ok, $seconds s$cases"
+    echo "ok, $seconds s$cases${2:-}"
   else
     failed=$((failed + 1))
     failed_stages+=("$name")
     echo "FAILED, $seconds s$cases; the first errors and the end of $log:"
-    sed -nE '/error:|ERROR:|undefined reference|multiple definition/s/^/   > /p' "$log" | sed 10q
+    sed -nE '/error:|ERROR:|WARNING: Thread|^FAIL|undefined reference|multiple definition/s/^/   > /p' "$log" | sed 10q
     tail -n "${LOG_LINES:-25}" "$log" | sed 's/^/   | /'
   fi
 }
@@ -115,11 +89,21 @@ run_counted() {
   return "$status"
 }
 
-# run_suites PRESET "SUITE...": runs every suite, even after one failed; fails if one did. Called within a
-# stage. SUITE:4 runs it as four processes with a quarter of its test cases each (at least one), for suites
-# that mostly wait; therefore one more runs at once than there are processors.
+# in_parallel WIDTH FUNCTION ITEM...: calls the function for each item, with at most WIDTH calls at a time.
+in_parallel() {
+  local item
+  for item in "${@:3}"; do
+    while [ "$(jobs -rp | wc -l)" -ge "$1" ]; do wait -n || true; done
+    "$2" "$item" &
+  done
+  wait
+}
+
+# run_suites PRESET "SUITE..." [WIDTH]: runs every suite, even after one failed; fails if one did. Called
+# within a stage. SUITE:4 runs it as four processes with a quarter of its test cases each (at least one).
+# WIDTH processes run at a time; the default is one more than there are processors.
 run_suites() {
-  local suite part bad=0
+  local preset=$1 suite part bad=0
   local -a all=()
   for suite in $2; do
     if [[ "$suite" == *:* ]]; then
@@ -128,11 +112,7 @@ run_suites() {
       all+=("$suite")
     fi
   done
-  for suite in "${all[@]}"; do
-    while [ "$(jobs -rp | wc -l)" -gt "$(nproc)" ]; do wait -n || true; done
-    run_suite "$1" "$suite" &
-  done
-  wait
+  in_parallel "${3:-$(($(nproc) + 1))}" run_suite "${all[@]}"
   for suite in "${all[@]}"; do report_suite "$1" "$suite" || bad=1; done
   return "$bad"
 }
@@ -141,37 +121,43 @@ suite_log() {  # suite[:part/parts]
   echo "$build/logs/${current_stage}_$(tr ':/' '__' <<<"$1").log"
 }
 
-# Leaves its output and its status beside the logs.
-run_suite() {  # preset suite[:part/parts]
-  local output program=$build/$1/tests/${2%:*}$suffix status=0
-  output=$(suite_log "$2")
+# Runs a suite of the caller's `preset`.
+run_suite() {  # suite[:part/parts]
+  local output program=$build/$preset/tests/${1%:*}$suffix
+  output=$(suite_log "$1")
   local -a range=()
-  if [[ "$2" == *:* ]]; then mapfile -t range < <(range_of "$program" "${2#*:}"); fi
-  timeout --kill-after=10 1500 "${emulator[@]}" "$program" "${range[@]}" >"$output" 2>&1 || status=$?
-  echo "$status" >"$output.status"
+  if [[ "$1" == *:* ]]; then mapfile -t range < <(range_of "$program" "${1#*:}"); fi
+  run_logged "$output" timeout --kill-after=10 1500 "${emulator[@]}" "$program" "${range[@]}"
+}
+
+# LOG.status gets the command's status, its seconds, and the processor seconds of it and its children.
+run_logged() {  # log command...
+  local TIMEFORMAT='%0R %0U %0S' status=0 times
+  times=$({ time "${@:2}" >"$1" 2>&1; } 2>&1) || status=$?
+  echo "$status ${times##*$'\n'}" >"$1.status"
 }
 
 # doctest's options for one part of a suite. The order is mixed, but always the same: long test cases stand
 # side by side in the files.
 range_of() {  # program part/parts
   local cases part=${2%/*} parts=${2#*/}
-  cases=$("${emulator[@]}" "$1" --count | sed -nE 's/.*filters: ([0-9]+).*/\1/p')
-  printf '%s\n' --order-by=rand --rand-seed=1 "--first=$((cases * (part - 1) / parts + 1))" \
-    "--last=$((cases * part / parts))"
+  cases=$("${emulator[@]}" "$1" --dt-count | sed -nE 's/.*filters: ([0-9]+).*/\1/p')
+  printf -- '--dt-%s\n' order-by=rand rand-seed=1 "first=$((cases * (part - 1) / parts + 1))" \
+    "last=$((cases * part / parts))"
 }
 
 report_suite() {  # preset suite[:part/parts]
-  local output status
+  local output status seconds user system
   output=$(suite_log "$2")
-  status=$(cat "$output.status")
-  echo "== $1/$2"
+  read -r status seconds user system <"$output.status"
+  echo "== $1/$2: $seconds s, $((user + system)) s of processor time"
   cat "$output"
   if [ "$status" -eq 0 ] && grep -aq '^\[doctest\] test cases:.* 0 passed.* 0 failed' "$output"; then
     echo "error: $2 has no test cases"
     status=1
   fi
   count_cases "$output" "$status" "$2"
-  if [ "$status" -ne 0 ]; then echo "== $1/$2 failed with status $status"; fi
+  if [ "$status" -ne 0 ]; then echo "error: $1/$2 failed with status $status"; fi
   return "$status"
 }
 

@@ -1,0 +1,50 @@
+#!/usr/bin/env bash
+# Tests schedule.sh with stages that only record that they ran.
+set -euo pipefail
+top=$(cd "$(dirname "$0")/../.." && pwd)
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+cd "$work"
+mkdir -p build tests
+cp -r "$top/tests/lib" tests
+cat >run.sh <<'END'
+set -euo pipefail
+source tests/lib/schedule.sh
+ran() { echo "$current_stage" >>build/ran && [ ! -e "build/fail_$current_stage" ]; }
+stage_make() { ran; }
+stage_use() { ran; }
+stage_other() { ran; }
+stage_killed() { read -r _ _ _ parent _ <"/proc/$BASHPID/stat" && kill -9 "$parent"; }
+stage usual make compute
+stage usual use timed make
+stage usual other compute
+stage usual killed timed
+run_stages "$@"
+finish
+END
+
+expect() {  # "STAGES THAT RUN" "LAST LINE" RESUME STAGE...
+  local status=0 expected=1
+  : >build/ran
+  bash run.sh "${@:3}" >build/output 2>&1 || status=$?
+  if [[ $2 == *" 0 failed" ]]; then expected=0; fi
+  if [[ $(sort build/ran | xargs) != "$1" || $(tail -n 1 build/output) != "$2" || $status != "$expected" ]]; then
+    cat build/ran build/output
+    echo "error: the run '${*:3}' must run '$1' and end with '$2'; its status was $status"
+    exit 1
+  fi
+}
+
+expect "make use" "2 passed, 0 failed" false use
+expect "other" "3 passed, 0 failed" true make use other
+expect "" "3 passed, 0 failed" true make use other
+touch build/fail_use
+expect "make other use" "2 passed, 1 failed" false make use other
+rm build/fail_use
+expect "make use" "3 passed, 0 failed" true make use other
+echo changed >source.txt
+expect "make other use" "3 passed, 0 failed" true make use other
+touch build/fail_make
+expect "make other" "1 passed, 2 failed" false make use other
+expect "other" "1 passed, 1 failed" false killed other
+echo "the stages are ordered, resumed and counted correctly"

@@ -1,0 +1,54 @@
+# shellcheck shell=bash disable=SC2154  # stages.sh, usual.sh and ci.sh set the variables
+# The stages that tests/run.sh --all adds.
+
+# --- the usual tests again, optimised by g++ and without the precompiled header ---
+
+stage_build_release() { build_release all confman_state_bench; }
+stage_release_suites() { run_suites release "$computing_suites"; }
+stage_release_network() { run_timed_suites release; }
+stage_release_processes() { run_processes release; }
+
+stage_more_seeds() {
+  CONFMAN_SIM=$build/release/tests/confman_sim ./tests/sim.sh --seeds "${CONFMAN_SEEDS:-4000}"
+}
+
+# The README's first command, with its own build and its default timeouts.
+stage_demo() { BUILD_DIR=$PWD/$build/demo examples/cluster/demo.sh; }
+
+# --- other ways to build ---
+
+stage_headers() { build_release confman_headers confman_whole; }
+stage_benchmarks() { build_release benchmarks/all; }
+stage_subdirectory() { build_consumer add_subdirectory; }
+
+stage_header_only() {
+  build_consumer header_only
+  "$build/consumer/header_only/judge"
+}
+
+# Standards, libraries and flags other than the build's.
+stage_surroundings() {
+  install_missing clang=clang++ libc++-14-dev=/usr/lib/llvm-14/include/c++/v1/version
+  ./tests/surroundings.sh
+}
+
+stage_newest() { ./tests/newest.sh; }
+
+# ARM64, Windows, macOS and musl.
+stage_platforms() { run_counted all ./tests/platforms.sh; }
+
+# --- packages ---
+
+stage_deb() { ./tests/deb.sh "$build/release"; }
+stage_conan() { ./tests/conan.sh; }
+stage_vcpkg() { ./tests/vcpkg.sh; }
+
+# --- searches for faults ---
+
+stage_deep_tidy() { run_clang_tidy --deep; }
+
+# These targets must build with libFuzzer and run. The suite confman_fuzz replays the corpora of all targets.
+stage_fuzz() { ./tests/fuzz.sh --smoke --target message --target frames --target clients; }
+
+# The simulation must soon detect these broken rules. tests/mutants.sh tries all of them.
+stage_mutants() { ./tests/mutants.sh --smoke; }

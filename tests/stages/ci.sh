@@ -1,0 +1,165 @@
+# shellcheck shell=bash disable=SC2154  # stages.sh and usual.sh set the variables
+# The stages that tests/run.sh --ci adds.
+
+# --- sanitizers ---
+
+export ASAN_OPTIONS=detect_stack_use_after_return=1:strict_string_checks=1 UBSAN_OPTIONS=print_stacktrace=1
+export TSAN_OPTIONS="second_deadlock_stack=1 suppressions=$PWD/tests/lib/tsan.supp"
+
+# Without llvm-symbolizer the reports name no functions, and the suppressions match nothing.
+configure_sanitizer() {  # preset
+  install_missing clang=clang++ llvm=llvm-symbolizer
+  install_missing "libclang-rt-dev=$(clang++ -print-runtime-dir)"
+  configure "$1"
+}
+
+stage_build_asan() {
+  configure_sanitizer asan
+  build_targets asan confman_suites
+}
+
+stage_asan() {
+  local status=0
+  run_suites asan "$computing_suites" || status=1
+  "$build/asan/tests/confman_sim" --seeds 20 || status=1
+  return "$status"
+}
+
+stage_asan_network() { run_suites asan "$timed_suites" "$timed_width"; }
+
+# confman_threads has the unit tests that start threads. confman_net runs whole and in order, because the
+# sanitizer ends a forked child that starts threads if the parent already had some, such as Asio's own.
+threaded_suites="${timed_suites/confman_net:4/confman_net} confman_threads"
+
+stage_build_tsan() {
+  configure_sanitizer tsan
+  # shellcheck disable=SC2086  # each word is a target
+  build_targets tsan $threaded_suites
+}
+
+stage_tsan() { run_suites tsan "$threaded_suites"; }
+
+# --- linters and documents ---
+
+run_clang_tidy() {  # [--deep]
+  install_missing clang=clang++ clang-tidy-22=clang-tidy-22 git=git
+  python3 tests/lint/self_test.py
+  configure test -B "$build/lint" -DCONFMAN_PCH=OFF
+  python3 tests/lint/clang_tidy.py "$@" "$build/lint"
+}
+
+stage_clang_tidy() { run_clang_tidy; }
+
+stage_python() {
+  install_missing git=git
+  install_venv
+  python3 tests/lint/python.py
+}
+
+# This builds the API reference and the site that includes it. A warning is an error.
+stage_reference() { ./docs/site.sh; }
+
+# --- the libraries as users get them: optimised by g++, and installed ---
+
+prefix=$PWD/$build/prefix
+
+stage_install() {
+  build_release confman confman_{simulator,checker,files,tls,cli,load} confmand
+  # What is shipped must not have the format that only tests have (include/confman/core/format.hpp).
+  if grep -aF "the next confman" "$build/release/libconfman.a"; then
+    echo "error: the library contains a test's format"
+    return 1
+  fi
+  rm -rf "$prefix"
+  cmake --install "$build/release" --prefix "$prefix" >/dev/null
+}
+
+configure_consumer() {  # folder [cmake options]
+  cmake -S "tests/consumer/$1" -B "$build/consumer/$1" -G Ninja -DCMAKE_BUILD_TYPE=Debug \
+    -DCMAKE_PREFIX_PATH="$prefix" "${@:2}"
+}
+
+build_consumer() {  # folder
+  configure_consumer "$1"
+  cmake --build "$build/consumer/$1" --parallel "$jobs"
+  "$build/consumer/$1/consumer"
+}
+
+# A project that asks for 0.1 must find every later version.
+check_later_versions() {
+  local version later=$PWD/$build/later
+  for version in 0.1.1 0.9.0 1.0.0; do
+    rm -rf "$later"
+    cp -r "$prefix" "$later"
+    find "$later" -name confmanConfigVersion.cmake \
+      -exec sed -i "s/^set(PACKAGE_VERSION .*/set(PACKAGE_VERSION $version)/" {} +
+    configure_consumer later_version -DCMAKE_PREFIX_PATH="$later" -DEXPECTED="$version"
+  done
+}
+
+stage_find_package() {
+  build_consumer find_package
+  "$build/consumer/find_package/judge"
+  "$build/consumer/find_package/world"
+  "$build/consumer/find_package/application" --seeds 20
+  check_later_versions
+  ./tests/consumer/parts.sh "$prefix"
+}
+
+stage_pkg_config() {
+  local pc
+  pc=$(dirname "$(find "$prefix" -name confman.pc)")
+  local -a flags
+  read -ra flags <<<"$(PKG_CONFIG_PATH=$pc pkg-config --cflags --libs confman)"
+  mkdir -p "$build/consumer"
+  g++ -std=c++20 tests/consumer/main.cpp -o "$build/consumer/pkg_config" "${flags[@]}"
+  "$build/consumer/pkg_config"
+}
+
+# The programs of the README and the guides compile, and the tutorial runs.
+stage_guides() {
+  rm -rf "$build/readme"
+  python3 tests/readme.py "$build/readme"
+  cmake -S tests/consumer/readme -B "$build/consumer/readme" -G Ninja -DCMAKE_PREFIX_PATH="$prefix" \
+    -DSNIPPETS="$PWD/$build/readme"
+  cmake --build "$build/consumer/readme" --parallel "$jobs"
+  run_counted tutorial python3 tests/tutorial.py "$prefix" "$build/tutorial"
+}
+
+# --- compatibility with the releases (tests/promises/README.md) ---
+
+stage_promises() {
+  # As many at once as there are processors: some of them give a member three seconds.
+  PROMISES_PREFIX=$prefix PROMISES_WORK=$PWD/$build/promises PROMISES_JOBS=$(nproc) \
+    run_counted check ./tests/promises/check.sh .
+}
+
+stage_surface() {
+  run_counted check tests/promises/surface/check.py "$prefix" "$build/release/examples/cluster/confmand"
+}
+
+stage_build_releases() {
+  install_missing clang=clang++ git=git
+  CXX=clang++ ./tests/promises/releases.sh build "$build/releases"
+}
+
+stage_releases() {
+  local status=0
+  run_counted mixed ./tests/promises/releases.sh run "$build/releases" "$prefix" \
+    "$build/release/examples/cluster/confmand" || status=1
+  BUILD_DIR=$PWD/$build/release tests/net/runbooks_test.sh upgrade || status=1
+  return "$status"
+}
+
+# --- Windows ---
+
+# This only compiles the library. The stage `platforms` runs programs under Wine.
+stage_windows() {
+  source tests/lib/platforms.sh
+  install_missing g++-mingw-w64-x86-64-posix=x86_64-w64-mingw32-g++-posix lld=ld.lld
+  gather_headers
+  configure library -B "$build/windows" --toolchain "$PWD/tests/platforms/toolchains/windows.cmake" \
+    -DCONFMAN_CROSS="$cross" -DCMAKE_CXX_FLAGS_RELEASE=-Og -DCONFMAN_LIBRARY_BATCHES=ON \
+    -DCONFMAN_WARNINGS_AS_ERRORS=ON
+  build_targets windows confman
+}
