@@ -49,7 +49,7 @@ version=$(openssl version 2>/dev/null) || version=
 OpenSSL 3 first in PATH (macOS: brew install openssl@3). Nothing was written" 1
 directory=${words[0]}
 cluster=${words[1]}
-[ -n "$cluster" ] || die "CLUSTER is empty: for a cluster without a name choose any, the same for all"
+[ -n "$cluster" ] || die "CLUSTER is empty: if the cluster has no name, choose any name, and use it for all its certificates"
 for who in "${words[@]:2}"; do
   [[ $who =~ ^[1-9][0-9]*$ || ($who =~ ^[^/]+(/[^/]+)?$ && ! $who =~ ^[0-9]+$) ]] ||
     die "'$who' is neither a member's id, from 1 up, nor ROLE or ROLE/NAME"
@@ -89,7 +89,7 @@ if [ ! -e ca.crt ] && [ ! -e ca.key ]; then
     'basicConstraints=critical,CA:TRUE\nkeyUsage=critical,keyCertSign,cRLSign'
 fi
 [[ -r ca.crt && -r ca.key ]] ||
-  die "can't read both ca.crt and ca.key in $directory: run this where the authority was made" 1
+  die "can't read both ca.crt and ca.key in $directory: run this script where the CA was created" 1
 
 for who in "${words[@]:2}"; do
   if [[ $who =~ ^[0-9]+$ ]]; then

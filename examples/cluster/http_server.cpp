@@ -272,7 +272,7 @@ void connection::begin_body() {
   if (spare_ && !(server_.handler_.is_probe(req) && announced == 0u)) throw one_too_many();
   // Better now than after most of it has come.
   if (announced > small_body && !server_.make_room(server_.large_bodies_, *announced))
-    throw no_room("too many large values at once");
+    throw no_room("too many large values are being uploaded at once");
   phase_ = phase::body;
   progress_at_ = std::chrono::steady_clock::now();
   progress_bytes_ = 0;
@@ -291,7 +291,7 @@ void connection::claim_room() {
   budget& bodies = large ? server_.large_bodies_ : server_.small_bodies_;
   room_ = {};
   if (!server_.make_room(bodies, body.size()) || !room_.resize(bodies, body.size()))
-    throw no_room("too many large values at once");
+    throw no_room("too many large values are being uploaded at once");
   // A string that grows is copied, which would hold up all other clients. Untouched pages cost nothing.
   if (large) body.reserve(reader_.announced_bytes().value_or(server_.limits_.max_body_bytes));
 }

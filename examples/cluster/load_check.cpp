@@ -37,7 +37,7 @@ std::vector<record_of_write> read_log(const std::string& path) {
     std::string at;
     fields >> r.what >> r.time_us >> r.node >> at >> r.key >> r.value;
     const auto parsed = to_token(at);
-    if (!fields || !parsed) throw std::runtime_error(path + ": can't be understood: " + line);
+    if (!fields || !parsed) throw std::runtime_error(path + ": this line can't be parsed: " + line);
     r.at = *parsed;
     records.push_back(std::move(r));
   }

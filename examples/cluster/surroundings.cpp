@@ -71,13 +71,15 @@ failure make_directory(const settings& s, const logger& log) {
   }
   failure error = s.restore.empty() ? recover(s, log) : confman::restore(s.restore, s.map);
   if (error.code == confman::errc::directory_not_empty)
-    error.what += ". It wasn't created by this " + flag + " for the cluster '" + s.map.cluster +
+    error.what += ". The directory does not come from an earlier start with the same " + flag +
+                  " and the cluster name '" + s.map.cluster +
                   "': to start with its current contents, remove the flag";
   if (error) return error;
   log(severity::info, event_kind::life, "restored " + s.map.directory + " from " + source);
   if (!write_durably(s.map.directory, mark_path, mark))
     log(severity::warning, event_kind::disk,
-        "can't write " + mark_path + ": leave " + flag + " out the next time");
+        "can't write " + mark_path + ", which records the restore: remove " + flag +
+            " before the next start, or that start will fail");
   return {};
 }
 

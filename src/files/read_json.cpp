@@ -119,8 +119,8 @@ class json_builder {
   [[nodiscard]] std::string_view whole_characters(std::string_view text, std::size_t at) const {
     if (!is_utf8(text))
       from_.refuse(at,
-                   "this text has half of a character (an unpaired surrogate, \\uDC00 to \\uDFFF): a high "
-                   "surrogate must come before it");
+                   "this string has an unpaired low surrogate (\\uDC00 to \\uDFFF), which is only half of a "
+                   "character: put its high surrogate before it");
     return text;
   }
 

@@ -57,7 +57,7 @@ void refuse_values_with_names(const written_tree& tree) {
         refuse_key(
             *found->from,
             fmt::format(
-                "there is also {}, and in this format a name can't have both a value and keys below it",
+                "the key {} also exists, and in this format a name can't have both a value and keys below it",
                 confman::detail::quoted(entry.from->key)));
     }
   }
@@ -140,9 +140,10 @@ void refuse_file_names(const written_entry& entry) {
 
 void refuse_unless_empty(const fs::path& path) {
   const auto refuse = [&](const fs::path& /*found*/) {
-    throw refusal(
-        std::errc::directory_not_empty,
-        from_path(path) + ": not an empty directory: its existing files would be read with the new keys");
+    throw refusal(std::errc::directory_not_empty,
+                  from_path(path) +
+                      ": not an empty directory: name a new or empty one, because existing files would later "
+                      "be read as additional keys");
   };
   std::error_code missing;
   const fs::file_type type = type_of(path, missing);

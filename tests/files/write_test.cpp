@@ -48,7 +48,7 @@ TEST_CASE("what is written is read again as the same tree, or refused with a key
         const std::string& why = text.error().what;
         REQUIRE_MESSAGE(why.starts_with("the format can't hold the key '/p/"), why);
         // JSON, YAML and TOML hold every text; a key can only be in the way of another one.
-        if (i < 3) REQUIRE_MESSAGE(why.find("there is also") != std::string::npos, why);
+        if (i < 3) REQUIRE_MESSAGE(why.find("also exists") != std::string::npos, why);
       }
     }
   }
@@ -95,7 +95,7 @@ TEST_CASE("what a format can't hold is refused with the key and the reason") {
   CHECK(has(why({{{"/a/b", "1"}}}, file_format::env),
             "the key '/a/b': a name in this format may contain only letters"));
   CHECK(has(why({{{"/a", "1"}, {"/a-b", "1"}, {"/a/b", "1"}}}, file_format::json),
-            "the key '/a': there is also '/a/b'"));
+            "the key '/a': also exists '/a/b'"));
   CHECK(has(why({{{"/a.b", "1"}}}, file_format::properties), "it has a dot"));
   CHECK(has(why({{{"/a", "1\n2"}}}, file_format::ini), "several lines"));
   CHECK(has(why({{{"/a", "\xff"}}}, file_format::json), "isn't text in UTF-8"));

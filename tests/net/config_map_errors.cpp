@@ -404,7 +404,7 @@ TEST_CASE("a process that was started with the id of a member doesn't disturb th
       REQUIRE_MESSAGE(!started, started.what);
       CHECK(eventually([&] {
         const std::lock_guard lock(mutex);
-        return contains(told, "runs already, at " + c.address(victim));
+        return contains(told, "is already running at " + c.address(victim));
       }));
       for (int i = 0; i < 50; ++i) {
         std::error_code error;

@@ -148,9 +148,9 @@ TEST_CASE("another process under the id of a member that runs is told so, and ke
       run_until(io, [&] { return a.transport.connected(node_id(2)) && b.transport.connected(node_id(1)); }));
   stray.start(the_cluster, 9);
   REQUIRE(run_until(io, [&] { return stray.reported(errc::wrong_node); }));
-  CHECK(stray.text_of(errc::wrong_node).find("node 2 runs already, at " + b.address()) != std::string::npos);
-  CHECK(stray.text_of(errc::wrong_node).find("the second process at " + stray.address()) !=
+  CHECK(stray.text_of(errc::wrong_node).find("node 2 is already running at " + b.address()) !=
         std::string::npos);
+  CHECK(stray.text_of(errc::wrong_node).find("a second process at " + stray.address()) != std::string::npos);
   CHECK(b.transport.connected(node_id(1)));
   b.send(1, 7);
   REQUIRE(run_until(io, [&] { return a.received.size() == 1; }));

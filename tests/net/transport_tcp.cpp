@@ -156,8 +156,8 @@ TEST_CASE("a member of another cluster is refused, and both sides are told why")
   b.start(cluster_id(6));
   REQUIRE(run_until(io, [&] { return a.reported(errc::wrong_cluster) && b.reported(errc::wrong_cluster); }));
   CHECK(a.text_of(errc::wrong_cluster)
-            .find("refused this connection: node 1 at 127.0.0.1 belongs to another cluster than node 2, "
-                  "which is in an unnamed cluster") != std::string::npos);
+            .find("refused this connection: node 1 at 127.0.0.1 is not in the same cluster as node 2, which "
+                  "is in an unnamed cluster") != std::string::npos);
   CHECK_FALSE(a.transport.connected(node_id(2)));
   const std::size_t events = a.events.size();
   run_until(

@@ -250,7 +250,7 @@ TEST_CASE("a peer of another protocol version is told so, whatever else its hell
   REQUIRE(decoded);
   const failure f = check_hello(*decoded, expect_from_2());
   CHECK(f.code == errc::protocol_mismatch);
-  CHECK(f.what.find("speaks no format below 8") != std::string::npos);
+  CHECK(f.what.find("needs at least format 8") != std::string::npos);
   h.oldest_version = 1;  // a newer peer that still speaks ours
   CHECK_FALSE(check_hello(h, expect_from_2()));
 }

@@ -189,7 +189,7 @@ class examination {
       if (p.lag_entries == 0 || (!p.lagging && p.lag < long_lag)) continue;
       // A new leader counts the whole log for a follower that hasn't answered it yet.
       const std::string behind = p.match ? counted(p.lag_entries, "entry", "entries") + " behind" : "behind";
-      problem(fmt::format("{} is {} and has been for {}{}", node(p.id), behind, time_in_words(p.lag),
+      problem(fmt::format("{} is {}, and has been lagging for {}{}", node(p.id), behind, time_in_words(p.lag),
                           p.needs_snapshot ? "; it needs a snapshot" : ""));
     }
     return "no member is behind";
@@ -226,8 +226,8 @@ class examination {
       for (std::size_t i = 0; histogram::bounds[i] <= slow_sync; ++i) slow -= syncs.buckets[i];
       if (slow >= least_slow_syncs && slow > syncs.count() / 100)
         problem(
-            fmt::format("the disk of {} is slow: {} of {} since the member started took over {}. Check what "
-                        "else uses the disk",
+            fmt::format("the disk of {} is slow: since the member started, {} of {} took longer than {}. "
+                        "Check what else uses the disk",
                         node(r->node.id), slow, counted(syncs.count(), "sync"), time_in_words(slow_sync)));
     }
     return "no disk is slow";
@@ -245,9 +245,10 @@ class examination {
                           "max_state_bytes on every member",
                           node(r->node.id), size_in_words(q.used), size_in_words(q.bound)));
         else
-          problem(fmt::format(
-              "the queue \"{}\" of {} holds {} of {}: work arrives faster than the member can process it",
-              to_string(kind), node(r->node.id), q.used, q.bound));
+          problem(
+              fmt::format("the queue \"{}\" of {} holds {}, and its limit is {}: work arrives faster than "
+                          "the member can process it",
+                          to_string(kind), node(r->node.id), q.used, q.bound));
       }
     }
     return "no queue and no map is near its limit";
@@ -337,8 +338,8 @@ std::vector<std::string> warnings(const survey& all) {
       exposed.push_back(node(id));
   if (exposed.empty()) return {};
   return {
-      fmt::format("{} {} clients without TLS beyond loopback: values travel unencrypted, and clients are not "
-                  "authenticated. Set up TLS, or listen at 127.0.0.1",
+      fmt::format("{} {} clients without TLS on a non-loopback address: values travel unencrypted, and "
+                  "clients are not authenticated. Set up TLS, or listen at 127.0.0.1",
                   listed(exposed), exposed.size() == 1 ? "serves" : "serve")};
 }
 

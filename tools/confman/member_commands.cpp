@@ -135,8 +135,9 @@ std::optional<member_change> change_asked_for(cluster& in, const invocation& ask
 std::string hint_for(const command_error& error, const member_change& change) {
   if (error.cause() == errc::majority_at_risk) return " (--force)";
   if (error.cause() == errc::outcome_unknown && change.what == action::add_voter)
-    return fmt::format(". The leader also waits for node {} to run and catch up: see `confman status`",
-                       change.who.id.value());
+    return fmt::format(
+        ". Node {} becomes a voter only when it is running and has caught up: see `confman status`",
+        change.who.id.value());
   return {};
 }
 

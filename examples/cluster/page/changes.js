@@ -63,8 +63,8 @@ function makeCurrent(link) {
 function stateInWords(inside) {
   const waiting = unseen ? ` ${counted(unseen, 'change')} since.` : '';
   if (paused) return `Paused.${waiting}`;
-  if (inside) return `Held while you are in the list.${waiting}`;
-  if (performance.now() < restUntil) return 'Too many to show each.';
+  if (inside) return `Updates are paused while you use the list.${waiting}`;
+  if (performance.now() < restUntil) return 'There are too many changes to show each one.';
   if (!connected) return 'Not connected. Trying again.';
   return newest.length ? 'Live, newest first.' : 'Live. Nothing has changed yet.';
 }

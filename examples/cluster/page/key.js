@@ -53,7 +53,7 @@ async function valueOf(v, version) {
 
 function showValue(v, version, value) {
   const facts = !version
-    ? 'There is no such key, and this member remembers none.'
+    ? 'There is no such key, either now or in the history of this member.'
     : version.erased
       ? `Erased at revision ${version.revision}`
       : `Revision ${version.revision} · ${sizeInWords(version.size)}`;

@@ -48,7 +48,7 @@ function verdictOf(status, lag, states) {
     return [
       'bad',
       `Node ${status.id} knows no leader: writes through it fail, and what you see may be out of date. ` +
-        'If this lasts, see that a majority of the voters run and reach each other.',
+        'If this persists, check that a majority of the voters are running and can reach each other.',
     ];
   const leads = `Node ${status.leader} leads`;
   if (!lag.followers)
@@ -59,8 +59,8 @@ function verdictOf(status, lag, states) {
   const voters = states.filter(state => state.kind !== 'learner');
   const spare = voters.filter(state => !state.gone).length - Math.floor(voters.length / 2) - 1;
   if (spare < 0) return ['bad', `${troubles.join(' ')} ${leads}, but without a majority: writes fail.`];
-  const risk = spare === 0 && voters.some(state => state.gone) ? ' If one more voter fails, they stop.' : '';
-  return ['warn', `${troubles.join(' ')} ${leads}, and writes go on.${risk}`];
+  const risk = spare === 0 && voters.some(state => state.gone) ? ' If one more voter fails, writes stop.' : '';
+  return ['warn', `${troubles.join(' ')} ${leads}, and writes continue.${risk}`];
 }
 
 const cards = new Map();

@@ -15,7 +15,7 @@ function setReady(ready) {
 
 function wordsFor(error) {
   if (error.code === 'compare_failed')
-    return 'The key has changed since you looked, so this request undid nothing. Cancel, and look again.';
+    return 'The key has changed since you opened it, so this request undid nothing. Cancel, and review the new value.';
   if (error.code === 'outcome_unknown' || error.code === 'no_answer')
     return 'No clear answer: the key may or may not have been rolled back. It is safe to try again.';
   return `Nothing was rolled back. ${error.message}`;
@@ -27,7 +27,7 @@ async function onSubmit(event) {
   if (!q.ready) return;
   const actor = byId('actor').value.trim();
   if (!actor) {
-    say(byId('confirm-problem'), 'Give your name: the history tells who rolled back.');
+    say(byId('confirm-problem'), 'Enter your name: the history records who rolled back.');
     return byId('actor').focus();
   }
   setReady(false);
@@ -39,7 +39,7 @@ async function onSubmit(event) {
     const answer = await api.rollBack(q.key, q.target, q.seen, actor, comment);
     q.done = answer.changed
       ? `Rolled back to revision ${q.target.revision}, as revision ${answer.revision}.`
-      : 'The key is like that already: nothing was written.';
+      : 'The key already matches that revision: nothing was written.';
     dialog.close();
   } catch (error) {
     say(byId('confirm-problem'), wordsFor(error));
@@ -65,7 +65,7 @@ export function ask(key, target, seen, valueOf) {
   say(byId('confirm-title'), `Roll back to revision ${target.revision}?`);
   byId('confirm-text').replaceChildren(
     shownKey(key),
-    target.erased ? ' will be erased, as it was then.' : ' gets the value that it had then.',
+    target.erased ? ' will be erased, because it did not exist then.' : ' gets the value that it had then.',
     ` This undoes all changes up to revision ${seen.revision}`,
     ...(seen.actor ? [' by ', shown(seen.actor)] : []),
     '.',

@@ -228,7 +228,7 @@ async function onFind(event) {
   const item = await reveal(path);
   if (document.activeElement !== field) return;
   if (!item) {
-    if (!openDirectories().some(d => d.stale)) say(byId('find-note'), 'No key begins like that.');
+    if (!openDirectories().some(d => d.stale)) say(byId('find-note'), 'No key begins with that text.');
     return;
   }
   focus(item);

@@ -88,11 +88,11 @@ class category_t final : public std::error_category {
         return "the data directory or peer belongs to another member id: correct options.self, the directory "
                "or the address";
       case errc::wrong_incarnation:
-        return "the cluster knows this member id with a different data directory: use the original "
-               "directory, or remove the member and add it again";
+        return "this member joined the cluster with a different data directory: use the original directory, "
+               "or remove the member and add it again";
       case errc::format_unsupported:
-        return "this operation needs a format that not every member is known to support: upgrade older "
-               "builds and start stopped members; no data is lost";
+        return "this operation needs a newer data format, but some members may not support it: upgrade the "
+               "members that run an older confman, and start those that are down; no data is lost";
       case errc::log_damaged:
         return "acknowledged data in the log is damaged or missing: check the disk, then remove this member "
                "and let it join again with an empty directory";

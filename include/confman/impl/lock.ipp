@@ -223,10 +223,10 @@ struct elected::candidate {
     lock.unlock();
     if (!returned)
       desk->report(
-          {errc::timed_out, "the destructor of `elected` waits for the `work` function of the election " +
-                                detail::quoted(key) +
-                                ", which doesn't return: make `work` return when office.wait_for() or "
-                                "still_held() returns false"});
+          {errc::timed_out,
+           "the destructor of `elected` is blocked, because the `work` function of the election " +
+               detail::quoted(key) +
+               " has not returned: make `work` return when office.wait_for() or still_held() returns false"});
     if (thread.joinable()) thread.join();
   }
 

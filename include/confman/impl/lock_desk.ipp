@@ -48,8 +48,8 @@ namespace confman::detail {
 [[nodiscard]] inline failure explain_opening(std::error_code code) {
   if (code != errc::format_unsupported) return code ? failure(code, code.message()) : failure();
   return {code,
-          "a cluster's first lock or ephemeral key needs all members up and on confman 0.2 or later: start "
-          "the members that are down, and upgrade those on confman 0.1"};
+          "all members must be running confman 0.2 or later when a cluster creates its first lock or "
+          "ephemeral key: start the members that are down, and upgrade those on confman 0.1"};
 }
 
 // A lock's queue is the keys below it, in the order in which the log created them; the first one has the

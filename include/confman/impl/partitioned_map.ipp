@@ -209,8 +209,8 @@ CONFMAN_DECL failure partitioned_map::wait_until_ready(std::chrono::milliseconds
           "of each partition's hosts are running";
   if (awaited != 0)
     why += " (it waits for " + names +
-           "; if a partition has lost the majority of its replicas, restore that majority, or move this "
-           "host's replica of it to another host)";
+           "; if most of a partition's hosts are down, start them, or move that partition from this host to "
+           "another host)";
   if (const std::string refusal = node_->last_refusal(); !refusal.empty())
     why += " (the last refusal: " + refusal + ")";
   return {none_yet, "host " + std::to_string(options_.self) + " is not ready after " +

@@ -431,10 +431,12 @@ CONFMAN_DECL void host_node::report(event_source source, const failure& what) {
 CONFMAN_DECL void host_node::on_refused(node_id by) {
   report(event_source::group,
          {errc::wrong_incarnation,
-          "host " + std::to_string(by.value()) + " refuses host " + std::to_string(self().value()) +
-              ", whose id is bound to another data directory than '" + options_.node.directory +
-              "': restore the original directory, or call remove_host() on another host, and start this host "
-              "with options.join and an empty directory"});
+          "host " + std::to_string(by.value()) + " refuses this host (host " +
+              std::to_string(self().value()) + "), because '" + options_.node.directory +
+              "' is not the data directory with which this host joined the cluster. Restore the original "
+              "directory. If that is lost, call remove_host(" +
+              std::to_string(self().value()) +
+              ") on another host, then restart this host with options.join and an empty directory"});
 }
 
 CONFMAN_DECL void host_node::on_hosts(const configuration& hosts) {
@@ -473,8 +475,8 @@ CONFMAN_DECL void host_node::on_shard_map(const shard_map& shards) {
                     {errc::bad_option,
                      "partitioning.partitions is " + std::to_string(options_.host.partitions) +
                          ", but the cluster was bootstrapped with " + std::to_string(shards.shards.size()) +
-                         ", which can't change: correct the option. Until then, this host divides "
-                         "options.max_state_bytes and its other limits by the wrong number"});
+                         ", which can't change: correct the option. Until then, each partition on this host "
+                         "gets the wrong share of options.max_state_bytes and of the other limits"});
   if (before->shards.empty() && shards.replicas != options_.host.replicas)
     reports_.log({severity::warning, event_kind::host, errc::bad_option,
                   "partitioning.replicas is " + std::to_string(options_.host.replicas) +

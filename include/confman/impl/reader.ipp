@@ -166,10 +166,10 @@ CONFMAN_DECL failure reader::wait_until_fresh(std::chrono::milliseconds max_age,
   if (code != errc::timed_out) return {code, code.message()};
   detail::cancel_wait{operation->id}(*own_node_);
   const reader_status now = status();
-  return {code, "after " + std::to_string(limit.count()) + " ms the age of this reader's state is " +
-                    (now.age ? std::to_string(now.age->count()) + " ms" : "not known") + ", but at most " +
-                    std::to_string(max_age.count()) +
-                    " ms was requested: " + detail::what_reader_waits_for(now)};
+  return {code,
+          "after " + std::to_string(limit.count()) + " ms of waiting, the age of this reader's state is " +
+              (now.age ? std::to_string(now.age->count()) + " ms" : "not known") + ", but at most " +
+              std::to_string(max_age.count()) + " ms was requested: " + detail::what_reader_waits_for(now)};
 }
 
 CONFMAN_DECL reader_status reader::status() const {

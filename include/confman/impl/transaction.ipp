@@ -303,9 +303,9 @@ CONFMAN_DECL commit_result explain_commit(std::string_view items, std::error_cod
         "the transaction's session or lease has ended: nothing was changed; open a new one, and recreate any "
         "keys that it owned";
   if (code == errc::bad_option && why.empty())
-    why = "the transaction would change more than " + std::to_string(max_transaction_keys) +
-          " keys, or its lease would own more than that many keys: nothing was changed; erase smaller "
-          "subtrees one at a time";
+    why = "a transaction can't change more than " + std::to_string(max_transaction_keys) +
+          " keys, and a lease can't own more than that: nothing was changed; erase smaller subtrees one at a "
+          "time, or use more leases";
   if (code) result.what = why.empty() ? code.message() : std::move(why);
   return result;
 }

@@ -31,7 +31,7 @@ template <class Work>
                        "; give the process more memory (its limits: " + detail::remedy.memory_limit +
                        "), then start it again");
   } catch (const std::exception& e) {
-    return failure(errc::storage_failed, std::string("it was not possible ") + task + ": " + e.what());
+    return failure(errc::storage_failed, std::string("an attempt ") + task + " failed: " + e.what());
   }
 }
 

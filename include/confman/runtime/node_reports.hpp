@@ -56,12 +56,13 @@ class node_reports {
   }
   // A member refuses this one.
   void refused(node_id by, const std::string& directory) {
-    failed(detail::event_source::group,
-           {errc::wrong_incarnation, "node " + std::to_string(status().id.value()) + ", directory '" +
-                                         directory + "': node " + std::to_string(by.value()) +
-                                         " rejects this member, because this member's id is bound to another "
-                                         "data directory; restore the original directory. To use the current "
-                                         "directory instead, remove this member and add it again"});
+    failed(
+        detail::event_source::group,
+        {errc::wrong_incarnation, "node " + std::to_string(status().id.value()) + ", directory '" +
+                                      directory + "': node " + std::to_string(by.value()) +
+                                      " rejects this member, because this member joined the cluster with a "
+                                      "different data directory; restore the original directory. To use the "
+                                      "current directory instead, remove this member and add it again"});
   }
   // The options may name members that the cluster doesn't have: somebody began with a shorter list, or
   // removed one. Told once, by a node that knows who the members are. On the queue.

@@ -227,7 +227,7 @@ class log {
                          " to the log in " + directory_.path() + ", which holds entries " +
                          std::to_string(first_index().value()) + " to " +
                          std::to_string(last_index().value()) +
-                         ": the write does not follow from those entries; this is a bug, please report it");
+                         ": the write does not continue that log; this is a bug, please report it");
     };
     if (batch.reset && batch.reset->at.index > highest_index)
       return misplaced("a reset to entry", batch.reset->at.index);

@@ -20,7 +20,7 @@ def case_status_warns_of_a_port_without_tls(c):
     with c.another("exposed", (1,)) as exposed:
         exposed.start(listen=exposed.addresses[1].replace("127.0.0.1", "0.0.0.0"))
         eventually(lambda: exposed("put", "/a", "1", code=None).code == 0, "the member serves")
-        exposed("status").prints("warning: node 1 serves clients without TLS beyond loopback")
+        exposed("status").prints("warning: node 1 serves clients without TLS on a non-loopback address")
         equal(exposed("status", "--json").json()["members"][0]["plain_beyond_loopback"], True)
         exposed("check", "--skip", "disk,spare")
 

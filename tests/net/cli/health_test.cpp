@@ -99,9 +99,9 @@ TEST_CASE("cli: members that are silent or behind") {
     c.seen(2).lag = 40ms;
     CHECK(c.said().empty());
     c.seen(2).lag = 190s;
-    CHECK(c.said() == "node 2 is 1.2 million entries behind and has been for 3 min\n");
+    CHECK(c.said() == "node 2 is 1.2 million entries behind, and has been lagging for 3 min\n");
     c.seen(2).match = {};
-    CHECK(c.said() == "node 2 is behind and has been for 3 min\n");
+    CHECK(c.said() == "node 2 is behind, and has been lagging for 3 min\n");
   }
   SUBCASE("no majority") {
     c.silence(1);
@@ -158,14 +158,14 @@ TEST_CASE("cli: states, disks, bounds, certificates and versions") {
     CHECK(c.said().empty());
     c.of(2).figures.disk_sync_duration.add(20s);
     CHECK(c.said().starts_with(
-        "the disk of node 2 is slow: 6 of 501 syncs since the member started took over 100 ms"));
+        "the disk of node 2 is slow: since the member started, 6 of 501 syncs took longer than 100 ms"));
   }
   SUBCASE("bounds") {
     queue_use& writes = c.of(3).figures.queues[static_cast<std::size_t>(queue_kind::writes)];
     writes = {89, 100};
     CHECK(c.said().empty());
     writes = {90, 100};
-    CHECK(c.said().starts_with("the queue \"writes\" of node 3 holds 90 of 100"));
+    CHECK(c.said().starts_with("the queue \"writes\" of node 3 holds 90, and its limit is 100"));
   }
   SUBCASE("certificates") {
     c.of(1).figures.certificate_expiry = c.now + 15 * 24h;
@@ -186,7 +186,7 @@ TEST_CASE("status warns of members without TLS beyond loopback, and calls the cl
   made_up c;
   CHECK(status_view(c, false).find("TLS") == std::string::npos);
   c.of(1).plain_beyond_loopback = c.of(3).plain_beyond_loopback = true;
-  const std::string warning = "node 1 and node 3 serve clients without TLS beyond loopback";
+  const std::string warning = "node 1 and node 3 serve clients without TLS on a non-loopback address";
   CHECK(status_view(c, false).find("\nwarning: " + warning) != std::string::npos);
   CHECK(status_view(c, true).find(R"("healthy":true,"problems":[],"warnings":[{"text":")" + warning) !=
         std::string::npos);

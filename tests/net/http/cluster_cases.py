@@ -301,7 +301,7 @@ def a_wiped_member_is_refused_until_its_id_is_removed(c):
     at = c.ask(1, "PUT", "/v1/kv/wiped", b"kept").version
     c.kill(3)
     c.start(3, directory="3-empty")
-    eventually(lambda: "bound to another data directory" in c.log_of(3), "node 3 is told why it is refused")
+    eventually(lambda: "with a different data directory" in c.log_of(3), "node 3 is told why it is refused")
     for target in ("/readyz", "/v1/kv/wiped", "/v1/kv?prefix=/wiped"):  # not: there is no such key
         c.ask(3, "GET", target).expect_problem(503, "not_ready")
     change(c, "DELETE", "/v1/members/3?force=1")

@@ -120,7 +120,7 @@ TEST_CASE(
   CHECK(c.logs(event_kind::security, "can't be recorded as the actor"));
 }
 
-TEST_CASE("where not all members are known to support transactions, a write goes without its name") {
+TEST_CASE("where not all members are may not support transactions, a write goes without its name") {
   served_cluster c(with_roles, 3);
   const std::uint64_t leader = c.members.leader(), follower = c.members.follower();
   // The new leader never hears from the third.
@@ -133,7 +133,7 @@ TEST_CASE("where not all members are known to support transactions, a write goes
   greeted_client ann(c.members.address(leader), certificate_of("client-admin-ann").get());
   (void)ann.must(put("/a", "1"));
   CHECK(c.members[leader].get("/a").value().actor().empty());
-  CHECK(c.logs(event_kind::security, "known to support transactions"));
+  CHECK(c.logs(event_kind::security, "may not support transactions"));
 }
 
 TEST_CASE("no request and no session of its own opens another role's session to a client") {

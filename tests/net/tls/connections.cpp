@@ -260,7 +260,7 @@ TEST_CASE("nobody speaks as a member with another member's certificate, or with 
         nodes.says(nodes.b, errc::bad_certificate, "refused this connection: a process at 127.0.0.1 " + why));
     // Nor is it believed when it answers.
     CHECK(nodes.says(nodes.a, errc::bad_certificate,
-                     stem == "member-3" ? nodes.b.address() + " " + why : "no TLS with node 2"));
+                     stem == "member-3" ? nodes.b.address() + " " + why : "can't establish TLS with node 2"));
     CHECK_FALSE(nodes.a.transport.connected(node_id(2)));
     CHECK_FALSE(nodes.b.transport.connected(node_id(1)));
     CHECK(nodes.a.received.empty());

@@ -281,7 +281,7 @@ TEST_CASE("mistake: a cluster's first lock is asked for while a member is down")
   }));
   says(why, errc::timed_out, {"lock('/locks/a')", "nobody holds the lock", "all members up"});
   says(thrown_by([&] { (void)map.lock("/locks/a", {.wait = 1min}); }), errc::format_unsupported,
-       {"lock('/locks/a')", "all members up", "start the members that are down"});
+       {"lock('/locks/a')", "all members must be running", "start the members that are down"});
 }
 
 TEST_CASE("mistake: a lock is asked for before start()") {
@@ -340,11 +340,11 @@ TEST_CASE_FIXTURE(lone_member, "mistake: the work of an office never looks wheth
   {
     const elected nightly(map, "/jobs/nightly", shortest_life, [&](const term_of_office&) {
       began = true;
-      (void)log.comes("doesn't return");
+      (void)log.comes("has not returned");
     });
     REQUIRE(eventually([&] { return began.load(); }));
   }
-  tells({"the destructor of `elected` waits", "'/jobs/nightly'", "office.wait_for()"});
+  tells({"the destructor of `elected` is blocked", "'/jobs/nightly'", "office.wait_for()"});
 }
 
 TEST_CASE_FIXTURE(lone_member, "mistake: work that is done destroys its own election") {

@@ -58,8 +58,8 @@ CONFMAN_DECL void client_engine::welcomed(member_link& from, const protocol::wel
   known_member& who = from.member;
   if (is_of_other_cluster(who, welcome))
     return on_lost(from, {errc::wrong_cluster,
-                          "it belongs to another cluster than the one this client has been using: correct "
-                          "the address, or restart this process if the cluster was replaced"});
+                          "it belongs to another cluster, not to the one that this client has been using: "
+                          "correct the address, or restart this process if the cluster was replaced"});
   const bool fit = welcome.leader && welcome.ready;
   using identity = member_roster::identity;
   const bool named = who.from == known_member::origin::named;

@@ -82,11 +82,11 @@ class watch_call final : public client_call {
     if (!warn_at_) warn_at_ = now + engine.options().request_timeout;
     if (now < *warn_at_) return *warn_at_;
     warn_at_ = client_time::max();
-    failure notice(
-        last ? last.code : make_error_code(errc::unreachable),
-        watch_name(wanted_) + " gets no changes, because no member serves it" +
-            (last ? " (" + last.what + ")" : "") +
-            "; the client keeps retrying; check that the members are running and below their watch limit");
+    failure notice(last ? last.code : make_error_code(errc::unreachable),
+                   watch_name(wanted_) + " gets no changes, because no member serves it" +
+                       (last ? " (" + last.what + ")" : "") +
+                       "; the client keeps retrying. Check that the members are running and have not reached "
+                       "their watch limit");
     warned_ = engine.waiting_watches.admit(notice.what, now);
     if (warned_) engine.log(severity::warning, notice, event_kind::lag);
     return client_time::max();

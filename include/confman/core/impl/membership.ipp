@@ -137,7 +137,7 @@ CONFMAN_DECL failure raft_core::refuse_promotion(const member_change& change) co
     return {errc::learner_behind, learner + " was never reached" + advice};
   // A new leader has heard nobody yet; and an answer alone says nothing of the log.
   if (is_silent(*p) || !p->heard || !p->match || !known->incarnation)
-    return {errc::learner_behind, learner + " has not answered lately" + advice};
+    return {errc::learner_behind, learner + " has not answered recently" + advice};
   if (!close_behind(*p))
     return {errc::learner_behind, learner + " is " + std::to_string(last_for(*p) - p->match) +
                                       " entries behind, and the limit for promotion is " +

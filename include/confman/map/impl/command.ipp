@@ -99,10 +99,10 @@ inline constexpr std::size_t piece_bytes = 16;
   if (command.value.size() % sizeof(std::uint64_t) != 0) return "a truncated number";
   if (command.kind == command_kind::live_open) {
     command.time_to_live_ms = argument;
-    if (argument == 0 || argument > max_live_ttl_ms) return "a time to live out of range";
-    return numbers == 2 ? nullptr : "a lease without its process and cluster ids";
+    if (argument == 0 || argument > max_live_ttl_ms) return "its time to live is out of range";
+    return numbers == 2 ? nullptr : "the lease has no process id or cluster id";
   }
-  if (argument != 0) return "an unexpected argument";
+  if (argument != 0) return "it has an unexpected argument";
   const std::size_t most = command.kind == command_kind::live_end ? max_live_sessions : 1;
   return numbers >= 1 && numbers <= most ? nullptr : "it names no lease, or too many leases";
 }
@@ -128,7 +128,7 @@ inline constexpr std::size_t piece_bytes = 16;
     if (in_session && (command.sequence == 0 || command.acknowledged > command.sequence))
       return "its sequence number is 0, or is below the acknowledged sequence number";
     if (from_upload && (!carries_value(kind) || !command.value.empty()))
-      return "it refers to an upload, but already has a value or takes none";
+      return "it refers to an uploaded value, but has an inline value or is a command without a value";
     if (kind != command_kind::transaction) return nullptr;
     const bool roomless = command.guarded && command.key == roomless_upload_key;
     if (argument != 0 ||
@@ -148,17 +148,17 @@ inline constexpr std::size_t piece_bytes = 16;
     return nullptr;
   }
   if (is_of_live_sessions(kind))
-    return in_session || from_upload || !command.key.empty() ? "a lease command with unexpected fields"
+    return in_session || from_upload || !command.key.empty() ? "a lease command has unexpected fields"
                                                              : read_live(argument, command);
   if (from_upload || !command.key.empty() || !command.value.empty())
     return "a session command has an unexpected key, value or upload";
   if ((kind == command_kind::raise_format || kind == command_kind::time) && argument != 0)
-    return "an unexpected argument";
-  if (kind > command_kind::upload_piece) return in_session ? "an unexpected session" : nullptr;
+    return "it has an unexpected argument";
+  if (kind > command_kind::upload_piece) return in_session ? "it has an unexpected session id" : nullptr;
   if (kind == command_kind::session_open) {
     command.time_to_live_ms = argument;
     return in_session ? "a request to open a session already has a session id"
-           : argument == 0 || argument > max_session_ttl_ms ? "a time to live out of range"
+           : argument == 0 || argument > max_session_ttl_ms ? "its time to live is out of range"
                                                             : nullptr;
   }
   return !in_session || command.sequence != 0 || argument != 0
@@ -231,7 +231,7 @@ CONFMAN_DECL result<command_view> decode(const shared_bytes& bytes, format_numbe
   namespace codec = detail::command_codec;
   if (bytes.size() < codec::command_header_bytes)
     return codec::bad_command(std::to_string(bytes.size()) +
-                              " bytes are too few, because the header alone has " +
+                              " bytes were received, but the header alone needs " +
                               std::to_string(codec::command_header_bytes));
   const char* const at = bytes.data();
   const unsigned format = codec::load<std::uint8_t>(at);
@@ -242,9 +242,9 @@ CONFMAN_DECL result<command_view> decode(const shared_bytes& bytes, format_numbe
   // The header stays the same in every format: fewer bytes were never a command.
   const unsigned since = guarded ? 2 : codec::format_of_kind(kind);
   if (std::max(format, since) > reads)
-    return failure(errc::format_unsupported, "a command of format " + std::to_string(format) + ", kind " +
-                                                 std::to_string(kind) + ", but only formats up to " +
-                                                 std::to_string(reads) + " are supported here");
+    return failure(errc::format_unsupported,
+                   "the command has format " + std::to_string(format) + " and kind " + std::to_string(kind) +
+                       ", but only formats up to " + std::to_string(reads) + " are supported here");
   const bool raises = kind == static_cast<unsigned>(command_kind::raise_format);
   if (raises ? format < since : format != since)
     return codec::bad_command("command kind " + std::to_string(kind) + " does not belong to format " +
@@ -253,8 +253,9 @@ CONFMAN_DECL result<command_view> decode(const shared_bytes& bytes, format_numbe
   const std::size_t value_bytes = codec::load<std::uint32_t>(at + 4);
   const std::size_t before_key = codec::command_header_bytes + codec::section_bytes(tagged);
   if (bytes.size() != before_key + key_bytes + value_bytes)
-    return codec::bad_command(std::to_string(bytes.size()) + " bytes, but the header declares a key of " +
-                              std::to_string(key_bytes) + " and a value of " + std::to_string(value_bytes));
+    return codec::bad_command(
+        std::to_string(bytes.size()) + " bytes were received, but the header declares a key of " +
+        std::to_string(key_bytes) + " bytes and a value of " + std::to_string(value_bytes) + " bytes");
   if (value_bytes > max_large_value_bytes)
     return codec::bad_command("a value of " + std::to_string(value_bytes) + " bytes is too large");
   command_view command;
@@ -277,7 +278,7 @@ CONFMAN_DECL result<command_view> decode(const shared_bytes& bytes, format_numbe
   if (!writes_key) return command;
   command.expected_revision = argument;
   if (value_bytes != 0 && !codec::carries_value(command.kind))
-    return codec::bad_command("an erase that carries a value");
+    return codec::bad_command("an erase command has a value");
   if (command.expected_revision != 0 && !codec::compares(command.kind))
     return codec::bad_command("it has an expected revision, but is not a compare-and-swap");
   return command;

@@ -134,8 +134,8 @@ CONFMAN_DECL failure map_state::unreadable(const entry& e) const {
           "entry " + std::to_string(e.index.value()) + " of term " + std::to_string(e.term.value()) + ": " +
               (command ? "this version of confman can't apply it" : command.error().what) + ": start " +
               first_release(std::max<format_number>(written, static_cast<format_number>(reads_ + 1))) +
-              " on this member, with the same data directory; nothing is lost. Use the version that the "
-              "other members run, or that this member ran before"};
+              " on this member, with the same data directory; nothing is lost. Choose the confman version "
+              "that the other members run, or that this member ran before"};
 }
 
 CONFMAN_DECL void map_state::write(const command_view& command, apply_result& answer) {

@@ -25,7 +25,7 @@ CONFMAN_DECL failure state_loader::feed(std::string_view block) {
   if (failed_) return failed_;
   if (!state_) return fail("more blocks follow the end marker");
   if (block.size() <= format::block_header_bytes || block.size() > max_state_block_bytes)
-    return fail("a block of invalid size");
+    return fail("the block has an invalid size");
   if (detail::load_integer<std::uint32_t>(block.data()) != crc32c(block.substr(4)))
     return fail("the checksum doesn't match");
   if (detail::load_integer<std::uint32_t>(block.data() + 4) != static_cast<std::uint32_t>(block_))
@@ -73,7 +73,8 @@ CONFMAN_DECL const char* state_loader::check_place(tag t) noexcept {
   if (last_ == tag::owner && t != tag::note && t != tag::entry)
     return "a lease id is not followed by the key that it owns";
   const tag section = last_ == tag::answer ? tag::session : last_ == tag::entry ? tag::owner : last_;
-  if (t != tag::more && t != tag::answer && section != tag::more && t < section) return "items out of order";
+  if (t != tag::more && t != tag::answer && section != tag::more && t < section)
+    return "the items are out of order";
   std::size_t least = 0;
   switch (t) {
     case tag::header:
@@ -117,7 +118,7 @@ CONFMAN_DECL const char* state_loader::check_place(tag t) noexcept {
       least = format::end_bytes;
       break;
     default:
-      return "an item of unknown kind";
+      return "an item has an unknown kind";
   }
   return rest_.size() + 1 < least ? "an item is truncated" : nullptr;
 }
@@ -160,7 +161,7 @@ CONFMAN_DECL const char* state_loader::read_header() {
   if (format < oldest_format || format > reads_) {
     const auto shown = static_cast<format_number>(std::min<std::uint32_t>(format, 0xffff));
     failed_ = {errc::format_unsupported,
-               "snapshot of format " + std::to_string(format) + ", but only formats up to " +
+               "the snapshot has format " + std::to_string(format) + ", but only formats up to " +
                    std::to_string(reads_) + " are supported here: start " + first_release(shown) +
                    " on this member, with the same data directory; nothing is lost"};
     return "format";
@@ -187,7 +188,7 @@ CONFMAN_DECL const char* state_loader::read_clock() {
   c.offset = get<std::int64_t>();
   c.used_by = get<std::uint64_t>();
   if (clocks_-- == 0 || c.used_by > state_->at.index.value() || !state_->clock.restore_author(c))
-    return "an invalid clock";
+    return "the stored clock is invalid";
   return nullptr;
 }
 
@@ -205,7 +206,7 @@ CONFMAN_DECL const char* state_loader::read_session() {
       session_.used_by > state_->at.index.value() || session_.time_to_live < 1 ||
       session_.time_to_live > longest || session_.used_at < 0 || session_.used_at > state_->clock.now() ||
       answers_ > max_kept_answers)
-    return "an invalid session";
+    return "a session is invalid";
   return answers_ == 0 ? finish_session() : nullptr;
 }
 
@@ -240,7 +241,7 @@ CONFMAN_DECL const char* state_loader::read_upload() {
   if (uploads_-- == 0 || !detail::is_valid_key(u.key) || u.number == 0 || filled == 0 || filled > u.total ||
       u.total > max_large_value_bytes || u.used_at < 0 || u.used_at > state_->clock.now() ||
       u.used_by > state_->at.index.value() || !state_->uploads.restore(u))
-    return "an invalid upload";
+    return "an upload is invalid";
   const std::string_view here = get_bytes(static_cast<std::size_t>(filled));
   state_->uploads.last().append(here);
   missing_ = filled - here.size();
@@ -253,13 +254,13 @@ CONFMAN_DECL const char* state_loader::read_stamps() {
   detail::entry_stamps& stamps = state_->extra.stamps;
   if (stamps.started() || index == 0 || index > state_->at.index.value()) return "invalid timestamps";
   stamps.set(index, time);
-  return stamps.time() == time ? nullptr : "an invalid time";
+  return stamps.time() == time ? nullptr : "a timestamp is invalid";
 }
 
 CONFMAN_DECL const char* state_loader::read_fences() {
   state_->extra.fence_base = get<std::uint64_t>();
   state_->extra.fenced_in = cluster_id(get<std::uint64_t>());
-  return last_ == tag::fences || !state_->extra.fenced_in ? "invalid fencing tokens" : nullptr;
+  return last_ == tag::fences || !state_->extra.fenced_in ? "the fencing tokens are invalid" : nullptr;
 }
 
 CONFMAN_DECL const char* state_loader::read_live() {
@@ -274,7 +275,7 @@ CONFMAN_DECL const char* state_loader::read_live() {
   if (s.id <= before || s.id > state_->at.index.value() || s.time_to_live_ms == 0 ||
       s.time_to_live_ms > max_live_ttl_ms || revoked > 1 || state_->live.size() == max_live_sessions ||
       !state_->extra.fenced_in)
-    return "an invalid lease";
+    return "a lease is invalid";
   state_->live.open(s);
   return nullptr;
 }
@@ -282,15 +283,15 @@ CONFMAN_DECL const char* state_loader::read_live() {
 // A key must not outlive its session: nobody would ever erase it.
 CONFMAN_DECL const char* state_loader::read_owner() {
   owner_ = get<std::uint64_t>();
-  return state_->live.find(owner_) ? nullptr : "a key whose lease doesn't exist";
+  return state_->live.find(owner_) ? nullptr : "a key belongs to a lease that doesn't exist";
 }
 
 CONFMAN_DECL const char* state_loader::read_note() {
   const std::size_t actor_bytes = get<std::uint16_t>();
   const std::size_t comment_bytes = get<std::uint16_t>();
-  if (rest_.size() < actor_bytes + comment_bytes) return "a note is truncated";
+  if (rest_.size() < actor_bytes + comment_bytes) return "an audit note is truncated";
   const std::string_view actor = get_bytes(actor_bytes), comment = get_bytes(comment_bytes);
-  if (detail::wrong_note(actor, comment)) return "an invalid note";
+  if (detail::wrong_note(actor, comment)) return "an audit note is invalid";
   // The keys of a transaction often stand together: they share it again.
   if (!note_ || note_.key() != actor || note_.value() != comment)
     note_ = map_entry::adopt(state_->records.create(actor, comment, {}, 1));
@@ -310,11 +311,11 @@ CONFMAN_DECL const char* state_loader::read_entry() {
   const std::size_t value_bytes = get<std::uint32_t>();
   const std::string_view key = get_bytes(key_bytes);
   if (entries_-- == 0 || key.size() != key_bytes || !detail::is_valid_key(key) || key <= key_)
-    return "an invalid or out-of-order key";
+    return "a key is invalid or out of order";
   if (origin_.create_revision == 0 || origin_.create_revision > origin_.at.index.value() ||
       origin_.at > state_->at || origin_.at.index > state_->at.index || origin_.key_version == 0 ||
       value_bytes > max_large_value_bytes)
-    return "an invalid entry";
+    return "a key's entry is invalid";
   key_.assign(key);
   const std::string_view here = get_bytes(value_bytes);
   if (here.size() == value_bytes) {

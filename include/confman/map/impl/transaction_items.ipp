@@ -63,8 +63,8 @@ CONFMAN_DECL const char* wrong_note(std::string_view actor, std::string_view com
 }
 
 CONFMAN_DECL const char* wrong_transaction(std::string_view bytes) noexcept {
-  if (bytes.empty()) return "a transaction without items";
-  if (bytes.size() > max_transaction_bytes) return "a transaction that is too large";
+  if (bytes.empty()) return "the transaction has no items";
+  if (bytes.size() > max_transaction_bytes) return "the transaction is too large";
   transaction_reader reader(bytes);
   std::size_t items = 0, branches = 1;
   bool begins = true;  // a branch
@@ -84,12 +84,12 @@ CONFMAN_DECL const char* wrong_transaction(std::string_view bytes) noexcept {
     if (!carries && !item.value.empty()) return "a transaction item has an unexpected value";
     if (item.kind == item_kind::otherwise) {
       if (!item.key.empty()) return "a branch marker has an unexpected key";
-      if (++branches > max_transaction_branches) return "a transaction with too many branches";
+      if (++branches > max_transaction_branches) return "the transaction has too many branches";
       continue;
     }
-    if (++items > max_transaction_items) return "a transaction with too many items";
+    if (++items > max_transaction_items) return "the transaction has too many items";
     if (item.kind == item_kind::erase_below ? !is_directory(item.key) : !is_valid_key(item.key))
-      return "an invalid key";
+      return "the transaction has an invalid key";
   }
   return reader.damaged() ? "a transaction item is truncated or of an unknown kind" : nullptr;
 }

@@ -201,7 +201,7 @@ CONFMAN_DECL result<watch_id> watch_hub::add(const watch_options& what, watch_li
 
 CONFMAN_DECL result<watch_id> watch_hub::add(watch_pointer w, std::optional<std::uint64_t> after) {
   const std::lock_guard lock(mutex_);
-  if (closed_) return failure(errc::stopped, "the map is stopped: it takes no new watches");
+  if (closed_) return failure(errc::stopped, "the map is stopped: it accepts no new watches");
   // A reader may have seen a revision that is published but not dispatched yet; it was announced before.
   const std::uint64_t known = std::max(current_, announced_.load(std::memory_order_acquire));
   w->after = after.value_or(current_);

@@ -123,7 +123,7 @@ CONFMAN_DECL bool read_batch(node_id from, shared_bytes batch, route_receiver& t
     else if (tag == codec::query_reply_tag)
       codec::hand_over<query_reply>(in, from, to);
     else
-      in.fail("neither a request nor a reply");
+      in.fail("it is neither a request nor a reply");
   }
   return in.ok();
 }

@@ -37,8 +37,8 @@ namespace route_texts {
   const std::string what = subject(request), where = "partition " + std::to_string(answer.partition);
   const std::string nothing = request.writes() ? ": nothing was changed; " : "; ";
   if (code == errc::outcome_unknown)
-    return what + " had no answer from " + where +
-           " in time, and may or may not be applied: check with a linearizable read";
+    return what + " timed out waiting for " + where +
+           ", and may or may not be applied: check with a linearizable read";
   if (code == errc::lock_taken)
     return what + " timed out waiting for a transaction that holds a key in " + where + nothing +
            "retry, and if this persists, check for a partition without a leader";
@@ -55,7 +55,7 @@ namespace route_texts {
     return what + " has more than " + std::to_string(max_partitioned_value_bytes) + " bytes of values in " +
            where + ": read fewer keys at once";
   if (code == errc::state_full)
-    return what + " doesn't fit into " + where + ", which has an equal share of options.max_state_bytes" +
+    return what + " doesn't fit into " + where + ", which has used up its share of options.max_state_bytes" +
            nothing + "erase keys of that partition, or raise that limit on every host";
   return what + ", " + where + ": " + code.message();
 }

@@ -165,7 +165,7 @@ inline void rebalance_shards(shard_map& map) {
                 " is being drained or removed, and accepts no partitions; resume it, or choose another host"};
   if (s.generations == max_generation)
     return {errc::bad_change,
-            what + " has used up its replica generation numbers, so it can't be moved again"};
+            what + " can't be moved again: it has reached the maximum number of moves (replica generations)"};
   shard_planner(map).move(s, change.host, change.to);
   return {};
 }

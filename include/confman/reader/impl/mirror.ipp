@@ -92,7 +92,7 @@ CONFMAN_DECL failure mirror::take_items(const feed_page& page) {
   }
   if (!delivery_ || page.number != delivery_->next.number || page.kind != delivery_->next.kind ||
       page.through != delivery_->next.through || page.hash != delivery_->next.hash)
-    return refusals::bad_page("it doesn't follow the page before");
+    return refusals::bad_page("it doesn't continue the previous page");
   if (page.items.empty() && !page.last) return refusals::bad_page("it is empty");
   delivery& d = *delivery_;
   ++d.next.number;

@@ -255,14 +255,17 @@ CONFMAN_DECL failure reader_core::objection(const link& from, const feed_answer&
     case verdict::feeding:
       return {};
     case verdict::behind:
-      return refused(errc::busy, "is too far behind for this reader to resume from: it is at revision " +
-                                     std::to_string(answer.revision));
+      return refused(
+          errc::busy,
+          "is behind this reader, so the reader can't resume there: that source is only at revision " +
+              std::to_string(answer.revision));
     case verdict::too_narrow:
       return refused(errc::unreachable,
                      "doesn't hold all keys of this reader's prefix: add a member's address");
     case verdict::descendant:
       return refused(errc::busy,
-                     "gets its own data from this relay, or is too many relays away from a member");
+                     "can't be used, because the chain of relays would form a loop or be too long: add a "
+                     "member's address");
     default:
       return refused(errc::busy, "accepts no more readers: start more relays");
   }
@@ -346,7 +349,7 @@ CONFMAN_DECL void reader_core::start_from_disk(instant now) {
       reader_event::from_disk, severity::warning,
       {errc::unreachable,
        "no up-to-date source has answered, so this reader starts from its saved state of revision " +
-           std::to_string(mirror_.revision()) + ", whose age it doesn't know" +
+           std::to_string(mirror_.revision()) + ", which may be stale" +
            (problem_ ? ": " + problem_.what : "")});
 }
 

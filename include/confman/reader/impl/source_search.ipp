@@ -146,7 +146,8 @@ CONFMAN_DECL void reader_core::end_round(instant now) {
   } else if (search_.rounds >= 4 && !std::exchange(told_no_source_, true)) {
     if (!problem_) problem_ = {errc::unreachable, "none has answered yet"};
     owner_.report(reader_event::no_source, severity::warning,
-                  {problem_.code, "this reader finds no source, and keeps looking: " + problem_.what});
+                  {problem_.code,
+                   "this reader finds no member or relay to read from, and keeps looking: " + problem_.what});
   }
 }
 
@@ -218,7 +219,7 @@ CONFMAN_DECL void reader_core::take_source(link from, const feed_answer& answer,
   if (!source_) return;
   ever_fed_ = true;
   owner_.report(reader_event::source_taken, severity::info,
-                {std::error_code(), "this reader is fed by " + source_->address + ", a " +
+                {std::error_code(), "this reader gets its data from " + source_->address + ", a " +
                                         (answer.path.empty() ? "member" : "relay") + ", at depth " +
                                         std::to_string(answer.path.size() + 1)});
 }

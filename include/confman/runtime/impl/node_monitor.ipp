@@ -261,10 +261,10 @@ CONFMAN_DECL void node_monitor::follow_queues() {
       continue;
     }
     tell_({severity::warning, event_kind::bound, errc::busy,
-           which + (news == alarm::news::began ? " is full" : " is still full") + " with options." +
+           which + (news == alarm::news::began ? " is full" : " is still full") + " (the limit is options." +
                q.option + " = " + std::to_string(shown_.queues[static_cast<std::size_t>(q.kind)].bound) +
-               ", so new requests fail as busy: check that the leader and a majority keep up, reduce the "
-               "load, or raise that limit"});
+               "), so new requests fail as busy: check for a slow leader or slow followers, reduce the load, "
+               "or raise that limit"});
   }
 }
 

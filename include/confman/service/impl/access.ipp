@@ -115,8 +115,8 @@ class judge {
     if (item.expects()) return need(read, item.key, one_key);
     if (item.kind == detail::item_kind::owner)
       return {errc::not_allowed,
-              "owned_by() is not for clients: only members can hold leases (live_session); leave it out, or "
-              "take a lock"};
+              "a client can't use owned_by(), because only members can hold leases (live_session): remove "
+              "the call, or take a lock instead"};
     if (item.kind == detail::item_kind::note || item.kind == detail::item_kind::otherwise) return {};
     return need(write, item.key, item.kind == detail::item_kind::erase_below ? prefix : one_key);
   }

@@ -178,7 +178,8 @@ inline void write_named(const write_pointer& waiting, const std::shared_ptr<cons
         waiting->client().guard([&] {
           if (code == errc::format_unsupported && !home.ended())
             return write_unnamed(waiting, *r, errc::format_unsupported,
-                                 "not all members are known to support transactions; upgrade or start them");
+                                 "some members may not support transactions; upgrade the older members, and "
+                                 "start those that are down");
           apply_result done;
           done.at = c.at;
           done.revision = c.revision;

@@ -104,7 +104,7 @@ CONFMAN_DECL std::string settings_book::difference(const kept_value& one, const 
       how += ", " + one.key->brief(*one.value, *first) + " and " + one.key->brief(*other.value, *second);
   }
   return one.place + " and " + other.place + " declare " + detail::quoted(one.key->key) + " " + how +
-         ": each setting uses its own declaration";
+         ": the two settings can have different values; make the declarations the same";
 }
 
 CONFMAN_DECL std::vector<std::string> settings_book::faults_of(const kept_value& value, audience to) const {

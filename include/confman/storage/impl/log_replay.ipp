@@ -94,7 +94,7 @@ CONFMAN_DECL bool log_replay::frame_at(std::string_view bytes, std::uint64_t off
   if (!log_format::decode(bytes.data() + offset, frame, where.seed(offset)))
     return bad("no valid batch header");
   if (frame.number != expected_ || frame.previous != link_ || frame.synced >= frame.number)
-    return bad("the batch header does not follow from the previous batch");
+    return bad("the batch header is inconsistent with the previous batch");
   // All but a seal leave room for one.
   const bool seals = (frame.flags & log_format::frame_header::seal) != 0;
   const std::uint64_t taken = (seals ? 1 : 2) * log_format::frame_header_bytes;
@@ -112,8 +112,8 @@ CONFMAN_DECL failure log_replay::stopped(const std::string& path, std::string_vi
                                          const log_format::segment_header* next, const std::string& why) {
   const auto lost = [&](const std::string& proof) {
     return damage(path, end_.offset,
-                  why + " where batch " + std::to_string(expected_) + " is expected: " + proof +
-                      " shows that this batch was written and synced");
+                  "batch " + std::to_string(expected_) + " is unreadable (" + why + "), although " + proof +
+                      " shows that it was written and synced");
   };
   if (expected_ <= proven_)
     return lost(expected_ <= who_.known_frame ? "the identity file" : "an earlier batch");
@@ -232,7 +232,7 @@ CONFMAN_DECL failure log_replay::entry_record(const std::string& path, std::uint
   if (e.hash != extend_chain(before.hash, e.term, type, payload))
     return damage(path, offset,
                   "entry " + std::to_string(e.index.value()) +
-                      " has a hash that does not follow from the previous entry");
+                      " has a hash that does not continue the hash chain of the previous entry");
   e.payload = keep(payload);
   if (!first_in_frame_) first_in_frame_ = e.index;
   entries_.push_back(std::move(e));

@@ -50,12 +50,12 @@ void append_frame(frame_kind kind, gather_buffer& out, F write_body) {
   if (theirs.newest_version < ours.least)
     return {errc::protocol_mismatch,
             they + " reads formats up to " + std::to_string(theirs.newest_version) + ", but " + self +
-                (ours.least > oldest_format ? " and its cluster write format " : " reads no format below ") +
+                (ours.least > oldest_format ? " and its cluster write format " : " needs at least format ") +
                 std::to_string(ours.least) + ": start " + first_release(ours.least) +
                 " on that peer, with its existing data directory"};
   if (theirs.oldest_version > ours.reads)
     return {errc::protocol_mismatch,
-            they + " speaks no format below " + std::to_string(theirs.oldest_version) + ", but " + self +
+            they + " needs at least format " + std::to_string(theirs.oldest_version) + ", but " + self +
                 " reads formats up to " + std::to_string(ours.reads) +
                 ": upgrade this member to the peer's confman version, and keep its data directory"};
   return {};

@@ -129,8 +129,9 @@ inline bool has_octal_number(std::string_view host) {
 
 CONFMAN_DECL result<host_addresses> look_up_host(const std::string& host) {
   if (has_octal_number(host))
-    return failure(errc::bad_address, "the system would read a number with a leading 0 as octal in '" + host +
-                                          "': write the address without leading zeros");
+    return failure(errc::bad_address, "the address '" + host +
+                                          "' has a number with a leading 0, which the system would read as "
+                                          "octal: write the address without leading zeros");
   const result<host_addresses> all = ask_system_for(host);
   if (!all)
     return failure(all.error().code, "the host name '" + host + "' can't be looked up (" + all.error().what +

@@ -132,7 +132,7 @@ CONFMAN_DECL failure tcp_context::check(const hello& theirs, const hello_expecta
                                : "which is in cluster '" + options.cluster_name + "'";
   wrong.what =
       "node " + std::to_string(theirs.from.value()) + " at " + std::string(ours.where) +
-      " belongs to another cluster than node " + std::to_string(options.self.value()) + ", " + mine +
+      " is not in the same cluster as node " + std::to_string(options.self.value()) + ", " + mine +
       ": correct the address or options.cluster. A new member joins with options.join and an empty directory";
   return wrong;
 }

@@ -211,7 +211,9 @@ CONFMAN_DECL void tcp_dial::greet(const connection_ptr& c) {
   const std::shared_ptr<security>& tls = context_->options.tls;
   if (!tls || tls->stage() == tls_stage::accept) return say_hello(c);
   c->wire.async_open(tls, {}, [self = shared_from_this(), c](const failure& why) {
-    if (why) return self->fail(c, {why.code, "no TLS with " + self->name(c->address) + ": " + why.what});
+    if (why)
+      return self->fail(c,
+                        {why.code, "can't establish TLS with " + self->name(c->address) + ": " + why.what});
     if (self->has(c)) self->say_hello(c);
   });
 }
@@ -239,7 +241,8 @@ CONFMAN_DECL void tcp_dial::read(const connection_ptr& c) {
 CONFMAN_DECL void tcp_dial::on_read(const connection_ptr& c, std::error_code error, std::size_t size) {
   if (!has(c)) return;
   if (error && !c->wire.writable())
-    return fail(c, {error, "no TLS with " + name(c->address) + ": " + c->wire.explain(error).what});
+    return fail(c,
+                {error, "can't establish TLS with " + name(c->address) + ": " + c->wire.explain(error).what});
   if (error)
     return fail(c, {error, "the connection to " + name(c->address) +
                                " ended before the handshake completed: " + socket_error_text(error)});

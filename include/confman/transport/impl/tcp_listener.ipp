@@ -28,8 +28,8 @@ CONFMAN_DECL std::optional<event> plain_text_warning(const asio::ip::tcp::endpoi
                event_kind::security,
                {},
                "the port " + endpoint_text(port) +
-                   " accepts connections without TLS beyond loopback: values travel unencrypted, and peers "
-                   "are not authenticated. " +
+                   " accepts connections from other machines without TLS: values travel unencrypted, and "
+                   "peers are not authenticated. " +
                    (tls ? "Move to the TLS stage 'only'" : "Set up TLS") + ", or listen at 127.0.0.1"};
 }
 
@@ -88,8 +88,9 @@ CONFMAN_DECL failure tcp_listener::begin() {
   if (found && *found) return open_any(**found);
   // An own name may become known yet, as a container's does; another one is a slip.
   if (!found || own_name()) return {};
-  return {errc::bad_address, "listen address '" + options.listen + "': " + found->error().what +
-                                 ". Or write an IP address of this machine (0.0.0.0 means all interfaces)"};
+  return {errc::bad_address,
+          "listen address '" + options.listen + "': " + found->error().what +
+              ". Alternatively, write an IP address of this machine (0.0.0.0 means all interfaces)"};
 }
 
 // The first address that is this machine's; loopback ones last, since no other machine gets there. Where
@@ -215,8 +216,8 @@ CONFMAN_DECL failure tcp_listener::unreached(const asio::ip::address& local, boo
   }
   if (!for_long || places_.empty()) return {};
   return {errc::bad_address,
-          who + " reaches others, but nobody reaches it: it listens at " + endpoint_text(places_.front()) +
-              " and advertises the address " + context_->advertised +
+          who + " can connect to other members, but none has connected to it: it listens at " +
+              endpoint_text(places_.front()) + " and advertises the address " + context_->advertised +
               ". Check that the other members can reach that address, and that no firewall blocks the port"};
 }
 

@@ -146,10 +146,11 @@ CONFMAN_DECL failure tcp_session::taken(const hello& theirs) const {
   if (!context_->stray(theirs) || place == context_->incoming.end()) return {};
   const auto member = place->second.lock();
   if (!member || member->closed() || context_->stray(member->peer_)) return {};
-  return {errc::wrong_node, "node " + std::to_string(theirs.from.value()) + " runs already, at " +
-                                member->peer_.address + " (from " + member->where_ +
-                                "): give the second process at " + theirs.address + " (from " + where_ +
-                                ") its own id (options.self) and an empty directory"};
+  return {errc::wrong_node,
+          "node " + std::to_string(theirs.from.value()) + " is already running at " + member->peer_.address +
+              " (connected from " + member->where_ + "), but a second process at " + theirs.address +
+              " (connected from " + where_ +
+              ") uses the same id: give the second process its own id (options.self) and an empty directory"};
 }
 
 // A peer sends on one connection: an older one is left over from before it lost touch, or restarted. True:
