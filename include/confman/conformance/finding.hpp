@@ -40,7 +40,7 @@ inline void require(bool good, const char* expected, const std::string& happened
 
 [[nodiscard]] inline std::string describe(const failure& f) {
   if (!f) return "success";
-  return "the error '" + f.code.message() + "', saying '" + f.what + "'";
+  return "the error '" + f.code.message() + "' with the message '" + f.what + "'";
 }
 
 // A call that should succeed.
@@ -60,7 +60,7 @@ class check_list {
     } catch (const std::exception& e) {
       findings_.push_back({rule, "errors are returned as a confman::failure",
                            std::string("an exception was thrown: ") + e.what(),
-                           "an exception says neither what to do nor whether the disk can still be trusted"});
+                           "a member needs the error code of a failure to decide whether it can continue"});
     }
   }
   [[nodiscard]] std::vector<finding> take() && { return std::move(findings_); }

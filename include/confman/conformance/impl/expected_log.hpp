@@ -48,9 +48,10 @@ struct log_content {
   [[nodiscard]] std::string difference(const found_log& found) const {
     const log_index before = found.before.at.index;
     if (before < start.at.index)
-      return "entries from before the reset to entry " + std::to_string(start.at.index.value()) + " are back";
+      return "the log was reset to entry " + std::to_string(start.at.index.value()) +
+             ", but older entries have reappeared";
     if (before > start.at.index && before >= needed)
-      return "entries up to " + std::to_string(before.value()) + " are gone, though only those before " +
+      return "entries up to " + std::to_string(before.value()) + " are missing, but only those before " +
              std::to_string(needed.value()) + " were released";
     if (before > last() || found.before != place(before))
       return "the log begins after entry " + std::to_string(before.value()) +
@@ -58,12 +59,14 @@ struct log_content {
     const std::size_t skipped = before - start.at.index;
     for (std::size_t i = 0; i < std::max(found.entries.size(), entries.size() - skipped); ++i) {
       if (i >= found.entries.size()) return name_of(entries[skipped + i]) + " is missing";
-      if (skipped + i >= entries.size()) return name_of(found.entries[i]) + " is there, but was removed";
+      if (skipped + i >= entries.size())
+        return name_of(found.entries[i]) + " is still in the log, although it was removed";
       if (found.entries[i] != entries[skipped + i])
-        return "in place of " + name_of(entries[skipped + i]) + " there is " + name_of(found.entries[i]) +
-               ", or its type, hash or payload differs";
+        return name_of(entries[skipped + i]) + " was written, but " + name_of(found.entries[i]) +
+               " was found; if these look the same, the type, hash or payload differs";
     }
-    if (found.state != state) return name_of(found.state) + " instead of " + name_of(state);
+    if (found.state != state)
+      return "the stored state has " + name_of(found.state) + " instead of " + name_of(state);
     return {};
   }
 };

@@ -24,27 +24,33 @@ class storage_checks {
 
   [[nodiscard]] std::vector<finding> run() && {
     check_list list;
-    list.run("a new directory", "a member that starts with anything but an empty log can't join a cluster",
+    list.run("a new directory", "a new member must start with an empty log, or it can't join a cluster",
              [this] { new_directory(); });
     list.run("what was synced",
-             "a member has promised its leader to keep these entries; a majority that forgets them loses "
-             "acknowledged writes",
+             "synced entries must survive a restart: if a majority of the members lose them, acknowledged "
+             "writes are lost",
              [this] { kept_entries(); });
     list.run("term and vote",
              "a member that forgets its vote may vote twice, which could elect two leaders in one term",
              [this] { term_and_vote(); });
     list.run("truncation",
-             "another leader's entries replaced the removed ones; if they come back, members apply different "
-             "writes",
+             "truncated entries must stay deleted: if they reappear, this member applies different writes "
+             "than the other members",
              [this] { truncation(); });
-    list.run("reset", "a snapshot replaces the earlier log; old entries that reappear would be applied twice",
+    list.run("reset",
+             "a reset replaces the log with a snapshot: if old entries reappear, they are applied twice",
              [this] { reset(); });
     list.run("release",
-             "entries that weren't released are in no snapshot yet: without them the state is lost",
+             "the storage may delete only released entries: later entries are not in a snapshot yet, so "
+             "deleting them loses data",
              [this] { release(); });
-    list.run("reading back", "followers that lag behind are sent what read() returns", [this] { reading(); });
+    list.run("reading back",
+             "the leader uses read() to fetch entries for lagging followers, so a wrong result would corrupt "
+             "their logs",
+             [this] { reading(); });
     list.run("one thread after the other",
-             "a map opens, uses and closes its storage on different threads, never at the same time",
+             "the storage must work on any thread, because a map calls it from several threads, one call at "
+             "a time",
              [this] { threads(); });
     list.run("a long life", "operations that are correct alone must also be correct in a long sequence",
              [this] { long_life(); });
@@ -57,24 +63,28 @@ class storage_checks {
 
   void run_restarts(check_list& list) {
     list.run("the number of a start",
-             "request ids include the boot number: if it repeats, a new request is mistaken for an old one",
+             "the boot number must increase at every start: request ids include it, so a repeated number "
+             "makes a new request look like an old one",
              [this] { starts(); });
-    list.run("whose directory it is",
-             "with another member's log a process votes and acknowledges in that member's name",
-             [this] { identity(); });
+    list.run(
+        "whose directory it is",
+        "a process that opens another member's directory would vote and acknowledge writes as that member",
+        [this] { identity(); });
     list.run("one at a time",
-             "two processes that write one log destroy it, and an operator may well start a member twice",
+             "if an operator starts a member twice, two processes would write to the same log and corrupt it",
              [this] { one_at_a_time(); });
     if (subject_.lose_power)
       list.run("a crash",
-               "what sync() has covered was acknowledged to the cluster, and a partial batch would be a "
-               "state that never existed",
+               "after a crash, synced batches must survive because the member has acknowledged them, and a "
+               "partly written batch would leave the log inconsistent",
                [this] { crash(); });
     if (subject_.damage)
-      list.run("a damaged disk", "one changed byte would make this member's state differ from the others'",
+      list.run("a damaged disk",
+               "undetected corruption would make this member's data differ from the other members' data",
                [this] { damage(); });
     const char* const stop =
-        "after a failed write the disk's contents are unknown: a retry may succeed although data is lost";
+        "the storage must stop after a failed write or sync, because a retry can report success even though "
+        "data was lost";
     if (subject_.break_writes)
       list.run("failing writes", stop, [this] { failing(subject_.break_writes, "failing writes"); });
     if (subject_.break_syncs)
@@ -85,13 +95,14 @@ class storage_checks {
     member m(subject_, "new");
     const recovered_log& found = m.found();
     m.check_start();
-    require(found.boot == 1, "the first start has boot 1", "boot is " + std::to_string(found.boot));
+    require(found.boot == 1, "the first open() of a directory reports boot number 1",
+            "the boot number is " + std::to_string(found.boot));
     require(found.incarnation == member::first_incarnation && found.cluster == member::options().cluster,
-            "a new directory gets the cluster and the fresh_incarnation of its log_options",
-            "it has different values");
+            "open() of a new directory reports the `cluster` and `fresh_incarnation` values from log_options",
+            "it reported different values");
     const auto nothing = m.storage().read(log_index(1), log_index(9), 1000);
     require(nothing && nothing->empty(), "read() of an empty log returns no entry",
-            nothing ? "it returned some" : describe(nothing.error()));
+            nothing ? "it returned entries" : describe(nothing.error()));
   }
 
   void kept_entries() {
@@ -155,7 +166,7 @@ class storage_checks {
     const auto old = m.storage().read(log_index(1), log_index(1), 1000);
     require(old ? old->size() == 1 && old->front() == m.log.now().entries.front()
                 : old.error().code == errc::compacted,
-            "read() of a released entry returns it, if it is still there, or errc::compacted",
+            "read() of a released entry returns either that entry or errc::compacted",
             old ? "it returned something else" : describe(old.error()));
     m.write(m.log.next({"302"}));  // a failed read ends nothing
     m.restart();
@@ -176,8 +187,10 @@ class storage_checks {
       if (!read) deviate(call + "succeeds", "it returned " + describe(read.error()));
       const auto begin = all.begin() + static_cast<std::ptrdiff_t>(from - 1);
       if (*read != std::vector<entry>(begin, begin + static_cast<std::ptrdiff_t>(count)))
-        deviate(call + "returns " + std::to_string(count) + " entries, from " + std::to_string(from) + " on",
-                "it returned " + std::to_string(read->size()) + " entries, or different ones");
+        deviate(
+            call + "returns " + std::to_string(count) + " entries, starting at entry " + std::to_string(from),
+            "it returned " + std::to_string(read->size()) +
+                " entries, and their number or contents are wrong");
     };
     expect(7, 9, 1 << 20, 3);
     expect(30, 99, 1 << 20, 1);          // to the end of the log
@@ -203,11 +216,13 @@ class storage_checks {
       const std::uint64_t boot = m.found().boot;
       if (i % 2 == 0 || !subject_.lose_power || !m.lose_power()) m.restart();
       require(m.found().boot > boot,
-              "each start has a higher boot number than the one before, durable when open() returns",
-              "boot was " + std::to_string(boot) + " and is " + std::to_string(m.found().boot));
+              "each open() increases the boot number, and makes it durable before returning",
+              "the boot number was " + std::to_string(boot) + ", and after the restart it is " +
+                  std::to_string(m.found().boot));
       require(m.found().incarnation == member::first_incarnation &&
                   m.found().cluster == member::options().cluster,
-              "a directory keeps the incarnation and the cluster of its first start", "they changed");
+              "every open() reports the same incarnation and cluster as the directory's first open()",
+              "they changed after a restart");
     }
   }
 
@@ -223,13 +238,14 @@ class storage_checks {
     };
     log_options other = member::options();
     other.cluster = cluster_id(other.cluster.value() + 1);
-    refuse(
-        other, errc::wrong_cluster,
-        "open() for another cluster than the directory's returns errc::wrong_cluster and an error message");
+    refuse(other, errc::wrong_cluster,
+           "open() with a cluster id that differs from the stored one returns errc::wrong_cluster and an "
+           "error message");
     other = member::options();
     other.node = node_id(other.node.value() + 1);
     refuse(other, errc::wrong_node,
-           "open() for another member than the directory's returns errc::wrong_node and an error message");
+           "open() with a member id that differs from the stored one returns errc::wrong_node and an error "
+           "message");
     m.open();
     m.compare();
   }
@@ -272,7 +288,7 @@ class storage_checks {
     if (!opened) return;
     const auto read = (*opened)->read(log_index(1), log_index(4), 1000);
     require(!read && found.entries.empty(),
-            "open(), or read() of the entries that open() left on disk, returns an error: errc::log_damaged",
+            "open() or read() detects a corrupt entry and returns errc::log_damaged",
             "both returned success, though a byte of entry 2 had changed");
   }
 
@@ -286,14 +302,15 @@ class storage_checks {
       if (!first) first = m.storage().sync();
       if (!first) m.synced();
     }
-    require(first && !first.what.empty(), "append() or sync() returns an error with a message",
+    require(first && !first.what.empty(),
+            "when the disk fails, append() or sync() returns an error with a message",
             first ? "the message is empty" : "both returned success 64 times");
     expected_log refused = m.log;
     const failure later[] = {m.storage().append(refused.next({"too late"})), m.storage().sync()};
     for (const failure& f : later)
       require(f.code == errc::storage_failed,
               "after the first error every append() and sync() returns errc::storage_failed",
-              "one returned " + describe(f));
+              "one of these calls returned " + describe(f));
     m.close();
     m.open_after_fault();
   }

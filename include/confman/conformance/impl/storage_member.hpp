@@ -90,7 +90,8 @@ class storage_member {
   }
   // What the last start has found against what it should.
   void check_start() {
-    differs(log.now().difference(everything()), "a start finds what was written, and nothing else");
+    differs(log.now().difference(everything()),
+            "open() recovers exactly the entries and state that were written");
     compare();
   }
 
@@ -110,8 +111,8 @@ class storage_member {
     const auto batches = log.find(all, durable_);
     if (!batches)
       deviate(
-          "a start finds every batch that sync() covered; later batches may be missing from the end, but "
-          "none is partial",
+          "after a crash, open() recovers every synced batch; unsynced batches at the end may be lost, but "
+          "only as whole batches",
           "compared with the state at the last sync(): " + log.history()[durable_].difference(all));
     log.go_back_to(*batches);
     synced();  // what a start finds has to stay
@@ -146,7 +147,7 @@ class storage_member {
       const result<std::vector<entry>> some = storage_->read(from, last, 20'000);
       if (!some) deviate("read() succeeds", "it returned " + describe(some.error()));
       require(!some->empty(), "read() returns at least one entry if any exists",
-              "it returned none from entry " + std::to_string(from.value()) + " on");
+              "it returned no entries for a read that starts at entry " + std::to_string(from.value()));
       all.insert(all.end(), some->begin(), some->end());
       from = from + some->size();
     }

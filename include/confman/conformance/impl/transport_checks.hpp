@@ -25,31 +25,38 @@ class transport_checks {
   [[nodiscard]] std::vector<finding> run() && {
     check_list list;
     list.run("every kind of message",
-             "each kind is needed for elections, writes, reads, snapshots or joining", [this] { kinds(); });
-    list.run("all members at once", "a cluster under load sends in all directions and lanes",
+             "elections, writes, reads, snapshots or joining fail if the transport loses or alters one kind "
+             "of message",
+             [this] { kinds(); });
+    list.run("all members at once",
+             "under load, all members send to each other at the same time, on every lane (priority class)",
              [this] { bursts(); });
     list.run("a member that isn't there",
-             "a leader that isn't told waits for answers, and writers wait with it; later the member must be "
-             "found without help",
+             "without on_unreachable, the leader keeps waiting for a member that is down, which delays "
+             "writes. The transport must also connect by itself once that member starts",
              [this] { absent_member(); });
-    list.run("a member that starts again", "members are upgraded and restarted one by one",
+    list.run("a member that starts again",
+             "the transport must reconnect to a restarted member, or rolling upgrades fail",
              [this] { restarts(); });
     list.run("a member that takes nothing",
-             "a hung member must not use up the others' memory or block them, and the leader must know that "
-             "it has to send again",
+             "a hung member must not block the other members or exhaust their memory, and the leader must "
+             "learn of dropped messages so that it can resend them",
              [this] { frozen_member(); });
     list.run("stopping",
-             "a map destroys the transport soon after stop(), along with the objects that the handlers use",
+             "a handler that runs after stop() would use objects that the map has already destroyed",
              [this] { stopping(); });
     if (subject_.isolate && subject_.heal)
-      list.run("lost connections", "networks fail, and come back", [this] { lost_connections(); });
+      list.run("lost connections",
+               "the transport must reconnect after a network outage, or the cluster stays split",
+               [this] { lost_connections(); });
     // What was seen in all of these.
     list.run("order and copies",
-             "Raft resends lost messages, but duplicated or reordered messages cause rejected entries, and a "
-             "write that is forwarded twice may be applied twice",
+             "a duplicated message can apply a write twice, and reordered messages make followers reject "
+             "entries. Only lost messages are harmless, because Raft resends them",
              [this] { judge(witness_->wrong_message()); });
     list.run("threads and handlers",
-             "a map has no locks: all of a member's work runs sequentially on its executor",
+             "a map uses no mutexes and relies on its executor to run one handler at a time, so any other "
+             "call can corrupt its state",
              [this] { judge(witness_->misuse()); });
     return std::move(list).take();
   }
@@ -83,7 +90,7 @@ class transport_checks {
     repeat(
         from, to, l, [&](transport_witness& w) { return w.count(from.self(), to.self(), l) > before; },
         "a message reaches member " + std::to_string(to.self().value()) + " from member " +
-            std::to_string(from.self().value()) + " when both run");
+            std::to_string(from.self().value()) + " while both are running");
   }
   void expect_unreachable(member& from, const member& to, const std::string& when) {
     const std::uint64_t before = reports(from, to);
@@ -100,8 +107,8 @@ class transport_checks {
       from.send(to.self(), l);
       if (witness_->wait(std::chrono::milliseconds(20), ready)) return;
     } while (std::chrono::steady_clock::now() < end);
-    deviate(expected, "not within " + std::to_string(subject_.patience.count()) +
-                          " ms, though it was sent every 20 ms");
+    deviate(expected, "this did not happen within " + std::to_string(subject_.patience.count()) +
+                          " ms, although a message was sent every 20 ms");
   }
   template <class Ready>
   void wait(Ready ready, const char* expected, const std::string& happened) {
@@ -115,17 +122,19 @@ class transport_checks {
     std::size_t count = 0;
     for (const message_body& body : sample_bodies()) {
       const message sent = transport_witness::sample(a->self(), b->self(), body);
-      const std::string name = "message_body number " + std::to_string(body.index());
+      const std::string name =
+          "the message with variant index " + std::to_string(body.index()) + " of message_body";
       a->send(sent);
       ++count;
       wait([count](transport_witness& w) { return w.samples().size() >= count; },
-           "a single message between connected members arrives", name + " did not");
+           "a single message between connected members arrives", name + " did not arrive");
       require(witness_->now([&](transport_witness& w) { return same(w.samples().back(), sent); }),
-              "a message arrives as it was sent, with the format that its sender reads (message::reads)",
+              "a message arrives unchanged, including its field message::reads",
               name + " was changed in transit");
     }
     wait([](transport_witness& w) { return w.batches_ended(); },
-         "on_batch_end follows on_message: the member acts on received messages only after that call",
+         "on_batch_end is called after on_message, because the member processes received messages only in "
+         "on_batch_end",
          "it was not called after the last message");
   }
 
@@ -157,14 +166,15 @@ class transport_checks {
             return w.count(from.self(), to.self(), lane::ordinary) >= expected ||
                    w.times_unreachable(from.self(), to.self()) > reported;
           },
-          "400 messages between connected members arrive, or on_unreachable says that some may be lost",
+          "all 400 messages between two connected members arrive, or on_unreachable is called to report a "
+          "loss",
           "some were lost without a call to on_unreachable");
     });
   }
 
   void absent_member() {
     const auto a = start_member(1);
-    expect_unreachable(*a, *make_member(2), "that doesn't run");
+    expect_unreachable(*a, *make_member(2), "that is not running");
     const auto b = start_member(2);
     meet(*a, *b);
     meet(*b, *a);
@@ -197,12 +207,12 @@ class transport_checks {
       thaw.set_value();
     }
     meet(*a, *b, lane::ordinary);  // behind all that was queued
-    require(
-        arrived(*a, *b, lane::ordinary) - arrived_before < subject_.too_many,
-        "queues are bounded: what exceeds them is dropped",
-        "all of " + std::to_string(subject_.too_many) + " messages were kept for a member that took none");
+    require(arrived(*a, *b, lane::ordinary) - arrived_before < subject_.too_many,
+            "the send queue has a size limit, and messages beyond it are dropped",
+            "all of " + std::to_string(subject_.too_many) +
+                " messages were queued for a member that was not receiving");
     wait([&](transport_witness& w) { return w.times_unreachable(a->self(), b->self()) > reports_before; },
-         "on_unreachable is called when messages are dropped because a queue is full", "it was not");
+         "on_unreachable is called when messages are dropped because a queue is full", "it was not called");
   }
 
   void stopping() {

@@ -143,7 +143,7 @@ class transport_member {
     });
     if (done.wait_for(subject_.patience) != std::future_status::ready) {
       stuck_ = true;
-      deviate(name + " returns at once, whatever the network does",
+      deviate(name + " returns without waiting for the network",
               "it had not returned after " + std::to_string(subject_.patience.count()) + " ms");
     }
     require_success(done.get(), name.c_str());

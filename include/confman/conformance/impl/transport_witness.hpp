@@ -145,15 +145,15 @@ class transport_witness {
     const auto wrong = [&](const char* what) {
       if (wrong_message_) return;
       wrong_message_ = deviation{
-          "each message arrives at most once, unchanged, and in order with others of its lane from that "
-          "member",
+          "each message arrives unchanged and at most once, and messages with the same sender and lane "
+          "arrive in order",
           "message " + std::to_string(number) + " of lane " + std::to_string(confman::number(l)) +
               " from member " + std::to_string(m.from.value()) + " to " + std::to_string(m.to.value()) +
               what};
     };
     ++s.count;
-    if (m.to != self) return wrong(" arrived at another member");
-    if (number == 0 || number > s.sent) return wrong(" was never sent");
+    if (m.to != self) return wrong(" arrived at the wrong member");
+    if (number == 0 || number > s.sent) return wrong(" arrived, but was never sent");
     if (!same(m, numbered(m.from, m.to, l, number))) return wrong(" was changed in transit");
     if (number == s.last) return wrong(" arrived twice");
     if (number < s.last) return wrong(" arrived after a later one, or for a second time");
