@@ -41,7 +41,8 @@ class line_reader {
       const auto found = object.FindMember(name);
       if (found != object.MemberEnd()) return &found->value;
     }
-    complain(fmt::format("\"{}\" is missing: docs/format/history.md says which members each op has", name));
+    complain(
+        fmt::format("\"{}\" is missing: docs/format/history.md lists the fields of each operation", name));
     return nullptr;
   }
 
@@ -101,7 +102,7 @@ class line_reader {
       for (const json& row : rows->GetArray()) good = good && row.IsArray() && row.Size() == width;
     }
     if (good) return rows;
-    complain(fmt::format("\"{}\" must be a list of lists of {} members", name, width));
+    complain(fmt::format("\"{}\" must be a list of lists with {} elements each", name, width));
     return nullptr;
   }
 
@@ -198,7 +199,8 @@ inline void read_transaction_answer(line_reader& in, const json& out, operation&
   if (!op.failed) {
     op.revision = in.number_of(out, "revision");
     op.applied = in.number_of(out, "branch");
-    if (op.applied >= op.branches.size()) in.complain("\"branch\" must be one of \"branches\", from 0 on");
+    if (op.applied >= op.branches.size())
+      in.complain("\"branch\" must be a zero-based index into \"branches\"");
   }
   op.version = in.place_of(out);
 }
@@ -262,7 +264,7 @@ inline void read_end(line_reader& in, const json& line, operation& op) {
   op.called = in.time_of(line, "call_ns");
   if (op.end != outcome::unknown) op.returned = in.time_of(line, "return_ns");
   if (op.returned < op.called)
-    in.complain("\"return_ns\" is before \"call_ns\": both must be of one monotonic clock");
+    in.complain("\"return_ns\" is before \"call_ns\": take both times from the same monotonic clock");
   if (op.end != outcome::answered) return;
   if (const json* const out = in.member(line, "out")) read_answer(in, *out, op);
 }
@@ -293,7 +295,7 @@ result<operation> read_operation(std::string_view text) {
   if (line.HasMember("session") && !line["session"].IsNull()) {
     op.session = in.number_of(line, "session");
     op.sequence = in.number_of(line, "sequence");
-    if (!op.is_write()) in.complain("only writes have a \"session\"");
+    if (!op.is_write()) in.complain("only writes have a \"session\": remove it from this operation");
   }
   if (in.complaint().empty()) detail::read_end(in, line, op);
   if (!in.complaint().empty()) return detail::bad_line(in.complaint());
@@ -311,7 +313,8 @@ result<history> read_history(std::istream& in, std::size_t first_line) {
     all.push_back(std::move(*op));
   }
   if (in.bad())
-    return failure(std::make_error_code(std::errc::io_error), "the history can't be read to its end");
+    return failure(std::make_error_code(std::errc::io_error),
+                   "an I/O error occurred before the end of the history");
   return all;
 }
 

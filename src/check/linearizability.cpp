@@ -286,12 +286,16 @@ report check_linearizability(const history& all, register_model model, const sea
     left.max_steps -= std::min(left.max_steps, search.steps());
     std::string keys(group.keys.front());
     if (group.keys.size() > 1)
-      keys += fmt::format(" and {} keys that transactions connect with it", group.keys.size() - 1);
+      keys += fmt::format(" and {} keys that share transactions with it", group.keys.size() - 1);
     if (found == verdict::undecided)
-      end.why = fmt::format("the search of {} reached a bound after {} steps", keys, search.steps());
+      end.why = fmt::format(
+          "the search for a valid order of the operations on {} reached its limit after {} steps: raise the "
+          "limits, or check a shorter history",
+          keys, search.steps());
     if (found != verdict::violation) continue;
-    finding why{
-        "linearizability", fmt::format("no order of the operations on {} gives these answers", keys), {}};
+    finding why{"linearizability",
+                fmt::format("no sequential order of the operations on {} explains their results", keys),
+                {}};
     for (const detail::item& i : detail::smallest(group.items, group.keys.size(), model))
       if (i.needed) why.operations.push_back(i.id);
     end.findings.push_back(std::move(why));

@@ -16,7 +16,8 @@ void witness::check_log() {
     const operation& op = all_[at];
     if (op.end != outcome::answered || op.kind == operation_kind::watch) continue;
     if (op.is_write() && !op.failed && op.version.index != op.revision)
-      find("log", "the revision of a write isn't the index of its version", {at});
+      find("log", "a write returned a revision that differs from the index in its version (term:index)",
+           {at});
     places.emplace_back(op.version, at);
   }
   std::sort(places.begin(), places.end(), [](const auto& a, const auto& b) {
@@ -26,9 +27,12 @@ void witness::check_log() {
     const auto& [a, first] = places[i - 1];
     const auto& [b, second] = places[i];
     if (a.index == b.index && a.term != b.term)
-      find("log", fmt::format("index {} has two terms, {} and {}", a.index, a.term, b.term), {first, second});
+      find("log",
+           fmt::format("log index {} was reported with two different terms, {} and {}", a.index, a.term,
+                       b.term),
+           {first, second});
     else if (a.term > b.term)
-      find("log", fmt::format("the term goes back behind index {}", a.index), {first, second});
+      find("log", fmt::format("the term decreases after log index {}", a.index), {first, second});
   }
 }
 
@@ -38,15 +42,22 @@ void witness::check_call(const moment& m, std::uint64_t floor, std::size_t by) {
     floors_[m.write - 1] = floor;
     if (op.end == outcome::answered && position(op) <= floor)
       find("real_time",
-           fmt::format("a write at {} was called after {} had been answered", position(op), floor),
+           fmt::format(
+               "a write got revision {}, although it began after another operation had returned revision {}",
+               position(op), floor),
            {by, m.operation});
     return;
   }
   if (op.kind == operation_kind::watch || op.end != outcome::answered) return;
   if (op.mode == read_mode::at_least && position(op) < op.at_least && !is_final(m.operation)) {
-    find("stale_read", fmt::format("asked for a state of at least {}", op.at_least), {m.operation});
+    find("stale_read",
+         fmt::format("a read asked for at least revision {}, but got an older state", op.at_least),
+         {m.operation});
   } else if (op.mode == read_mode::linearizable && position(op) < floor) {
-    find("stale_read", fmt::format("read at {}, called after {} had been answered", position(op), floor),
+    find("stale_read",
+         fmt::format("a linearizable read saw revision {}, although it began after another operation had "
+                     "returned revision {}",
+                     position(op), floor),
          {by, m.operation});
   }
 }
@@ -95,7 +106,8 @@ void witness::check_clients() {
     for (const moment& m : moments) {
       const std::uint64_t at = position(all_[m.operation]);
       if (!m.end && at < floor) {
-        find("monotonic", fmt::format("client {} went back from {} to {}", client, floor, at),
+        find("monotonic",
+             fmt::format("client {} saw revision {}, and later the older revision {}", client, floor, at),
              {by, m.operation});
       } else if (m.end && at > floor) {
         floor = at;
@@ -124,7 +136,7 @@ void witness::merge_one(const claim* first, const claim* last) {
       find("revision", fmt::format("two writes have revision {}", c->revision), {first->by, c->by});
     } else if (c->kind != first->kind || *c->key != *first->key ||
                (c->value && best->value && *c->value != *best->value)) {
-      find("revision", fmt::format("two operations tell different things of revision {}", c->revision),
+      find("revision", fmt::format("two operations report different changes for revision {}", c->revision),
            {best->by, c->by});
     }
     if (!best->value && c->value) best = c;
@@ -199,7 +211,8 @@ bool witness::misses_acknowledged(const key_log& log, const std::string& key, st
       std::find_if(log.effects.rbegin(), log.effects.rend(), [](const effect& e) { return e.wrote; });
   if (last == log.effects.rend() || last->revision <= place) return false;
   find("lost_write",
-       fmt::format("{} was acknowledged at {}, and the final state ends at {}", key, last->revision, place),
+       fmt::format("a write of {} was acknowledged at revision {}, but the final state ends at revision {}",
+                   key, last->revision, place),
        {last->by, by});
   return true;
 }
@@ -213,10 +226,12 @@ void witness::expect_state(key_log& log, const std::string& key, std::uint64_t p
   if (revision != 0) {
     if (!there || last->revision != revision) {
       find(state_rule(by),
-           fmt::format("{} is said to be at revision {} at {}, where it is {}", key, revision, place,
+           fmt::format("an operation reports that {} was last written at revision {}, but as of revision {} "
+                       "the key was {}",
+                       key, revision, place,
                        !last          ? std::string("not written yet")
-                       : last->erased ? fmt::format("erased by {}", last->revision)
-                                      : fmt::format("at {}", last->revision)),
+                       : last->erased ? fmt::format("erased (at revision {})", last->revision)
+                                      : fmt::format("last written at revision {}", last->revision)),
            both(last, by));
     } else if (place >= last->seen_until) {
       last->seen_until = place;
@@ -229,7 +244,9 @@ void witness::expect_state(key_log& log, const std::string& key, std::uint64_t p
                                     [this](const candidate& c) { return may_erase(all_[c.operation]); });
   if (!erasable) {
     find(state_rule(by),
-         fmt::format("{} is said not to be there at {}, but is, since {}", key, place, last->revision),
+         fmt::format(
+             "an operation reports {} as absent at revision {}, but the key has existed since revision {}",
+             key, place, last->revision),
          both(last, by));
   } else if (last->gone_by == 0 || place < last->gone_by) {
     last->gone_by = place;
@@ -241,12 +258,13 @@ void witness::replay_write(std::size_t at) {
   const operation& op = all_[at];
   if (op.kind == operation_kind::transaction) return replay_transaction(at);
   if (op.failed) {
-    if (op.revision == op.expect) find("cas", "it failed although the revision was as expected", {at});
+    if (op.revision == op.expect)
+      find("cas", "a compare-and-swap failed, although the key had the expected revision", {at});
     expect_state(keys_[op.key], op.key, op.version.index, op.revision, at);
     return;
   }
   if (op.kind == operation_kind::cas && op.previous_revision != op.expect)
-    find("cas", "it succeeded although the revision was another", {at});
+    find("cas", "a compare-and-swap succeeded, although the key did not have the expected revision", {at});
   if (op.revision == 0) return find("revision", "a write has revision 0", {at});
   expect_state(keys_[op.key], op.key, op.revision - 1, op.previous_revision, at);
 }
@@ -257,7 +275,8 @@ void witness::replay_list(std::size_t at) {
   for (const listed& e : op.entries) {
     const bool added = listed_at.emplace(e.key, e.revision).second;
     if (!added || e.revision == 0 || e.key.compare(0, op.key.size(), op.key) != 0)
-      find("list", "lists " + e.key + " twice, at revision 0, or without its prefix", {at});
+      find("list", "a list returned " + e.key + " twice, with revision 0, or outside the requested prefix",
+           {at});
   }
   for (auto k = keys_.lower_bound(op.key); k != keys_.end() && k->first.starts_with(op.key); ++k) {
     const auto found = listed_at.find(k->first);
@@ -273,8 +292,9 @@ void witness::replay_watch(std::size_t at) {
     const std::pair<std::uint64_t, std::string_view> next(e.revision, e.key);
     if (e.revision <= op.after || (!seen.empty() && next <= seen.back()) || !e.key.starts_with(op.key)) {
       find("watch",
-           fmt::format("{} at {} comes after {}: again, out of order or without the prefix", e.key,
-                       e.revision, seen.empty() ? op.after : seen.back().first),
+           fmt::format("a watch delivered {} at revision {} after revision {}: the change is a duplicate, "
+                       "out of order, or outside the watched prefix",
+                       e.key, e.revision, seen.empty() ? op.after : seen.back().first),
            {at});
       return;
     }
@@ -289,7 +309,7 @@ void witness::replay_watch(std::size_t at) {
     for (; e != effects.end() && e->revision <= op.until; ++e) {
       if (!e->doubtful &&
           !std::binary_search(seen.begin(), seen.end(), std::pair(e->revision, std::string_view(k->first))))
-        find("watch_gap", fmt::format("revision {} of {} wasn't delivered", e->revision, k->first),
+        find("watch_gap", fmt::format("a watch missed revision {} of {}", e->revision, k->first),
              {e->by, at});
     }
   }

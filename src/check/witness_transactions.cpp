@@ -63,8 +63,9 @@ void witness::merge_keys(claim* first, claim* last) {
                           edited_keys(op.branches[op.applied]).of(key).what == edited_keys::change::erase;
       if (!erased) {
         find("revision",
-             fmt::format("{} is said to have changed at {}, by a transaction that didn't", key,
-                         writer.revision),
+             fmt::format("an operation reports that {} changed at revision {}, but the transaction with that "
+                         "revision didn't change it",
+                         key, writer.revision),
              {writer.by, first->by});
         continue;
       }
@@ -119,7 +120,8 @@ void witness::explain_by_transactions() {
       for (const std::string_view key : keys) by.push_back(last_until(keys_.find(key)->second, revision)->by);
       by.erase(std::unique(by.begin(), by.end()), by.end());
       find("revision",
-           fmt::format("{} keys changed at {}, and no transaction did that", keys.size(), revision),
+           fmt::format("{} keys changed at revision {}, but no transaction changes all of them", keys.size(),
+                       revision),
            std::move(by));
     }
     for (const std::string_view key : keys) last_until(keys_.find(key)->second, revision)->explained = true;
@@ -195,8 +197,11 @@ void witness::erase_one(const std::string& key, key_log& log, const applied_tran
                                   [&one](const candidate& c) { return c.floor < one.revision; });
   if (last && last->revision == one.revision) {
     if (last->erased && !there && !unsure && last->by != one.operation)
-      find("revision", fmt::format("{} is said to be erased at {}, and wasn't there", key, one.revision),
-           {one.operation, last->by});
+      find(
+          "revision",
+          fmt::format("an operation reports that {} was erased at revision {}, but the key didn't exist then",
+                      key, one.revision),
+          {one.operation, last->by});
     last->explained = true;
     return;
   }
@@ -226,7 +231,10 @@ bool witness::may_fail(const expectation& e, std::uint64_t place) {
 
 void witness::expect_unmet(const expectation& e, std::uint64_t place, std::size_t by) {
   if (may_fail(e, place)) return;
-  find("expectation", fmt::format("what it expects of {} is said not to hold at {}, but does", e.key, place),
+  find("expectation",
+       fmt::format("a transaction reports that its expectation of {} failed at revision {}, but the "
+                   "expectation was true",
+                   e.key, place),
        both(last_until(keys_[e.key], place), by));
 }
 
@@ -243,7 +251,10 @@ void witness::expect_held(const expectation& e, std::uint64_t place, std::size_t
             op.value == e.value);
   });
   if (!possible)
-    find("expectation", fmt::format("what it expects of {} is said to hold at {}, but doesn't", e.key, place),
+    find("expectation",
+         fmt::format("a transaction reports that its expectation of {} held at revision {}, but the "
+                     "expectation was false",
+                     e.key, place),
          both(last, by));
 }
 
@@ -251,19 +262,22 @@ void witness::replay_transaction(std::size_t at) {
   const operation& op = all_[at];
   const std::size_t passed_over = op.failed ? op.branches.size() : op.applied;
   if (op.branches.empty() || passed_over + (op.failed ? 0 : 1) > op.branches.size())
-    return find("expectation", "it applied a branch that it doesn't have", {at});
+    return find("expectation", "a transaction reports that it applied a branch that doesn't exist", {at});
   if (position(op) == 0) return find("revision", "a write has revision 0", {at});
   const std::uint64_t place = position(op) - 1;
   for (std::size_t b = 0; b < passed_over; ++b) {
     const auto& expected = op.branches[b].expected;
     if (std::none_of(expected.begin(), expected.end(),
                      [&](const expectation& e) { return may_fail(e, place); }))
-      find("expectation", fmt::format("branch {} wasn't applied, and all that it expects holds", b), {at});
+      find("expectation",
+           fmt::format("branch {} of a transaction wasn't applied, although all its expectations held", b),
+           {at});
   }
   if (op.unmet != 0) {
     const auto& expected = op.branches.front().expected;
     if (passed_over == 0 || op.unmet > expected.size())
-      return find("expectation", "it names an expectation that didn't hold, and has no such one", {at});
+      return find("expectation",
+                  "a transaction reports a failed expectation that doesn't exist or can't have failed", {at});
     for (std::size_t i = 0; i + 1 < op.unmet; ++i) expect_held(expected[i], place, at);
     expect_unmet(expected[op.unmet - 1], place, at);
   }

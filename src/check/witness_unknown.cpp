@@ -37,7 +37,7 @@ inline bool wants(const operation& op, std::string_view key, const effect& seen)
 void witness::blame(const std::string& key, const key_log& log, const effect& seen) {
   std::vector<std::size_t> involved;
   const char* rule = "nowhere";
-  std::string why = "nobody wrote it";
+  std::string why = "no operation wrote the observed change";
   for (std::size_t at = 0; at < all_.size(); ++at) {
     const operation& op = all_[at];
     const bool same =
@@ -47,16 +47,16 @@ void witness::blame(const std::string& key, const key_log& log, const effect& se
                                     (seen.erased || (seen.value && op.value == *seen.value)));
     if (!same) continue;
     involved.push_back(at);
-    why = op.end == outcome::refused ? "its write was refused"
-          : op.failed                ? "its write failed"
-                                     : "its write has its effect elsewhere, or twice";
+    why = op.end == outcome::refused ? "the change is visible, although its write was refused"
+          : op.failed                ? "the change is visible, although its write failed"
+                      : "the matching write took effect at another revision, or was applied twice";
   }
   for (const candidate& c : log.unknown) {
     const operation& op = all_[c.operation];
     if (c.used || c.floor < seen.revision || may_erase(op)) continue;
     if (!seen.value || *seen.value != op.value) continue;
     rule = "before_call";
-    why = "its write was called after a later state had been seen";
+    why = "the matching write began only after a later revision had been seen";
     involved = {c.operation};
   }
   if (involved.size() > 3) involved.resize(3);
@@ -100,7 +100,7 @@ void witness::attribute_erases(const std::string& key, key_log& log) {
     if (e.gone_by == 0) continue;
     const std::uint64_t from = std::max(e.revision, e.seen_until);
     if (e.gone_by <= from) {
-      find(state_rule(e.gone_seen_by), key + " is gone, and there again without a write",
+      find(state_rule(e.gone_seen_by), key + " was seen absent and later present, with no write in between",
            {e.gone_seen_by, e.seen_by});
       continue;
     }
@@ -108,7 +108,7 @@ void witness::attribute_erases(const std::string& key, key_log& log) {
     for (const std::size_t watch : watches_) {
       const operation& w = all_[watch];
       if (key.starts_with(w.key) && w.after <= from && w.until >= e.gone_by)
-        find("watch_gap", key + " was erased, and the watch doesn't tell", {e.gone_seen_by, watch});
+        find("watch_gap", key + " was erased, but a watch did not report the erase", {e.gone_seen_by, watch});
     }
   }
   std::vector<candidate*> erases;
@@ -123,9 +123,10 @@ void witness::attribute_erases(const std::string& key, key_log& log) {
     const effect& e = *needs[i].seen;
     const std::size_t by = e.erased ? e.by : e.gone_seen_by;
     if (i < erases.size())
-      find("before_call", key + " is gone before its erase was called", {erases[i]->operation, by});
+      find("before_call", key + " was seen absent before its erase began", {erases[i]->operation, by});
     else
-      find("nowhere", key + " is gone, and nobody erased it", both(e.erased ? nullptr : &e, by));
+      find("nowhere", key + " was seen absent, but no operation erased it",
+           both(e.erased ? nullptr : &e, by));
   }
 }
 

@@ -24,7 +24,7 @@ inline void add_line(logical_write& write, const history& all, std::size_t at,
   write.lines.push_back(at);
   if (!same_request(first, line)) {
     findings.push_back(
-        {"session", "one sequence of a session asks two different things", {write.operation, at}});
+        {"session", "two different writes use the same session and sequence number", {write.operation, at}});
     return;
   }
   if (line.end == outcome::refused) return;
@@ -40,7 +40,9 @@ inline void add_line(logical_write& write, const history& all, std::size_t at,
   write.returned = std::min(write.returned, line.returned);
   if (write.end == outcome::answered) {
     if (!same_answer(first, line))
-      findings.push_back({"session", "a repeated write was answered differently", {write.operation, at}});
+      findings.push_back({"session",
+                          "a retried write returned a different result than its first attempt",
+                          {write.operation, at}});
     return;
   }
   write.end = outcome::answered;

@@ -296,7 +296,7 @@ TEST_CASE("a search that reaches its bound says so") {
   const history all = right_history(d, 200, 1, 0, 100);
   const report end = check_linearizability(all, register_model::value, {20, 1 << 20});
   CHECK(end.end == verdict::undecided);
-  CHECK(end.why.find("bound") != std::string::npos);
+  CHECK(end.why.find("reached its limit") != std::string::npos);
 }
 
 TEST_CASE("100,000 operations are judged in seconds") {

@@ -75,7 +75,7 @@ expect 2 'usage: confman_check' writes --unknown
 expect 2 'usage: confman_check' writes --final
 expect 2 'usage: confman_check' writes --max-steps few
 
-expect 3 'reached a bound' writes fresh --max-steps 1
+expect 3 'reached its limit' writes fresh --max-steps 1
 expect 3 'search by revision: undecided' writes fresh --wgl --max-steps 1
 
 echo "$passed passed, $failed failed"

@@ -68,7 +68,7 @@ class Harness(unittest.TestCase):
         load = self.load(writes=60, monotonic=True)
         self.cluster.map.local_goes_back = True
         self.cluster.wait_writes(200)
-        self.refused("  monotonic: client [0-9]+ went back",
+        self.refused("  monotonic: client [0-9]+ saw revision [0-9]+, and later the older",
                      self.judge.check, self.cluster, load, "--monotonic")
 
     def test_without_local_reads_nothing_is_shown_of_them(self):
