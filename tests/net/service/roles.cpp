@@ -120,7 +120,7 @@ TEST_CASE(
   CHECK(c.logs(event_kind::security, "can't be recorded as the actor"));
 }
 
-TEST_CASE("where not all members are may not support transactions, a write goes without its name") {
+TEST_CASE("where not all members are known to support transactions, a write goes without its name") {
   served_cluster c(with_roles, 3);
   const std::uint64_t leader = c.members.leader(), follower = c.members.follower();
   // The new leader never hears from the third.
