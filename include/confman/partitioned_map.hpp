@@ -362,7 +362,9 @@ class partitioned_map {
   auto async_resume(std::uint64_t host_id, CompletionToken&& token) {
     return call<>(changing(action::resume, host_id), std::forward<CompletionToken>(token));
   }
-  // Other hosts take over its replicas, also if it is dead, and it leaves the cluster. Call it on another.
+  // Removes a running or dead host from the cluster, after other hosts have taken over its replicas. Any host
+  // can make the call. A host that removes itself completes the call once it has no partition left; the
+  // other hosts then finish the removal.
   template <class CompletionToken>
   auto async_remove_host(std::uint64_t host_id, CompletionToken&& token) {
     return call<>(changing(action::remove, host_id), std::forward<CompletionToken>(token));
