@@ -95,7 +95,7 @@ TEST_CASE("what a format can't hold is refused with the key and the reason") {
   CHECK(has(why({{{"/a/b", "1"}}}, file_format::env),
             "the key '/a/b': a name in this format may contain only letters"));
   CHECK(has(why({{{"/a", "1"}, {"/a-b", "1"}, {"/a/b", "1"}}}, file_format::json),
-            "the key '/a': also exists '/a/b'"));
+            "the key '/a': the key '/a/b' also exists"));
   CHECK(has(why({{{"/a.b", "1"}}}, file_format::properties), "it has a dot"));
   CHECK(has(why({{{"/a", "1\n2"}}}, file_format::ini), "several lines"));
   CHECK(has(why({{{"/a", "\xff"}}}, file_format::json), "isn't text in UTF-8"));

@@ -59,7 +59,8 @@ function verdictOf(status, lag, states) {
   const voters = states.filter(state => state.kind !== 'learner');
   const spare = voters.filter(state => !state.gone).length - Math.floor(voters.length / 2) - 1;
   if (spare < 0) return ['bad', `${troubles.join(' ')} ${leads}, but without a majority: writes fail.`];
-  const risk = spare === 0 && voters.some(state => state.gone) ? ' One more failure would stop writes.' : '';
+  const risk =
+    spare === 0 && voters.some(state => state.gone) ? ' If one more voter fails, writes stop.' : '';
   return ['warn', `${troubles.join(' ')} ${leads}, and writes continue.${risk}`];
 }
 
