@@ -11,8 +11,7 @@ import re
 import shutil
 import subprocess
 import sys
-from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 from xml.etree import ElementTree
 
@@ -129,7 +128,6 @@ def api_entries() -> Iterator[dict[str, str]]:
             continue
         page, scope = f'api/{path.stem}.html', compound.findtext('compoundname', '')
         yield entry(page, scope, compound)
-        yield entry(f'{page}#details', scope, compound)  # The theme shows the first section as the page.
         seen = set()
         for member in compound.iter('memberdef'):
             name = member.findtext('name', '')
@@ -142,45 +140,64 @@ def location_of(page: Path) -> str:
     return str(page.with_name('index.html') if page.name == 'README.md' else page.with_suffix('.html'))
 
 
-def keywords() -> dict[str, list[str]]:
-    """Returns the search keywords for the location of each page in the index."""
-    rows = dict(re.findall(r'^([^#\s]+): (.*(?:\n .*)*)', read(KEYWORDS), re.MULTILINE))
-    if odd := rows.keys() ^ {link for _, link, _ in INDEX_ROW.findall(read(INDEX))}:
+def keywords(locations: set[str]) -> dict[str, list[str]]:
+    """Returns the search keywords for each location. The location of a page stands for its introduction."""
+    rows = dict(re.findall(r'^([^#\s]\S*): (.*(?:\n .*)*)', read(KEYWORDS), re.MULTILINE))
+    pages = {link.partition('#')[0] for link in rows}
+    if odd := pages ^ {link for _, link, _ in INDEX_ROW.findall(read(INDEX))}:
         sys.exit(f'{KEYWORDS} and {INDEX} must list the same pages, but only one lists {sorted(odd)}')
-    # The theme splits a query at spaces and hyphens, but does not split a tag.
-    tags = {location_of(resolve(INDEX, link)): sorted(set(re.split(r'[\s-]+', words)))
-            for link, words in rows.items()}
+    tags = {}
+    for link, words in rows.items():
+        page, mark, anchor = link.partition('#')
+        location = location_of(resolve(INDEX, page)) + mark + anchor
+        if location not in locations:
+            sys.exit(f'{KEYWORDS} lists {link}, but that page has no such section')
+        # The theme splits a query at spaces and hyphens, but does not split a tag.
+        tags[location] = sorted(set(re.split(r'[\s-]+', words)))
     # A match in a short list would score higher, so the lists are padded to the same length.
     longest = max(map(len, tags.values()))
     return {location: words + ['_'] * (longest - len(words)) for location, words in tags.items()}
 
 
-def searchable(docs: list[dict[str, str]], pages: list[Path]) -> Iterator[dict[str, str]]:
-    """Omits source listings, the pages under tests/, and the sections of format pages."""
+def sections(docs: list[dict[str, str]], pages: list[Path]) -> Iterator[dict[str, str]]:
+    """Yields a search entry for each section, except in source listings and in the pages under tests/."""
     wanted = {location_of(page) for page in pages if not page.is_relative_to('tests')}
-    seen: Counter[str] = Counter()
+    titles: dict[str, str] = {}
     for doc in docs:
-        page = doc['location'].partition('#')[0]
-        seen[page] += 1
-        # A page's first entry has its whole text, and its second has the heading that the theme shows.
-        # Without the other headings, a format page is still found by its text, but ranks lower.
-        if page in wanted and (seen[page] <= 2 or not page.startswith('docs/format/')):
-            yield doc
+        page, _, anchor = doc['location'].partition('#')
+        # The entry without an anchor repeats the whole page, and would outrank the matching section.
+        if page not in wanted or not anchor:
+            continue
+        if page in titles:
+            yield {**doc, 'title': f'{doc["title"]} ({titles[page]})'}
+        else:
+            titles[page] = doc['title']
+            yield {**doc, 'location': page}
+
+
+def separate_result(doc: Mapping[str, object]) -> list[Mapping[str, object]]:
+    """Returns the index entries that make a section a search result of its own.
+
+    The theme groups results by the URL before the '#', and links each group to the top of its page. A query
+    string puts the section into its own group. The theme expects each group to begin with entries for the
+    page and for its heading, so two empty entries, which never match, come first.
+    """
+    page, _, anchor = str(doc['location']).partition('#')
+    if not anchor:
+        return [doc]
+    group = f'{page}?section={anchor}'
+    empty = [{'location': location, 'title': '', 'text': ''} for location in (group, f'{group}#_')]
+    return [*empty, {**doc, 'location': f'{group}#{anchor}'}]
 
 
 def complete_search(pages: list[Path]) -> None:
-    """Adds the keywords and the API reference to the search index."""
+    """Rebuilds the search index from the sections, their keywords and the API reference."""
     path = SITE / 'search/search_index.json'
     index = json.loads(path.read_text(encoding='utf-8'))
-    index['docs'] = list(searchable(index['docs'], pages))
-    # The theme searches a page's own title but shows its first heading, so the title can carry a description.
-    titles = {location_of(resolve(INDEX, link)): f'{title} {contents}'
-              for title, link, contents in INDEX_ROW.findall(read(INDEX))}
-    tags = keywords()
-    for doc in index['docs']:
-        if doc['location'] in titles:
-            doc.update(title=titles[doc['location']], tags=tags[doc['location']])
-    index['docs'] += api_entries()
+    docs = [*sections(index['docs'], pages), *api_entries()]
+    tags = keywords({doc['location'] for doc in docs})
+    index['docs'] = [entry for doc in docs
+                     for entry in separate_result({**doc, 'tags': tags.get(doc['location'])})]
     path.write_text(json.dumps(index), encoding='utf-8')
 
 
