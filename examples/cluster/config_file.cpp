@@ -28,7 +28,7 @@ confman::result<std::string> read_file(const std::string& path) {
   std::string text(max_file_bytes + 1, '\0');
   text.resize(std::fread(text.data(), 1, text.size(), file.get()));
   if (std::ferror(file.get())) return bad("can't read it: " + std::generic_category().message(errno));
-  if (text.size() > max_file_bytes) return bad("it has more than 1 MiB: is this the right file?");
+  if (text.size() > max_file_bytes) return bad("it is larger than 1 MiB: is this the right file?");
   if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff"))
     return bad("it is UTF-16: save it as UTF-8");
   if (std::count(text.begin(), text.end(), '.') > max_dots)
@@ -58,7 +58,7 @@ class flattener {
       std::replace(name.begin(), name.end(), '_', '-');
       const std::string flag = before + name;
       const bool by_id = flag == "--members" || flag == "--http-peers" || flag == "--priority";
-      if (flag.size() > 64) refuse(node, "this name is too long to be a flag; --help lists them");
+      if (flag.size() > 64) refuse(node, "this name is too long to be a flag; --help lists the flags");
       if (flags.size() > 1000)
         refuse(node, "the file has more entries than confmand has flags: is this the right file?");
       const auto same = [&flag](const given_flag& other) { return other.flag == flag; };
@@ -84,8 +84,8 @@ class flattener {
       for (const auto& [id, item] : *table) {
         if (!std::all_of(id.str().begin(), id.str().end(), [](char c) { return c >= '0' && c <= '9'; }))
           refuse(item, "'" + std::string(id.str()) +
-                           "' is not a member id, but TOML puts it in the preceding [table]: move it above "
-                           "that heading");
+                           "' is not a member id. TOML treats this line as part of the preceding [table]: "
+                           "move it above that heading");
         list += "," + std::string(id.str()) + "=" + text_of(item);
       }
     } else {

@@ -187,7 +187,8 @@ int run(demo::settings settings) {
   // No refusal: scripts have always been able to write --restore "$BACKUP" for every start.
   if (!settings.empty_source.empty() && settings.restore.empty() && settings.recover_from.empty())
     log(severity::warning, event_kind::host,
-        settings.empty_source + " is empty, so nothing is restored: is a variable not set?");
+        settings.empty_source +
+            " is empty, so nothing is restored: did it come from an unset environment variable?");
   if (settings.check) {
     if (const failure error = check_directory(settings.map.directory)) return fail(error);
     std::cout << "the settings are good\n";

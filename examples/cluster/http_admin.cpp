@@ -205,7 +205,7 @@ void http_api::readyz(const call& c) {
   const auto patience = std::make_shared<asio::steady_timer>(io_, std::chrono::seconds(1));
   patience->async_wait(guarded<std::error_code>(c, [this, patience](std::error_code) {
     throw not_ready(map_.status().refused_by ? "the cluster refuses this data directory, because this "
-                                               "member's id is registered with a different one"
+                                               "member's id is registered with a different data directory"
                                              : "this member hasn't caught up with the leader yet");
   }));
   map_.async_read_barrier(

@@ -207,7 +207,7 @@ void http_api::open_watch(const call& c, const watch_streams::wish& wanted) {
   if (watches_.size() >= settings_.max_watches) {
     problem full = own_problem(503, "too_many_watches", "Too many watches",
                                "this process serves at most " + std::to_string(settings_.max_watches) +
-                                   " watches (--max-watches): try another member, or later");
+                                   " watches (--max-watches): try another member, or retry later");
     full.retry_after_seconds = 5;
     throw full;
   }

@@ -126,7 +126,7 @@ std::size_t limit_parameter(const request& req, std::size_t usual) {
   constexpr std::uint64_t largest = 10'000;
   const std::uint64_t limit = number_parameter(req, "limit").value_or(usual);
   if (limit == 0 || limit > largest)
-    throw bad_request("limit=" + std::to_string(limit) + " is not from 1 to " + std::to_string(largest));
+    throw bad_request("limit=" + std::to_string(limit) + " must be from 1 to " + std::to_string(largest));
   return static_cast<std::size_t>(limit);
 }
 
@@ -283,7 +283,8 @@ std::vector<confman::member_change> wanted_changes(const request& req, const con
       continue;
     }
     const auto priority = to_number(text);
-    if (!priority || *priority > 255) throw bad_request("priority=" + value + " is not ID,0 to ID,255");
+    if (!priority || *priority > 255)
+      throw bad_request("priority=" + value + " is not ID,NUMBER with a NUMBER from 0 to 255");
     updated(all, id, now).priority = static_cast<std::uint8_t>(*priority);
   }
   if (all.empty())
@@ -314,7 +315,9 @@ std::optional<std::uint64_t> last_event_id(const request& req) {
   if (!req.has_header("Last-Event-ID")) return std::nullopt;
   const std::string header = req.header("Last-Event-ID");
   const auto revision = to_number(trimmed(header));
-  if (!revision) throw bad_request("Last-Event-ID: " + header + " is not a revision, the id of an event");
+  if (!revision)
+    throw bad_request("Last-Event-ID: " + header +
+                      " is not a revision: send the id of the last event that you received");
   return revision;
 }
 

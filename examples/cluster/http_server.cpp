@@ -110,7 +110,7 @@ bool http_server::make_room(budget& in, std::size_t bytes) {
   const auto now = std::chrono::steady_clock::now();
   for (connection* const c : regular_) {
     if (!c->room_.is_of(in) || !c->uploads_slowly(now)) continue;
-    c->refuse(no_room("the body is arriving too slowly for a busy server"));  // it stays in the list
+    c->refuse(no_room("the body is arriving too slowly, and memory is short"));  // it stays in the list
     if (in.has_room(bytes)) return true;
   }
   return false;
@@ -324,7 +324,7 @@ problem connection::one_too_many() {
   ++server_.refused_;
   return own_problem(503, "too_many_connections", "Too many connections",
                      "this process serves at most " + std::to_string(server_.limits_.max_connections) +
-                         " connections (--max-connections): try another member, or later");
+                         " connections (--max-connections): try another member, or retry later");
 }
 
 // --- writing ---

@@ -88,7 +88,8 @@ void read_query(request& req) {
 // RFC 9112, 3.2. The authority of a target in absolute form takes the header's place.
 void settle_host(request& req, const std::optional<std::string>& authority) {
   if (!req.has_header("Host") && !req.version_1_0)
-    throw bad_request("Host is missing: HTTP/1.1 requires it; send this server's name or address in it");
+    throw bad_request(
+        "the Host header is missing, but HTTP/1.1 requires it: set it to this server's name or address");
   if (!http_host::host_of(req.header("Host")))
     throw bad_request("Host is malformed: write HOST or HOST:PORT");
   if (!authority) return;

@@ -154,7 +154,7 @@ void http_api::open_session(const call& c) {
   allow_parameters(c->req, {"ttl_ms"});
   const std::uint64_t time_to_live = number_parameter(c->req, "ttl_ms").value_or(60'000);
   if (time_to_live == 0 || time_to_live > confman::max_session_ttl_ms)
-    throw bad_request("ttl_ms=" + std::to_string(time_to_live) + " is not from 1 to " +
+    throw bad_request("ttl_ms=" + std::to_string(time_to_live) + " must be from 1 to " +
                       std::to_string(confman::max_session_ttl_ms));
   require_condition(c->req, false);
   auto done = after_write(c, [c, time_to_live](std::error_code error, const write_result& opened) {

@@ -41,7 +41,7 @@ std::optional<tag_list> tags_in(const request& req, const std::string& name, boo
   if (!req.has_header(name)) return std::nullopt;
   if (auto list = parse_tags(req.header(name), weak_comparison)) return list;
   throw bad_request(name + " is neither * nor a list of tags in double quotes: write, for example, " + name +
-                    ": \"42\" (the ETag of an answer)");
+                    ": \"42\" (the ETag of a response)");
 }
 
 problem precondition_failed(std::uint64_t revision) {

@@ -29,7 +29,7 @@ failure bad(std::string_view flag, std::string_view value, std::string_view want
 }
 
 failure no_such_flag(std::string_view flag) {
-  return {errc::bad_option, "there is no flag '" + std::string(flag) + "'; --help lists them"};
+  return {errc::bad_option, "there is no flag '" + std::string(flag) + "'; --help lists the flags"};
 }
 
 // "a,b", or "a, b"
@@ -236,10 +236,9 @@ failure check_security(const settings& s) {
   if (files != 0 || !s.tls_stage.empty())
     return {errc::bad_option, "TLS needs all of --tls-certificate, --tls-key and --tls-ca"};
   if (!s.map.clients.roles.empty())
-    return {
-        errc::bad_option,
-        "--role needs TLS, since a client's certificate names its role: give --tls-certificate, --tls-key "
-        "and --tls-ca, or limit clients without a certificate by --plain-clients"};
+    return {errc::bad_option,
+            "--role needs TLS, since a client's certificate names its role: give --tls-certificate, "
+            "--tls-key and --tls-ca, or use --plain-clients to restrict clients that have no certificate"};
   return {};
 }
 
@@ -286,13 +285,13 @@ failure check_and_complete(settings& s) {
 failure lacks_value(const std::string& argument) {
   if (!argument.starts_with("--"))
     return {errc::bad_option, "'" + argument +
-                                  "' is not a flag, and no flag before it takes a value; a switch is written "
-                                  "--read-only or --read-only=false; --help lists the flags"};
+                                  "' is not a flag, and not the value of the preceding flag; a switch is "
+                                  "written --read-only or --read-only=false; --help lists the flags"};
   settings unused;
   const failure unknown = no_such_flag(argument);
   if (argument != "--config" && set(unused, argument, "1").what == unknown.what) return unknown;
   return {errc::bad_option,
-          argument + " needs a value after it; one that begins with -- is written " + argument + "=VALUE"};
+          argument + " needs a value; if the value begins with --, write " + argument + "=VALUE"};
 }
 
 constexpr const char* usage_text = R"(usage: confmand --id N --members 1=HOST:PORT,... --http HOST:PORT

@@ -65,13 +65,13 @@ failure make_directory(const settings& s, const logger& log) {
   if (contents_of(mark_path) == mark) {
     log(severity::warning, event_kind::host,
         flag + " is ignored: " + s.map.directory + " was created from " + source +
-            " at an earlier start. Remove the flag, or a lost data directory would be recreated from that "
-            "stale state");
+            " at an earlier start. Remove the flag: if the data directory is ever lost, the flag would "
+            "recreate it from that stale state");
     return {};
   }
   failure error = s.restore.empty() ? recover(s, log) : confman::restore(s.restore, s.map);
   if (error.code == confman::errc::directory_not_empty)
-    error.what += ". The directory does not come from an earlier start with the same " + flag +
+    error.what += ". The directory was not created by an earlier start with the same " + flag +
                   " and the cluster name '" + s.map.cluster +
                   "': to start with its current contents, remove the flag";
   if (error) return error;
@@ -93,7 +93,7 @@ void share_out_files(settings& s, const logger& log) {
   const std::size_t room = std::max<std::size_t>(files.rlim_cur, reserved + 4 * least) - reserved;
   if (s.max_connections > room / 4 * 3) {
     log(severity::warning, event_kind::bound,
-        "this process may open " + std::to_string(files.rlim_cur) + " files, so it serves " +
+        "this process may open only " + std::to_string(files.rlim_cur) + " files, so it serves at most " +
             std::to_string(room / 4 * 3) + " HTTP connections, not " + std::to_string(s.max_connections) +
             ": raise `ulimit -Hn` or LimitNOFILE=, or lower --max-connections");
     s.max_connections = room / 4 * 3;

@@ -113,7 +113,7 @@ function rowsOf(a, b, script) {
       j += added;
     }
   }
-  if (!room()) rows.push(remark(`The page shows no more than ${counted(mostRows, 'line')} of a difference.`));
+  if (!room()) rows.push(remark(`The page shows no more than ${counted(mostRows, 'line')} of a diff.`));
   return rows;
 }
 

@@ -191,7 +191,7 @@ export function show(key) {
   byId('key-title').replaceChildren(key ? shownKey(key) : 'No key chosen');
   say(
     byId('key-facts'),
-    key ? 'Loading…' : 'Choose one in the tree or among the changes, to see its value and history.',
+    key ? 'Loading…' : 'Choose a key in the tree or in the list of changes to see its value and history.',
   );
   for (const id of ['key-problem', 'key-done', 'history', 'diff']) byId(id).replaceChildren();
   byId('key-parts').hidden = true;

@@ -38,7 +38,7 @@ async function onSubmit(event) {
     const comment = byId('comment').value.trim() || `Roll back to revision ${q.target.revision}`;
     const answer = await api.rollBack(q.key, q.target, q.seen, actor, comment);
     q.done = answer.changed
-      ? `Rolled back to revision ${q.target.revision}, as revision ${answer.revision}.`
+      ? `Rolled back to revision ${q.target.revision}. The rollback itself is revision ${answer.revision}.`
       : 'The key already matches that revision: nothing was written.';
     dialog.close();
   } catch (error) {
