@@ -96,8 +96,9 @@ void run_history(const invocation& asked) {
     changes = in.history(key);
   } catch (const command_error& error) {
     if (error.code() == exit_code::no)
-      throw command_error(exit_code::no, fmt::format("{}. `confman get {} --json` shows who wrote last",
-                                                     error.what(), word(key)));
+      throw command_error(
+          exit_code::no,
+          fmt::format("{}. `confman get {} --json` shows who last wrote the key", error.what(), word(key)));
     // The library refuses a directory in the words of its functions; below it is told in those of commands.
     if (error.code() != exit_code::usage || !key.ends_with('/')) throw;
   }
@@ -117,7 +118,7 @@ void run_history(const invocation& asked) {
     changes.erase(changes.begin(), changes.end() - static_cast<std::ptrdiff_t>(*limit));
   print(history_view(changes, oldest, asked.has("json")));
   if (oldest > 1 && !asked.has("json"))
-    tell(fmt::format("the member's history holds the changes after revision {}", oldest));
+    tell(fmt::format("the member's history holds only the changes after revision {}", oldest));
 }
 
 void run_diff(const invocation& asked) {

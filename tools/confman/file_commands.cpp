@@ -210,9 +210,10 @@ void run_backup(const invocation& asked) {
   const std::uint64_t revision = made.meta.at.index.value();
   if (revision < source.revision) {  // the client has gone on to another member
     (void)native_file_system().remove(path);
-    throw command_error(exit_code::not_done, fmt::format("the backup was discarded, because its member is "
-                                                         "behind (at revision {} instead of {}): try again",
-                                                         revision, source.revision));
+    throw command_error(exit_code::not_done,
+                        fmt::format("the backup was discarded, because the member that sent it is behind (at "
+                                    "revision {} instead of {}): try again",
+                                    revision, source.revision));
   }
   print(asked.has("json")
             ? json_line().text("file", path).number("bytes", made.bytes).number("revision", revision).finish()

@@ -162,7 +162,7 @@ class examination {
     if (to_spare() > 0) return counted(static_cast<std::uint64_t>(to_spare()), "voter") + " may fail";
     if (good == voters && voters < 3)
       return problem(
-          fmt::format("with {} any failure stops all writes: use three voters to tolerate one failure",
+          fmt::format("with {}, any failure stops all writes: use three voters to tolerate one failure",
                       counted(members_.incoming.size(), "voter")));
     return problem(
         fmt::format("{} of {} voters {}: {}", good, voters, good == 1 ? "works" : "work",
@@ -213,8 +213,8 @@ class examination {
     if (holders.size() < 2) return skip("there is no second member to compare with");
     if (!same)
       return skip(
-          "could not compare the members: they were at different revisions on every attempt; set their "
-          "option history_bytes");
+          "could not compare the members: they were at different revisions on every attempt; set the option "
+          "history_bytes on the members, so that they can be compared at the same revision");
     return fmt::format("{} members hold the same {}", holders.size(),
                        counted(holders[0]->figures.keys, "key"));
   }
@@ -270,7 +270,7 @@ class examination {
       look(r->figures.certificate_expiry, "the certificate of " + node(r->node.id));
       look(r->figures.authority_expiry, fmt::format("a CA that {} trusts", node(r->node.id)));
     }
-    if (first == std::chrono::seconds::max()) return skip("the members use no TLS");
+    if (first == std::chrono::seconds::max()) return skip("the members don't use TLS");
     return "the first certificate expires in " + time_in_words(first);
   }
 

@@ -37,8 +37,9 @@ void write_and_print(cluster& to, const invocation& asked, const std::string& ke
                     *expected));
   }
   if (exit_code_of(done.error.code) == exit_code::unknown)
-    throw command_error(exit_code::unknown, fmt::format("{}. `confman get {} --json` shows who wrote last",
-                                                        done.error.what, word(key)));
+    throw command_error(
+        exit_code::unknown,
+        fmt::format("{}. `confman get {} --json` shows who last wrote the key", done.error.what, word(key)));
   require_success(done.error);
   if (!value && !done.existed) no_such_key(to, key, "erase");
   print(asked.has("json") ? json_line().bytes("key", key).number("revision", done.revision).finish()

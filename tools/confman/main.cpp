@@ -78,7 +78,7 @@ int run(const invocation& asked) {
 // What a user of the command line can do about an error of the library.
 std::string advice(std::error_code cause, const invocation& asked) {
   if (cause == errc::unreachable && !asked.has("address"))
-    return fmt::format("{} is only the default: name your members with --address or CONFMAN_ADDRESS",
+    return fmt::format("{} is only the default address: name your members with --address or CONFMAN_ADDRESS",
                        default_address);
   if (cause == errc::bad_frame)
     return "Is that an HTTP port? confman needs the port on which the members talk to each other, such as "

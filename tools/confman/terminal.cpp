@@ -42,7 +42,8 @@ void tell(std::string_view line) {
 void confirm(const invocation& asked, const std::string& question) {
   if (asked.has("yes")) return;
   if (!is_terminal(standard::input) || !is_terminal(standard::error))
-    wrong_usage(question + " There is no terminal to ask on, so nothing was changed: add --yes");
+    wrong_usage(question +
+                " There is no terminal to ask for confirmation, so nothing was changed: add --yes");
   remove_bar();
   write_all(standard::error, printable(question) + " [y/N] ");
   std::string answer;

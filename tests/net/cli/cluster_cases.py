@@ -33,7 +33,7 @@ def case_status_and_check(c):
     equal(sorted(row[2] for row in rows[1:4]), ["follower", "follower", "leader"])
     equal({len(row) for row in rows[:4]}, {len(rows[0])})
     eventually(lambda: "3 members hold the same 1 key" in c("check", code=None).out, "equal states")
-    c("check", "--skip", "disk").prints("1 voter may fail", "the members use no TLS")
+    c("check", "--skip", "disk").prints("1 voter may fail", "the members don't use TLS")
     c("check", "--skip", "dsk", code=2)
     c("get", "/a", "--cluster", "other", code=2).says("cluster")
 

@@ -121,7 +121,7 @@ TEST_CASE("cli: members that are silent or behind") {
   }
   SUBCASE("two voters") {
     CHECK(made_up(2).said() ==
-          "with 2 voters any failure stops all writes: use three voters to tolerate one failure\n");
+          "with 2 voters, any failure stops all writes: use three voters to tolerate one failure\n");
   }
   SUBCASE("a removed member still runs") {
     for (member_report& r : c.reports) r.node.members.incoming.pop_back();
