@@ -250,7 +250,7 @@ void refuse_too_many(const source& from, std::size_t at, std::size_t limit) {
 }
 
 void refuse_too_deep(const source& from, std::size_t at) {
-  from.refuse(at, fmt::format("nested more than {} deep: use fewer levels", max_file_depth),
+  from.refuse(at, fmt::format("nested more than {} levels deep: use fewer levels", max_file_depth),
               std::errc::value_too_large);
 }
 

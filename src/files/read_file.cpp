@@ -161,9 +161,9 @@ class directory_reader {
     refuse_repetition(path);
     if (type == fs::file_type::directory) {
       if (depth == max_file_depth)
-        throw refusal(
-            std::errc::value_too_large,
-            fmt::format("{}: nested more than {} deep: use fewer levels", from_path(path), max_file_depth));
+        throw refusal(std::errc::value_too_large,
+                      fmt::format("{}: nested more than {} levels deep: use fewer levels", from_path(path),
+                                  max_file_depth));
       return read(path, real, key + '/', depth + 1);
     }
     if (type != fs::file_type::regular)
@@ -174,7 +174,7 @@ class directory_reader {
     if (!is_plain_text(key))
       throw refusal(
           std::errc::illegal_byte_sequence,
-          fmt::format("{}: the file's name isn't text in UTF-8: rename it", confman::detail::quoted(key)));
+          fmt::format("{}: the file's name isn't UTF-8 text: rename it", confman::detail::quoted(key)));
     const std::string bytes = read_bytes(from_path(path), left_, options_.max_bytes);
     (again ? bytes_.again : bytes_.first) += bytes.size();
     tree_.entries.push_back({key, value_of_file(bytes, options_.encoding, from_path(path))});

@@ -67,7 +67,8 @@ const char* advice(std::string_view problem) {
   const auto has = [&](std::string_view part) { return problem.find(part) != std::string_view::npos; };
   if (has("could not determine value type")) return ". Text goes in quotes";
   if (has("64 bits") || has("could not be interpreted")) return ". Put quotes around it, to keep it as text";
-  if (has("escape") || has("unicode")) return ". In single quotes, a backslash is written once";
+  if (has("escape") || has("unicode"))
+    return ". Put the text in single quotes, where a backslash needs no escape";
   if (has("redefine")) return ". Remove one of them, or merge their contents";
   return "";
 }

@@ -361,10 +361,9 @@ class yaml_events {
   void check_tag(const yaml_char_t* tag, const char* harmless, std::size_t at) {
     const auto* const name = reinterpret_cast<const char*>(tag);
     if (!name || std::strcmp(name, "!") == 0 || std::strcmp(name, harmless) == 0) return;
-    from_.refuse(at,
-                 fmt::format("the tag {} asks for a conversion that only some programs know: write the text "
-                             "itself, without the tag",
-                             name));
+    from_.refuse(at, fmt::format("the tag {} asks for a conversion that only some programs support: write "
+                                 "the text itself, without the tag",
+                                 name));
   }
 
   [[nodiscard]] std::size_t place_of(const yaml_mark_t& mark) const {
@@ -399,7 +398,7 @@ class yaml_events {
     else if (parser_.it.problem && std::strstr(parser_.it.problem, "start any token"))
       advice = ". Put quotes around text that begins with this character";
     else if (parser_.it.problem && std::strstr(parser_.it.problem, "escape"))
-      advice = ". In double quotes a backslash is written twice, in single quotes once";
+      advice = ". Write a backslash twice in double quotes, or once in single quotes";
     from_.refuse(at, fmt::format("not YAML: {}{}{}{}", parser_.it.context ? parser_.it.context : "",
                                  parser_.it.context ? ", " : "", parser_.it.problem ? parser_.it.problem : "",
                                  advice));

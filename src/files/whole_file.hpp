@@ -37,6 +37,7 @@ inline constexpr std::string_view no_regular_file =
 inline constexpr std::string_view needs_its_directory =
     ": its directory has to be writable, because a temporary file is created there first";
 inline constexpr std::string_view same_file_name =
-    "on this file system its name collides with another key, such as one that differs only in case";
+    "on this file system its file name collides with that of another key, such as one that differs only in "
+    "case";
 
 }  // namespace confman::files::detail

@@ -244,8 +244,9 @@ void replace_file(const fs::path& path, std::string_view bytes) {
   unfinished whole(temporary);
   write_bytes(std::move(file), bytes, path);
   const DWORD stays = calls::rename(temporary, place, true);
-  require(stays, path,
-          may_be_in_use(stays) ? ": a program that has it open may keep it from being replaced" : "");
+  require(
+      stays, path,
+      may_be_in_use(stays) ? ": another program may have the file open, which prevents replacing it" : "");
   whole.place.clear();
   sync_names(parent_of(place), FILE_ADD_FILE, path);
 }

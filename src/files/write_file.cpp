@@ -33,8 +33,8 @@ written_tree written(const file_tree& tree) {
     const std::string_view path = std::string_view(entry.key).substr(directory.size());
     if (const std::string problem = problem_of_path(path); !problem.empty()) refuse_key(entry, problem);
     if (const failure bad = validate_key(entry.key)) refuse_key(entry, bad.what);
-    if (!is_utf8(path)) refuse_key(entry, "it isn't text in UTF-8");
-    if (!is_utf8(entry.value)) refuse_key(entry, "its value isn't text in UTF-8");
+    if (!is_utf8(path)) refuse_key(entry, "it isn't UTF-8 text");
+    if (!is_utf8(entry.value)) refuse_key(entry, "its value isn't UTF-8 text");
     all.push_back({path, &entry});
   }
   const auto before = [](const written_entry& a, const written_entry& b) { return a.path < b.path; };

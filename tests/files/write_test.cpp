@@ -98,7 +98,7 @@ TEST_CASE("what a format can't hold is refused with the key and the reason") {
             "the key '/a': the key '/a/b' also exists"));
   CHECK(has(why({{{"/a.b", "1"}}}, file_format::properties), "it has a dot"));
   CHECK(has(why({{{"/a", "1\n2"}}}, file_format::ini), "several lines"));
-  CHECK(has(why({{{"/a", "\xff"}}}, file_format::json), "isn't text in UTF-8"));
+  CHECK(has(why({{{"/a", "\xff"}}}, file_format::json), "isn't UTF-8 text"));
   CHECK(has(why({{{"/a//b", "1"}}}, file_format::json), "empty part"));
   CHECK(has(why({{{"/a", "1"}, {"/a", "2"}}}, file_format::json), "twice"));
   CHECK(has(why({{{"a", "1"}}}, file_format::json), "isn't below /"));
