@@ -286,7 +286,7 @@ report check_linearizability(const history& all, register_model model, const sea
     left.max_steps -= std::min(left.max_steps, search.steps());
     std::string keys(group.keys.front());
     if (group.keys.size() > 1)
-      keys += fmt::format(" and {} keys that share transactions with it", group.keys.size() - 1);
+      keys += fmt::format(" and {} other keys that share transactions with it", group.keys.size() - 1);
     if (found == verdict::undecided)
       end.why = fmt::format(
           "the search for a valid order of the operations on {} reached its limit after {} steps: raise the "

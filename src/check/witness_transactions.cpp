@@ -120,8 +120,8 @@ void witness::explain_by_transactions() {
       for (const std::string_view key : keys) by.push_back(last_until(keys_.find(key)->second, revision)->by);
       by.erase(std::unique(by.begin(), by.end()), by.end());
       find("revision",
-           fmt::format("{} keys changed at revision {}, but no transaction changes all of them", keys.size(),
-                       revision),
+           fmt::format("{} keys changed at revision {}, but no single transaction changes all of them",
+                       keys.size(), revision),
            std::move(by));
     }
     for (const std::string_view key : keys) last_until(keys_.find(key)->second, revision)->explained = true;

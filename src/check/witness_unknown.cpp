@@ -56,7 +56,9 @@ void witness::blame(const std::string& key, const key_log& log, const effect& se
     if (c.used || c.floor < seen.revision || may_erase(op)) continue;
     if (!seen.value || *seen.value != op.value) continue;
     rule = "before_call";
-    why = "the matching write began only after a later revision had been seen";
+    why =
+        "the matching write can't have caused this change, because it began only after this revision or a "
+        "later one had been seen";
     involved = {c.operation};
   }
   if (involved.size() > 3) involved.resize(3);

@@ -60,7 +60,7 @@ TEST_CASE("a failure names the operation, the path, the reason and what to do") 
   if (!full) return;  // a system without it
   const std::string_view piece = "x";
   const failure no_space = fs.write(*full, 5, {&piece, 1});
-  CHECK(no_space.what.find("write /dev/full at offset 5: No space left on device; free space") == 0);
+  CHECK(no_space.what.find("write /dev/full at offset 5: No space left on device; free up space") == 0);
 }
 
 TEST_CASE("a directory that nobody holds, as one for backups, is synced again after a failure") {

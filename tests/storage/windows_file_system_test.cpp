@@ -87,7 +87,7 @@ TEST_CASE("a path in a code page, with a NUL or with a colon in a name is refuse
           fs.rename_new(path, dir / "other"), fs.remove(path), fs.lock(path).error()})
       CHECK(f.code == errc::bad_option);
   }
-  CHECK(says(fs.open_file(dir / "a?b", open_mode::create).error(), "none of < >"));
+  CHECK(says(fs.open_file(dir / "a?b", open_mode::create).error(), "can't contain any of < >"));
   CHECK(*fs.list_directory(dir.path()) == std::vector<std::string>{"good"});
 }
 

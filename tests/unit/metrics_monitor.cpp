@@ -272,7 +272,7 @@ TEST_CASE("metrics: while voters change, the failure tolerance is that of the we
   c.look(1);
   CHECK(c.of(1).read().failure_tolerance == -1);
   CHECK(c.told(1, event_kind::members).back().what ==
-        "the voters change from node 1, node 2 and node 3 to node 1");
+        "the voters are changing from node 1, node 2 and node 3 to node 1");
   c.groups[1]->stop();
 }
 

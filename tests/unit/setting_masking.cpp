@@ -81,8 +81,9 @@ TEST_CASE_FIXTURE(attached, "no event quotes a value, a default or a variable of
   const setting<std::string> other{all, "/key", "tiger other default"};
   for (const char* text : {"tiger bad 1", "tiger good", "tiger bad 2"}) put(text);
   const std::string log = joined(map.told);
-  for (const char* part : {"by its own rules", "is ignored", "different defaults", "the default is in force",
-                           "the last good value stays in force: it is not allowed"})
+  for (const char* part :
+       {"by the setting's own rules", "is ignored", "different defaults", "the default is in force",
+        "the last good value stays in force: it is not allowed"})
     CHECK_MESSAGE(has(log, part), part);
   CHECK_MESSAGE(!has(log, "tiger"), log);
   CHECK(has(joined(all.problems()), "tiger good stays in force: 'tiger bad 2'"));
@@ -118,7 +119,8 @@ TEST_CASE_FIXTURE(attached, "a secret setting hides its values and every text th
   CHECK(secret.explain().value == "(secret)");
   const confman::setting_override<std::string> overridden(secret, "tiger override");
   shown += listings_of(all) + joined(map.told);
-  for (const char* part : {"by its own rules", "is ignored", "threw", "is refused", "can't be", "is one key"})
+  for (const char* part :
+       {"by the setting's own rules", "is ignored", "threw", "is refused", "can't be", "is one key"})
     CHECK_MESSAGE(has(shown, part), part);
   CHECK_MESSAGE(!has(shown, "tiger"), shown);
 }

@@ -193,7 +193,7 @@ TEST_CASE("a key that can't exist, or a default that its rules refuse, is found 
   CHECK(*bad_key == 3);
   CHECK(*bad_default == 3);
   CHECK(names(s.problems(), "does not start with '/'"));
-  CHECK(names(s.problems(), "the default of '/low', 3, is refused by its own rules"));
+  CHECK(names(s.problems(), "the default of '/low', 3, is refused by the setting's own rules"));
 }
 
 TEST_CASE("keys of the run live as long as they are used, those of the program longer") {

@@ -111,7 +111,7 @@ TEST_CASE("a document that names a field twice in one object is refused") {
   declared<quota> limits({});
   for (const char* twice : {R"({"port": 1, "rate": 2, "port": 3})", R"({"port": 1, "p\u006frt": 1})",
                             R"({"backends": [{}, {"port": 1, "port": 2}]})"})
-    CHECK(limits.of.set("/key", twice).what.find("'port' is named twice") != std::string::npos);
+    CHECK(limits.of.set("/key", twice).what.find("'port' appears twice") != std::string::npos);
   CHECK_FALSE(limits.of.set("/key", R"({"port": 1, "backends": [{"port": 1}, {"port": 2}]})"));
 }
 

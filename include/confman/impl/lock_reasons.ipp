@@ -29,9 +29,9 @@ CONFMAN_DECL failure working_desk::too_late(const waiter& who) {
   if (who.revision != 0)
     return say(errc::lock_taken, "the lock wasn't free" + time + ": wait longer (lock_options.wait)");
   if (!map_.status().leader) return say(errc::no_leader, failure(errc::no_leader).what);
-  return say(errc::timed_out,
-             "nobody holds the lock, but the cluster didn't answer" + time +
-                 ": wait longer (lock_options.wait); a cluster's first lock needs all members up");
+  return say(errc::timed_out, "nobody holds the lock, but the cluster didn't answer" + time +
+                                  ": wait longer (lock_options.wait); all members must be running when a "
+                                  "cluster creates its first lock");
 }
 
 CONFMAN_DECL bool working_desk::waits_for_itself(const waiter& who) const {

@@ -208,7 +208,7 @@ CONFMAN_DECL failure partitioned_map::wait_until_ready(std::chrono::milliseconds
           " of its replicas are still being copied from other hosts; wait longer, and check that a majority "
           "of each partition's hosts are running";
   if (awaited != 0)
-    why += " (it waits for " + names +
+    why += " (this host is waiting for " + names +
            "; if most of a partition's hosts are down, start them, or move that partition from this host to "
            "another host)";
   if (const std::string refusal = node_->last_refusal(); !refusal.empty())

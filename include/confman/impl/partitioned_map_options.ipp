@@ -23,17 +23,17 @@ inline failure refuse_unused_options(const options& o) {
   };
   const unused all[] = {
       {!o.priorities.empty(), "priorities", "the shard map assigns the leaders; see prefer_leader()"},
-      {o.join_as_learner, "join_as_learner", "drain a host to keep partitions off it"},
+      {o.join_as_learner, "join_as_learner", "to keep partitions off a host, drain that host"},
       {o.first_election_by_majority, "first_election_by_majority", "bootstrap needs all initial hosts"},
-      {o.history_bytes != 0, "history_bytes", "it can't read past revisions"},
+      {o.history_bytes != 0, "history_bytes", "a partitioned_map can't read past revisions"},
       {o.snapshot_on_stop, "snapshot_on_stop", "each partition takes its snapshots by itself"},
-      {!o.clients.roles.empty() || o.clients.plain.has_value(), "clients", "its port serves no clients"},
+      {!o.clients.roles.empty() || o.clients.plain.has_value(), "clients", "a host's port serves no clients"},
   };
   for (const unused& u : all)
     if (u.set)
-      return {errc::bad_option,
-              fmt::format("options.{} is set, but a partitioned_map does not support it ({}): leave it unset",
-                          u.name, u.instead)};
+      return {errc::bad_option, fmt::format("options.{} is set, but a partitioned_map does not support this "
+                                            "option ({}): leave the option unset",
+                                            u.name, u.instead)};
   return {};
 }
 

@@ -74,7 +74,7 @@ namespace detail {
     return {errc::bad_option,
             field + " is " + shown_address(told) +
                 ", which is also the only entry in reader_options.addresses, so this relay would have no "
-                "source: list the members there, and give the relay its own address"};
+                "source: list the members in that option, and give the relay its own address"};
   if (!o.clients.enabled || (o.tls && o.tls->stage() == tls_stage::only && o.clients.roles.empty()))
     return {errc::bad_option,
             std::string("this relay can't serve readers, because reader_options.clients ") +

@@ -182,7 +182,7 @@ CONFMAN_DECL void reader_requests::end_late_ones(instant now) {
       }
       late.write->why = "the write was committed as revision " + std::to_string(late.outcome.revision) +
                         ", but this reader didn't receive that revision within "
-                        "reader_options.request_timeout: see its status()";
+                        "reader_options.request_timeout: see the reader's status()";
       late.complete(errc::outcome_unknown);
     }
 }

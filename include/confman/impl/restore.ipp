@@ -110,7 +110,7 @@ inline result<log_format::identity> read_identity(const std::string& directory) 
       return found;
     case log_format::decoded::other_version:
       return failure(errc::format_unsupported,
-                     fmt::format("{} has format version {}, but this build reads {}", path, version,
+                     fmt::format("{} has format version {}, but this build reads version {}", path, version,
                                  log_format::version));
     case log_format::decoded::damaged:
       break;

@@ -42,7 +42,7 @@ class page_writer {
 
 [[nodiscard]] inline failure too_many_keys() {
   return {errc::state_full,
-          "the keys need more memory than this reader's max_state_bytes allows: raise it, or read a "
+          "the keys need more memory than this reader's max_state_bytes allows: raise that limit, or read a "
           "narrower prefix"};
 }
 

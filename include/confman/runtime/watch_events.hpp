@@ -29,7 +29,8 @@ namespace confman::detail {
 // Says that the watch `name` has ended, why, and what to do. `through` is that of its last batch.
 [[nodiscard]] inline failure watch_ended(const std::string& name, const failure& why, std::uint64_t through) {
   const std::string resume = "start a new watch after revision " + std::to_string(through);
-  const std::string prevent = "; a watch that sets watch_options::after without every_change ";
+  const std::string prevent =
+      "; to avoid this, set watch_options::after without every_change, so that the watch ";
   std::string text = why.what + "; correct the cause and start a new watch";
   if (why.code == errc::watch_lagged)
     text = "the program consumed its changes too slowly, and its buffer overflowed; " + resume +

@@ -60,12 +60,11 @@ struct bound {
 
   // `here`: the connection's bound is reached, not that of all.
   [[nodiscard]] failure refusal(bool here) const {
-    return {errc::busy,
-            std::string(here ? "this connection has" : "the clients of this member have") +
-                " reached options.clients.max_" + option + (here ? "_per_connection (" : " (") +
-                std::to_string(here ? per_connection : in_all) + "): nothing was done; " +
-                (here ? "send fewer requests at a time" : "try again later or at another member") +
-                ", or raise the limit"};
+    return {errc::busy, std::string(here ? "this connection has" : "the clients of this member have") +
+                            " reached options.clients.max_" + option + (here ? "_per_connection (" : " (") +
+                            std::to_string(here ? per_connection : in_all) + "): nothing was done; " +
+                            (here ? "send fewer requests at a time" : "retry later or use another member") +
+                            ", or raise the limit"};
   }
 };
 

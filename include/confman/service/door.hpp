@@ -44,7 +44,7 @@ class door {
     else if (counters_->clients >= max_connections_)
       given.refusal = {errc::busy, "this member has reached options.clients.max_connections (" +
                                        std::to_string(max_connections_) +
-                                       "): try another member, or raise it"};
+                                       "): try another member, or raise that limit"};
     if (!given.refusal)
       given.place = count(counters_->clients);
     else if (turned_away_ < most_turned_away && free > reserve / 2)

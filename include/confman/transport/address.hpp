@@ -81,7 +81,7 @@ namespace detail {
   const std::string who = "the address of node " + std::to_string(id);
   if (address.size() > max_address_bytes)
     return {errc::bad_address, who + " has " + std::to_string(address.size()) + " bytes: at most " +
-                                   std::to_string(max_address_bytes) + " are possible"};
+                                   std::to_string(max_address_bytes) + " are allowed"};
   const result<host_port> parsed = parse_address(address);
   const char* const slip = detail::slip_in_address(address);
   if (parsed && parsed->port != 0 && !slip) return {};

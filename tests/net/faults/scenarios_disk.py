@@ -132,7 +132,7 @@ def full_disk(room):
         everywhere += len(victims) > 1
         ballast = [fill(images[i].mounted_at) for i in victims]
         if len(victims) == 1:
-            wait_failed(cluster, filler, lead, ("No space left on device", "free space"))
+            wait_failed(cluster, filler, lead, ("No space left on device", "free up space"))
             load.wait_progress()
             if cluster.leader() == lead:
                 raise Failed("a node that ended leads")

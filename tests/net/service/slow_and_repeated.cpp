@@ -52,7 +52,7 @@ TEST_CASE("clients that may not write leave the writers room") {
        {p::request_body(put("/a", large)), {p::commit{t.put("/a", large).encoded()}}}) {
     const std::string request = raw_client::frame_of(1, body);
     reader.send_bytes(request.substr(0, 100));
-    REQUIRE(says(reader.next(), errc::not_allowed, "may write nothing"));
+    REQUIRE(says(reader.next(), errc::not_allowed, "has no write permission"));
     reader.send_bytes(request.substr(100));
   }
   p::list waits{"/", {p::freshness::level::at_least, {term_t(1), log_index(1'000'000)}}};

@@ -67,7 +67,8 @@ TEST_CASE("mistake: the least and the most of a setting are swapped") {
   settings all;
   const setting<int> workers{all, "/workers", 4, {.min = 16, .max = 1}};
   REQUIRE(all.problems().size() == 1);
-  says(all.problems()[0], {"mistakes.cpp:", "'/workers'", "refused by its own rules", "the minimum is 16"});
+  says(all.problems()[0],
+       {"mistakes.cpp:", "'/workers'", "refused by the setting's own rules", "the minimum is 16"});
 }
 
 TEST_CASE_FIXTURE(lone_member, "mistake: settings are attached to a directory without its last slash") {
@@ -279,7 +280,7 @@ TEST_CASE("mistake: a cluster's first lock is asked for while a member is down")
   CHECK(eventually([&] {
     return (why = thrown_by([&] { (void)map.lock("/locks/a", {.wait = 50ms}); })).code != errc::no_leader;
   }));
-  says(why, errc::timed_out, {"lock('/locks/a')", "nobody holds the lock", "all members up"});
+  says(why, errc::timed_out, {"lock('/locks/a')", "nobody holds the lock", "all members must be running"});
   says(thrown_by([&] { (void)map.lock("/locks/a", {.wait = 1min}); }), errc::format_unsupported,
        {"lock('/locks/a')", "all members must be running", "start the members that are down"});
 }

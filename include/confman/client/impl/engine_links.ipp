@@ -67,8 +67,8 @@ CONFMAN_DECL void client_engine::welcomed(member_link& from, const protocol::wel
       named ? identity::same : roster_.identify(who, protocol::directories_of(welcome.members), fit);
   if (is == identity::twin)
     return on_lost(from, {errc::wrong_cluster,
-                          "it belongs to another cluster than the member that answered first: correct the "
-                          "address, and give each cluster a name of its own"});
+                          "it belongs to another cluster, not to the cluster of the member that answered "
+                          "first: correct the address, and give each cluster a name of its own"});
   from.unidentified = is == identity::unknown;
   from.of_cluster = !named && !from.unidentified;
   if (from.of_cluster && welcome.id) cluster_id_ = welcome.id;
@@ -174,7 +174,7 @@ CONFMAN_DECL void client_engine::blame(known_member& whom, failure why, client_t
     if (was_closed) log(severity::error, told);
   } else if (was_closed && !whom.breaker.closed()) {
     log(severity::warning,
-        {told.code, told.what + "; it keeps failing, so the client retries it less often"});
+        {told.code, told.what + "; this address keeps failing, so the client retries it less often"});
   } else if (is_news) {
     log(severity::warning, told);
   }

@@ -330,7 +330,7 @@ CONFMAN_DECL member_roster::way member_roster::way_to(node_id id, client_time si
   return {nullptr,
           {errc::unreachable,
            node + " is not reachable at any address in client_options.addresses: add its address (" +
-               members_.find_member(id)->address + " is the one that the other members use)"}};
+               members_.find_member(id)->address + " is the address at which the other members reach it)"}};
 }
 
 }  // namespace confman::detail

@@ -66,9 +66,9 @@ CONFMAN_DECL const char* state_loader::read_items() {
 CONFMAN_DECL const char* state_loader::check_place(tag t) noexcept {
   namespace format = detail::state_format;
   if (ended_) return "more items follow the end marker";
-  if ((missing_ != 0) != (t == tag::more)) return "a value has too few or too many bytes";
+  if ((missing_ != 0) != (t == tag::more)) return "a value is shorter or longer than its declared size";
   if ((answers_ != 0) != (t == tag::answer)) return "a session has too few or too many stored responses";
-  if ((last_ == tag{0}) != (t == tag::header)) return "the header is not first";
+  if ((last_ == tag{0}) != (t == tag::header)) return "the header is not the first item";
   if (last_ == tag::note && t != tag::entry) return "an audit note is not followed by its key";
   if (last_ == tag::owner && t != tag::note && t != tag::entry)
     return "a lease id is not followed by the key that it owns";
@@ -360,7 +360,7 @@ CONFMAN_DECL const char* state_loader::read_end() {
 CONFMAN_DECL result<loaded_map> state_loader::finish() {
   if (failed_) return failed_;
   if (!state_ || !ended_) return fail("the end marker is missing");
-  if (!state_->sessions->restored()) return fail("two sessions claim the same log entry as their last use");
+  if (!state_->sessions->restored()) return fail("two sessions have the same last-used log index");
   const std::uint64_t hash = state_->hash + state_->sessions->hash() + state_->uploads.hash() +
                              state_->clock.hash() + state_->extra.hash() + state_->live.hash();
   if (hash != expected_hash_) return fail("the state's hash doesn't match");

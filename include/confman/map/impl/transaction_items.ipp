@@ -54,11 +54,11 @@ CONFMAN_DECL const char* wrong_note(std::string_view actor, std::string_view com
   if (comment.size() > max_comment_bytes)
     return "the comment has more than 512 bytes: shorten it, or link to a page with the details";
   if (!is_text(actor, false))
-    return "the actor must be one line in UTF-8: remove line breaks, other control characters, and bytes of "
-           "another encoding";
+    return "the actor must be one line of UTF-8 text: remove line breaks, other control characters, and "
+           "bytes of another encoding";
   if (!is_text(comment, true))
-    return "the comment must be text in UTF-8: remove control characters, such as the \\r of \\r\\n, "
-           "and bytes of another encoding";
+    return "the comment must be UTF-8 text: remove control characters, such as the \\r of \\r\\n, and bytes "
+           "of another encoding";
   return nullptr;
 }
 

@@ -92,8 +92,8 @@ CONFMAN_DECL failure shared_log_index::unreadable(log_index block, const failure
             where + " has " + why.what +
                 ", which this build can't read. A newer confman wrote it: start that version again"};
   return {why.code, "log damaged: " + where + ": " + why.what +
-                        ". Check disk and memory; then remove this host from the cluster, set its directory "
-                        "aside, and let the host join again with an empty directory"};
+                        ". Check the disk and memory; then remove this host from the cluster, move its "
+                        "directory away, and let the host join again with an empty directory"};
 }
 
 CONFMAN_DECL failure shared_log_index::replay(const entry& block) {

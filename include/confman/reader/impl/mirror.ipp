@@ -27,7 +27,7 @@ CONFMAN_DECL loaded_map state_builder::finish(version at) {
 namespace refusals {
 
 [[nodiscard]] inline failure bad_page(const char* why) {
-  return {errc::bad_frame, std::string("a page of keys can't be used: ") + why};
+  return {errc::bad_frame, std::string("a page of keys is invalid: ") + why};
 }
 
 [[nodiscard]] inline failure other_past(std::uint64_t revision) {

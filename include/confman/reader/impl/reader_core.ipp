@@ -126,8 +126,8 @@ CONFMAN_DECL void reader_core::hear_source(const feed_answer& answer, instant no
   const bool stale = !is_fresh(answer);
   if (stale && (!news_.stale || !problem_))
     note({errc::no_leader, "the source " + from.address +
-                               " can't confirm that its map is up to date: it is disconnected from the "
-                               "cluster, it lags, or the cluster has no leader"});
+                               " can't confirm that its map is up to date: that source is disconnected from "
+                               "the cluster or lagging, or the cluster has no leader"});
   if (!stale) {
     if (problem_) problem_ = {};
     told_no_source_ = told_stale_ = told_other_history_ = false;
@@ -155,7 +155,7 @@ CONFMAN_DECL failure reader_core::take_page(const feed_answer& answer, instant n
     return {};
   }
   if (failure failed = mirror_.take(page)) {
-    failed.what = "the source " + source_->address + " is refused: " + failed.what;
+    failed.what = "this reader rejected the data from " + source_->address + ": " + failed.what;
     return failed;
   }
   if (!page.last) return {};
@@ -246,7 +246,7 @@ CONFMAN_DECL failure reader_core::objection(const link& from, const feed_answer&
   if (answer.revision < mirror_.revision() && answer.age_us &&
       readers::fresh_as_of(from.asked, now, answer.held_us, *answer.age_us) > advanced_)
     return refused(errc::history_lost,
-                   "shows that its cluster is at revision " + std::to_string(answer.revision) +
+                   "reports that its cluster is at revision " + std::to_string(answer.revision) +
                        ", but this reader has already seen revision " + std::to_string(mirror_.revision()));
   const std::vector<std::uint64_t>& path = answer.path;
   const bool loops = relay_ && (path.size() >= max_depth ||

@@ -19,7 +19,7 @@ namespace confman::detail {
 }
 
 [[nodiscard]] inline std::string members_text(const configuration& members) {
-  std::string text = members.joint() ? "the voters change from " + names_of(members.outgoing) + " to "
+  std::string text = members.joint() ? "the voters are changing from " + names_of(members.outgoing) + " to "
                                      : std::string("voters: ");
   text += names_of(members.incoming);
   return members.learners.empty() ? text : text + "; learners: " + names_of(members.learners);

@@ -73,7 +73,7 @@ class judge {
   failure operator()(const protocol::status&) const { return {}; }
 
   [[nodiscard]] failure writes_anywhere(const std::string& what) const {
-    return who_.rights->write.empty() ? refusal(what + ": it may write nothing", "write") : failure();
+    return who_.rights->write.empty() ? refusal(what + ": it has no write permission", "write") : failure();
   }
 
  private:
@@ -126,11 +126,13 @@ class judge {
   }
   [[nodiscard]] failure refusal(const std::string& what, const std::string& field) const {
     if (who_.role.empty())
-      return {errc::not_allowed, "a client without a certificate may not " + what +
-                                     "; use a certificate, or grant it in options.clients.plain->" + field};
-    return {errc::not_allowed, "role " + detail::quoted(who_.role) + " may not " + what +
-                                   "; use another certificate, or grant it in options.clients.roles[\"" +
-                                   who_.role + "\"]." + field};
+      return {errc::not_allowed,
+              "a client without a certificate may not " + what +
+                  "; use a certificate, or grant the permission in options.clients.plain->" + field};
+    return {errc::not_allowed,
+            "role " + detail::quoted(who_.role) + " may not " + what +
+                "; use another certificate, or grant the permission in options.clients.roles[\"" + who_.role +
+                "\"]." + field};
   }
 
   const caller& who_;

@@ -240,7 +240,7 @@ CONFMAN_DECL failure connection::admit(const request_reader::request_head& head)
   if (who_.rights->write.empty() && of_others >= most.in_all / 2)
     return {errc::busy,
             "the member is too busy for read-only clients, because half of options.clients.max_request_bytes "
-            "is in use: nothing was done; try again later or at another member"};
+            "is in use: nothing was done; retry later or use another member"};
   return {};
 }
 

@@ -104,7 +104,7 @@ CONFMAN_DECL std::string settings_book::difference(const kept_value& one, const 
       how += ", " + one.key->brief(*one.value, *first) + " and " + one.key->brief(*other.value, *second);
   }
   return one.place + " and " + other.place + " declare " + detail::quoted(one.key->key) + " " + how +
-         ": the two settings can have different values; make the declarations the same";
+         ", so the two settings could end up with different values; make the declarations the same";
 }
 
 CONFMAN_DECL std::vector<std::string> settings_book::faults_of(const kept_value& value, audience to) const {
@@ -117,10 +117,10 @@ CONFMAN_DECL std::vector<std::string> settings_book::faults_of(const kept_value&
   if (const std::string why = value.value->refuse(*initial); !why.empty())
     all.push_back(value.place + ": the default of " + detail::quoted(record.key) +
                   (to == audience::log ? "" : ", " + record.brief(*value.value, *initial) + ",") +
-                  " is refused by its own rules: " + record.reason(why));
+                  " is refused by the setting's own rules: " + record.reason(why));
   if (value.ignored)
-    all.push_back(value.place + ": the variable " + value.variable + " of " + detail::quoted(record.key) +
-                  " is ignored: " + record.describe(*value.ignored, to));
+    all.push_back(value.place + ": the environment variable " + value.variable + " of " +
+                  detail::quoted(record.key) + " is ignored: " + record.describe(*value.ignored, to));
   // Skips unused values: their code may be in a plugin that is gone.
   const auto first = std::find_if(record.values.begin(), record.values.end(),
                                   [](const std::shared_ptr<kept_value>& one) { return one->users != 0; });

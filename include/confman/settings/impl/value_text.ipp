@@ -39,7 +39,7 @@ template <class Number>
     std::set<std::string> names;
     for (json_value name, member; value.next(name, member);) {
       if (!names.insert(name.text()).second)
-        return why = detail::quoted(name.text()) + " is named twice in one object: remove one", false;
+        return why = detail::quoted(name.text()) + " appears twice in one object: remove one", false;
       if (!has_each_name_once(member, why)) return false;
     }
   }

@@ -77,7 +77,7 @@ CONFMAN_DECL result<std::string> encode(const header& head) {
   if (size > max_header_bytes)
     return failure(errc::value_too_large, "the snapshot's metadata has " + std::to_string(size) +
                                               " bytes, but at most " + std::to_string(max_header_bytes) +
-                                              " are possible: the members' addresses are too long");
+                                              " are allowed: the members' addresses are too long");
   std::string block(size, '\0');
   std::copy(detail::header_magic.begin(), detail::header_magic.end(), block.begin());
   log_format::detail::writer(block.data() + detail::header_magic.size())(version)(

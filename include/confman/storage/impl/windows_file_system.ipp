@@ -36,7 +36,7 @@ inline bool missing(DWORD error) noexcept {
 }
 
 inline const char* advice(DWORD error) {
-  if (no_space(error)) return "free space on this volume (or raise the quota), then restart the member";
+  if (no_space(error)) return "free up space on this volume (or raise the quota), then restart the member";
   if (no_handle(error))
     return "Windows is short of handles or memory: find the process that uses them (Task Manager)";
   if (missing(error)) return "the file or directory is missing: check the configured data directory";
@@ -55,7 +55,8 @@ inline const char* advice(DWORD error) {
     case ERROR_INVALID_NAME:
     case ERROR_BAD_PATHNAME:
     case ERROR_FILENAME_EXCED_RANGE:
-      return "a name on Windows has at most 255 characters, and none of < > : \" | ? *";
+      return "a file name on Windows may have at most 255 characters, and can't contain any of "
+             "< > : \" | ? *";
     case ERROR_BAD_NETPATH:
     case ERROR_BAD_NET_NAME:
     case ERROR_NETNAME_DELETED:

@@ -50,7 +50,8 @@ void append_frame(frame_kind kind, gather_buffer& out, F write_body) {
   if (theirs.newest_version < ours.least)
     return {errc::protocol_mismatch,
             they + " reads formats up to " + std::to_string(theirs.newest_version) + ", but " + self +
-                (ours.least > oldest_format ? " and its cluster write format " : " needs at least format ") +
+                (ours.least > oldest_format ? " and its cluster already write format "
+                                            : " needs at least format ") +
                 std::to_string(ours.least) + ": start " + first_release(ours.least) +
                 " on that peer, with its existing data directory"};
   if (theirs.oldest_version > ours.reads)

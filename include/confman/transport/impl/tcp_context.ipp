@@ -124,7 +124,7 @@ CONFMAN_DECL failure tcp_context::check(const hello& theirs, const hello_expecta
     wrong.what = "node " + std::to_string(theirs.from.value()) + " at " + std::string(ours.where) +
                  " and node " + std::to_string(options.self.value()) +
                  " can't be in one cluster, because one is a config_map and the other a partitioned_map: "
-                 "correct the address, or run the same kind on both";
+                 "correct the address, or use the same kind of map on both";
     return wrong;
   }
   const std::string mine = options.cluster_name.empty()
