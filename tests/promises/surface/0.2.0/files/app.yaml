@@ -1,0 +1,2 @@
+rate: 5
+part: {b: x}

@@ -1,0 +1,8 @@
+cmake_minimum_required(VERSION 3.25)
+project(user CXX)
+find_package(confman ${WANTED} REQUIRED COMPONENTS tls files)
+foreach(target IN ITEMS confman header_only tls files sim check)
+  if(TARGET confman::${target})
+    message(STATUS "target confman::${target}")
+  endif()
+endforeach()
