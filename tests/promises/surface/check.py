@@ -26,8 +26,7 @@ def observe(installation, path):
     with tempfile.TemporaryDirectory(prefix="confman-surface-") as scratch:
         observer = OBSERVERS.get(path.name, sessions.observe)
         try:
-            for seen in observer(installation, probes, path.parent, pathlib.Path(scratch)):
-                observations.append(seen)
+            observations.extend(observer(installation, probes, path.parent, pathlib.Path(scratch)))
         except facts.CannotObserve as error:
             return probes, observations, str(error)
     return probes, observations, None
