@@ -70,7 +70,7 @@ wait_ready() {  # id
   for ((i = 0; i < 300; ++i)); do
     if is_ready "$1"; then return; fi
     if ! kill -0 "${pids[$1]}" 2>/dev/null; then
-      echo "error: node $1 ended: $(tail -n 1 "$work/node$1.log")" >&2
+      echo "error: node $1 exited: $(tail -n 1 "$work/node$1.log")" >&2
       return 1
     fi
     sleep 0.05
@@ -140,11 +140,11 @@ value_of() {  # NAME, from the NAME=VALUE lines in FILE
 load_tree() {
   load scan --root "$tree" --out "$work/corpus" >"$work/scan"
   echo "$(value_of files "$work/scan") public text files below $tree, $(value_of bytes "$work/scan") bytes"
-  echo "left out: $(value_of not_public "$work/scan") that not everybody may read," \
+  echo "left out: $(value_of not_public "$work/scan") not world-readable," \
     "$(value_of not_text "$work/scan") binary, $(value_of too_large "$work/scan") over 1 MiB," \
     "$(value_of path_too_long "$work/scan") with too long a path"
   load load --corpus "$work/corpus" --http "$(all_http)" >"$work/load"
-  echo "put through all three nodes in $(value_of seconds "$work/load") s"
+  echo "written through all three nodes in $(value_of seconds "$work/load") s"
 }
 
 verify_everywhere() {
@@ -208,7 +208,7 @@ kill_leader_under_load() {
     return 1
   }
   load gap --log "$work/writes" --since "$killed_us" --without "$(http "$victim")" >"$work/gap"
-  echo "the survivors acknowledged nothing for $(value_of gap_ms "$work/gap") ms, then $(value_of \
+  echo "the surviving nodes acknowledged no write for $(value_of gap_ms "$work/gap") ms, then $(value_of \
     acknowledged_after "$work/gap") writes"
 }
 
@@ -245,7 +245,7 @@ join_a_fourth() {
   wait_for_voter 4
   join_ms=$((($(now_us) - started_us) / 1000))
   nodes=(1 2 3 4)
-  echo "node 4 asked node $contact, a follower, and was a voter $join_ms ms after its process began"
+  echo "node 4 joined through node $contact, a follower, and was a voter $join_ms ms after it started"
   load verify --corpus "$work/corpus" --http "$(http 4)" --at-least "$(value_of token "$work/load")" \
     >"$work/verify4"
   echo "node 4: $(value_of verified "$work/verify4") values, $(value_of different "$work/verify4") different"
@@ -269,7 +269,7 @@ replace_the_leader() {
   done
   nodes=("${rest[@]}")
   members_of 4 | sed 's/^/   /'
-  echo "node $old, which led, is removed and ended; node $(leader 4) leads nodes ${nodes[*]}"
+  echo "node $old, the former leader, was removed and has exited; node $(leader 4) leads nodes ${nodes[*]}"
   [ "$(leader 4)" = 4 ]
 }
 
@@ -299,7 +299,7 @@ put_large_value() {
   large_ms=$((($(now_us) - started_us) / 1000))
   for id in "${nodes[@]}"; do
     ask -f "http://$(http "$id")/v1/kv/demo/large?at_least=$token" | cmp - "$work/large"
-    echo "node $id has it, byte by byte"
+    echo "node $id has an identical copy"
   done
   ask -f -o /dev/null -X DELETE "http://$(http 4)/v1/kv/demo/large"
   echo "before: $before; after: $(who_leads 4)"

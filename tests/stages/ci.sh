@@ -41,6 +41,7 @@ stage_tsan() { run_suites tsan "$threaded_suites"; }
 
 # --- linters and documents ---
 
+# shellcheck disable=SC2120  # all.sh passes the option
 run_clang_tidy() {  # [--deep]
   install_missing clang=clang++ clang-tidy-22=clang-tidy-22 git=git
   python3 tests/lint/self_test.py

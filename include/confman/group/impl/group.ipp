@@ -378,8 +378,8 @@ CONFMAN_DECL void group::watch_disk() {
   if (core_.members().incoming.size() < 2) return;
   if (!disk_.stalls(now_)) return;
   owner_.on_event({errc::storage_failed, "node " + std::to_string(options_.raft.self.value()) +
-                                             ": the disk has not finished a write for an election timeout or "
-                                             "more, so this member steps down as leader; check the disk"});
+                                             ": a disk write has been pending for at least one election "
+                                             "timeout, so this member steps down as leader; check the disk"});
   core_.resign();
 }
 

@@ -22,7 +22,8 @@ CONFMAN_DECL failure tcp_engine::listen() {
   const tcp_options& options = context_->options;
   if (stopped_)
     return {errc::stopped, "this transport was stopped, and can't listen any more: create a new one"};
-  if (listener_->listening()) return {errc::bad_option, "this transport listens already: call listen() once"};
+  if (listener_->listening())
+    return {errc::bad_option, "this transport is already listening: call listen() only once"};
   if (!options.self) return {errc::bad_option, "tcp_options.self is 0: give each member an id from 1 up"};
   if (options.max_frame_bytes < max_greeting_bytes || options.max_frame_bytes > std::size_t{1} << 31)
     return {errc::bad_option, "tcp_options.max_frame_bytes is " + std::to_string(options.max_frame_bytes) +
