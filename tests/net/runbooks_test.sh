@@ -5,7 +5,8 @@
 #   runbooks_test.sh [--verbose] [RUNBOOK...]     such as full_disk; --verbose shows commands and answers
 #
 # BUILD_DIR: a build of this project with TLS, and the targets confmand and confman_cli.
-# OLD_CONFMAND: the release to upgrade from; by default the one that `tests/run.sh --only rolling` has built.
+# OLD_CONFMAND: the release to upgrade from; by default the newest one that `tests/promises/releases.sh` has
+# built in the folder `releases` beside BUILD_DIR.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 build=${BUILD_DIR:-build/release}
@@ -14,4 +15,4 @@ source tests/net/programs.sh
 require_program "$build/examples/cluster/confmand" confmand
 require_program "$build/tools/confman/confman" confman_cli
 exec timeout --kill-after=5 600 python3 -B tests/net/runbooks/main.py --build "$build" \
-  --old "${OLD_CONFMAND:-$build/../rolling/work/old/confmand}" "$@"
+  --old "${OLD_CONFMAND:-$build/../releases/newest/confmand}" "$@"

@@ -1,0 +1,68 @@
+"""Runs processes of a release together with those of today's build. ../releases.sh builds both sides."""
+import argparse
+import concurrent.futures
+import os
+import shutil
+import sys
+import tempfile
+import time
+import traceback
+
+import command_line
+import members
+import partitions
+import readers
+from peers import Build, Site
+
+# These start with the release. The longest come first.
+UPGRADES = (members.rolling_upgrade_and_downgrade, partitions.rolling_upgrade_and_downgrade,
+            members.client_lock_survives_upgrade)
+# These run twice, and the versions swap their roles.
+PAIRINGS = (members.leader_and_follower, readers.relays, command_line.commands, partitions.join_by_snapshot,
+            members.tls)
+
+
+def run(directory, name, scenario, builds):
+    began = time.monotonic()
+    try:
+        with Site(os.path.join(directory, name)) as site:
+            scenario(site, *builds)
+    except Exception as error:  # Any failure ends only its own scenario.
+        path = [f"{os.path.basename(frame.filename)}:{frame.lineno}"
+                for frame in traceback.extract_tb(error.__traceback__)[1:4]]
+        print(f"FAIL  {name}: {' > '.join(path)}: {error!r}\n", end="", flush=True)
+        return False
+    print(f"PASS  {name} ({time.monotonic() - began:.0f} s)\n", end="", flush=True)
+    return True
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    for side in ("--old", "--new"):
+        parser.add_argument(side, nargs=2, required=True, metavar=("PREFIX", "PEER"), type=os.path.abspath,
+                            help="an installation, and peer.cpp as built against it")
+    parser.add_argument("--jobs", type=int, default=6, help="the number of scenarios that run at once")
+    parser.add_argument("only", nargs="*", help="selects scenarios by a part of their names")
+    given = parser.parse_args()
+    old, new = Build("old", *given.old), Build("new", *given.new)
+    plan = [(scenario, (old, new)) for scenario in UPGRADES]
+    plan += [(scenario, builds) for scenario in PAIRINGS for builds in ((old, new), (new, old))]
+
+    directory = tempfile.mkdtemp(prefix="confman-mixed-")
+    with concurrent.futures.ThreadPoolExecutor(given.jobs) as pool:
+        running = []
+        for scenario, builds in plan:
+            name = f"{scenario.__module__}.{scenario.__name__}.{builds[0].name}-{builds[1].name}"
+            if not given.only or any(word in name for word in given.only):
+                running.append(pool.submit(run, directory, name, scenario, builds))
+    passed = [each.result() for each in running]
+    if all(passed):
+        shutil.rmtree(directory)
+    else:
+        print(f"The logs and data are kept in {directory}.")
+    print(f"{sum(passed)} passed, {len(passed) - sum(passed)} failed")
+    return 0 if passed and all(passed) else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())
