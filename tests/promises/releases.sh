@@ -86,28 +86,33 @@ count() {  # label log status
   [ "$3" -eq 0 ] || grep -q '^FAIL  ' "$2" || fail "$1: the script exited with status $3"
 }
 
-# The upgrades of confmand mostly wait, so they run beside today's compilation and the scenarios.
+# rolling.sh limits an outage to five election timeouts, and its requests wait while a member starts. An
+# unoptimised member takes seconds for that on a busy machine, so the timeout is longer than usual.
+roll_confmand() {  # version confmand
+  local at=$work/$1/rolling
+  PROMISES_WORK=$at PROMISES_CLIENT=$work/client PROMISES_ELECTION_MS=3000 \
+    timeout -k 5 600 "$kit/rolling.sh" "$work/$1/confmand" "$2" > "$at.log" 2>&1 && rm -rf "$at"
+}
+
+# The upgrades of confmand run beside today's compilation, but not beside the scenarios' many processes.
 run_all() {  # prefix confmand
-  local version
+  local version compiled=yes
   local -A rolling
   for version in "${versions[@]}"; do
-    PROMISES_WORK=$work/$version/rolling PROMISES_CLIENT=$work/client \
-      timeout -k 5 600 "$kit/rolling.sh" "$work/$version/confmand" "$2" > "$work/$version/rolling.log" 2>&1 &
+    roll_confmand "$version" "$2" &
     rolling[$version]=$!
   done
-  if build_peer "$work/today" "$1"; then
-    for version in "${versions[@]}"; do
-      has_clients "$version" || continue
-      timeout -k 5 900 python3 -B "$kit/mixed/main.py" --new "$1" "$work/today/peer/peer" \
-        --old "$work/$version/prefix" "$work/$version/peer/peer" > "$work/$version/mixed.log" 2>&1
-      count "$version" "$work/$version/mixed.log" $?
-    done
-  else
-    fail "mixed/peer.cpp compiles against $1"
-  fi
+  build_peer "$work/today" "$1" || compiled=
   for version in "${versions[@]}"; do
     wait "${rolling[$version]}"
     count "confmand $version" "$work/$version/rolling.log" $?
+  done
+  [ -n "$compiled" ] || { fail "mixed/peer.cpp compiles against $1"; return; }
+  for version in "${versions[@]}"; do
+    has_clients "$version" || continue
+    timeout -k 5 900 python3 -B "$kit/mixed/main.py" --new "$1" "$work/today/peer/peer" \
+      --old "$work/$version/prefix" "$work/$version/peer/peer" > "$work/$version/mixed.log" 2>&1
+    count "$version" "$work/$version/mixed.log" $?
   done
 }
 
