@@ -26,6 +26,8 @@ void open_without_holder(const Make& make) {
       std::error_code error;
       const confman::held_lock second = member->lock(key, {.wait = std::chrono::milliseconds(0)}, error);
       job::expect(!second && error == confman::errc::lock_taken, key + " isn't taken: " + error.message());
+      catch_up(*member);
+      job::wait_for("the refused call leaves " + key, [&] { return member->list(key + "/").size() == 1; });
     }
   }
 }

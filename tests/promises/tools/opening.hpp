@@ -118,3 +118,13 @@ inline void compare_entries(const std::vector<confman::map_entry>& all, const st
   for (const auto& [name, k] : expected["keys"].fields)
     job::expect(seen.count(name) != 0 || !(name.starts_with(prefix) || name.starts_with(in_hex)), who + ": key " + name + " is lost");
 }
+
+// Waits until this member has applied every write that any member has seen.
+template <class Map>
+void catch_up(Map& member) {
+  job::wait_for("a member catches up", [&] {
+    std::error_code error;
+    member.read_barrier(confman::linearizable, error);
+    return !error;
+  });
+}
