@@ -4,7 +4,7 @@
 #
 #   tests/platforms.sh [PLATFORM...]   all four, or these: their suites, the same seeds as on this machine,
 #                                      mixed clusters and each other's data; over an hour on two cores
-#     --quick    what CI runs: the library for each, a few suites and mixed clusters
+#     --quick    only the library for each, a few suites and mixed clusters
 #     --build    builds, and runs nothing
 #     --install  installs, and builds nothing
 #

@@ -165,7 +165,7 @@ def replace_a_machine__that_is_dead(drill, joins, replace):
 def upgrade(drill, ready, back_up, install, go_back, check):
     site = drill.site
     old = drill.old if os.path.exists(drill.old) else site.confmand
-    drill.remarks.add("from today's confmand, since no release is built (tests/run.sh --only rolling)"
+    drill.remarks.add("from today's confmand, since no release is built (tests/run.sh --only releases)"
                       if old == site.confmand else f"from {old}")
     for n in FIRST:
         node = drill.nodes[n]
