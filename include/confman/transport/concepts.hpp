@@ -5,6 +5,7 @@
 #include <concepts>
 #include <cstddef>
 #include <functional>
+#include <limits>
 #include <string>
 #include <utility>
 
@@ -33,11 +34,22 @@ void flush_if_possible(T& t) {
   if constexpr (flushable_transport<T>) t.flush();
 }
 
-// Kept for programs that name it: confman no longer asks how much room a transport has for snapshots.
+// A transport whose bulk lane has its own limit. bulk_room(peer) returns how many bytes of bulk messages
+// send() would accept for this peer now, or 0 if the peer is unreachable. A snapshot piece needs up to 128
+// bytes more than it carries. The map does not call bulk_room().
 template <class T>
 concept paced_transport = transport<T> && requires(const T& t, node_id peer) {
   { t.bulk_room(peer) } -> std::same_as<std::size_t>;
 };
+
+// Returns t.bulk_room(peer), or the largest size if the transport has no such limit.
+template <transport T>
+[[nodiscard]] std::size_t bulk_room_if_paced(const T& t, node_id peer) {
+  if constexpr (paced_transport<T>)
+    return t.bulk_room(peer);
+  else
+    return std::numeric_limits<std::size_t>::max();
+}
 
 // What a transport calls. A map sets all of them; confman's own transports also take empty ones.
 struct transport_handlers {

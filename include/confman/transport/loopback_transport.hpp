@@ -33,6 +33,8 @@ class loopback_endpoint : public std::enable_shared_from_this<loopback_endpoint>
   // Queues a message for this node. False: the queue is full. A bulk message without room is dropped, and
   // nothing said.
   CONFMAN_DECL bool post(message&& m);
+  // Returns how many bytes of bulk messages this node would still accept from `sender`.
+  [[nodiscard]] CONFMAN_DECL std::size_t bulk_room(node_id sender);
   // Queues on_unreachable(peer) for this node.
   CONFMAN_DECL void post_unreachable(node_id peer);
 
@@ -92,6 +94,9 @@ class loopback_transport {
   // Never blocks, never calls a handler. Drops the message, and has on_unreachable called, if the link is
   // cut, the receiver hasn't started, or its queue is full.
   CONFMAN_DECL void send(message&& m);
+
+  // Returns how many bytes of bulk messages send() would accept for `peer` now; see paced_transport.
+  [[nodiscard]] CONFMAN_DECL std::size_t bulk_room(node_id peer) const;
 
  private:
   loopback_network& network_;

@@ -91,12 +91,14 @@ class tcp_transport {
   [[nodiscard]] CONFMAN_DECL std::uint16_t port() const noexcept;
   // Whether messages to `peer` can leave now; as a guest only a join_request could, which doesn't count.
   [[nodiscard]] CONFMAN_DECL bool connected(node_id peer) const noexcept;
+  // Returns how many bytes of bulk messages send() would accept for `peer` now; see paced_transport.
+  [[nodiscard]] CONFMAN_DECL std::size_t bulk_room(node_id peer) const noexcept;
 
  private:
   std::shared_ptr<detail::tcp_engine> engine_;
 };
 
-static_assert(flushable_transport<tcp_transport>);
+static_assert(flushable_transport<tcp_transport> && paced_transport<tcp_transport>);
 
 }  // namespace confman
 

@@ -66,6 +66,10 @@ class outbox {
   // Frame bytes and messages that count against the lane's bounds.
   [[nodiscard]] std::size_t bytes(lane l) const noexcept { return lanes_[number(l)].bytes; }
   [[nodiscard]] std::size_t messages(lane l) const noexcept { return lanes_[number(l)].messages; }
+  [[nodiscard]] std::size_t bulk_room() const noexcept {
+    const std::size_t limit = max_bytes(lane::bulk);
+    return limit - std::min(limit, bytes(lane::bulk));
+  }
 
  private:
   struct lane_queue {

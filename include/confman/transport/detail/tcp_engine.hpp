@@ -34,6 +34,7 @@ class tcp_engine : public std::enable_shared_from_this<tcp_engine> {
   // Never change; any thread.
   [[nodiscard]] const tcp_options& options() const noexcept { return context_->options; }
   [[nodiscard]] CONFMAN_DECL bool connected(node_id peer) const noexcept;
+  [[nodiscard]] CONFMAN_DECL std::size_t bulk_room(node_id peer) const noexcept;
 
  private:
   void begin_link(node_id peer, peer_addresses addresses);

@@ -51,6 +51,7 @@ class tcp_link : public std::enable_shared_from_this<tcp_link> {
   [[nodiscard]] bool up() const noexcept { return connection_ != nullptr; }
   // Up, and not merely as a guest.
   [[nodiscard]] bool member() const noexcept { return up() && !guest_; }
+  [[nodiscard]] std::size_t bulk_room() const noexcept { return member() ? queue_.bulk_room() : 0; }
   // This node's address on the way to the peer. Precondition: up().
   [[nodiscard]] CONFMAN_DECL asio::ip::address local_address() const;
   // The address from which this machine would call the peer, where this node, which listens at `here`, could

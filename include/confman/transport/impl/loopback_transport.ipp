@@ -43,6 +43,13 @@ CONFMAN_DECL bool loopback_endpoint::post(message&& m) {
   return true;
 }
 
+CONFMAN_DECL std::size_t loopback_endpoint::bulk_room(node_id sender) {
+  const std::lock_guard lock(mutex_);
+  if (!open_) return 0;
+  const auto it = bulk_bytes_.find(sender);
+  return default_max_bulk_bytes - (it == bulk_bytes_.end() ? 0 : it->second);
+}
+
 CONFMAN_DECL void loopback_endpoint::post_unreachable(node_id peer) {
   const std::lock_guard lock(mutex_);
   if (!open_) return;
@@ -136,6 +143,11 @@ CONFMAN_DECL void loopback_transport::send(message&& m) {
   const node_id to = m.to;
   const auto receiver = network_.route(self_, to);
   if (!receiver || !receiver->post(std::move(m))) endpoint_->post_unreachable(to);
+}
+
+CONFMAN_DECL std::size_t loopback_transport::bulk_room(node_id peer) const {
+  const auto receiver = network_.route(self_, peer);
+  return receiver ? receiver->bulk_room(self_) : 0;
 }
 
 }  // namespace confman

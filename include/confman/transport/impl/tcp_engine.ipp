@@ -211,6 +211,11 @@ CONFMAN_DECL void tcp_engine::close_session(std::map<node_id, std::weak_ptr<tcp_
   place.erase(it);
 }
 
+CONFMAN_DECL std::size_t tcp_engine::bulk_room(node_id peer) const noexcept {
+  const auto it = links_.find(peer);
+  return it != links_.end() ? it->second->bulk_room() : 0;
+}
+
 CONFMAN_DECL bool tcp_engine::connected(node_id peer) const noexcept {
   const auto it = links_.find(peer);
   return it != links_.end() && it->second->member();
