@@ -7,6 +7,8 @@
 
 #include <algorithm>
 #include <asio/async_result.hpp>
+#include <asio/defer.hpp>
+#include <asio/dispatch.hpp>
 #include <asio/io_context.hpp>
 #include <chrono>
 #include <concepts>
@@ -36,6 +38,11 @@
 #include "confman/runtime/update.hpp"
 #include "confman/runtime/watching.hpp"
 #include "confman/transaction.hpp"
+
+// Programs with custom policies rely on these, which this header included in 0.1.0.
+#include "confman/storage/memory_storage.hpp"
+#include "confman/transport/address.hpp"
+#include "confman/wire/message_codec.hpp"
 
 namespace confman {
 
@@ -522,8 +529,7 @@ class any_config_map : public past_reads<any_config_map>,
 //   Transport   carries messages between members: tcp_transport, loopback_transport, or your own
 //   Storage     makes the log durable: file_storage, memory_storage (not durable), or your own
 //
-// Of the compiled library this header has what config_map needs, which compiles quickly; confman/confman.hpp
-// has the constructors for all others, too. Threads and lifetime: as any_config_map.
+// Threads and lifetime: as any_config_map.
 template <class Transport, class Storage>
 class basic_config_map : public any_config_map {
  public:
@@ -562,6 +568,7 @@ using config_map = basic_config_map<tcp_transport, file_storage>;
 
 #include "confman/impl/config_map_coordination.hpp"
 #include "confman/impl/config_map_members.hpp"
+#include "confman/impl/config_map_node.hpp"
 #include "confman/impl/config_map_transactions.hpp"
 
 #if defined(CONFMAN_COMPILED)
@@ -570,8 +577,6 @@ namespace confman {
 extern template class basic_config_map<tcp_transport, file_storage>;
 }  // namespace confman
 #else
-#include "confman/impl/config_map_node.hpp"  // first: it declares what the others define
-
 #include "confman/impl/config_map.ipp"
 #include "confman/impl/config_map_blocking.ipp"
 #include "confman/impl/config_map_clients.ipp"

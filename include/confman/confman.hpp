@@ -13,7 +13,12 @@
 
 // Programs that include this header alone rely on these, which it once needed itself.
 #include <charconv>
+#include <cmath>
+#include <condition_variable>
+#include <deque>
+#include <iterator>
+#include <list>
+#include <numeric>
 
 #include "confman/config_map.hpp"
-#include "confman/impl/config_map_node.hpp"  // for maps with a transport or a storage of your own
 #include "confman/restore.hpp"
