@@ -1,6 +1,7 @@
 // The compiled bodies of the transport layer.
 #include "confman/transport/address.hpp"
 #include "confman/transport/concepts.hpp"
+#include "confman/transport/detail/peer_formats.hpp"
 #include "confman/transport/framing.hpp"
 #include "confman/transport/lane.hpp"
 #include "confman/transport/loopback_transport.hpp"
@@ -12,6 +13,7 @@
 #include "confman/transport/impl/loopback_transport.ipp"
 #include "confman/transport/impl/name_lookup.ipp"
 #include "confman/transport/impl/outbox.ipp"
+#include "confman/transport/impl/peer_formats.ipp"
 #include "confman/transport/impl/socket_calls_posix.ipp"
 #include "confman/transport/impl/socket_calls_windows.ipp"
 #include "confman/transport/impl/stream.ipp"

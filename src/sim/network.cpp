@@ -104,7 +104,7 @@ bool network::gives_frame(std::string_view bytes) {
 // With the bytes of a real frame: no reader may take it for one, and the connection ends there.
 failure network::arrive_damaged(const carried& c) {
   dice& own = link(c.from, c.to);
-  const result<message> whole = decode_message(std::get<shared_bytes>(c.m));
+  const result<message> whole = decode_message(std::get<shared_bytes>(c.m), newest_format);
   if (!whole) return whole.error();
   gather_buffer out;
   append_message_frame(*whole, out);
@@ -159,7 +159,7 @@ void network::send(message&& m) {
   if (plan_.encode) {
     counts_.add(counted::encoded_messages);
     gather_buffer bytes;
-    encode_message(m, bytes);
+    encode_message(m, bytes, newest_format);
     travelling = shared_bytes::copy(bytes.str());
   } else {
     travelling = std::move(m);
@@ -207,7 +207,7 @@ std::optional<result<message>> network::take(std::uint32_t slot) {
     return {};
   }
   if (message* m = std::get_if<message>(&taken.m)) return std::move(*m);
-  return decode_message(std::get<shared_bytes>(taken.m));
+  return decode_message(std::get<shared_bytes>(taken.m), newest_format);
 }
 
 }  // namespace confman::sim

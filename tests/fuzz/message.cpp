@@ -19,7 +19,7 @@ using namespace confman;
 
 std::string encoded(const message& m) {
   gather_buffer out;
-  encode_message(m, out);
+  encode_message(m, out, m.reads);
   return out.str();
 }
 
@@ -53,7 +53,7 @@ FUZZ_TARGET(message) {
   }
   fuzz::expect(encoded(*m) == bytes, "a message is encoded as it came");
   fuzz::expect(encoded(*shared) == bytes, "so is one that shares its payload");
-  fuzz::expect(encoded_message_size(*m) == bytes.size(), "its size is known");
+  fuzz::expect(encoded_message_size(*m, m->reads) == bytes.size(), "its size is known");
 }
 
 FUZZ_TARGET(records) {

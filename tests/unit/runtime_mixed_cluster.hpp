@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "confman/transport/detail/peer_formats.hpp"
 #include "confman/transport/framing.hpp"
 #include "unit/runtime_group.hpp"
 
@@ -18,8 +19,13 @@ namespace confman::testing {
 // newest format that both read.
 class mixed_cluster {
  public:
+  // With `custom`, a transport that negotiates nothing connects the members instead. They start as 0.1.0 or
+  // 0.2.0, until upgrade() replaces them.
+  enum class link : std::uint8_t { tcp, custom };
+
   // `reads`: the newest format of all members at first.
-  mixed_cluster(std::uint64_t voters, std::uint64_t learners, format_number reads = 1) {
+  mixed_cluster(std::uint64_t voters, std::uint64_t learners, format_number reads = 1, link kind = link::tcp)
+      : kind_(kind), formats_(voters + learners) {
     for (std::uint64_t i = 1; i <= voters + learners; ++i) {
       nodes_.push_back(std::make_unique<driven>(i, voters));
       for (std::uint64_t l = voters + 1; l <= voters + learners; ++l)
@@ -38,16 +44,23 @@ class mixed_cluster {
     driven& d = (*this)[id];
     reads_[id - 1] = reads;
     up_[id - 1] = true;
+    formats_[id - 1].reset();
     d.g.reset();
     d.storage.restart();
     d.transport.sent.clear();
     std::destroy_at(&d.observer);
     std::construct_at(&d.observer, d.transport, d.storage);
+    if (kind_ == link::custom) d.observer.wall = 1'700'000'000'000'000;
     std::destroy_at(&d.map);
     std::construct_at(&d.map, history_limits{}, max_sessions, reads);
     recovered_log found = d.storage.log.recover(cluster_id(7), d.options.raft.incarnation);
     d.options.raft.boot = found.boot + 1;
     d.g = std::make_unique<group>(d.options, d.bootstrap, std::move(found), d.observer, d.map);
+  }
+  // Starts a release later than 0.2.0.
+  void upgrade(std::uint64_t id, format_number reads) {
+    start(id, reads);
+    formats_[id - 1].emplace(reads, [] { return std::int64_t{1}; });
   }
   void stop(std::uint64_t id) { up_[id - 1] = false; }
 
@@ -102,6 +115,7 @@ class mixed_cluster {
 
   std::string why;               // of the last write that failed
   std::vector<failure> refused;  // connections
+  std::size_t rejected = 0;      // counts the messages of a custom transport that were not decoded
   std::size_t with_marker = 0, without_marker = 0;
 
  private:
@@ -125,6 +139,32 @@ class mixed_cluster {
     }
     return true;
   }
+  // 0.1.0 and 0.2.0 write and accept exactly one format. Later releases accept all formats up to their own.
+  void carry_as_custom_transport(message m) {
+    const std::uint64_t from = m.from.value(), to = m.to.value();
+    std::optional<confman::detail::peer_formats>& sender = formats_[from - 1];
+    std::optional<confman::detail::peer_formats>& receiver = formats_[to - 1];
+    gather_buffer bytes;
+    if (sender) {
+      sender->require((*this)[from].map.format());
+      if (!sender->sending(m)) return;
+      encode_message(m, bytes);
+    } else {
+      encode_message(m, bytes, reads_[from - 1]);
+    }
+    if (!up_[to - 1]) return;
+    auto arrived = decode_message(bytes.str(), reads_[to - 1]);
+    if (arrived) arrived->reads = reads_[to - 1];
+    if (!arrived && receiver) arrived = decode_message(bytes.str());
+    if (!arrived || arrived->reads > reads_[to - 1]) {
+      ++rejected;
+      return;
+    }
+    CONFMAN_NEXT(if (const auto* beat = std::get_if<heartbeat>(&arrived->body))++(
+                     beat->marker != 0 ? with_marker : without_marker);)
+    if (receiver) receiver->received(*arrived);
+    CHECK((*this)[to]->receive(*std::move(arrived)) != errc::bad_command);
+  }
   bool round() {
     std::vector<message> wire;
     for (std::uint64_t i = 1; i <= size(); ++i) {
@@ -135,6 +175,10 @@ class mixed_cluster {
     }
     for (const message& m : wire) {
       const std::uint64_t from = m.from.value(), to = m.to.value();
+      if (kind_ == link::custom) {
+        carry_as_custom_transport(m);
+        continue;
+      }
       if (!up_[to - 1] || !connects(from, to)) continue;
       const format_number agreed = std::min(reads_[from - 1], reads_[to - 1]);
       gather_buffer bytes;
@@ -151,6 +195,8 @@ class mixed_cluster {
     return !wire.empty();
   }
 
+  link kind_;
+  std::vector<std::optional<confman::detail::peer_formats>> formats_;
   std::vector<std::unique_ptr<driven>> nodes_;
   std::vector<format_number> reads_;
   std::vector<bool> up_;

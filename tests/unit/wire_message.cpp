@@ -145,6 +145,24 @@ TEST_CASE("every truncation and every lengthening of a message is a bad frame") 
   }
 }
 
+TEST_CASE("the default format is the oldest that holds the message, and never newer than its reads") {
+  message m = wrap(heartbeat{log_index(8), 12});
+  CHECK(encode(m).size() == encoded_message_size(m, 1));
+  CHECK(decode_message(encode(m))->reads == 1);
+  std::get<heartbeat>(m.body).clock = 5;
+  const std::string bytes = encode(m);
+  CHECK(decode_message(bytes)->reads == 2);
+  CHECK(std::get<heartbeat>(decode_message(bytes)->body).clock == 5);
+  CHECK_FALSE(decode_message(bytes, 1));
+  for (std::size_t size = 0; size < bytes.size(); ++size) {
+    const std::string_view part = std::string_view(bytes).substr(0, size);
+    CHECK_FALSE(decode_message(part, 2));
+    CHECK(static_cast<bool>(decode_message(part)) == (size == encoded_message_size(m, 1)));
+  }
+  m.reads = 1;
+  CHECK(encode(m).size() == encoded_message_size(m, 1));
+}
+
 TEST_CASE("a changed payload is found by the chain hash, even behind a right frame checksum") {
   const std::string bytes = encode(wrap(make_append({"put /a 1", std::string(40, 'x'), "y"})));
   const std::size_t table = 1 + 48 + 16 + 8 + 8 + 8 + 4;

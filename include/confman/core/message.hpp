@@ -182,6 +182,7 @@ struct message {
   term_t term;                 // the sender's current term
   message_body body;
   // The newest format that the sender reads. Not in the message's bytes: a transport knows it from the hello.
+  // A map lowers it to the receiver's format before it hands the message to a custom transport.
   format_number reads = newest_format;
 };
 

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <atomic>
+#include <concepts>
 #include <memory>
 #include <optional>
 #include <string>
@@ -9,8 +10,12 @@
 
 #include "confman/runtime/optional_transport.hpp"
 #include "confman/transport/concepts.hpp"
+#include "confman/transport/detail/peer_formats.hpp"
 
 namespace confman {
+
+class loopback_transport;
+class tcp_transport;
 
 // See docs/develop/custom-policies.md for what each function does. Those that a transport lacks do nothing.
 class any_transport {
@@ -43,25 +48,48 @@ class transport_behind final : public any_transport {
 
   [[nodiscard]] failure listen() override { return detail::listen(*own_); }
   void start(cluster_id cluster, incarnation_id incarnation, transport_handlers handlers) override {
+    if constexpr (custom) {
+      handlers.on_message = [this, next = std::move(handlers.on_message)](message&& m) {
+        formats_.received(m);
+        next(std::move(m));
+      };
+      handlers.on_unreachable = [this, next = std::move(handlers.on_unreachable)](node_id peer) {
+        formats_.unreachable(peer);
+        next(peer);
+      };
+    }
     detail::start(*own_, cluster, incarnation, std::move(handlers));
   }
   void stop() override { own_->stop(); }
-  void send(message&& m) override { own_->send(std::move(m)); }
+  void send(message&& m) override {
+    if (!custom || formats_.sending(m)) own_->send(std::move(m));
+  }
   void flush() override { flush_if_possible(*own_); }
   failure add_peer(node_id peer, const std::string& address) override {
     return detail::add_peer(*own_, peer, address);
   }
-  void remove_peer(node_id peer) override { detail::remove_peer(*own_, peer); }
+  void remove_peer(node_id peer) override {
+    formats_.remove(peer);
+    detail::remove_peer(*own_, peer);
+  }
   void bind_peer(node_id peer, incarnation_id directory) override {
     detail::bind_peer(*own_, peer, directory);
   }
-  void require_format(format_number format) override { detail::require_format(*own_, format); }
+  void require_format(format_number format) override {
+    formats_.require(format);
+    detail::require_format(*own_, format);
+  }
   [[nodiscard]] std::optional<result<cluster_id>> ask_cluster(
       incarnation_id incarnation, const std::atomic<bool>& cancelled) const override {
     return detail::ask_cluster(std::as_const(*own_), incarnation, cancelled);
   }
 
  private:
+  // The library's own transports know the format of each peer.
+  static constexpr bool custom =
+      !std::same_as<Transport, tcp_transport> && !std::same_as<Transport, loopback_transport>;
+
+  peer_formats formats_;
   std::unique_ptr<Transport> own_;
 };
 

@@ -21,19 +21,28 @@ inline constexpr std::size_t max_snapshot_piece_bytes = (std::size_t{256} << 10)
 // decode_message().
 inline constexpr std::size_t shared_block_bytes = 4096;
 
-// `format`, below, is the newest that both ends of the connection read: both sides of a codec get the same.
+namespace detail {
+inline constexpr format_number format_not_given = 0;
+}  // namespace detail
+
+// A transport that negotiates passes `format`, the newest that both ends of the connection read, to each
+// function below. Other transports omit it. The encoder then writes the oldest format that holds all fields
+// of the message that are not zero, but none newer than message::reads. The decoder accepts every format, and
+// sets message::reads to the newest one that has these bytes. A map prepares each message so that its
+// receiver can read the result (docs/format/protocol.md#transports-that-do-not-negotiate).
 
 // The format that this type of message belongs to: whoever reads only older ones can't be sent it.
 [[nodiscard]] CONFMAN_DECL format_number format_of(const message& m) noexcept;
 
 // How many bytes encode_message() would append. O(entries).
 [[nodiscard]] CONFMAN_DECL std::size_t encoded_message_size(const message& m,
-                                                            format_number format = newest_format);
+                                                            format_number format = detail::format_not_given);
 
 // Appends the body of a message frame. Payloads from gather_buffer::reference_from on are referenced, not
 // copied. Entries must be consecutive from previous.index + 1: their index doesn't travel, nor does any hash
 // but the last. Fields of later formats are left out. Precondition: format_of(m) <= format.
-CONFMAN_DECL void encode_message(const message& m, gather_buffer& out, format_number format = newest_format);
+CONFMAN_DECL void encode_message(const message& m, gather_buffer& out,
+                                 format_number format = detail::format_not_given);
 
 // Decodes a frame's body. Payloads are slices of `body`'s block where that wastes little: a payload that
 // lives on keeps its whole block, so what is smaller than a quarter of it is copied, and small neighbours
@@ -43,11 +52,11 @@ CONFMAN_DECL void encode_message(const message& m, gather_buffer& out, format_nu
 // one sent, so that a payload damaged anywhere between the two logs is found. Fields of later formats are
 // zero or empty. Errors: bad_frame, for any bytes that encode_message() can't have written for that format.
 [[nodiscard]] CONFMAN_DECL result<message> decode_message(const shared_bytes& body,
-                                                          format_number format = newest_format);
+                                                          format_number format = detail::format_not_given);
 
 // The same for bytes in a buffer that will be reused: payloads are copied.
 [[nodiscard]] CONFMAN_DECL result<message> decode_message(std::string_view body,
-                                                          format_number format = newest_format);
+                                                          format_number format = detail::format_not_given);
 
 }  // namespace confman
 

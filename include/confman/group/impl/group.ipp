@@ -64,7 +64,7 @@ CONFMAN_DECL bool group::idle() const {
 CONFMAN_DECL std::error_code group::receive(message&& m) {
   if (!running()) return errc::stopped;
   if (core_.members().contains(m.from)) {
-    formats_.heard(m.from, m.reads, now_);
+    if (m.reads != 0) formats_.heard(m.from, m.reads, now_);  // peer_formats passes 0 for unknown
     clock_.heard(m);
   }
   if (std::holds_alternative<forward_request>(m.body) || std::holds_alternative<forward_response>(m.body))

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <limits>
 #include <string>
 #include <utility>
@@ -315,6 +316,47 @@ void read_body(bounded_reader& a, std::uint8_t tag, message_body& body, std::ind
   return m;
 }
 
+// Visits a message's fields, and finds the newest format up to `limit` that has a field with a value.
+struct format_finder {
+  format_number limit;
+  format_number needed;
+
+  template <class... Ts>
+  void operator()(const Ts&...) const noexcept {}
+  template <class... Ts>
+  void since(format_number brought_by, const Ts&... values) {
+    if (brought_by <= limit && ((values != Ts{}) || ...)) needed = std::max(needed, brought_by);
+  }
+};
+// These two have only fields of format 1, and their other overloads do not take a format_finder.
+inline void wire_fields(format_finder&, snapshot_piece&) {}
+inline void wire_fields(format_finder&, append_request&) {}
+
+[[nodiscard]] inline format_number format_to_write(const message& m, format_number given) {
+  if (given != format_not_given) return given;
+  format_finder finder{m.reads, format_of(m)};
+  std::visit([&](const auto& body) { wire_fields(finder, const_cast<std::decay_t<decltype(body)>&>(body)); },
+             m.body);
+  return finder.needed;
+}
+
+// Later formats only append fields, so bytes that are valid in two formats mean the same in both.
+template <class Bytes>
+[[nodiscard]] result<message> read_message(const Bytes& body, format_number given) {
+  const bool any = given == format_not_given;
+  bounded_reader a(body, any ? newest_format : given);
+  result<message> first = read_message(a);
+  if (first || !any) return first;
+  for (format_number format = newest_format; format-- > oldest_format;) {
+    bounded_reader older(body, format);
+    if (result<message> m = read_message(older)) {
+      m->reads = format;
+      return m;
+    }
+  }
+  return first;
+}
+
 }  // namespace detail
 
 CONFMAN_DECL format_number format_of(const message& m) noexcept {
@@ -324,18 +366,18 @@ CONFMAN_DECL format_number format_of(const message& m) noexcept {
 
 CONFMAN_DECL std::size_t encoded_message_size(const message& m, format_number format) {
   byte_counter counter;
-  detail::write_message(counter, m, format);
+  detail::write_message(counter, m, detail::format_to_write(m, format));
   return counter.size();
 }
 
 CONFMAN_DECL void encode_message(const message& m, gather_buffer& out, format_number format) {
+  format = detail::format_to_write(m, format);
   CONFMAN_ASSERT(format_of(m) <= format, "a message is sent to nobody who can't read it");
   detail::write_message(out, m, format);
 }
 
 CONFMAN_DECL result<message> decode_message(const shared_bytes& body, format_number format) {
-  bounded_reader a(body, format);
-  return detail::read_message(a);
+  return detail::read_message(body, format);
 }
 
 CONFMAN_DECL result<message> decode_message(std::string_view body, format_number format) {
@@ -343,8 +385,7 @@ CONFMAN_DECL result<message> decode_message(std::string_view body, format_number
   if (!body.empty() && body.size() <= shared_block_bytes &&
       detail::carries_payload(static_cast<std::uint8_t>(body.front())))
     return decode_message(shared_bytes::copy(body), format);
-  bounded_reader a(body, format);
-  return detail::read_message(a);
+  return detail::read_message(body, format);
 }
 
 }  // namespace confman

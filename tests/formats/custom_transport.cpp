@@ -1,0 +1,2 @@
+// The rule for custom transports must also hold for a later format.
+#include "unit/runtime_custom_formats.cpp"  // NOLINT(bugprone-suspicious-include)

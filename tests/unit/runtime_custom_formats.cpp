@@ -1,0 +1,124 @@
+// A custom transport that negotiates nothing connects members of different releases. tests/formats runs these
+// tests again with one format more.
+#include <doctest/doctest.h>
+
+#include <cstdint>
+#include <ostream>
+#include <string>
+#include <system_error>
+
+#include "confman/transaction.hpp"
+#include "unit/runtime_mixed_cluster.hpp"
+
+using namespace confman;
+using namespace confman::testing;
+
+namespace {
+
+constexpr auto custom_link = mixed_cluster::link::custom;
+
+// Returns the outcome of a write that needs format 2.
+std::error_code write_in_format_2(mixed_cluster& c) {
+  transaction t;
+  t.put("/a", "1").put("/b", "2");
+  const std::string items = t.encoded();
+  command_view command;
+  command.kind = command_kind::transaction;
+  command.value = items;
+  return c.write(c.leader(), command);
+}
+
+// Checks that all members answer and accept writes, and that the leader does not change.
+void check_serving(mixed_cluster& c) {
+  c.tick(100);
+  const std::uint64_t leader = c.leader();
+  const term_t term = c[leader]->core().term();
+  for (std::uint64_t id = 1; id <= c.size(); ++id) CHECK_FALSE(c.put(id));
+  const std::size_t rejected = c.rejected;
+  c.tick(100);
+  CHECK(c.rejected == rejected);
+  for (std::uint64_t id = 1; id <= c.size(); ++id) {
+    CHECK(c[id]->core().leader() == node_id(leader));
+    CHECK(c[id]->core().term() == term);
+  }
+  c.check_equal();
+}
+
+}  // namespace
+
+TEST_CASE("custom transport: members of 0.1.0 and 0.2.0 are upgraded one by one, and reject no message") {
+  for (const format_number old : {format_number{1}, format_number{2}})
+    for (std::uint64_t first = 0; first < 4; ++first) {
+      CAPTURE(old);
+      CAPTURE(first);
+      mixed_cluster c(3, 1, old, custom_link);
+      check_serving(c);
+      for (std::uint64_t i = 0; i < 4; ++i) {
+        if (old == 1) CHECK(write_in_format_2(c) == errc::format_unsupported);
+        if (old == 2 && i == first) CHECK_FALSE(write_in_format_2(c));
+        CHECK(c[c.leader()].map.format() <= old);
+        const std::uint64_t id = (first + i) % 4 + 1;
+        c.stop(id);
+        CHECK_FALSE(c.put(c.leader()));
+        c.upgrade(id, newest_format);
+        check_serving(c);
+      }
+      CHECK_FALSE(write_in_format_2(c));
+      check_serving(c);
+      CHECK(c[c.leader()].map.format() == newest_format);
+      CHECK(c.rejected == 0);
+    }
+}
+
+TEST_CASE("custom transport: members are downgraded one by one, and the format stays where it is") {
+  for (const format_number old : {format_number{1}, format_number{2}})
+    for (std::uint64_t first = 0; first < 4; ++first) {
+      CAPTURE(old);
+      CAPTURE(first);
+      if (old == 1 && unasked_format > 1) continue;  // Such a release leaves format 1 by itself.
+      mixed_cluster c(3, 1, old, custom_link);
+      for (std::uint64_t id = 1; id <= 4; ++id) c.upgrade(id, 2);
+      if (old == 2) CHECK_FALSE(write_in_format_2(c));
+      check_serving(c);
+      for (std::uint64_t i = 0; i < 4; ++i) {
+        c.start((first + i) % 4 + 1, old);
+        check_serving(c);
+        if (old == 1) CHECK(write_in_format_2(c) == errc::format_unsupported);
+        CHECK(c[c.leader()].map.format() == old);
+      }
+    }
+}
+
+TEST_CASE("custom transport: an old candidate gets the vote of a member that has heard no old release") {
+  for (const format_number old : {format_number{1}, format_number{2}}) {
+    CAPTURE(old);
+    mixed_cluster c(3, 0, old, custom_link);
+    const std::uint64_t leader = c.leader(), behind = leader % 3 + 1, ahead = behind % 3 + 1;
+    c.stop(behind);
+    CHECK_FALSE(c.put(leader));
+    c.stop(leader);
+    c.upgrade(behind, newest_format);
+    CHECK(c.leader() == ahead);
+    CHECK_FALSE(c.put(behind));
+  }
+}
+
+#if defined(CONFMAN_NEXT_FORMAT)
+TEST_CASE("custom transport: members that announce format 2 move to the next format, and one goes back") {
+  mixed_cluster c(3, 0, 2, custom_link);
+  for (std::uint64_t id = 1; id <= 3; ++id) c.upgrade(id, 2);
+  for (const std::uint64_t id : {1U, 2U}) {
+    c.upgrade(id, newest_format);
+    check_serving(c);
+  }
+  CHECK(c.rejected == 0);
+  c.upgrade(2, 2);
+  check_serving(c);
+  CHECK(c[c.leader()].map.format() == 2);
+  for (const std::uint64_t id : {2U, 3U}) c.upgrade(id, newest_format);
+  c.with_marker = 0;
+  check_serving(c);
+  CHECK(c[c.leader()].map.format() == newest_format);
+  CHECK(c.with_marker > 0);
+}
+#endif
