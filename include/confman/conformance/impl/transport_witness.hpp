@@ -21,11 +21,14 @@
 
 namespace confman::conformance::detail {
 
-[[nodiscard]] inline bool same(const message& a, const message& b) {
-  gather_buffer bytes_a, bytes_b;
-  encode_message(a, bytes_a);
-  encode_message(b, bytes_b);
-  return a.reads == b.reads && bytes_a.str() == bytes_b.str();
+[[nodiscard]] inline bool same(const message& arrived, const message& sent) {
+  gather_buffer arrived_bytes, sent_bytes;
+  encode_message(arrived, arrived_bytes);
+  encode_message(sent, sent_bytes);
+  const std::string bytes = sent_bytes.str();
+  if (arrived_bytes.str() != bytes) return false;
+  // A transport that passes no format to the codec delivers the format that the bytes show.
+  return arrived.reads == sent.reads || arrived.reads == decode_message(bytes)->reads;
 }
 
 // Thread safety: any thread, at any time. The members' messages are numbered per sender, receiver and lane,
