@@ -14,13 +14,17 @@ namespace confman::check {
 
 // One line, without its end. A failure (std::errc::bad_message) says what is wrong with it and what to do;
 // members that the format doesn't know are ignored.
-[[nodiscard]] result<operation> read_operation(std::string_view line);
+[[nodiscard]] CONFMAN_DECL result<operation> read_operation(std::string_view line);
 
 // Every line of a stream; empty lines are skipped. The operations carry their line numbers plus `first_line`,
 // a failure names that of its line. Errors: as read_operation(); std::errc::io_error.
-[[nodiscard]] result<history> read_history(std::istream& in, std::size_t first_line = 0);
+[[nodiscard]] CONFMAN_DECL result<history> read_history(std::istream& in, std::size_t first_line = 0);
 
 // The line of an operation, without its end. Reads back as the same operation, but for `line`.
-[[nodiscard]] std::string write_operation(const operation& op);
+[[nodiscard]] CONFMAN_DECL std::string write_operation(const operation& op);
 
 }  // namespace confman::check
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/check/impl/history_file.ipp"
+#endif

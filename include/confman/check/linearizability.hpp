@@ -34,7 +34,13 @@ struct search_limits {
 // The search first tries the order that the answers' places suggest, so a right history takes time in
 // proportion to its size. With an answer that is wrong, or many unknown outcomes, it may reach a bound where
 // many keys are connected: docs/format/history.md has figures.
-[[nodiscard]] report check_linearizability(const history& all, register_model model,
-                                           const search_limits& limits = {});
+[[nodiscard]] CONFMAN_DECL report check_linearizability(const history& all, register_model model,
+                                                        const search_limits& limits = {});
 
 }  // namespace confman::check
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/check/impl/linearizability.ipp"
+#include "confman/check/impl/map_model.ipp"
+#include "confman/check/impl/order_search.ipp"
+#endif

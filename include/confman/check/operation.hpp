@@ -116,9 +116,9 @@ struct operation {
 using history = std::vector<operation>;
 
 // One line for a person: where, who, what, when, and what came back.
-[[nodiscard]] std::string describe(const operation& op);
+[[nodiscard]] CONFMAN_DECL std::string describe(const operation& op);
 // The value's name, as in the source.
-[[nodiscard]] const char* name_of(operation_kind kind) noexcept;
+[[nodiscard]] CONFMAN_DECL const char* name_of(operation_kind kind) noexcept;
 
 enum class verdict : std::uint8_t { good, violation, undecided };
 
@@ -140,3 +140,7 @@ struct report {
 };
 
 }  // namespace confman::check
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/check/impl/operation.ipp"
+#endif

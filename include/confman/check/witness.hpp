@@ -45,7 +45,14 @@ struct witness_options {
 // little that is wrong. `final_state` are reads (get, list) from after everything else; their times don't
 // count. In findings their indices follow those of `all`. Time: O(n log n), and for each list and watch the
 // keys under its prefix.
-[[nodiscard]] report check_witness(const history& all, const history& final_state = {},
-                                   const witness_options& options = {});
+[[nodiscard]] CONFMAN_DECL report check_witness(const history& all, const history& final_state = {},
+                                                const witness_options& options = {});
 
 }  // namespace confman::check
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/check/impl/witness.ipp"
+#include "confman/check/impl/witness_class.ipp"
+#include "confman/check/impl/witness_transactions.ipp"
+#include "confman/check/impl/witness_unknown.ipp"
+#endif

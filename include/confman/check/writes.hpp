@@ -22,6 +22,11 @@ struct logical_write {
 
 // Appends to `findings` where the lines of one sequence ask, or are answered, different things (rule
 // "session"; thesis, 6.3). Indices are those of `all`.
-[[nodiscard]] std::vector<logical_write> writes_of(const history& all, std::vector<finding>& findings);
+[[nodiscard]] CONFMAN_DECL std::vector<logical_write> writes_of(const history& all,
+                                                                std::vector<finding>& findings);
 
 }  // namespace confman::check
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/check/impl/writes.ipp"
+#endif

@@ -1,6 +1,8 @@
+#pragma once
+
 #include <algorithm>
 
-#include "witness_class.hpp"
+#include "confman/check/impl/witness_class.ipp"
 
 namespace confman::check {
 namespace detail {
@@ -9,7 +11,7 @@ namespace detail {
 
 // Whether a cas of unknown outcome may have written effect `at`. What it expects may be the work of others
 // whom nobody saw.
-bool witness::may_succeed(const key_log& log, std::size_t at, const operation& cas) const {
+CONFMAN_DECL bool witness::may_succeed(const key_log& log, std::size_t at, const operation& cas) const {
   const effect* const before = at == 0 ? nullptr : &log.effects[at - 1];
   const bool there = before && !before->erased;
   if (cas.expect == (there ? before->revision : 0)) return true;
@@ -34,7 +36,7 @@ inline bool wants(const operation& op, std::string_view key, const effect& seen)
 }
 
 // Names who wrote such a value, if that doesn't explain it.
-void witness::blame(const std::string& key, const key_log& log, const effect& seen) {
+CONFMAN_DECL void witness::blame(const std::string& key, const key_log& log, const effect& seen) {
   std::vector<std::size_t> involved;
   const char* rule = "nowhere";
   std::string why = "no operation wrote the observed change";
@@ -66,7 +68,8 @@ void witness::blame(const std::string& key, const key_log& log, const effect& se
   find(rule, fmt::format("{} at revision {}: {}", key, seen.revision, why), std::move(involved));
 }
 
-void witness::attribute_put(const std::string& key, key_log& log, std::size_t at, const by_value& values) {
+CONFMAN_DECL void witness::attribute_put(const std::string& key, key_log& log, std::size_t at,
+                                         const by_value& values) {
   const effect& seen = log.effects[at];
   candidate* best = nullptr;
   const auto consider = [&](candidate& c) {
@@ -91,7 +94,7 @@ void witness::attribute_put(const std::string& key, key_log& log, std::size_t at
 }
 
 // Erases that were seen by a watch, and such that show only in that the key was gone.
-void witness::attribute_erases(const std::string& key, key_log& log) {
+CONFMAN_DECL void witness::attribute_erases(const std::string& key, key_log& log) {
   struct need {
     std::uint64_t until;  // the place at which it has happened
     const effect* seen;
@@ -132,7 +135,7 @@ void witness::attribute_erases(const std::string& key, key_log& log) {
   }
 }
 
-void witness::attribute(const std::string& key, key_log& log) {
+CONFMAN_DECL void witness::attribute(const std::string& key, key_log& log) {
   by_value values;
   for (std::size_t i = 0; i < log.unknown.size(); ++i)
     values.emplace(all_[log.unknown[i].operation].value, i);
@@ -146,7 +149,7 @@ void witness::attribute(const std::string& key, key_log& log) {
   attribute_erases(key, log);
 }
 
-report witness::run() {
+CONFMAN_DECL report witness::run() {
   writes_ = writes_of(all_, report_.findings);
   check_log();
   check_times();
@@ -165,7 +168,8 @@ report witness::run() {
 
 }  // namespace detail
 
-report check_witness(const history& all, const history& final_state, const witness_options& options) {
+CONFMAN_DECL report check_witness(const history& all, const history& final_state,
+                                  const witness_options& options) {
   return detail::witness(all, final_state, options).run();
 }
 

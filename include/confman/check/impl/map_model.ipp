@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "order_search.hpp"
+#include "confman/check/impl/order_search.ipp"
 
 namespace confman::check {
 namespace detail {

@@ -129,7 +129,7 @@ class witness {
   static void claims_of(const operation& op, std::size_t at, std::vector<claim>& claims);
   void merge(claim* first, claim* last);
   void merge_one(const claim* first, const claim* last);
-  // Transactions: witness_transactions.cpp.
+  // Transactions: witness_transactions.ipp.
   static void claims_of_transaction(const operation& op, std::size_t at, std::vector<claim>& claims);
   void merge_keys(claim* first, claim* last);
   void explain_by_transactions();

@@ -1,6 +1,8 @@
+#pragma once
+
 #include <algorithm>
 
-#include "witness_class.hpp"
+#include "confman/check/impl/witness_class.ipp"
 
 namespace confman::check {
 namespace detail {
@@ -8,7 +10,7 @@ namespace detail {
 // A transaction says what it has put. What it has erased follows from the state before it, and what one of
 // unknown outcome has done from what others saw of it.
 
-edited_keys::edited_keys(const transaction_branch& branch) {
+CONFMAN_DECL edited_keys::edited_keys(const transaction_branch& branch) {
   for (const edit& e : branch.edits) {
     if (e.what != edit::kind::erase_below) {
       named_[e.key] = {&e.key, e.what == edit::kind::put ? &e.value : nullptr};
@@ -20,7 +22,7 @@ edited_keys::edited_keys(const transaction_branch& branch) {
   }
 }
 
-edited_keys::result edited_keys::of(std::string_view key) const {
+CONFMAN_DECL edited_keys::result edited_keys::of(std::string_view key) const {
   if (const auto found = named_.find(key); found != named_.end())
     return {found->second.value ? change::put : change::erase, found->second.value};
   const bool below =
@@ -28,7 +30,8 @@ edited_keys::result edited_keys::of(std::string_view key) const {
   return {below ? change::erase : change::none, nullptr};
 }
 
-void witness::claims_of_transaction(const operation& op, std::size_t at, std::vector<claim>& claims) {
+CONFMAN_DECL void witness::claims_of_transaction(const operation& op, std::size_t at,
+                                                 std::vector<claim>& claims) {
   static const std::string no_key;
   claims.push_back({position(op), &no_key, claimed::nothing, nullptr, at, true});
   if (op.branches.empty()) return;
@@ -47,7 +50,7 @@ void witness::claims_of_transaction(const operation& op, std::size_t at, std::ve
 }
 
 // What is said of a revision that may have changed several keys.
-void witness::merge_keys(claim* first, claim* last) {
+CONFMAN_DECL void witness::merge_keys(claim* first, claim* last) {
   const claim writer = *first;
   for (const claim* c = first; c != last && writer.wrote; ++c)
     if (c->wrote && c->by != writer.by)
@@ -78,8 +81,8 @@ void witness::merge_keys(claim* first, claim* last) {
 }
 
 // Whether it would have left each of these keys as it was seen at this revision.
-bool witness::may_have_done(const applied_transaction& one, std::uint64_t revision,
-                            const std::vector<std::string_view>& keys) {
+CONFMAN_DECL bool witness::may_have_done(const applied_transaction& one, std::uint64_t revision,
+                                         const std::vector<std::string_view>& keys) {
   return one.floor < revision && std::all_of(keys.begin(), keys.end(), [&](std::string_view key) {
            const effect& seen = *last_until(keys_.find(key)->second, revision);
            const edited_keys::result left = one.keys.of(key);
@@ -89,7 +92,7 @@ bool witness::may_have_done(const applied_transaction& one, std::uint64_t revisi
 }
 
 // Whether a write of this key alone, of unknown outcome, may have done it.
-bool witness::may_be_plain(std::string_view key, std::uint64_t revision) {
+CONFMAN_DECL bool witness::may_be_plain(std::string_view key, std::uint64_t revision) {
   key_log& log = keys_.find(key)->second;
   const effect& seen = *last_until(log, revision);
   return std::any_of(log.unknown.begin(), log.unknown.end(), [&](const candidate& c) {
@@ -101,7 +104,7 @@ bool witness::may_be_plain(std::string_view key, std::uint64_t revision) {
 
 // What was seen of a revision, and nobody says to have written. If only one transaction can have done it, all
 // the rest of that one has happened, too.
-void witness::explain_by_transactions() {
+CONFMAN_DECL void witness::explain_by_transactions() {
   for (const auto& [revision, keys] : seen_) {
     std::vector<applied_transaction>* whose = nullptr;
     const applied_transaction* only = nullptr;
@@ -134,7 +137,7 @@ void witness::explain_by_transactions() {
   }
 }
 
-void witness::put_all(const applied_transaction& one) {
+CONFMAN_DECL void witness::put_all(const applied_transaction& one) {
   for (const auto& [name, left] : one.keys.named()) {
     if (!left.value) continue;
     key_log& log = keys_[*left.key];
@@ -153,7 +156,7 @@ void witness::put_all(const applied_transaction& one) {
 }
 
 // Whoever may have changed a key unseen is known with it.
-void witness::add_candidates() {
+CONFMAN_DECL void witness::add_candidates() {
   const auto add = [](key_log& log, const applied_transaction& one) {
     if (log.unknown.empty() || log.unknown.back().operation != one.operation)
       log.unknown.push_back({one.operation, one.floor});
@@ -170,7 +173,7 @@ void witness::add_candidates() {
 }
 
 // Each transaction erases what the ones before it have left.
-void witness::erase_all() {
+CONFMAN_DECL void witness::erase_all() {
   for (const logical_write& w : writes_) {
     const operation& op = all_[w.operation];
     if (op.kind == operation_kind::transaction && w.end == outcome::answered && !op.failed &&
@@ -189,7 +192,7 @@ void witness::erase_all() {
   }
 }
 
-void witness::erase_one(const std::string& key, key_log& log, const applied_transaction& one) {
+CONFMAN_DECL void witness::erase_one(const std::string& key, key_log& log, const applied_transaction& one) {
   effect* const last = last_until(log, one.revision);
   const effect* const before = last_until(log, one.revision - 1);
   const bool there = before && !before->erased;
@@ -216,7 +219,7 @@ void witness::erase_one(const std::string& key, key_log& log, const applied_tran
   log.effects.insert(log.effects.begin() + (last - log.effects.data() + 1), e);
 }
 
-bool witness::may_fail(const expectation& e, std::uint64_t place) {
+CONFMAN_DECL bool witness::may_fail(const expectation& e, std::uint64_t place) {
   const auto found = keys_.find(e.key);
   if (found == keys_.end()) return e.what != expectation::kind::revision || e.revision != 0;
   key_log& log = found->second;
@@ -229,7 +232,7 @@ bool witness::may_fail(const expectation& e, std::uint64_t place) {
   return !there || (e.what == expectation::kind::value && (!last->value || *last->value != e.value));
 }
 
-void witness::expect_unmet(const expectation& e, std::uint64_t place, std::size_t by) {
+CONFMAN_DECL void witness::expect_unmet(const expectation& e, std::uint64_t place, std::size_t by) {
   if (may_fail(e, place)) return;
   find("expectation",
        fmt::format("a transaction reports that its expectation of {} failed at revision {}, but the "
@@ -238,7 +241,7 @@ void witness::expect_unmet(const expectation& e, std::uint64_t place, std::size_
        both(last_until(keys_[e.key], place), by));
 }
 
-void witness::expect_held(const expectation& e, std::uint64_t place, std::size_t by) {
+CONFMAN_DECL void witness::expect_held(const expectation& e, std::uint64_t place, std::size_t by) {
   key_log& log = keys_[e.key];
   if (e.what == expectation::kind::revision) return expect_state(log, e.key, place, e.revision, by);
   const effect* const last = last_until(log, place);
@@ -258,7 +261,7 @@ void witness::expect_held(const expectation& e, std::uint64_t place, std::size_t
          both(last, by));
 }
 
-void witness::replay_transaction(std::size_t at) {
+CONFMAN_DECL void witness::replay_transaction(std::size_t at) {
   const operation& op = all_[at];
   const std::size_t passed_over = op.failed ? op.branches.size() : op.applied;
   if (op.branches.empty() || passed_over + (op.failed ? 0 : 1) > op.branches.size())
