@@ -25,7 +25,8 @@ using partition_id = std::uint32_t;
 // that differ in their last byte alone would get hashes that are too much alike.
 [[nodiscard]] constexpr std::uint64_t key_hash(std::string_view key) noexcept {
   std::uint64_t h = 0xCBF29CE484222325u;
-  for (const char c : key_tag(key).value_or(key)) h = (h ^ static_cast<unsigned char>(c)) * 0x100000001B3u;
+  const std::string_view hashed = key_tag(key).value_or(key);
+  for (const char c : hashed) h = (h ^ static_cast<unsigned char>(c)) * 0x100000001B3u;
   h = (h ^ (h >> 30)) * 0xBF58476D1CE4E5B9u;
   h = (h ^ (h >> 27)) * 0x94D049BB133111EBu;
   return h ^ (h >> 31);
