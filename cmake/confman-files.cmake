@@ -43,6 +43,9 @@ function(confman_add_files directory)
   endif()
   target_include_directories(confman_files SYSTEM PRIVATE
                              "${RAPIDJSON_INCLUDE_DIR}" "${TOMLPLUSPLUS_INCLUDE_DIR}" "${YAML_INCLUDE_DIR}")
+  if(NOT EXISTS "${TOMLPLUSPLUS_INCLUDE_DIR}/toml++/toml.hpp")
+    set_property(SOURCE "${directory}/read_toml.cpp" APPEND PROPERTY COMPILE_DEFINITIONS CONFMAN_TOML_3_3)
+  endif()
   set_target_properties(confman_files PROPERTIES EXPORT_NAME files POSITION_INDEPENDENT_CODE ON)
   if(PROJECT_IS_TOP_LEVEL AND NOT CONFMAN_SANITIZE)
     # Most of the time of each file would go into the headers that all read. The sanitizers' build has them
