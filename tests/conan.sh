@@ -1,55 +1,117 @@
 #!/usr/bin/env bash
-# Conan as a user meets it: `conan create` of packaging/conan with its test_package, then a build without
-# CMake. What confman needs comes from Debian (tests/consumer/conan), no registry of Conan's is asked.
+# Creates the Conan package with every feature, as a static and as a shared library, and uses each feature
+# through CMake and pkg-config. It works in build/conan, and needs micromamba, mamba or conda: Conan and the
+# dependencies come from conda-forge (tests/lib/registry_packages.sh), and no Conan remote is used.
 #
-#   tests/conan.sh                  installs Conan (by pip) in build/conan, if there is none
-#   tests/conan.sh OPTION=VALUE...  with these options of the recipe: shared=True with_zstd=True with_tls=True
-#                                   with_files=True with_cli=True
-#
-# Takes minutes, since it compiles the library again, so tests/run.sh runs it only when it is asked to:
-# tests/run.sh --only conan
+#   tests/conan.sh                  JOBS sets the number of compiler processes.
+#   tests/conan.sh OPTION=VALUE...  creates only the package with these options, such as with_tls=True.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-source tests/lib/packages.sh
-install_build_packages libzstd-dev=/usr/include/zstd.h
+source tests/lib/counted.sh
+source tests/lib/registry_packages.sh
 
+install_missing ccache=ccache cmake=cmake ninja-build=ninja pkg-config=pkg-config openssl=openssl
 work=$PWD/build/conan
-mkdir -p "$work"
-export CONAN_HOME=$work/home  # the user's own packages and settings stay as they are
-conan=$(command -v conan || true)
-if [ -z "$conan" ]; then
-  conan=$work/venv/bin/conan
-  if [ ! -x "$conan" ]; then
-    python3 -m venv "$work/venv"  # Debian: python3-venv
-    "$work/venv/bin/pip" install --quiet 'conan>=2,<3'
-  fi
-fi
+logs=$work/logs
+conda_environment conan 'conan>=2.20,<3'
+prepare_registry_packages "$work/dependencies" "$CXX"
+print_conda_versions conan conan
 
-options=()
-for option in "$@"; do options+=(-o "confman/*:$option"); done
-# No optimisation: the recipe is under test, not the code.
-settings=(-s build_type=Debug -s compiler.cppstd=20
-  -c "tools.cmake.cmaketoolchain:extra_variables={'CMAKE_CXX_FLAGS_DEBUG': '-O0'}")
-"$conan" profile detect --exist-ok >/dev/null 2>&1
-for reference in asio/1.22.1 cereal/1.3.2 fmt/9.1.0 zstd/1.5.4 openssl/3.0.0 libyaml/0.2.5 rapidjson/1.1.0 \
-  tomlplusplus/3.3.0 cli11/2.1.2; do
-  "$conan" create tests/consumer/conan --name "${reference%/*}" --version "${reference#*/}" "${settings[@]}" \
-    >"$work/${reference%/*}.log" 2>&1 || { tail -n 20 "$work/${reference%/*}.log"; exit 1; }
-done
-"$conan" create packaging/conan --no-remote "${settings[@]}" "${options[@]}"
+export CONAN_HOME=$work/home # The user's own packages and settings stay unchanged.
+conan=$conda_root/conan/bin/conan
+package=confman/$(sed -n 's/#define CONFMAN_VERSION_STRING "\(.*\)"/\1/p' include/confman/config.hpp)
+jobs=${JOBS:-$(nproc)}
+# The builds are not optimized, because the recipe is under test and not the code.
+variables="{'CMAKE_CXX_FLAGS_RELEASE': '-O0 -DNDEBUG', 'CONFMAN_LIBRARY_BATCHES': 'ON'}"
+settings=(--no-remote -s build_type=Release -s compiler.cppstd=20 -c "tools.build:jobs=$jobs"
+  -c tools.cmake.cmaketoolchain:generator=Ninja -c "tools.cmake.cmaketoolchain:extra_variables=$variables")
 
-# cpp_info alone: a build that knows nothing of confman's CMake files.
-version=$(sed -n 's/#define CONFMAN_VERSION_STRING "\(.*\)"/\1/p' include/confman/config.hpp)
-rm -rf "$work/plain"
-"$conan" install --requires "confman/$version" --no-remote "${settings[@]}" "${options[@]}" \
-  -g PkgConfigDeps -g VirtualRunEnv -of "$work/plain"
-build_and_run() {  # package source
-  local flags
-  read -ra flags <<<"$(PKG_CONFIG_PATH=$work/plain pkg-config --cflags --libs "$1")"
-  g++ -std=c++20 "$2" -o "$work/plain/consumer" "${flags[@]}"
-  # shellcheck disable=SC1091
-  (source "$work/plain/conanrun.sh" && "$work/plain/consumer")
+# Conan gives each new package a random path, which defeats ccache. So packages stay until an input changes.
+create_dependencies() {
+  local inputs folder version
+  inputs=$(cat - tests/lib/registry_packages.sh tests/consumer/conan/conanfile.py \
+    tests/consumer/packaged/fmt_library.cpp "$work"/dependencies/*/version <<<"$CXX $variables" | cksum)
+  if [[ -f $CONAN_HOME/inputs && $(<"$CONAN_HOME/inputs") == "$inputs" ]]; then return; fi
+  rm -rf "$CONAN_HOME"
+  "$conan" profile detect
+  for folder in "$work"/dependencies/*; do
+    # ConanCenter calls a snapshot of RapidJSON cci.DATE, and conda-forge calls it 1.1.0.postDATE.
+    version=$(sed 's/.*\.post/cci./' "$folder/version")
+    "$conan" create tests/consumer/conan --name "${folder##*/}" --version "$version" "${settings[@]}" \
+      -c "user.confman:packages=$work/dependencies"
+  done
+  echo "$inputs" >"$CONAN_HOME/inputs"
 }
-build_and_run confman tests/consumer/main.cpp
-if [[ $* == *with_tls=True* ]]; then build_and_run confman-tls packaging/conan/test_package/tls.cpp; fi
-if [[ $* == *with_files=True* ]]; then build_and_run confman-files packaging/conan/test_package/files.cpp; fi
+
+# The test package uses confman::confman, confman::header_only, confman::tls and confman::files.
+create() {
+  local file
+  rm -rf "$folder"
+  "$conan" create packaging/conan --build=missing "${settings[@]}" "${options[@]}" \
+    -c "tools.cmake.cmake_layout:test_folder=$folder/test"
+  "$conan" remove --confirm "$package#!latest"
+  "$conan" install --requires "$package" "${settings[@]}" "${options[@]}" -of "$folder/generated" \
+    -g CMakeDeps -g CMakeToolchain -g PkgConfigDeps -g VirtualRunEnv
+  find "$CONAN_HOME/p/b" "$folder/test" -name build.ninja | while read -r file; do
+    files_used_by "${file%/*}"
+  done | refuse_debian_dependencies
+}
+
+enter_run_environment() {
+  set +u
+  # shellcheck source=/dev/null
+  source "$folder/generated/conanrun.sh"
+  set -u
+}
+
+use_with_cmake() { # feature...
+  local IFS=';'
+  cmake -S tests/consumer/packaged -B "$folder/cmake" -G Ninja -DCMAKE_BUILD_TYPE=Release \
+    --toolchain "$folder/generated/conan_toolchain.cmake" -DFEATURES="$*"
+  cmake --build "$folder/cmake" --parallel "$jobs"
+  ctest --test-dir "$folder/cmake" --no-tests=error --output-on-failure
+  files_used_by "$folder/cmake" | refuse_debian_dependencies
+}
+
+# This build knows only the recipe's cpp_info, and none of confman's CMake files.
+use_with_pkg_config() { # package source
+  enter_run_environment
+  build_with_pkg_config "$folder/generated" "$folder" "$@"
+}
+
+use_programs() { # feature...
+  enter_run_environment
+  tests/consumer/packaged/programs.sh "$folder/programs" "$@"
+}
+
+test_package() { # name "FEATURE..." OPTION=VALUE...
+  local name=$1 folder=$work/$1 option feature
+  local -a options=() features
+  read -ra features <<<"$2"
+  for option in "${@:3}"; do
+    options+=(-o "confman/*:$option")
+    if [[ $option =~ ^with_(.*)=True$ ]]; then features+=("${BASH_REMATCH[1]}"); fi
+  done
+  require "$name: conan create" create
+  check "$name: CMake" use_with_cmake "${features[@]}"
+  check "$name: pkg-config" use_with_pkg_config confman tests/consumer/main.cpp
+  for feature in "${features[@]}"; do
+    case $feature in
+      tls | files) check "$name: pkg-config, $feature" use_with_pkg_config "confman-$feature" \
+        "packaging/conan/test_package/$feature.cpp" ;;
+      zstd) check "$name: pkg-config, zstd" use_with_pkg_config confman tests/consumer/packaged/zstd.cpp ;;
+    esac
+  done
+  if [[ " ${features[*]} " =~ \ (cli|tls)\  ]]; then check "$name: programs" use_programs "${features[@]}"; fi
+}
+
+require dependencies create_dependencies
+if [ $# -gt 0 ]; then
+  test_package chosen "sim check" "$@"
+else
+  # The recipe lists the features, so a new one is built without a change here.
+  mapfile -t all < <(grep -oE '\bwith_[a-z]+' packaging/conan/conanfile.py | sort -u | sed 's/$/=True/')
+  test_package static "sim check" "${all[@]}"
+  test_package shared "" shared=True "${all[@]}"
+fi
+finish

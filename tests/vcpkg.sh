@@ -1,41 +1,108 @@
 #!/usr/bin/env bash
-# vcpkg as a user meets it: installs the overlay port, then builds and runs a program with it. What confman
-# needs comes from Debian's headers (tests/consumer/vcpkg); vcpkg downloads nothing.
+# Installs the vcpkg port with every feature, and uses each feature. It works in build/vcpkg, and needs
+# micromamba, mamba or conda: vcpkg and the dependencies come from conda-forge
+# (tests/lib/registry_packages.sh), and vcpkg itself downloads nothing.
 #
-#   VCPKG_ROOT=FOLDER tests/vcpkg.sh [linux|windows]   windows: built by mingw-w64, run under Wine
+#   tests/vcpkg.sh           JOBS sets the number of compiler processes.
+#   tests/vcpkg.sh windows   builds the port without features with mingw-w64, and runs a program under Wine.
 #
-# FOLDER has vcpkg's scripts and ports. The program is `vcpkg` there or on the PATH.
+# To test another vcpkg, set CONFMAN_VCPKG to the folder that has its program, scripts and ports.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-source tests/lib/packages.sh
 source tests/lib/platforms.sh
+source tests/lib/counted.sh
+source tests/lib/registry_packages.sh
 
 platform=${1:-linux}
-: "${VCPKG_ROOT:?name the folder of vcpkg in VCPKG_ROOT}"
-install_build_packages zip=zip unzip=unzip curl=curl
-options=()
-if [ "$platform" = windows ]; then
-  install_platform windows
-  options=(-DCMAKE_SYSTEM_NAME=Windows -DCMAKE_CXX_COMPILER=x86_64-w64-mingw32-g++-posix
-    -DCMAKE_EXE_LINKER_FLAGS=-static)
-fi
+install_missing ccache=ccache cmake=cmake ninja-build=ninja pkg-config=pkg-config python3=python3 \
+  openssl=openssl git=git zip=zip unzip=unzip curl=curl
+case $platform in
+  linux)
+    compiler=$CXX
+    options=()
+    # The manifest lists the features, so a new one is built without a change here.
+    features=$(python3 -c 'import json, sys; print(",".join(json.load(sys.stdin)["features"]))' \
+      <packaging/vcpkg/overlay/confman/vcpkg.json)
+    uses="compiled;header_only;sim;check;${features//,/;}"
+    ;;
+  windows)
+    install_platform windows
+    use_platform windows
+    compiler=x86_64-w64-mingw32-g++-posix
+    options=(-DCMAKE_SYSTEM_NAME=Windows -DCMAKE_EXE_LINKER_FLAGS=-static
+      -DCMAKE_CROSSCOMPILING_EMULATOR="$(IFS=';' && echo "${emulator[*]}")")
+    features=core
+    uses=compiled
+    ;;
+  *)
+    echo "error: '$platform' is not a platform of this test; name linux or windows" >&2
+    exit 2
+    ;;
+esac
 
 work=$PWD/build/vcpkg/$platform
+logs=$work/logs
+jobs=${JOBS:-$(nproc)}
 rm -rf "$work"
-for name in asio cereal fmt; do
-  mkdir -p "$work/ports/$name"
-  cp tests/consumer/vcpkg/portfile.cmake "$work/ports/$name"
-  echo "{\"name\": \"$name\", \"version\": \"1\"}" >"$work/ports/$name/vcpkg.json"
-done
-PATH=$VCPKG_ROOT:$PATH VCPKG_DISABLE_METRICS=1 VCPKG_FORCE_SYSTEM_BINARIES=1 \
-  vcpkg install confman --editable --no-downloads --binarysource=clear --triplet "$platform" \
-  --overlay-triplets=tests/consumer/vcpkg --overlay-ports=packaging/vcpkg/overlay \
-  --overlay-ports="$work/ports" --downloads-root="$work/downloads" --x-install-root="$work/installed" \
-  --x-buildtrees-root="$work/buildtrees" --x-packages-root="$work/packages"
+if [ -n "${CONFMAN_VCPKG:-}" ]; then
+  export VCPKG_ROOT=$CONFMAN_VCPKG
+  vcpkg=$VCPKG_ROOT/vcpkg
+else
+  # Their dependencies are programs that Debian has.
+  conda_environment vcpkg --no-deps 'vcpkg>=2023' 'vcpkg-tool>=2023'
+  export VCPKG_ROOT=$conda_root/vcpkg/share/vcpkg
+  vcpkg=$conda_root/vcpkg/bin/vcpkg
+fi
+export VCPKG_DISABLE_METRICS=1 VCPKG_FORCE_SYSTEM_BINARIES=1 VCPKG_MAX_CONCURRENCY=$jobs
+prepare_registry_packages "$work/ports" "$compiler"
+if [ -z "${CONFMAN_VCPKG:-}" ]; then print_conda_versions vcpkg vcpkg vcpkg-tool; fi
+installed=$work/installed/$platform
 
-cmake -S packaging/conan/test_package -B "$work/consumer" -G Ninja "${options[@]}" \
-  --toolchain "$VCPKG_ROOT/scripts/buildsystems/vcpkg.cmake" -DVCPKG_TARGET_TRIPLET="$platform" \
-  -DVCPKG_INSTALLED_DIR="$work/installed" -DVCPKG_APPLOCAL_DEPS=OFF
-cmake --build "$work/consumer" --target compiled
-use_platform "$platform"
-(cd "$work" && "${emulator[@]}" "consumer/compiled$suffix")
+install_port() {
+  local port tree
+  for port in "$work"/ports/*; do
+    cp tests/consumer/vcpkg/portfile.cmake "$port"
+    echo "{\"name\": \"${port##*/}\", \"version-string\": \"$(<"$port/version")\"}" >"$port/vcpkg.json"
+  done
+  "$vcpkg" install "confman[$features]" --editable --enforce-port-checks --no-downloads --binarysource=clear \
+    --triplet "$platform" --host-triplet linux --overlay-triplets=tests/consumer/vcpkg \
+    --overlay-ports=packaging/vcpkg/overlay --overlay-ports="$work/ports" --downloads-root="$work/downloads" \
+    --x-install-root="$work/installed" --x-buildtrees-root="$work/buildtrees" \
+    --x-packages-root="$work/packages"
+  for tree in "$work/buildtrees/confman/$platform"-{dbg,rel}; do
+    if [ -d "$tree" ]; then files_used_by "$tree"; fi
+  done | refuse_debian_dependencies
+}
+
+use_with_cmake() { # build_type "FEATURE;..."
+  local flags=-O0
+  if [ "$platform" = windows ]; then flags=-Og; fi
+  cmake -S tests/consumer/packaged -B "$work/$1" -G Ninja "${options[@]}" -DCMAKE_CXX_COMPILER="$compiler" \
+    -DCMAKE_BUILD_TYPE="$1" -DCMAKE_CXX_FLAGS_{DEBUG,RELEASE}="$flags" -DFEATURES="$2" \
+    --toolchain "$VCPKG_ROOT/scripts/buildsystems/vcpkg.cmake" -DVCPKG_TARGET_TRIPLET="$platform" \
+    -DVCPKG_INSTALLED_DIR="$work/installed" -DVCPKG_APPLOCAL_DEPS=OFF
+  cmake --build "$work/$1" --parallel "$jobs"
+  ctest --test-dir "$work/$1" --no-tests=error --output-on-failure
+  files_used_by "$work/$1" | refuse_debian_dependencies
+}
+
+use_with_pkg_config() { # package source
+  build_with_pkg_config "$installed/lib/pkgconfig" "$work" "$@"
+}
+
+use_programs() {
+  local -a names
+  IFS=, read -ra names <<<"$features"
+  PATH=$installed/tools/confman:$PATH tests/consumer/packaged/programs.sh "$work/programs" "${names[@]}"
+}
+
+require "vcpkg install confman[$features]" install_port
+check "CMake, release" use_with_cmake Release "$uses"
+if [ "$platform" = linux ]; then
+  check "CMake, debug" use_with_cmake Debug "compiled;tls;files;zstd"
+  check "pkg-config, tls" use_with_pkg_config confman-tls packaging/conan/test_package/tls.cpp
+  check "pkg-config, files" use_with_pkg_config confman-files packaging/conan/test_package/files.cpp
+  check "pkg-config, zstd" use_with_pkg_config confman tests/consumer/packaged/zstd.cpp
+  check programs use_programs
+fi
+finish

@@ -1,6 +1,8 @@
-"""Stands for a recipe of a registry: packs what Debian has of one library that confman needs.
+"""Replaces ConanCenter's recipe of one dependency, with the same package type, components and target names.
 
-    conan create tests/consumer/conan --name fmt --version 9.1.0
+It packs the files that tests/lib/registry_packages.sh has prepared:
+
+    conan create tests/consumer/conan --name fmt --version 12.2.0 -c user.confman:packages=FOLDER
 """
 
 import os
@@ -8,30 +10,56 @@ import os
 from conan import ConanFile
 from conan.tools.files import copy
 
-HEADERS = {'asio': ('asio.hpp', 'asio/*'), 'cereal': ('cereal/*',), 'fmt': ('fmt/*',), 'zstd': ('z*.h',),
-           'openssl': ('openssl/*',), 'libyaml': ('yaml.h',), 'rapidjson': ('rapidjson/*',),
-           'tomlplusplus': ('toml++/*',), 'cli11': ('CLI/*',)}
-LIBRARIES = {'fmt': ['fmt'], 'zstd': ['zstd'], 'openssl': ['ssl', 'crypto'], 'libyaml': ['yaml']}
+# Each entry has the names of the CMake package, the CMake target and the pkg-config package.
+NAMES = {
+    'asio': ('asio', 'asio::asio', 'asio'),
+    'cereal': ('cereal', 'cereal::cereal', 'cereal'),
+    'cli11': ('CLI11', 'CLI11::CLI11', 'CLI11'),
+    'fmt': ('fmt', 'fmt::fmt', 'fmt'),
+    'libyaml': ('yaml', 'yaml', 'libyaml'),
+    'openssl': ('OpenSSL', 'openssl::openssl', 'openssl'),
+    'rapidjson': ('RapidJSON', 'rapidjson', 'rapidjson'),
+    'tomlplusplus': ('tomlplusplus', 'tomlplusplus::tomlplusplus', 'tomlplusplus'),
+    'zstd': ('zstd', 'zstd::libzstd_static', 'libzstd'),
+}
+# Each component has a name, a library, a CMake target, a pkg-config package and required components.
+COMPONENTS = {
+    'fmt': [('_fmt', 'fmt', 'fmt::fmt', None, [])],
+    'openssl': [('crypto', 'crypto', 'OpenSSL::Crypto', 'libcrypto', []),
+                ('ssl', 'ssl', 'OpenSSL::SSL', 'libssl', ['crypto'])],
+    'zstd': [('zstdlib', 'zstd', 'zstd::libzstd_static', 'libzstd', [])],
+}
 
 
-class SystemConan(ConanFile):
+class DependencyConan(ConanFile):
     settings = 'os', 'arch', 'compiler', 'build_type'
 
+    @property
+    def _has_library(self):
+        return self.name in COMPONENTS or self.name == 'libyaml'
+
+    def configure(self):
+        self.package_type = 'static-library' if self._has_library else 'header-library'
+
     def package(self):
-        machine = f'{os.uname().machine}-linux-gnu'
-        for pattern in HEADERS[self.name]:
-            for directory in ('/usr/include', f'/usr/include/{machine}'):
-                copy(self, pattern, directory, os.path.join(self.package_folder, 'include'))
-        for library in LIBRARIES.get(self.name, ()):
-            for pattern in (f'lib{library}.*', f'lib{library}-[0-9]*'):
-                copy(self, pattern, f'/usr/lib/{machine}', os.path.join(self.package_folder, 'lib'))
+        files = os.path.join(self.conf.get('user.confman:packages'), self.name, 'files')
+        copy(self, '*', files, self.package_folder, excludes='*.pc')
 
     def package_info(self):
-        if self.name != 'openssl':
-            self.cpp_info.libs = LIBRARIES.get(self.name, [])
-            return
-        self.cpp_info.set_property('cmake_file_name', 'OpenSSL')
-        for name, target, requires in (('crypto', 'Crypto', []), ('ssl', 'SSL', ['crypto'])):
-            self.cpp_info.components[name].set_property('cmake_target_name', f'OpenSSL::{target}')
-            self.cpp_info.components[name].libs = [name]
-            self.cpp_info.components[name].requires = requires
+        for name, value in zip(('cmake_file_name', 'cmake_target_name', 'pkg_config_name'), NAMES[self.name]):
+            self.cpp_info.set_property(name, value)
+        for name, library, target, pkg_config, requires in COMPONENTS.get(self.name, ()):
+            component = self.cpp_info.components[name]
+            component.libs = [library]
+            component.requires = requires
+            component.set_property('cmake_target_name', target)
+            if pkg_config:
+                component.set_property('pkg_config_name', pkg_config)
+        if not self._has_library:
+            self.cpp_info.libdirs = []
+        if self.name == 'asio':
+            self.cpp_info.defines = ['ASIO_STANDALONE']
+        elif self.name == 'libyaml':
+            self.cpp_info.libs = ['yaml']
+        elif self.name == 'openssl':
+            self.cpp_info.set_property('cmake_find_mode', 'both')

@@ -1,0 +1,28 @@
+# This project uses a package of Conan or vcpkg. Each name in FEATURES adds a program, and CTest runs them.
+cmake_minimum_required(VERSION 3.25)
+project(confman_consumer_packaged LANGUAGES CXX)
+enable_testing()
+
+find_package(confman CONFIG REQUIRED)
+
+function(use feature source library)
+  if(feature IN_LIST FEATURES)
+    add_executable(${feature} ${source})
+    target_link_libraries(${feature} PRIVATE ${library})
+    target_compile_options(${feature} PRIVATE -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Werror)
+    add_test(NAME ${feature} COMMAND ${feature})
+    set_tests_properties(${feature} PROPERTIES TIMEOUT 600)
+  endif()
+endfunction()
+
+set(test_package ../../../packaging/conan/test_package)
+use(compiled ${test_package}/test_package.cpp confman::confman)
+use(header_only ${test_package}/test_package.cpp confman::header_only)
+use(tls ${test_package}/tls.cpp confman::tls)
+use(files ${test_package}/files.cpp confman::files)
+use(zstd zstd.cpp confman::confman)
+use(sim ../world.cpp confman::sim)
+use(check ../judge.cpp confman::check)
+if("check" IN_LIST FEATURES AND NOT "rapidjson" IN_LIST FEATURES)
+  target_compile_definitions(check PRIVATE CONFMAN_CONSUMER_WITHOUT_FILES)
+endif()
