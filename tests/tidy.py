@@ -23,8 +23,20 @@ MAX_FUNCTION_LINES = 70
 # Exceptions that can't stand in the file itself: path -> reason.
 LONG_FILES = {}
 
-# Programs and data of users, which stay as they were written: only paths of this machine are looked for.
+# These programs and data stand for those of users. Only their format and paths of this machine are checked.
 KEPT_AS_WRITTEN = 'tests/promises/'
+# These files were released without formatting, and released files do not change. Add none.
+UNFORMATTED = {KEPT_AS_WRITTEN + name for name in '''
+api/0.2.0/alone.hpp api/0.2.0/bindings.cpp api/0.2.0/clocks.cpp api/0.2.0/errors.cpp
+api/0.2.0/exactly_once.cpp api/0.2.0/files.cpp api/0.2.0/headers_alone.cpp api/0.2.0/monitoring.cpp
+api/0.2.0/notes.cpp api/0.2.0/partitions.cpp api/0.2.0/partitions_data.cpp api/0.2.0/reader.cpp
+api/0.2.0/settings.cpp api/0.2.0/settings_alone.cpp api/0.2.0/tls.cpp api/0.2.0/transactions.cpp
+api/0.2.0/updating.cpp api/bindings.cpp api/blocking.cpp api/errors.cpp api/job.hpp api/judged_history.cpp
+api/membership.cpp api/options.cpp api/own_storage.cpp api/own_transport.cpp api/quickstart.cpp
+api/reading.cpp api/sessions.cpp api/simulated_application.cpp api/simulated_world.cpp api/snapshots.cpp
+api/tokens.cpp api/typed_values.cpp api/watching.cpp tools/client.cpp tools/json.hpp tools/open_data.cpp
+tools/write_data.cpp
+'''.split()}
 
 # An include goes to the same layer or to one with a smaller number. Three stand apart: sim sees what it
 # drives, check sees nothing of confman, since it judges it, and files needs the map's public types alone.
@@ -249,7 +261,7 @@ def check_format(report, root, paths):
     report.check(good, '.clang-format', 1, f'format not checked: install clang-format-14 (found: {version})')
     if not good:
         return
-    sources = [path for path in paths if path.endswith(CPP) and not path.startswith(KEPT_AS_WRITTEN)]
+    sources = [path for path in paths if path.endswith(CPP) and path not in UNFORMATTED]
     if not sources:
         return
     run = subprocess.run([tool, '--dry-run', *sources], cwd=root, capture_output=True, text=True, check=False)

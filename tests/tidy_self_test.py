@@ -125,6 +125,11 @@ CASES = [
 FORMAT_CASES = [
     ('bad format', {'.clang-format': 'BasedOnStyle: Google\n', 'src/a.cpp': 'int  a ;\n'}, 'not formatted'),
     ('good format', {'.clang-format': 'BasedOnStyle: Google\n', 'src/a.cpp': 'int a;\n'}, None),
+    ('a new promise is formatted',
+     {'.clang-format': 'BasedOnStyle: Google\n', 'tests/promises/api/0.2.0/a.cpp': 'int  a ;\n'},
+     'not formatted'),
+    ('a released promise keeps its format',
+     {'.clang-format': 'BasedOnStyle: Google\n', 'tests/promises/api/errors.cpp': 'int  a ;\n'}, None),
 ]
 
 
