@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Checks that every relative link and anchor in the repository's Markdown files resolves, as on GitHub.
 
-    tests/links.py              prints file:line: message for each broken link, and then exits with 1
-    tests/links.py --self-test  shows that the check finds each kind of broken link
+tests/links.py              prints file:line: message for each broken link, and then exits with 1
+tests/links.py --self-test  shows that the check finds each kind of broken link
 """
 
 import collections
@@ -17,8 +17,9 @@ from tidy import read, source_files  # noqa: E402
 
 FENCED = re.compile(r'^ *```.*?^ *```$|<!--.*?-->', re.MULTILINE | re.DOTALL)
 CODE = re.compile(r'(`+)(?:(?!\n\n).)+?\1', re.DOTALL)
-LINK = re.compile(r'\]\(\s*([^)\s]+)[^)]*\)|^\[[^\]]+\]: +(\S+)|<(?:a|img) [^>]*?(?:href|src)="([^"]+)"',
-                  re.MULTILINE)
+LINK = re.compile(
+    r'\]\(\s*([^)\s]+)[^)]*\)|^\[[^\]]+\]: +(\S+)|<(?:a|img) [^>]*?(?:href|src)="([^"]+)"', re.MULTILINE
+)
 
 
 def without(pattern, text):
@@ -70,10 +71,29 @@ def check(root):
 
 
 def self_test():
-    good = ['[a](b.md)', '[a](b.md#adr-1-a-b_c)', '[a](b.md#twice-1)', '[a](#top)', '[a](.)', '`[a](no.md)`',
-            '```\n[a](no.md)\n```', '[a](https://example.org/no.md)']
-    bad = ['[a](no.md)', '[a](b.md#no)', '[a](#twice)', '[a](b.md#comment)', '[a](b.md#twice-2)', '[a](..)',
-           '![a](no.svg)', '[two\nlines](no.md)', '[`code`](no.md)', '[a]: no.md', '<img src="no.svg">']
+    good = [
+        '[a](b.md)',
+        '[a](b.md#adr-1-a-b_c)',
+        '[a](b.md#twice-1)',
+        '[a](#top)',
+        '[a](.)',
+        '`[a](no.md)`',
+        '```\n[a](no.md)\n```',
+        '[a](https://example.org/no.md)',
+    ]
+    bad = [
+        '[a](no.md)',
+        '[a](b.md#no)',
+        '[a](#twice)',
+        '[a](b.md#comment)',
+        '[a](b.md#twice-2)',
+        '[a](..)',
+        '![a](no.svg)',
+        '[two\nlines](no.md)',
+        '[`code`](no.md)',
+        '[a]: no.md',
+        '<img src="no.svg">',
+    ]
     failed = 0
     with tempfile.TemporaryDirectory() as root:
         with open(os.path.join(root, 'b.md'), 'w', encoding='utf-8') as file:

@@ -31,8 +31,17 @@ STRUCTS = [
 CONSTANTS = ['map/limits.hpp', 'map/transaction_items.hpp']
 
 # Sizes are compared in bytes, and durations in milliseconds.
-UNITS = {'': 1, 'bytes': 1, 'KiB': 1 << 10, 'MiB': 1 << 20, 'GiB': 1 << 30,
-         'ms': 1, 's': 1000, 'min': 60_000, 'days': 86_400_000}
+UNITS = {
+    '': 1,
+    'bytes': 1,
+    'KiB': 1 << 10,
+    'MiB': 1 << 20,
+    'GiB': 1 << 30,
+    'ms': 1,
+    's': 1000,
+    'min': 60_000,
+    'days': 86_400_000,
+}
 DURATIONS = {'milliseconds': 1, 'seconds': 1000, 'minutes': 60_000, 'hours': 3_600_000}
 DECLARATION = re.compile(r'([\w:<>,&() ]+?) (\w+)(?: = (.+)|\{(.*)\})?')
 JSON_FIELD = re.compile(r'\b(?:(?:number|boolean|text|bytes)\(|add_findings\(\w+, )"(\w+)",|\.array\("(\w+)"')
@@ -44,6 +53,7 @@ def without_comments(source: str) -> str:
 
 def evaluate(expression: str, constants: str) -> Value:
     """Returns the number that a C++ expression stands for, or its text if it is not a number."""
+
     def constant(name: re.Match[str]) -> str:
         found = re.search(rf'constexpr [^=;]* {name[0]} =([^;]+);', constants)
         return f'({evaluate(found[1], constants)})' if found else name[0]
@@ -102,8 +112,15 @@ def check_options(read: Read, constants: str) -> Iterator[Check]:
         fields = fields_of(source, struct, constants) if source else {}
         for name in sorted({*fields, *rows}):
             good = name in rows and documented(rows[name]) == fields.get(name)
-            yield (good, OPTIONS, line, (f'{struct}::{name} is {rows.get(name, "missing")} here, '
-                                         f'but {fields.get(name, "missing")} in {header}'))
+            yield (
+                good,
+                OPTIONS,
+                line,
+                (
+                    f'{struct}::{name} is {rows.get(name, "missing")} here, '
+                    f'but {fields.get(name, "missing")} in {header}'
+                ),
+            )
 
 
 def check_limits(read: Read, constants: str) -> Iterator[Check]:

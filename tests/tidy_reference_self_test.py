@@ -6,18 +6,24 @@ Files = dict[str, str]
 
 
 def lock_options(fields: str, rows: str) -> Files:
-    return {'include/confman/runtime/lock_options.hpp': f'struct lock_options {{\n{fields}\n}};\n',
-            tidy_reference.OPTIONS: f'## Locks\n{rows}\n'}
+    return {
+        'include/confman/runtime/lock_options.hpp': f'struct lock_options {{\n{fields}\n}};\n',
+        tidy_reference.OPTIONS: f'## Locks\n{rows}\n',
+    }
 
 
 def limit(cell: str) -> Files:
-    return {'include/confman/map/limits.hpp': 'inline constexpr std::size_t most = 3ull << 20;\n',
-            tidy_reference.LIMITS: f'| size | {cell} <!-- map/limits.hpp most --> |\n'}
+    return {
+        'include/confman/map/limits.hpp': 'inline constexpr std::size_t most = 3ull << 20;\n',
+        tidy_reference.LIMITS: f'| size | {cell} <!-- map/limits.hpp most --> |\n',
+    }
 
 
 def json_field(text: str) -> Files:
-    return {'tools/confman/a.cpp': 'json_line().number("age", 1);\n',
-            tidy_reference.COMMAND_LINE: f'## JSON output\n{text}\n'}
+    return {
+        'tools/confman/a.cpp': 'json_line().number("age", 1);\n',
+        tidy_reference.COMMAND_LINE: f'## JSON output\n{text}\n',
+    }
 
 
 # (files, a part of the one expected message; None: no finding)

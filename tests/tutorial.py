@@ -42,9 +42,16 @@ class Shell:
     """A bash in a process group of its own, which also contains the servers that the page starts."""
 
     def __init__(self, directory, environment):
-        self.process = subprocess.Popen(['bash', '--norc'], cwd=directory, env=environment,
-                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                                        stderr=subprocess.STDOUT, bufsize=0, start_new_session=True)
+        self.process = subprocess.Popen(
+            ['bash', '--norc'],
+            cwd=directory,
+            env=environment,
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            bufsize=0,
+            start_new_session=True,
+        )
 
     def run(self, command, seconds):
         """Returns the exit status and the output."""
@@ -84,8 +91,9 @@ def run_step(shell, command, expected):
             return
         repeatable = READS.match(command) or (command.startswith('confman ') and status == NOT_APPLIED)
         if not repeatable or time.monotonic() > deadline:
-            raise Failure(f'$ {command}\nexited with {status} and printed:\n{output}'
-                          f'The page shows:\n{expected}')
+            raise Failure(
+                f'$ {command}\nexited with {status} and printed:\n{output}The page shows:\n{expected}'
+            )
         time.sleep(0.1)
 
 
@@ -106,9 +114,13 @@ def free_address(directory):
 def environment_for(prefix, address):
     environment = {name: value for name, value in os.environ.items() if not name.startswith('CONFMAN_')}
     pkg_config = [folder for folder, _, files in os.walk(prefix) if 'confman.pc' in files]
-    environment.update(PATH=f'{prefix}/bin:{environment["PATH"]}', CMAKE_PREFIX_PATH=prefix,
-                       PKG_CONFIG_PATH=':'.join(pkg_config), CONFMAN_ADDRESS=f'{address}:{PORTS[0]}',
-                       CONFMAN_TIMEOUT='60s')
+    environment.update(
+        PATH=f'{prefix}/bin:{environment["PATH"]}',
+        CMAKE_PREFIX_PATH=prefix,
+        PKG_CONFIG_PATH=':'.join(pkg_config),
+        CONFMAN_ADDRESS=f'{address}:{PORTS[0]}',
+        CONFMAN_TIMEOUT='60s',
+    )
     return environment
 
 

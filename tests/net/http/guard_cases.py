@@ -1,4 +1,5 @@
 """Cases about Host, DNS rebinding and conditional requests."""
+
 from cluster import equal
 
 CASES = []
@@ -10,22 +11,43 @@ def case(function):
 
 
 CHROME = "Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/140.0 Safari/537.36"
-BROWSERS = ({"User_Agent": CHROME}, {"Referer": "http://rebound.example/"}, {"Sec_Fetch_Site": "same-origin"},
-            # The page has replaced every header that it can.
-            {"User_Agent": "curl/8", "Accept_Language": "*", "Accept_Encoding": "gzip, deflate"},
-            {"User_Agent": "Mozilla/5.0 PowerShell/7.4", "Accept_Language": ""})
-SCRIPTS = ({}, {"User_Agent": "python-requests/2.32", "Accept_Encoding": "gzip, deflate"},
-           {"User_Agent": "node", "Accept_Language": "*", "Sec_Fetch_Mode": "cors"},
-           {"User_Agent": "Deno/2.1", "Accept_Language": "*", "Accept_Encoding": "gzip,br"},
-           {"User_Agent": "Mozilla/5.0 (Windows NT 10.0; en-US) WindowsPowerShell/5.1"})
+BROWSERS = (
+    {"User_Agent": CHROME},
+    {"Referer": "http://rebound.example/"},
+    {"Sec_Fetch_Site": "same-origin"},
+    # The page has replaced every header that it can.
+    {"User_Agent": "curl/8", "Accept_Language": "*", "Accept_Encoding": "gzip, deflate"},
+    {"User_Agent": "Mozilla/5.0 PowerShell/7.4", "Accept_Language": ""},
+)
+SCRIPTS = (
+    {},
+    {"User_Agent": "python-requests/2.32", "Accept_Encoding": "gzip, deflate"},
+    {"User_Agent": "node", "Accept_Language": "*", "Sec_Fetch_Mode": "cors"},
+    {"User_Agent": "Deno/2.1", "Accept_Language": "*", "Accept_Encoding": "gzip,br"},
+    {"User_Agent": "Mozilla/5.0 (Windows NT 10.0; en-US) WindowsPowerShell/5.1"},
+)
 
 
 @case
 def a_browser_reads_nothing_under_a_foreign_name(c):
     key = "/v1/kv/rebound"
     c.ask(1, "PUT", key, b"secret").expect(201)
-    for target in (key, "/v1/kv", "/v1/tree", "/v1/watch", "/v1/history/rebound", "/v1/diff?from=1", "/",
-                   "/page.js", "/v1/status", "/v1/members", "/v1/lag", "/metrics", "/healthz", "/nothing"):
+    for target in (
+        key,
+        "/v1/kv",
+        "/v1/tree",
+        "/v1/watch",
+        "/v1/history/rebound",
+        "/v1/diff?from=1",
+        "/",
+        "/page.js",
+        "/v1/status",
+        "/v1/members",
+        "/v1/lag",
+        "/metrics",
+        "/healthz",
+        "/nothing",
+    ):
         c.ask(1, "HEAD", target, Host="rebound.example", User_Agent=CHROME).expect(403)
     for headers in BROWSERS:
         for host in ("rebound.example:80", "127.0.0.1.rebound.example", "localhost.rebound.example"):
@@ -43,10 +65,24 @@ def a_browser_reads_nothing_under_a_foreign_name(c):
 def host_must_be_there_once_and_well_formed(c):
     def ask(lines, start="GET /healthz HTTP/1.1"):
         return c.send(1, "".join(f"{line}\r\n" for line in (start, *lines, "")).encode())
+
     for lines in ((), ("Host: a", "Host: a"), ("Host:", "Host: a"), ("Host: a", "Host:")):
         ask(lines).expect(400)
-    for host in ("a b", "a, b", "a/b", "u@a", "a:b", "a:1:2", "::1", "[::1", "[a]", "[]", "[::1]x",
-                 "a%2", "é"):
+    for host in (
+        "a b",
+        "a, b",
+        "a/b",
+        "u@a",
+        "a:b",
+        "a:1:2",
+        "::1",
+        "[::1",
+        "[a]",
+        "[]",
+        "[::1]x",
+        "a%2",
+        "é",
+    ):
         ask([f"Host: {host}"]).expect(400)
         ask([f"Host: {host}"], "GET /healthz HTTP/1.0").expect(400)
     for host in ("", "a:", "my_service.local.:80", "a%2D", "[::ffff:1.2.3.4]:1", "[fe80::1%25eth0]"):
@@ -63,15 +99,32 @@ def conditions_follow_rfc_9110_for_every_method(c):
     key = "/v1/kv/rfc"
     # If-Match, If-None-Match, and the status of a GET. N stands for the key's revision.
     for match, none_match, status in (
-            ('"N"', None, 200), ('"1", "N"', None, 200), (', "a,b" ,,"N",', None, 200), ("*", None, 200),
-            ('W/"N"', None, 412), ('"0N"', None, 412), ('"1", "x"', None, 412), ('"0"', None, 412),
-            ("", None, 412), (None, "", 200), (None, '"1", "a,"', 200), (None, 'W/"N"', 304),
-            (None, '"1", "N"', 304), (None, "*", 304), ('"N"', '"1"', 200), ('"N"', '"N"', 304),
-            ('"1"', '"N"', 412), ("*", "*", 304)):
+        ('"N"', None, 200),
+        ('"1", "N"', None, 200),
+        (', "a,b" ,,"N",', None, 200),
+        ("*", None, 200),
+        ('W/"N"', None, 412),
+        ('"0N"', None, 412),
+        ('"1", "x"', None, 412),
+        ('"0"', None, 412),
+        ("", None, 412),
+        (None, "", 200),
+        (None, '"1", "a,"', 200),
+        (None, 'W/"N"', 304),
+        (None, '"1", "N"', 304),
+        (None, "*", 304),
+        ('"N"', '"1"', 200),
+        ('"N"', '"N"', 304),
+        ('"1"', '"N"', 412),
+        ("*", "*", 304),
+    ):
         for method, query in (("GET", ""), ("HEAD", ""), ("PUT", ""), ("PUT", "?actor=a"), ("DELETE", "")):
             tag = c.ask(1, "PUT", key, b"old").headers["ETag"]
-            headers = {name: value.replace("N", tag.strip('"')) for name, value in
-                       (("If_Match", match), ("If_None_Match", none_match)) if value is not None}
+            headers = {
+                name: value.replace("N", tag.strip('"'))
+                for name, value in (("If_Match", match), ("If_None_Match", none_match))
+                if value is not None
+            }
             reads = method in ("GET", "HEAD")
             answer = c.ask(1, method, key + query, b"new" if method == "PUT" else None, **headers)
             equal(answer.status, 412 if status == 304 and not reads else status, f"{method} with {headers}")
@@ -93,8 +146,14 @@ def conditions_count_where_there_is_no_entity_tag(c):
         c.ask(1, "GET", target, If_Match='"1"').expect_problem(412, "precondition_failed")
         equal(c.ask(1, "GET", target, If_None_Match="*").expect(304).body, b"", "the body of a 304")
         c.ask(1, "HEAD", target, If_Match="*", If_None_Match='"1"').expect(200)
-    for i, target in ((1, "/v1/snapshot"), (1, "/v1/backup?name=never"), (1, "/v1/sessions"),
-                      (1, "/v1/sessions/1"), (lead, "/v1/leader"), (lead, "/v1/members?priority=1,2")):
+    for i, target in (
+        (1, "/v1/snapshot"),
+        (1, "/v1/backup?name=never"),
+        (1, "/v1/sessions"),
+        (1, "/v1/sessions/1"),
+        (lead, "/v1/leader"),
+        (lead, "/v1/members?priority=1,2"),
+    ):
         c.ask(i, "POST", target, If_Match='"1"').expect_problem(412, "precondition_failed")
     c.ask(lead, "DELETE", "/v1/members/1", If_Match='"1"').expect(412)
     # An error or a redirect takes precedence, and OPTIONS ignores conditions.
