@@ -24,9 +24,10 @@ from changes import BASE, ROOT, changes_since, current_files
 from units import Database, Unit, plan_units
 
 CLANG_TIDY, CLANG = 'clang-tidy-22', 'clang++-22'
-CPP = ('.cpp', '.hpp', '.ipp', '.h')
+CPP = ('.cpp', '.hpp', '.ipp')
 LIBRARY = ('src/', 'include/')
 BOUNDED_ANALYSIS = 'mode=shallow,max-nodes=2000'
+SHIMS = Path(__file__).resolve().parent / 'shims'
 UNIT_TIMEOUT_S = 3 * 3600
 
 # Every other selected file must compile in some unit.
@@ -41,7 +42,7 @@ NOT_CHECKED = {
 # The analyzer skips headers, unless a file named UnifiedSource* includes them directly and their names end
 # like those of sources. A virtual file system therefore gives headers a second name with a suffix.
 # .clang-tidy still counts .cc as a header. An .ipp file is none, because it may define functions.
-ALIASES = {'.h': '.cc', '.hpp': '.cc', '.ipp': '.cxx'}
+ALIASES = {'.hpp': '.cc', '.ipp': '.cxx'}
 
 # Since version 19, clang rejects this unused line of RapidJSON 1.1.0, so the virtual file system omits it.
 RAPIDJSON = Path('/usr/include/rapidjson/document.h')
@@ -82,7 +83,14 @@ class Linter:
             self.replacements[RAPIDJSON].write_text(RAPIDJSON_FAULT.sub('', RAPIDJSON.read_text()))
 
     def flags(self, unit):
-        return ['-std=c++20', '-w', '-ferror-limit=0', *unit.macros, *self.database.directories]
+        return [
+            '-std=c++20',
+            '-w',
+            '-ferror-limit=0',
+            f'-isystem{SHIMS}',
+            *unit.macros,
+            *self.database.directories,
+        ]
 
     def own_path(self, name):
         path = Path(os.path.normpath(re.sub(r'\.(cc|cxx)$', '', name)))

@@ -2,7 +2,8 @@
 
 A unit contains the text of its sources, because several checks look only at the main file. The sources of
 different programs declare the same names, so each source gets a namespace of its own where that is possible.
-Other sources share a unit only if their names differ.
+Sources whose names may still conflict go into different units. That is only an estimate, which saves time:
+clang_tidy.py splits a unit that does not compile.
 """
 
 import json
@@ -10,25 +11,32 @@ import os
 import re
 import shlex
 import sys
+from collections import defaultdict, namedtuple
 from dataclasses import dataclass, field
 from fnmatch import fnmatch
 from pathlib import Path
 
 MAX_LINES = 16000  # Smaller units parse the headers more often; larger ones leave processors idle.
 
-# The projects in these places have no entry in the compilation database. None removes a macro.
+# The projects in these places have no entry in the compilation database. None removes a macro there. Other
+# macros are defined everywhere, so that they do not separate units.
 MACROS_OF_OTHER_PROJECTS = {
     'tests/consumer/header_only/*': {'CONFMAN_COMPILED': None},
+    'tests/fuzz/engine/*': {'FUZZ_NAME': '"message"'},
     'tests/promises/api/headers_alone.cpp': {'CONFMAN_COMPILED': None},
     'tests/promises/*_data.cpp': {'THIS_FILE': '__FILE__'},
 }
 
 QUOTED_INCLUDE = re.compile(r'^#\s*include\s*"([^"]+)"', re.MULTILINE)
 # clang-format starts every declaration at namespace scope in the first column.
-DECLARED_NAME = re.compile(r'(?!using namespace|[A-Z_]+\()\w[^=({;]*?(?<![:\w])(\w+) ?(?:[=({;\[]|: |final )')
+DECLARED_NAME = re.compile(
+    r'(?:\[\[\w+\]\] )?(?!(?:using )?namespace|[A-Z_]+\()'
+    r'\w[^=({;]*?(?<![:\w])(?!final)(\w+) ?(?:[=({;\[]|: |final )'
+)
 # These constructs change their meaning or do not compile inside another namespace.
 NEEDS_GLOBAL_SCOPE = re.compile(
-    r'^(namespace [\w:]+ \{|template <>|template (class|struct)|extern "C"|\w[^=(\n]*::~?\w+\(.*[^;]$'
+    r'^(namespace [\w:]+ \{|template <>|template (class|struct)|extern "C"|(struct|class) \w+(::|<)'
+    r'|\w[^=(\n]*::~?\w+\(.*[^;]$'
     r'|\w[^=(\n]*operator (new|delete))',
     re.MULTILINE,
 )
@@ -81,23 +89,33 @@ class Database:
         return tuple(f'-D{name}={value}' for name, value in sorted(macros.items()) if value is not None)
 
 
+Declaration = namedtuple('Declaration', 'path scope is_function')
+
+
 class Source:
     def __init__(self, root, path):
         self.path = path
-        self.is_header = not path.endswith('.cpp')
-        file = root / path
+        self.text = (root / path).read_text()
+        self.words = set(re.findall(r'\w+', re.sub(r'//.*|"(?:[^"\\\n]|\\.)*"', '', self.text)))
+        self.includes = set()
 
         def absolute(include):
-            beside = file.parent / include[1]
-            return f'#include "{beside.resolve()}"' if beside.is_file() else include[0]
+            places = [(root / path).parent, root / 'include', root / path.split('/')[0]]
+            found = next((place / include[1] for place in places if (place / include[1]).is_file()), None)
+            if found is None:
+                return include[0]
+            self.includes.add(os.path.relpath(found, root))
+            return f'#include "{os.path.normpath(found)}"'
 
-        text = f'#include "{file}"' if self.is_header else file.read_text()
-        self.lines = QUOTED_INCLUDE.sub(absolute, text).split('\n')
+        self.lines = QUOTED_INCLUDE.sub(absolute, self.text).split('\n')
+        self.names = self.declared_names()
+        if not path.endswith('.cpp'):
+            self.lines = [f'#include "{root / path}"']
         self.body = self.end_of_includes()
         # A macro that configures a header has no effect if another source has included that header.
         self.alone = any(line.startswith('#define') for line in self.lines[: self.body])
-        self.wrapped = not NEEDS_GLOBAL_SCOPE.search(text)
-        self.names = set() if self.wrapped else self.declared_names()
+        self.wrapped = path.endswith('.cpp') and not NEEDS_GLOBAL_SCOPE.search(self.text)
+        self.brings, self.avoids = set(), set()  # find_conflicts() fills these sets of paths.
 
     def end_of_includes(self):
         end, depth, pending = 0, 0, False
@@ -109,15 +127,60 @@ class Source:
         return end
 
     def declared_names(self):
-        names, scopes = set(), []
-        for line in self.lines:
+        """Returns (name, enclosing namespaces, is a function) for each declaration at namespace scope."""
+        names, scopes = set(), [frozenset()]
+        # clang-format adds no comment to the end of a namespace of one line.
+        text = re.sub(r'(?m)^(namespace .*\{\n.*\n\})$', r'\1  // namespace', self.text)
+        for line in text.split('\n'):
             if opened := re.fullmatch(r'namespace ?([\w:]*) \{', line):
-                scopes.append(opened[1])
-            elif line.startswith('}  // namespace'):
-                scopes = scopes[:-1]
+                scopes.append(scopes[-1].union(re.findall(r'\w+', opened[1])))
+            elif line.startswith('}  // namespace') and len(scopes) > 1:
+                scopes.pop()
             elif declared := DECLARED_NAME.match(line):
-                names.add('::'.join([*filter(None, scopes), declared[1]]))
+                names.add((declared[1], scopes[-1], declared[0].endswith('(')))
         return names
+
+    def confuses(self, own, other):
+        """Tells whether another declaration of a name can break this source's use of its own declaration."""
+        if other.path.startswith('include/'):
+            hidden = not self.wrapped and own.scope > other.scope
+            return not (own.path.startswith('include/') or hidden or (own.is_function and other.is_function))
+        return not (self.wrapped and other.path.endswith('.cpp'))  # Wrapped sources come first in a unit.
+
+
+def find_conflicts(root, paths):
+    """Returns a Source for each path. Each one avoids the files that would make its names ambiguous."""
+    files, declarations = {}, defaultdict(set)
+
+    def gather(path, found):
+        if path not in found:
+            found.add(path)
+            files[path] = files.get(path) or Source(root, path)
+            for included in files[path].includes:
+                gather(included, found)
+        return found
+
+    for path in paths:
+        brings = gather(path, set())
+        source = files[path]
+        source.brings = brings - {path} if source.wrapped else brings
+        if path.endswith('.cpp'):  # The definition of what a header declares adds no name.
+            source.names -= set().union(*(files[header].names for header in brings - {path}))
+    for path, file in files.items():
+        for name, scope, is_function in () if file.wrapped else file.names:
+            declarations[name].add(Declaration(path, scope, is_function))
+    for source in map(files.get, paths):
+        own = [files[path] for path in source.brings if not path.startswith('include/')]
+        words = source.words.union(*(file.words for file in own))
+        for name in words & declarations.keys():
+            visible = [found for found in declarations[name] if found.scope <= words]
+            known = [found for found in visible if found.path in source.brings]
+            source.avoids.update(
+                other.path
+                for other in visible
+                if other.path not in source.brings and any(source.confuses(own, other) for own in known)
+            )
+    return [files[path] for path in paths]
 
 
 @dataclass
@@ -132,7 +195,8 @@ class Unit:
 
     def accepts(self, source):
         return self.size() + len(source.lines) <= MAX_LINES and not any(
-            source.alone or other.alone or source.names & other.names for other in self.sources
+            source.alone or other.alone or source.avoids & other.brings or source.brings & other.avoids
+            for other in self.sources
         )
 
     def name(self):
@@ -154,9 +218,9 @@ class Unit:
 
 def plan_units(root, database, paths):
     groups = {}
-    for path in paths:
-        source, macros = Source(root, path), database.macro_flags(path)
-        units = groups.setdefault((path.split('/')[0], macros), [])
+    for source in find_conflicts(root, paths):
+        macros = database.macro_flags(source.path)
+        units = groups.setdefault((source.path.split('/')[0], macros), [])
         unit = next((unit for unit in units if unit.accepts(source)), None)
         if unit is None:
             units.append(unit := Unit(macros))
