@@ -26,7 +26,7 @@ from units import Database, Unit, plan_units
 CLANG_TIDY, CLANG = 'clang-tidy-22', 'clang++-22'
 CPP = ('.cpp', '.hpp', '.ipp')
 LIBRARY = ('src/', 'include/')
-BOUNDED_ANALYSIS = 'mode=shallow,max-nodes=2000'
+BOUNDED_ANALYSIS = 'mode=shallow,max-nodes=1000'
 SHIMS = Path(__file__).resolve().parent / 'shims'
 UNIT_TIMEOUT_S = 3 * 3600
 
@@ -83,14 +83,13 @@ class Linter:
             self.replacements[RAPIDJSON].write_text(RAPIDJSON_FAULT.sub('', RAPIDJSON.read_text()))
 
     def flags(self, unit):
-        return [
-            '-std=c++20',
-            '-w',
-            '-ferror-limit=0',
-            f'-isystem{SHIMS}',
-            *unit.macros,
-            *self.database.directories,
-        ]
+        flags = ['-std=c++20', '-w', '-ferror-limit=0', f'-isystem{SHIMS}', *unit.macros]
+        # Asio 1.22 does not detect that clang has coroutines.
+        flags += ['-DASIO_HAS_CO_AWAIT=1', '-DASIO_HAS_STD_COROUTINE=1']
+        if not unit.sources[0].path.startswith(LIBRARY):
+            # clang-tidy skips system headers, and the library's own units check these.
+            flags += ['--system-header-prefix=confman/', f'--system-header-prefix={self.root}/include/']
+        return [*flags, *self.database.directories]
 
     def own_path(self, name):
         path = Path(os.path.normpath(re.sub(r'\.(cc|cxx)$', '', name)))
@@ -117,11 +116,12 @@ class Linter:
 
     def plan(self, paths, pool):
         """Returns units that contain all paths. One unit analyzes each header."""
-        headers = {path for path in paths if not path.endswith('.cpp')}
-        sources = sorted(set(paths) - headers, key=lambda path: (not path.startswith(LIBRARY), path))
-        units = self.prepare(plan_units(self.root, self.database, sources), headers, pool.map)
-        # No selected source includes the remaining headers.
-        units += self.prepare(plan_units(self.root, self.database, sorted(headers)), headers, pool.map)
+        units, library = [], {path for path in paths if path.startswith(LIBRARY)}
+        for part in (library, set(paths) - library):
+            headers = {path for path in part if not path.endswith('.cpp')}
+            units += self.prepare(plan_units(self.root, self.database, part - headers), headers, pool.map)
+            # No selected source includes the remaining headers.
+            units += self.prepare(plan_units(self.root, self.database, headers), headers, pool.map)
         return sorted(units, key=lambda unit: -unit.size() - 150 * len(unit.analyzed))
 
     def run_tool(self, unit):

@@ -218,7 +218,7 @@ class Unit:
 
 def plan_units(root, database, paths):
     groups = {}
-    for source in find_conflicts(root, paths):
+    for source in find_conflicts(root, sorted(paths)):
         macros = database.macro_flags(source.path)
         units = groups.setdefault((source.path.split('/')[0], macros), [])
         unit = next((unit for unit in units if unit.accepts(source)), None)
