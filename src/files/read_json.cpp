@@ -222,7 +222,8 @@ std::optional<node> as_list(std::string_view value) {
     std::string again;
     write_value(again, list, list_style::compact);
     if (again == value) return list;
-  } catch (const refusal&) {  // other text that begins with a bracket
+  } catch (const refusal&) {
+    return std::nullopt;  // The value is other text that begins with a bracket.
   }
   return std::nullopt;
 }

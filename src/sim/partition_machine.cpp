@@ -444,6 +444,7 @@ host_picture machine::portray() {
   for (const std::string& name : *names) {
     std::uint64_t group = 0;
     std::uint32_t generation = 0;
+    // NOLINTNEXTLINE(bugprone-unchecked-string-to-number-conversion): the host wrote these numbers
     if (std::sscanf(name.c_str(), "group-%" SCNu64 "-%" SCNu32, &group, &generation) == 2)
       seen.stored.insert({group_id(group), generation});
   }

@@ -32,7 +32,7 @@ class stage {
       if (time_.taken() > most_events) throw broken_promise(promise::harness, "the hosts never stop working");
       time_.take()();
     }
-    if (broken_) throw *broken_;
+    if (broken_) throw broken_promise(*broken_);
     time_.wait_until(end);
   }
 

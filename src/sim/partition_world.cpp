@@ -185,7 +185,7 @@ class host_world {
     for (int waited = 0, good = 0; good < 3; ++waited) {
       stage_.pass(p_.timeout());
       const std::optional<broken_promise> wrong = look(down);
-      if (wrong && waited >= patience) throw *wrong;
+      if (wrong && waited >= patience) throw broken_promise(*wrong);
       good = wrong ? 0 : good + 1;
     }
     stage_.say("all is settled");

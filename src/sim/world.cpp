@@ -11,7 +11,7 @@ namespace confman::sim {
 
 namespace detail {
 
-inline const scenario& possible(const scenario& plan) {
+inline scenario possible(const scenario& plan) {
   if (const char* why = impossible(plan)) throw std::invalid_argument(std::string("scenario: ") + why);
   return plan;
 }

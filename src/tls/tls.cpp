@@ -55,7 +55,7 @@ class repeating_thread {
       lock.unlock();
       try {
         pause = work_();
-      } catch (const std::bad_alloc&) {  // there is a next time
+      } catch (const std::bad_alloc&) {  // NOLINT(bugprone-empty-catch): the next round tries again
       }
       lock.lock();
     }
@@ -120,13 +120,13 @@ class file_security final : public security {
     if (watcher_) return;
     try {
       watcher_ = std::make_unique<repeating_thread>(options_.check_interval, [this] { return look(); });
-    } catch (const std::system_error&) {  // no thread to be had now: the next connection tries again
+    } catch (const std::system_error&) {  // NOLINT(bugprone-empty-catch): the next connection tries again
     }
   }
 
   // Nobody can join it, or destroy what it waits on.
   void leave_lost_thread() noexcept {
-    if (watcher_ && watcher_->is_lost()) (void)watcher_.release();  // NOLINT(bugprone-unused-return-value)
+    if (watcher_ && watcher_->is_lost()) (void)watcher_.release();
   }
 
   std::chrono::milliseconds look() {

@@ -29,7 +29,7 @@ std::size_t keys_in(file_format format, const std::string& text, std::size_t max
 void check_too_large(const confman::result<file_tree>& tree, std::string_view cause,
                      std::string_view remedy) {
   REQUIRE_FALSE(tree);
-  const confman::failure why = tree.error();
+  const confman::failure& why = tree.error();
   CHECK((why.code == std::errc::value_too_large || why.code == std::errc::file_too_large));
   CHECK_MESSAGE(why.what.find(cause) != std::string::npos, why.what);
   CHECK_MESSAGE(why.what.find(remedy) != std::string::npos, why.what);

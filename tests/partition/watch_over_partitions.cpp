@@ -403,6 +403,7 @@ TEST_CASE("a replica that is current answers get(key) while writes raise the flo
   std::atomic<std::size_t> refused{0};
   // With more readers than cores, some are preempted in the middle of a read.
   std::vector<std::thread> readers;
+  readers.reserve(4);
   for (int i = 0; i < 4; ++i)
     readers.emplace_back([&] {
       for (std::optional<map_entry> found; !done;)

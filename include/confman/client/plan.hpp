@@ -92,6 +92,7 @@ struct initiate_call {
   [[nodiscard]] executor_type get_executor() const noexcept { return executor; }
 
   template <class Handler, class Result>
+  // NOLINTNEXTLINE(performance-unnecessary-value-param): the handler may destroy the caller's plan
   void operator()(Handler&& handler, client_plan<Result> plan) const {
     using handler_type = std::decay_t<Handler>;
     handler_type own(std::forward<Handler>(handler));

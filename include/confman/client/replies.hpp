@@ -43,7 +43,7 @@ class shared_reply {
 template <class Result>
 // NOLINTNEXTLINE(performance-unnecessary-value-param)
 [[nodiscard]] std::pair<failure, Result> wait_for(std::shared_ptr<client_engine> engine,
-                                                  client_plan<Result> plan) {
+                                                  const client_plan<Result>& plan) {
   struct blocking final : client_reply<Result> {
     void complete(failure error, Result result) override {
       const std::unique_ptr<blocking> self(this);

@@ -18,17 +18,17 @@ namespace confman {
 namespace detail {
 
 template <class Result>
-[[nodiscard]] Result blocking(const std::shared_ptr<client_engine>& engine, client_plan<Result> plan,
+[[nodiscard]] Result blocking(const std::shared_ptr<client_engine>& engine, const client_plan<Result>& plan,
                               error_out error) {
-  std::pair<failure, Result> outcome = wait_for(engine, std::move(plan));
+  std::pair<failure, Result> outcome = wait_for(engine, plan);
   error.set(std::move(outcome.first));
   return std::move(outcome.second);
 }
 
 template <class Result>
 [[nodiscard]] result<Result> blocking(const std::shared_ptr<client_engine>& engine,
-                                      client_plan<Result> plan) {
-  std::pair<failure, Result> outcome = wait_for(engine, std::move(plan));
+                                      const client_plan<Result>& plan) {
+  std::pair<failure, Result> outcome = wait_for(engine, plan);
   if (outcome.first) return std::move(outcome.first);
   return std::move(outcome.second);
 }
@@ -131,7 +131,7 @@ CONFMAN_DECL write_result client::update_by(std::string_view key, const edit_fun
     if (unread) return error.set(unread), write_result();
     std::optional<detail::client_plan<write_result>> write = edit_of(now);
     if (!write) return error.set({}), detail::kept_as_it_is(now);
-    auto [refused, done] = detail::wait_for(engine, *std::move(write));
+    auto [refused, done] = detail::wait_for(engine, *write);
     if (refused.code == errc::compare_failed) {
       if (std::chrono::steady_clock::now() <= deadline) continue;
       refused.what = "update of " + detail::quoted(key) +

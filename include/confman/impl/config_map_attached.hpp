@@ -153,6 +153,7 @@ class attached_settings final : public settings_source,
 
   void take(const change_batch& batch) {
     std::vector<std::string_view> keys;
+    keys.reserve(batch.changes.size());
     for (const change& c : batch.changes) keys.push_back(c.key().substr(below_.size()));
     settings_door::call(door_.take(keys));
     // After a gap all of them are read anew; after any other error there are no more changes.

@@ -194,7 +194,7 @@ CONFMAN_DECL result<std::unique_ptr<host_node::disk>> host_node::open_disk() {
   how.log = options_.node.log;
   how.snapshots = options_.node.snapshots;
   how.make_map = [history = options_.host.history](group_id) { return std::make_shared<map_state>(history); };
-  const auto files = storage_on_disk::make_file_system();
+  const auto& files = storage_on_disk::make_file_system();
   if (failure wrong = check_host_claim(*files, options_.node)) return wrong;
   auto made = disk::open(files, options_.node.directory, how, cancelled_, found_);
   if (!made) return made;

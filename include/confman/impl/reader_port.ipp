@@ -101,6 +101,7 @@ CONFMAN_DECL void relay_port::expect_preamble(const std::shared_ptr<arrival>& wh
 }
 
 CONFMAN_DECL void relay_port::read_preamble(std::list<std::shared_ptr<arrival>>::iterator place) {
+  // NOLINTNEXTLINE(performance-unnecessary-copy-initialization): the copy outlives the erase() below
   const std::shared_ptr<arrival> who = *place;
   std::error_code error;  // also after drop()
   while (!error && who->size < who->first.size())

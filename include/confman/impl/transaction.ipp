@@ -190,6 +190,7 @@ CONFMAN_DECL result<transaction> make_revert(const map_view& then, const map_vie
   failure too_much;
   std::size_t keys = 0;
   for_each_difference(then, now, what, [&](const record* was, const record* is) {
+    CONFMAN_ASSERT(was || is, "a difference has at least one side");
     if (one_key && (was ? was : is)->key() != what) return false;  // it comes before longer ones
     if (was && is && was->value() == is->value()) return true;
     // A revert neither restores nor changes the keys of live sessions: locks and announcements.

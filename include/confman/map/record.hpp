@@ -201,6 +201,7 @@ class map_entry {
     return *this;
   }
   ~map_entry() {
+    // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDelete): the analyzer does not model the reference count
     if (record_) record_->release();
   }
 

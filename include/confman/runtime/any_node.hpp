@@ -88,6 +88,7 @@ class any_node : public std::enable_shared_from_this<any_node> {
   // the node ends meanwhile. Precondition: called on the queue, by an operation that the group completes.
   template <class Done>
   void copy_snapshot(version at, const std::string& path, Done done) {
+    // NOLINTNEXTLINE(performance-unnecessary-value-param): `done` may take the result by value
     copy(at, path, [shared = std::make_shared<Done>(std::move(done))](result<version> copied) {
       (*shared)(std::move(copied));
     });

@@ -34,7 +34,7 @@ struct changing_token {
 };
 template <class Token, class Change>
 [[nodiscard]] changing_token<std::decay_t<Token>, Change> change_answer(Token&& token, Change change) {
-  return {std::forward<Token>(token), change};
+  return {std::forward<Token>(token), std::move(change)};
 }
 
 // Derived, so that tokens find the executor of `Begin`.

@@ -184,7 +184,7 @@ template <class StorageTraits, class Options, class Transport>
 [[nodiscard]] failure settle_cluster(Options& options, const Transport& transport,
                                      const std::atomic<bool>& cancelled, const StorageTraits& traits = {}) {
   cluster_claim& claim = options.cluster;
-  const auto fs = traits.make_file_system();
+  const auto& fs = traits.make_file_system();
   cluster_id id = options.log.cluster;
   log_format::identity found;
   std::uint32_t version = 0;
@@ -221,7 +221,7 @@ template <class StorageTraits, class Options, class Transport>
 // failure is of no consequence.
 template <class StorageTraits, class Options>
 void remember_cluster(const Options& options, const StorageTraits& traits = {}) {
-  const auto fs = traits.make_file_system();
+  const auto& fs = traits.make_file_system();
   const std::string path = options.directory + '/' + detail::cluster_record::file_name;
   if (!detail::read_small_file(*fs, options.directory + '/' + log_format::identity_name)) return;
   const auto text = detail::read_small_file(*fs, path);

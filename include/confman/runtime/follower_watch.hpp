@@ -60,7 +60,8 @@ class round_trips {
   void answered(time_point now, histogram& into) noexcept {
     if (open_ == 0) return;
     --open_;
-    if (until_timed_ != 0 && --until_timed_ == 0) into.add(now - asked_at_);
+    if (until_timed_ == 0) return;
+    if (--until_timed_ == 0) into.add(now - asked_at_);
   }
   // Heartbeats or their answers may have been lost.
   void forget() noexcept { open_ = until_timed_ = 0; }

@@ -45,7 +45,8 @@ class rendezvous {
   }
   // The answer, or `late` when there is none in time.
   [[nodiscard]] Answer wait_for(std::chrono::milliseconds limit, Answer late) const {
-    return answered_.wait_for(limit) ? answer_ : late;
+    if (answered_.wait_for(limit)) return answer_;
+    return late;
   }
 
  private:

@@ -248,10 +248,10 @@ class node final : public any_node, private node_storage<node<Transport, Storage
     if (const failure error = detail::listen(*transport_)) return begin_stop(error);
     disk_.open(
         queue_.get_executor(), [this] { return found_.open(options_, *transport_, *machine_, cancelled_); },
-        [this](failure error) { opened(std::move(error)); });
+        [this](const failure& error) { opened(error); });
   }
 
-  void opened(failure error) {
+  void opened(const failure& error) {
     if (state_ == state::stopped) return;
     if (state_ != state::opening) return finish_stop();
     if (error) return begin_stop(error);
@@ -363,6 +363,7 @@ class node final : public any_node, private node_storage<node<Transport, Storage
     return background_.run(
         queue_.get_executor(),
         [w = found_.snapshots.get(), work = std::move(work)]() mutable { return work(*w); },
+        // NOLINTNEXTLINE(performance-unnecessary-value-param): some callbacks take the outcome by value
         [this, done = std::move(done)](auto outcome) mutable {
           count_time();
           done(*this, std::move(outcome));

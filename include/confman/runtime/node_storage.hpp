@@ -93,7 +93,7 @@ class node_storage : protected group_owner {
   void take_snapshot(map_capture&& state, const snapshot_meta& meta) override {
     self().in_background(
         [state = std::move(state), meta](worker& w) mutable { return w.take(std::move(state), meta); },
-        [](Node& n, result<snapshot_file> outcome) { n.group_->snapshot_taken(outcome); });
+        [](Node& n, const result<snapshot_file>& outcome) { n.group_->snapshot_taken(outcome); });
   }
   void read_snapshot(const piece_read& what) override {
     self().in_background([what](worker& w) { return w.read(what); },

@@ -19,6 +19,7 @@ template <class Transport>
 }
 
 template <class Transport>
+// NOLINTNEXTLINE(performance-unnecessary-value-param): most transports take the handlers by value
 void start(Transport& t, cluster_id cluster, incarnation_id incarnation, transport_handlers handlers) {
   if constexpr (requires { t.listen(); })
     t.start(cluster, incarnation, std::move(handlers));

@@ -82,6 +82,7 @@ class watching {
   // process_forked; bad_option, key_* (there can't be such keys); with every_change compacted, and
   // revision_in_future (the cluster has never had it).
   template <class OnChange, std::same_as<watch_options> What = watch_options>  // so that {} is still a prefix
+  // NOLINTNEXTLINE(performance-unnecessary-value-param): the signature is public
   [[nodiscard]] watch_handle watch(What what, OnChange on_change) const {
     doubt(what);
     return detail::start_watch(self().node_, what, target<watch_batch>(what, std::move(on_change)));

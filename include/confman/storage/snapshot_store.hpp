@@ -87,6 +87,7 @@ class snapshot_store {
   // Why files that should be snapshots were left out. They stay until a newer snapshot is durable.
   [[nodiscard]] std::vector<failure> damaged() const {
     std::vector<failure> found;
+    found.reserve(damaged_.size());
     for (const bad_file& bad : damaged_) found.push_back(bad.why);
     return found;
   }

@@ -21,7 +21,7 @@ namespace detail {
 // own way, and all members must read an address alike.
 [[nodiscard]] inline std::optional<asio::ip::address> numeric_address(const std::string& host) {
   std::error_code is_a_name;
-  const asio::ip::address ip = asio::ip::make_address(host, is_a_name);
+  asio::ip::address ip = asio::ip::make_address(host, is_a_name);
   if (is_a_name || (ip.is_v4() && ip.to_string() != host)) return std::nullopt;
   return ip;
 }

@@ -16,6 +16,7 @@
 namespace confman::testing {
 
 #define CHECK_HAS(text, part) CHECK_MESSAGE((text).find(part) != std::string::npos, (text))
+// NOLINTBEGIN(performance-unnecessary-copy-initialization): `outcome` may refer into a temporary
 #define CHECK_ENDS(outcome, expected)                    \
   do {                                                   \
     const failure ended = (outcome);                     \
@@ -26,6 +27,7 @@ namespace confman::testing {
     const failure ended = (outcome);     \
     REQUIRE_MESSAGE(!ended, ended.what); \
   } while (false)
+// NOLINTEND(performance-unnecessary-copy-initialization)
 
 // Members that have a leader, and remember their past.
 class served_cluster : public tcp_cluster {

@@ -292,6 +292,7 @@ TEST_CASE("a leader sees a follower go, lag and catch up, while another thread r
   auto writer = std::async(std::launch::async, [&] {
     // The writes share their syncs, so that a slow disk finishes them before the leader's one warning.
     std::vector<std::future<write_result>> puts;
+    puts.reserve(20);
     for (int i = 0; i < 20; ++i) puts.push_back(cluster[other].async_put("/b", "2", asio::use_future));
     for (std::future<write_result>& put : puts) put.get();
   });

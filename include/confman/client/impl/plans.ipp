@@ -179,6 +179,7 @@ class status_call final : public client_call {
     engine.finish(*this);
     if (answer.error) return reply_(std::move(answer.error));
     auto& said = std::get<protocol::status_answer>(answer.body);
+    // NOLINTNEXTLINE(cppcoreguidelines-slicing): a caller that asks for member_status gets only that part
     reply_({}, full_status{{std::move(said.node), address, std::move(said.cluster), std::move(said.build),
                             said.ready, said.state_hash, said.hash_revision, said.keys, said.oldest_revision,
                             std::move(said.metrics)},

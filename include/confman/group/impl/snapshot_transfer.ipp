@@ -11,6 +11,7 @@ CONFMAN_DECL bool outgoing_snapshots::sending(node_id to, const snapshot_file& f
 
 CONFMAN_DECL std::vector<snapshot_file> outgoing_snapshots::files() const {
   std::vector<snapshot_file> all;
+  all.reserve(transfers_.size());
   for (const auto& [to, t] : transfers_) all.push_back(t.file);
   return all;
 }

@@ -83,6 +83,7 @@ class shard_planner {
   // From a host that has most to one that has fewest, as far as a shard allows it.
   bool move_one() {
     std::vector<std::pair<int, node_id>> order;
+    order.reserve(loads_.size());
     for (const auto& [id, load] : loads_) order.emplace_back(load, id);
     std::sort(order.begin(), order.end());
     for (const auto& [least, to] : order)
