@@ -208,7 +208,7 @@ CONFMAN_DECL void witness::erase_one(const std::string& key, key_log& log, const
     last->explained = true;
     return;
   }
-  if (!there) return;
+  if (!last || !there) return;
   effect e;
   e.revision = one.revision;
   e.erased = true;

@@ -400,6 +400,7 @@ CONFMAN_DECL void settings_book::take_from(const settings_source::moment& now, c
 
 CONFMAN_DECL void settings_book::take_from(const settings_source::moment& now, calls& to_call) {
   std::vector<std::shared_ptr<key_record>> all;  // the user's functions may add some
+  all.reserve(records_.size());
   for (const auto& [key, record] : records_) all.push_back(record);
   for (const std::shared_ptr<key_record>& record : all) {
     if (origin_ == origin::source) record->text.reset();
