@@ -22,8 +22,16 @@ DOXYGEN = ROOT / 'build/reference'
 INDEX = Path('docs/README.md')
 KEYWORDS = Path('docs/site/keywords.txt')
 IMAGES = {'.svg', '.png'}
-LANGUAGES = {'.hpp': 'cpp', '.ipp': 'cpp', '.cpp': 'cpp', '.py': 'python', '.sh': 'sh', '.toml': 'toml',
-             '.yaml': 'yaml', '.yml': 'yaml'}
+LANGUAGES = {
+    '.hpp': 'cpp',
+    '.ipp': 'cpp',
+    '.cpp': 'cpp',
+    '.py': 'python',
+    '.sh': 'sh',
+    '.toml': 'toml',
+    '.yaml': 'yaml',
+    '.yml': 'yaml',
+}
 CODE_OR_LINK = re.compile(r'^ *```.*?^ *```$|`[^`\n]+`|\]\((?!\w+:)([^)#\s]+)', re.MULTILINE | re.DOTALL)
 INDEX_ROW = re.compile(r'^\| \[(.+?)\]\((.+?)\) \| (.+) \|$', re.MULTILINE)
 FLOWCHART = re.compile(r'```mermaid\nflowchart([^`]*)')
@@ -89,6 +97,7 @@ def markdown_for(path: Path, page: Path) -> str:
 
 def navigation(pages: list[Path]) -> Navigation:
     """Follows the tables of the index, and appends the pages that the index lacks to its last section."""
+
     def titled(page: Path) -> dict[str, str | Navigation]:
         heading = re.search(r'^# (.+)', read(page), re.MULTILINE)
         return {heading[1].replace('`', '') if heading else str(page): str(page)}
@@ -113,6 +122,7 @@ def navigation(pages: list[Path]) -> Navigation:
 
 def api_entries() -> Iterator[dict[str, str]]:
     """Yields a search entry for each class and namespace, and for each distinct name in it."""
+
     def entry(location: str, title: str, element: ElementTree.Element) -> dict[str, str]:
         # A match in a title ranks far higher. Plain names such as `leader` stay out of the titles, or they
         # would displace the manual from the results.
@@ -196,8 +206,9 @@ def complete_search(pages: list[Path]) -> None:
     index = json.loads(path.read_text(encoding='utf-8'))
     docs = [*sections(index['docs'], pages), *api_entries()]
     tags = keywords({doc['location'] for doc in docs})
-    index['docs'] = [entry for doc in docs
-                     for entry in separate_result({**doc, 'tags': tags.get(doc['location'])})]
+    index['docs'] = [
+        entry for doc in docs for entry in separate_result({**doc, 'tags': tags.get(doc['location'])})
+    ]
     path.write_text(json.dumps(index), encoding='utf-8')
 
 
@@ -211,8 +222,13 @@ def main() -> int:
     config = SITE.with_name('mkdocs.yml')
     config.write_text(read(Path('docs/site/mkdocs.yml')) + ''.join(lines), encoding='utf-8')
     # With --quiet, MkDocs would not count the warnings that --strict turns into errors.
-    run = subprocess.run(['mkdocs', 'build', '--strict', '--config-file', config], check=False,
-                         stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    run = subprocess.run(
+        ['mkdocs', 'build', '--strict', '--config-file', config],
+        check=False,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+    )
     if run.returncode != 0:
         print(run.stdout, file=sys.stderr)
         return 1

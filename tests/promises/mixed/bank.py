@@ -3,6 +3,7 @@
 Each transfer is one transaction. It changes two accounts and adds a receipt, so the receipts determine what
 the balances must be. Every reader of the accounts must see the same total.
 """
+
 import itertools
 import random
 import threading
@@ -76,6 +77,7 @@ class Bank:
             for watcher in self.watchers:
                 require(not watcher.watch_problems, watcher, "reports:", watcher.watch_problems)
             return condition()
+
         eventually(holds, what)
 
     def progresses(self):
@@ -87,8 +89,10 @@ class Bank:
 
     def delivered(self, keys):
         for watcher in self.watchers:
-            self.wait(lambda watcher=watcher: keys <= {change.key for change in watcher.changes},
-                      f"the watch of {watcher} delivers every acknowledged transfer")
+            self.wait(
+                lambda watcher=watcher: keys <= {change.key for change in watcher.changes},
+                f"the watch of {watcher} delivers every acknowledged transfer",
+            )
 
     def audit(self):
         if self.errors:
@@ -97,8 +101,11 @@ class Bank:
         self.delivered({"/bank/closed"})
         stored = self.tellers[0].entries("list", "/bank/")
         receipts = {key: entry for key, entry in stored.items() if key.startswith(RECEIPTS)}
-        require(not self.acknowledged.keys() - receipts.keys(), "acknowledged transfers are lost:",
-                self.acknowledged.keys() - receipts.keys())
+        require(
+            not self.acknowledged.keys() - receipts.keys(),
+            "acknowledged transfers are lost:",
+            self.acknowledged.keys() - receipts.keys(),
+        )
         refused = receipts.keys() - self.acknowledged.keys() - self.uncertain
         require(not refused, "refused transfers were applied:", refused)
         if self.partitions == 1:

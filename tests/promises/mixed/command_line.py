@@ -1,4 +1,5 @@
 """This scenario runs each command of `confman` against members of the other version."""
+
 import json
 import subprocess
 
@@ -20,24 +21,40 @@ def keys_and_history(confman, member):
     watch = confman.spawn("watch", "/shop/", "--after", first, "--count", 4, "--json")
     second = confman.put("/shop/rate", "2", "--no-note", "--if-revision", first)
     confman("put", "/shop/rate", "3", "--no-note", "--if-revision", first, code=1)
-    equal(fields([confman("get", "/shop/rate", "--json").json()], "value", "created", "revision"),
-          [("2", first, second)])
+    equal(
+        fields([confman("get", "/shop/rate", "--json").json()], "value", "created", "revision"),
+        [("2", first, second)],
+    )
     equal(confman("get", "/shop/rate", "--revision", first).out, "1")
     eventually(lambda: confman("get", "/shop/rate", "--stale", code=None).out == "2", "a stale read is new")
     confman("get", "/shop/absent", code=1)
 
-    lines = ["expect /shop/rate value 2", f"expect /shop/rate revision {first}", "put /shop/wrong 1",
-             "otherwise", "put /shop/hours/monday 8", "put /shop/hours/friday 6"]
+    lines = [
+        "expect /shop/rate value 2",
+        f"expect /shop/rate revision {first}",
+        "put /shop/wrong 1",
+        "otherwise",
+        "put /shop/hours/monday 8",
+        "put /shop/hours/friday 6",
+    ]
     done = confman("txn", "--json", stdin="\n".join(lines)).json()
     equal(fields([done], "branch", "failed_line"), [(1, 2)])
     level = confman("ls", "/shop/", "--json").json()
-    equal(fields(level["keys"], "key", "size") + fields(level["directories"], "key"),
-          [("/shop/rate", 1), ("/shop/hours/",)])
+    equal(
+        fields(level["keys"], "key", "size") + fields(level["directories"], "key"),
+        [("/shop/rate", 1), ("/shop/hours/",)],
+    )
     equal(fields(confman("tree", "/shop/hours/", "--json").json()["keys"], "value"), [("6",), ("8",)])
     erased = confman("erase", "/shop/hours/friday", "--json").json()["revision"]
-    equal(sorted(fields([json.loads(next_line(watch.stdout)) for _ in range(4)], "revision", "kind", "key")),
-          [(second, "put", "/shop/rate"), (done["revision"], "put", "/shop/hours/friday"),
-           (done["revision"], "put", "/shop/hours/monday"), (erased, "erase", "/shop/hours/friday")])
+    equal(
+        sorted(fields([json.loads(next_line(watch.stdout)) for _ in range(4)], "revision", "kind", "key")),
+        [
+            (second, "put", "/shop/rate"),
+            (done["revision"], "put", "/shop/hours/friday"),
+            (done["revision"], "put", "/shop/hours/monday"),
+            (erased, "erase", "/shop/hours/friday"),
+        ],
+    )
 
     history = confman("history", "/shop/rate", "--json").json()["changes"]
     equal(fields(history, "revision", "actor", "comment"), [(first, "ann", "opening"), (second, "", "")])
@@ -57,8 +74,17 @@ def locks(confman, member):
     fence = member.number("lock", "/locks/job", TTL_MS, WAIT_MS)
     confman("lock", "/locks/job", "--wait", "0", "--", "true", code=1)
     member("unlock", "/locks/job")
-    job = confman.spawn("lock", "/locks/job", "--ttl", "60s", "--", "sh", "-c",
-                        "echo $CONFMAN_FENCE; read line", stdin=subprocess.PIPE)
+    job = confman.spawn(
+        "lock",
+        "/locks/job",
+        "--ttl",
+        "60s",
+        "--",
+        "sh",
+        "-c",
+        "echo $CONFMAN_FENCE; read line",
+        stdin=subprocess.PIPE,
+    )
     token = int(next_line(job.stdout))
     require(token > fence, "the command got the fencing token", token, "after", fence)
     member.refuses("lock_taken", "lock", "/locks/job", TTL_MS, 0)
@@ -72,6 +98,7 @@ def locks(confman, member):
 def administration(site, confman, build):
     def members():
         return fields(confman("members", "--json").json()["members"], "id", "address", "voter", "priority")
+
     confman.wait_healthy()
     status = confman("status", "--json").json()
     equal((status["cluster"], len(status["members"])), ("mixed", 3))

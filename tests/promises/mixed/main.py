@@ -1,4 +1,5 @@
 """Runs processes of a release together with those of today's build. ../releases.sh builds both sides."""
+
 import argparse
 import concurrent.futures
 import os
@@ -15,11 +16,19 @@ import readers
 from peers import Build, Site
 
 # These start with the release. The longest come first.
-UPGRADES = (members.rolling_upgrade_and_downgrade, partitions.rolling_upgrade_and_downgrade,
-            members.client_lock_survives_upgrade)
+UPGRADES = (
+    members.rolling_upgrade_and_downgrade,
+    partitions.rolling_upgrade_and_downgrade,
+    members.client_lock_survives_upgrade,
+)
 # These run twice, and the versions swap their roles.
-PAIRINGS = (members.leader_and_follower, readers.relays, command_line.commands, partitions.join_by_snapshot,
-            members.tls)
+PAIRINGS = (
+    members.leader_and_follower,
+    readers.relays,
+    command_line.commands,
+    partitions.join_by_snapshot,
+    members.tls,
+)
 
 
 def run(directory, name, scenario, builds):
@@ -28,8 +37,10 @@ def run(directory, name, scenario, builds):
         with Site(os.path.join(directory, name)) as site:
             scenario(site, *builds)
     except Exception as error:  # Any failure ends only its own scenario.
-        path = [f"{os.path.basename(frame.filename)}:{frame.lineno}"
-                for frame in traceback.extract_tb(error.__traceback__)[1:4]]
+        path = [
+            f"{os.path.basename(frame.filename)}:{frame.lineno}"
+            for frame in traceback.extract_tb(error.__traceback__)[1:4]
+        ]
         print(f"FAIL  {name}: {' > '.join(path)}: {error!r}\n", end="", flush=True)
         return False
     print(f"PASS  {name} ({time.monotonic() - began:.0f} s)\n", end="", flush=True)
@@ -39,8 +50,14 @@ def run(directory, name, scenario, builds):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     for side in ("--old", "--new"):
-        parser.add_argument(side, nargs=2, required=True, metavar=("PREFIX", "PEER"), type=os.path.abspath,
-                            help="an installation, and peer.cpp as built against it")
+        parser.add_argument(
+            side,
+            nargs=2,
+            required=True,
+            metavar=("PREFIX", "PEER"),
+            type=os.path.abspath,
+            help="an installation, and peer.cpp as built against it",
+        )
     parser.add_argument("--jobs", type=int, default=6, help="the number of scenarios that run at once")
     parser.add_argument("only", nargs="*", help="selects scenarios by a part of their names")
     given = parser.parse_args()

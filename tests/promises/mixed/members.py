@@ -1,4 +1,5 @@
 """These scenarios mix the versions of members, and of the clients and readers that use them."""
+
 import os
 import subprocess
 
@@ -18,8 +19,9 @@ class Locks:
     def take_at(self, member):
         holders = {"/locks/member": member}
         for build in self.builds:
-            holders[f"/locks/{build.name}"] = self.site.user("client", f"locker-{build.name}", build,
-                                                             [member.options["id"]], pinned=1)
+            holders[f"/locks/{build.name}"] = self.site.user(
+                "client", f"locker-{build.name}", build, [member.options["id"]], pinned=1
+            )
         for key, holder in holders.items():
             if previous := self.holders.get(key):
                 previous("unlock", key)
@@ -44,8 +46,14 @@ def rolling_upgrade_and_downgrade(site, old, new):
     everybody = [*clients, *readers, *members.values()]
     locks = Locks(site, (old, new))
     # A step names the member to restart, its next version, whether it is killed, and the locks' member.
-    steps = [(1, new, False, 3), (2, new, True, 3), (3, new, False, 1),
-             (3, old, False, 1), (2, old, True, 1), (1, old, False, 3)]
+    steps = [
+        (1, new, False, 3),
+        (2, new, True, 3),
+        (3, new, False, 1),
+        (3, old, False, 1),
+        (2, old, True, 1),
+        (1, old, False, 3),
+    ]
     with Bank(everybody, everybody) as bank:
         for number, build, kill, keeper in steps:
             member = members[number]
@@ -69,8 +77,10 @@ def leader_and_follower(site, ours, theirs):
     follower("put", "/large/forwarded", LARGE)
     client = site.user("client", "client", theirs, [1], pinned=1)
     client("put", "/large/sent", LARGE)
-    held = {key: (holder, holder("lock", key, TTL_MS, WAIT_MS))
-            for key, holder in (("/locks/follower", follower), ("/locks/client", client))}
+    held = {
+        key: (holder, holder("lock", key, TTL_MS, WAIT_MS))
+        for key, holder in (("/locks/follower", follower), ("/locks/client", client))
+    }
     abandoned = late.number("lock", "/locks/abandoned", TTL_MS, WAIT_MS)
     late.stop(kill=True)
     behind = int(leader.status()["last"])
@@ -109,13 +119,28 @@ def client_lock_survives_upgrade(site, old, new):
 
 def tls(site, ours, theirs):
     """Both versions accept each other's handshakes and roles, with certificates from our script."""
-    subprocess.run([os.path.join(ours.prefix, "bin", "confman-make-certificates"), site.path("tls"), "mixed",
-                    "1", "2", "admin/ann", "viewer"], check=True, capture_output=True, timeout=60)
+    subprocess.run(
+        [
+            os.path.join(ours.prefix, "bin", "confman-make-certificates"),
+            site.path("tls"),
+            "mixed",
+            "1",
+            "2",
+            "admin/ann",
+            "viewer",
+        ],
+        check=True,
+        capture_output=True,
+        timeout=60,
+    )
 
     def files(name):
         return {"certificate": site.path(f"tls/{name}"), "ca": site.path("tls/ca.crt")}
-    members = {i: site.node("member", i, 2, **files(f"member-{i}")).start(build)
-               for i, build in ((1, ours), (2, theirs))}
+
+    members = {
+        i: site.node("member", i, 2, **files(f"member-{i}")).start(build)
+        for i, build in ((1, ours), (2, theirs))
+    }
     for member in members.values():
         member.ready()
     ann = files("client-admin-ann")
@@ -125,7 +150,12 @@ def tls(site, ours, theirs):
     reader = site.user("reader", "reader", theirs, [1], **files("client-viewer"))
     for peer in (viewer, reader, *members.values()):
         equal(peer.entries("list", "/rate"), {"/rate": (revision, "5")})
-    confman = site.command_line(theirs, [1], CONFMAN_CA=ann["ca"], CONFMAN_CERT=ann["certificate"] + ".crt",
-                                CONFMAN_KEY=ann["certificate"] + ".key")
+    confman = site.command_line(
+        theirs,
+        [1],
+        CONFMAN_CA=ann["ca"],
+        CONFMAN_CERT=ann["certificate"] + ".crt",
+        CONFMAN_KEY=ann["certificate"] + ".key",
+    )
     require("ann" in confman("get", "/rate", "--json").json()["actor"], "the write does not name its client")
     site.command_line(theirs, [1])("get", "/rate", code=5)

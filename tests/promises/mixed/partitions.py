@@ -1,4 +1,5 @@
 """These scenarios mix the versions of partition hosts."""
+
 import glob
 
 from bank import ACCOUNTS, Bank
@@ -13,15 +14,21 @@ def placement(host, partition):
 
 def lead_partition(hosts, partition, number):
     hosts[number]("prefer", partition, number)
-    eventually(lambda: hosts[number].status()[f"leader{partition}"] == str(number),
-               f"{hosts[number]} leads partition {partition}")
+    eventually(
+        lambda: hosts[number].status()[f"leader{partition}"] == str(number),
+        f"{hosts[number]} leads partition {partition}",
+    )
 
 
 def move_between_versions(hosts, source_build):
     """Moves a replica from a host of that version, which leads its partition, to a host of the other one."""
     partition, source, target = next(
-        (p, s, t) for p in range(PARTITIONS) for s in placement(hosts[1], p) for t in hosts
-        if t not in placement(hosts[1], p) and hosts[s].build == source_build != hosts[t].build)
+        (p, s, t)
+        for p in range(PARTITIONS)
+        for s in placement(hosts[1], p)
+        for t in hosts
+        if t not in placement(hosts[1], p) and hosts[s].build == source_build != hosts[t].build
+    )
     expected = placement(hosts[1], partition) - {source} | {target}
     lead_partition(hosts, partition, source)
     hosts[target]("move", partition, source, target)
@@ -61,7 +68,7 @@ def join_by_snapshot(site, ours, theirs):
     equal(len(expected), 48)
     eventually(lambda: has_snapshot(first, 0) and has_snapshot(first, 1), f"{first} takes snapshots")
     second = site.node("host", 2, 2, join=1, **shape).start(theirs).ready()
-    moved, = eventually(lambda: [p for p in (0, 1) if placement(second, p) == {2}], f"{second} takes over")
+    (moved,) = eventually(lambda: [p for p in (0, 1) if placement(second, p) == {2}], f"{second} takes over")
     # This host has too little data for a snapshot of its own, so it must have received this one.
     require(has_snapshot(second, moved), second, "has received no snapshot")
     for host in (first, second):

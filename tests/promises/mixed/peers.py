@@ -1,4 +1,5 @@
 """Starts and controls the processes of peer.cpp, which each belong to one version of confman."""
+
 import collections
 import os
 import queue
@@ -42,8 +43,14 @@ class Peer:
         words = [f"{name}={value}" for name, value in {**self.options, **options}.items()]
         with open(self.log, "a") as log:
             print(f"--- {self} starts", file=log, flush=True)
-            self.process = subprocess.Popen([build.peer, self.role, *words], stdin=subprocess.PIPE,
-                                            stdout=subprocess.PIPE, stderr=log, text=True, errors="replace")
+            self.process = subprocess.Popen(
+                [build.peer, self.role, *words],
+                stdin=subprocess.PIPE,
+                stdout=subprocess.PIPE,
+                stderr=log,
+                text=True,
+                errors="replace",
+            )
         self.listener = threading.Thread(target=self.listen, daemon=True)
         self.listener.start()
         self.answer("start")
@@ -160,8 +167,9 @@ class Site:
         return self.peer(role, f"{role}{number}", id=number, members=members, **options)
 
     def cluster(self, role, builds, **options):
-        nodes = {i: self.node(role, i, len(builds), **options).start(build)
-                 for i, build in enumerate(builds, 1)}
+        nodes = {
+            i: self.node(role, i, len(builds), **options).start(build) for i, build in enumerate(builds, 1)
+        }
         return {i: node.ready() for i, node in nodes.items()}
 
     def user(self, role, name, build, nodes, **options):
@@ -172,14 +180,16 @@ class Site:
     def command_line(self, build, nodes, **environment):
         shell = Cluster(build.prefix, self.directory, nodes=())
         shell.program = os.path.join(build.prefix, "bin", "confman")
-        shell.environment.update(CONFMAN_ADDRESS=",".join(map(self.address, nodes)), CONFMAN_CLUSTER="mixed",
-                                 **environment)
+        shell.environment.update(
+            CONFMAN_ADDRESS=",".join(map(self.address, nodes)), CONFMAN_CLUSTER="mixed", **environment
+        )
         self.shells.append(shell)
         return shell
 
 
 def lead(members, wanted):
     """Transfers leadership, and waits until all members know their leader."""
+
     def leads():
         known = {i: int(member.status()["leader"]) for i, member in members.items()}
         for i, leader in known.items():
@@ -189,4 +199,5 @@ def lead(members, wanted):
                 except Refused:  # An election can interrupt the transfer.
                     pass
         return set(known.values()) == {wanted}
+
     eventually(leads, f"{members[wanted]} becomes the leader")

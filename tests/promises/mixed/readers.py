@@ -1,4 +1,5 @@
 """These scenarios mix the versions of readers, relays and their sources."""
+
 from bank import Bank
 from members import LARGE
 from peers import equal, eventually, require

@@ -3,6 +3,7 @@
 
 The installation needs TLS, files, the simulator, the checkers and the command line. $CXX names the compiler.
 """
+
 import argparse
 import concurrent.futures
 import pathlib
@@ -36,7 +37,7 @@ def report(path, probes, observations, obstacle):
     """Prints the result of one file, and returns the numbers of facts that passed and that failed."""
     name = f"{path.parent.name}/{path.name}"
     failed = sum(facts.compare(path, probe, seen) for probe, seen in zip(probes, observations, strict=False))
-    if skipped := probes[len(observations):]:
+    if skipped := probes[len(observations) :]:
         print(f"FAIL  {name}:{skipped[0].line}: the check stopped at `{skipped[0].text}`. {obstacle}")
         failed += sum(len(probe.facts) or 1 for probe in skipped)
     total = sum(len(probe.facts) or 1 for probe in probes)
@@ -52,8 +53,12 @@ def main():
     parser.add_argument("prefix", type=absolute, help="the installation prefix")
     parser.add_argument("confmand", type=absolute, help="the confmand program of the same build")
     parser.add_argument("--only", action="append", metavar="NAME", help="check only this file, such as http")
-    parser.add_argument("--checkout", type=absolute, default=HERE.parents[2],
-                        help="the sources of the build, for the alert rules (default: this checkout)")
+    parser.add_argument(
+        "--checkout",
+        type=absolute,
+        default=HERE.parents[2],
+        help="the sources of the build, for the alert rules (default: this checkout)",
+    )
     parser.add_argument("--record", metavar="VERSION", help="fill in the probes of VERSION that lack facts")
     given = parser.parse_args()
     for program in (given.prefix / "bin" / "confman", given.confmand):
@@ -67,10 +72,14 @@ def main():
     installation = Installation(given.prefix, given.confmand, given.checkout)
     passed = failed = 0
     # Sessions mostly wait for elections, so they run beside each other and beside one compiler.
-    with (concurrent.futures.ThreadPoolExecutor(1) as compiling,
-          concurrent.futures.ThreadPoolExecutor(4) as waiting):
-        jobs = [(compiling if path.name in OBSERVERS else waiting).submit(observe, installation, path)
-                for path in paths]
+    with (
+        concurrent.futures.ThreadPoolExecutor(1) as compiling,
+        concurrent.futures.ThreadPoolExecutor(4) as waiting,
+    ):
+        jobs = [
+            (compiling if path.name in OBSERVERS else waiting).submit(observe, installation, path)
+            for path in paths
+        ]
         for path, job in zip(paths, jobs, strict=True):
             probes, observations, obstacle = job.result()
             if given.record and not obstacle:

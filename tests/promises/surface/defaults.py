@@ -1,4 +1,5 @@
 """Observes the type and the default value of options. A probe has the form `STRUCT in HEADER`."""
+
 from facts import CannotObserve, Observation, subject
 from installation import includes
 
@@ -37,14 +38,18 @@ std::string describe(const T& value) {
 
 def observe(installation, probes, _folder, scratch):
     structs, headers = zip(*(probe.text.split(" in ") for probe in probes), strict=True)
-    shown = "".join(f"SHOW({number}, {subject(fact)}, {structs[number]})\n"
-                    for number, probe in enumerate(probes) for fact in probe.facts)
+    shown = "".join(
+        f"SHOW({number}, {subject(fact)}, {structs[number]})\n"
+        for number, probe in enumerate(probes)
+        for fact in probe.facts
+    )
     source = includes(dict.fromkeys(headers)) + DESCRIBE + "int main() {\n" + shown + "}\n"
     program = str(scratch / "defaults")
     done = installation.compile(source, "-o", program, *installation.pkg_config("--libs", "--static"))
     if done.returncode:
-        raise CannotObserve("The option structs do not compile or link. Restore what is missing:\n"
-                            + done.stderr[:1500])
+        raise CannotObserve(
+            "The option structs do not compile or link. Restore what is missing:\n" + done.stderr[:1500]
+        )
     done = installation.run(program)
     lines = [line.split(" ", 1) for line in done.stdout.splitlines()]
     for number in range(len(probes)):

@@ -3,6 +3,7 @@
 An unindented line is a probe, which says what to observe. The indented lines below it are the facts that the
 release showed. Most facts have the form `subject: value`.
 """
+
 import dataclasses
 import textwrap
 

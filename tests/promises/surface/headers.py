@@ -4,6 +4,7 @@ Compiling each header alone would take minutes. One translation unit therefore i
 names, and makes the compiler say in which file each name is declared. The preprocessor then shows whether the
 promised header includes that file. A header is compiled alone only if this leaves a doubt, as overloads can.
 """
+
 import os
 import re
 

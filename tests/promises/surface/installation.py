@@ -1,4 +1,5 @@
 """Describes the installed confman under test, and compiles against it."""
+
 import functools
 import os
 import shlex
@@ -20,8 +21,16 @@ class Installation:
         self.environment.update(LC_ALL="C", PKG_CONFIG_PATH=os.pathsep.join(folders))
 
     def run(self, *command, text=""):
-        return subprocess.run(command, input=text, env=self.environment, capture_output=True, check=False,
-                              encoding="utf-8", errors="replace", timeout=COMPILE_SECONDS)
+        return subprocess.run(
+            command,
+            input=text,
+            env=self.environment,
+            capture_output=True,
+            check=False,
+            encoding="utf-8",
+            errors="replace",
+            timeout=COMPILE_SECONDS,
+        )
 
     def pkg_config(self, *flags):
         done = self.run("pkg-config", *flags, *PACKAGES)

@@ -1,9 +1,17 @@
 """Turns JSON, metrics and help texts into facts. Wording, and values that vary between runs, are left out."""
+
 import json
 import re
 
-JSON_TYPES = {dict: "object", list: "array", str: "string", bool: "boolean", int: "integer",
-              float: "fraction", type(None): "null"}
+JSON_TYPES = {
+    dict: "object",
+    list: "array",
+    str: "string",
+    bool: "boolean",
+    int: "integer",
+    float: "fraction",
+    type(None): "null",
+}
 # Scripts compare these fields with fixed words.
 ENUMERATED_FIELDS = {"check", "code", "kind", "result", "role", "type"}
 FREE_LABELS = {"peer", "version"}

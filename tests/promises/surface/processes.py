@@ -1,4 +1,5 @@
 """Runs confmand processes and shell commands in one scratch directory, on free loopback ports."""
+
 import contextlib
 import http.client
 import json
@@ -36,13 +37,17 @@ class Processes:
         for number, reserved in enumerate(self.reserved, 1):
             reserved.bind(("127.0.0.1", 0))
             self.variables[f"NOWHERE{number}"] = f"127.0.0.1:{reserved.getsockname()[1]}"
-        self.variables = installation.environment | self.variables | {
-            "PATH": os.pathsep.join(path),
-            "PREFIX": str(installation.prefix),
-            "CHECKOUT": str(installation.checkout),
-            "CONFMAN_ADDRESS": ",".join(self.variables[f"PEER{i}"] for i in FOUNDERS),
-            "CONFMAN_TIMEOUT": f"{PATIENCE}s",
-        }
+        self.variables = (
+            installation.environment
+            | self.variables
+            | {
+                "PATH": os.pathsep.join(path),
+                "PREFIX": str(installation.prefix),
+                "CHECKOUT": str(installation.checkout),
+                "CONFMAN_ADDRESS": ",".join(self.variables[f"PEER{i}"] for i in FOUNDERS),
+                "CONFMAN_TIMEOUT": f"{PATIENCE}s",
+            }
+        )
 
     def __enter__(self):
         return self
@@ -55,13 +60,24 @@ class Processes:
             reserved.close()
 
     def spawn(self, words, **options):
-        return subprocess.Popen(["setpriv", "--pdeathsig", "KILL", *words], cwd=self.directory,
-                                env=self.variables, stdin=subprocess.DEVNULL, **options)
+        return subprocess.Popen(
+            ["setpriv", "--pdeathsig", "KILL", *words],
+            cwd=self.directory,
+            env=self.variables,
+            stdin=subprocess.DEVNULL,
+            **options,
+        )
 
     def run(self, *words):
         """Returns the exit code, the output and the errors."""
-        with self.spawn(words, stdout=subprocess.PIPE, stderr=subprocess.PIPE, start_new_session=True,
-                        encoding="utf-8", errors="backslashreplace") as process:
+        with self.spawn(
+            words,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            start_new_session=True,
+            encoding="utf-8",
+            errors="backslashreplace",
+        ) as process:
             try:
                 output, errors = process.communicate(timeout=STEP_SECONDS)
             except subprocess.TimeoutExpired as error:
@@ -78,12 +94,14 @@ class Processes:
 
     def wait_for(self, member, target, holds=lambda _: True):
         """Waits until the member answers with 200 and with JSON that satisfies `holds`."""
+
         def done():
             if self.servers[member].poll() is not None:
                 raise Wrong("it has ended")
             with contextlib.suppress(OSError), self.request(member, "GET", target) as response:
                 return response.status == 200 and holds(json.load(response))
             return False
+
         try:
             eventually(done, target)
         except Wrong as error:
@@ -100,9 +118,12 @@ class Processes:
         """Member 1 leads. The long election timeout keeps it so on a busy machine."""
         members, peers = (",".join(f"{i}=${kind}{i}" for i in FOUNDERS) for kind in ("PEER", "HTTP"))
         for i in FOUNDERS:
-            self.start(i, f"--id {i} --members {members} --http $HTTP{i} --http-peers {peers} "
-                          f"--directory data{i} --cluster surface --priority 1=2 --election-ms 4000 "
-                          f"--request-timeout-ms {PATIENCE}000 {flags}")
+            self.start(
+                i,
+                f"--id {i} --members {members} --http $HTTP{i} --http-peers {peers} "
+                f"--directory data{i} --cluster surface --priority 1=2 --election-ms 4000 "
+                f"--request-timeout-ms {PATIENCE}000 {flags}",
+            )
         for i in FOUNDERS:
             self.wait_for(i, "/readyz", lambda ready: ready.get("leader") == 1)
         self.wait_for(1, "/v1/lag", followers_are_healthy)

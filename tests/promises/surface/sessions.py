@@ -1,4 +1,5 @@
 """Observes a session: shell commands and HTTP requests that run in order. README.md describes the steps."""
+
 import http.client
 import json
 import re
@@ -47,8 +48,9 @@ def http_step(processes, step):
     with processes.request(int(given.get("member", 1)), method, target, body, headers) as response:
         media_type = response.getheader("Content-Type", "none").partition(";")[0]
         facts = {f"status: {response.status}", f"content type: {media_type}"}
-        facts |= {f"header {name}" for name in map(str.lower, response.headers)
-                  if PROMISED_HEADERS.fullmatch(name)}
+        facts |= {
+            f"header {name}" for name in map(str.lower, response.headers) if PROMISED_HEADERS.fullmatch(name)
+        }
         if media_type == "text/event-stream":
             text = read_events(response, int(given.get("events", 0)))
             facts |= set(re.findall(r"^event: .*|^id(?=: )", text, re.MULTILINE))
