@@ -1,5 +1,5 @@
-# CONFMAN_OPTIMISE_LOOPS: in an unoptimised build, -O1 for the code that the tests run for longer than it takes
-# to optimise. That is the library without its Asio parts, the simulator, the checkers and confmand's JSON.
+# CONFMAN_OPTIMISE_LOOPS: in an unoptimised build, -O1 for the code that the tests run for longer than it
+# takes to optimise. That is the library without its Asio parts, the simulator, and confmand's JSON.
 
 function(confman_optimise_sources target)  # source...
   set_source_files_properties(${ARGN} TARGET_DIRECTORY ${target}

@@ -77,7 +77,8 @@ set(confman_looping_tests unit/core_churn.cpp unit/core_joint_change.cpp unit/co
                           unit/core_random.cpp unit/core_snapshot_random.cpp storage/log_damage_test.cpp)
 set_source_files_properties(${confman_looping_tests} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 if(CMAKE_BUILD_TYPE STREQUAL "Release" OR (CONFMAN_OPTIMISE_LOOPS AND NOT CONFMAN_SANITIZE))
-  set_source_files_properties(${confman_looping_tests} PROPERTIES SKIP_PRECOMPILE_HEADERS ON COMPILE_OPTIONS -O1)
+  set_source_files_properties(${confman_looping_tests}
+                              PROPERTIES SKIP_PRECOMPILE_HEADERS ON COMPILE_OPTIONS -O1)
 endif()
 confman_suite(confman_paper paper 300)
 confman_batches(confman_paper "paper/*.cpp")

@@ -58,8 +58,8 @@ start_node() {  # id [flags of a node that joins, with its own --members]
   if [ $# -gt 1 ]; then how=("${@:2}"); fi
   if [ "$keep" = no ]; then launch=("${tied[@]}"); fi
   "${launch[@]}" "$bin/confmand" --id "$id" "${how[@]}" --http "$(http "$id")" \
-    --http-peers "$(address_list 4 1 2 3 4)" --directory "$work/data/$id" --cluster "$cluster" "${timing[@]}" \
-    </dev/null >>"$work/node$id.log" 2>&1 &
+    --http-peers "$(address_list 4 1 2 3 4)" --directory "$work/data/$id" --cluster "$cluster" \
+    "${timing[@]}" </dev/null >>"$work/node$id.log" 2>&1 &
   pids[id]=$!
 }
 

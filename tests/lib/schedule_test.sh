@@ -28,7 +28,7 @@ expect() {  # "STAGES THAT RUN" "LAST LINE" RESUME STAGE...
   : >build/ran
   bash run.sh "${@:3}" >build/output 2>&1 || status=$?
   if [[ $2 == *" 0 failed" ]]; then expected=0; fi
-  if [[ $(sort build/ran | xargs) != "$1" || $(tail -n 1 build/output) != "$2" || $status != "$expected" ]]; then
+  if [ "$(sort build/ran | xargs), $(tail -n 1 build/output), $status" != "$1, $2, $expected" ]; then
     cat build/ran build/output
     echo "error: the run '${*:3}' must run '$1' and end with '$2'; its status was $status"
     exit 1

@@ -38,7 +38,7 @@ run_stage() {  # name
   report_stage "$1"
 }
 
-# The output goes to NAME.log. NAME.end gets the status, the seconds, and the sources' checksum if it is known.
+# The output goes to NAME.log. NAME.end gets the status, the seconds, and the sources' checksum.
 perform_stage() {  # name
   local start=$SECONDS status=0
   rm -f "$build/logs/$1".{cases,end}
@@ -75,7 +75,8 @@ report_stage() {  # name [remark]
     failed=$((failed + 1))
     failed_stages+=("$name")
     echo "FAILED, $seconds s$cases; the first errors and the end of $log:"
-    sed -nE '/error:|ERROR:|WARNING: Thread|^FAIL|undefined reference|multiple definition/s/^/   > /p' "$log" | sed 10q
+    local errors='error:|ERROR:|WARNING: Thread|^FAIL|undefined reference|multiple definition'
+    sed -nE "/$errors/s/^/   > /p" "$log" | cut -c1-400 | sed -n 1,10p
     tail -n "${LOG_LINES:-25}" "$log" | sed 's/^/   | /'
   fi
 }

@@ -42,15 +42,16 @@ inline void compare_members(const confman::configuration& now, const std::string
     const std::string kind = now.is_voter(m->id) ? "voter" : "learner";
     job::expect(kind == wanted["kind"].text && m->priority == wanted["priority"].number() &&
                     m->address == wanted["address"].text,
-                who + ": member " + id + " is a " + kind + " of priority " + std::to_string(m->priority) + " at " +
-                    m->address);
+                who + ": member " + id + " is a " + kind + " of priority " + std::to_string(m->priority) +
+                    " at " + m->address);
     ++count;
   }
   job::expect(now.ids().size() == count && !now.joint(), who + ": there are other members");
 }
 
 // Keys with an owner may have gone with it, unless `with_owned`.
-inline void compare_keys(const confman::map_snapshot& state, const std::string& who, bool with_owned = false) {
+inline void compare_keys(const confman::map_snapshot& state, const std::string& who,
+                         bool with_owned = false) {
   const json& keys = expected["keys"];
   std::set<std::string> seen;
   state.for_each_prefix("", [&](const confman::record& r) {
@@ -72,7 +73,8 @@ inline void compare_keys(const confman::map_snapshot& state, const std::string& 
     job::expect(name_of(r.actor()) == (k.has("actor") ? k["actor"].text : "") &&
                     name_of(r.comment()) == (k.has("comment") ? k["comment"].text : ""),
                 of + "has another note, of '" + std::string(r.actor()) + "'");
-    job::expect(r.owner() == (k.has("owner") ? k["owner"].number() : 0), of + "has the owner " + std::to_string(r.owner()));
+    job::expect(r.owner() == (k.has("owner") ? k["owner"].number() : 0),
+                of + "has the owner " + std::to_string(r.owner()));
     seen.insert(name);
     return true;
   });
@@ -81,19 +83,21 @@ inline void compare_keys(const confman::map_snapshot& state, const std::string& 
     const std::string key(r.key()), pair = key.substr(0, key.rfind('/'));
     for (const char* const half : {"/one", "/other"}) {
       const auto found = state.get(pair + half);
-      job::expect(found && found->modify_revision() == r.modify_revision(), who + ": " + key + " is half a transaction");
+      job::expect(found && found->modify_revision() == r.modify_revision(),
+                  who + ": " + key + " is half a transaction");
     }
     return true;
   });
   for (const auto& [name, k] : keys.fields)
     job::expect(seen.count(name) != 0 || (k.has("owner") && !with_owned),
                 who + ": key " + name + " of revision " + k["modified"].text + " is lost");
-  job::expect(state.revision() >= expected["acknowledged"].number(), who + ": the log ends before what was acknowledged");
+  job::expect(state.revision() >= expected["acknowledged"].number(),
+              who + ": the log ends before what was acknowledged");
 }
 
 // A host's or a reader's list has the keys below `prefix`, but for `missing`.
-inline void compare_entries(const std::vector<confman::map_entry>& all, const std::string& who, const std::string& prefix,
-                            const std::string& missing = {}) {
+inline void compare_entries(const std::vector<confman::map_entry>& all, const std::string& who,
+                            const std::string& prefix, const std::string& missing = {}) {
   std::set<std::string> seen{missing};
   for (const confman::map_entry& e : all) {
     const std::string name = name_of(e.key()), of = who + ": key " + name + " ";
@@ -105,9 +109,10 @@ inline void compare_entries(const std::vector<confman::map_entry>& all, const st
     }
     job::expect(expected["keys"].has(name), of + "was never written");
     const json& k = expected["keys"][name];
-    job::expect(k["bytes"].number() == e.value().size() && k["fnv1a"].text == hash_of(e.value()), of + "has another value");
-    job::expect(k["modified"].number() == e.modify_revision() && k["created"].number() == e.create_revision() &&
-                    k["version"].number() == e.key_version(),
+    job::expect(k["bytes"].number() == e.value().size() && k["fnv1a"].text == hash_of(e.value()),
+                of + "has another value");
+    job::expect(k["modified"].number() == e.modify_revision() &&
+                    k["created"].number() == e.create_revision() && k["version"].number() == e.key_version(),
                 of + "has other revisions");
     job::expect(name_of(e.actor()) == (k.has("actor") ? k["actor"].text : "") &&
                     name_of(e.comment()) == (k.has("comment") ? k["comment"].text : ""),
@@ -116,7 +121,8 @@ inline void compare_entries(const std::vector<confman::map_entry>& all, const st
   }
   const std::string in_hex = name_of(prefix + '\n').substr(0, 4 + 2 * prefix.size());
   for (const auto& [name, k] : expected["keys"].fields)
-    job::expect(seen.count(name) != 0 || !(name.starts_with(prefix) || name.starts_with(in_hex)), who + ": key " + name + " is lost");
+    job::expect(seen.count(name) != 0 || !(name.starts_with(prefix) || name.starts_with(in_hex)),
+                who + ": key " + name + " is lost");
 }
 
 // Waits until this member has applied every write that any member has seen.

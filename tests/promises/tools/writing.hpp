@@ -37,11 +37,12 @@ struct book {
   void remember(const std::string& key, const char* kind, const std::string& value, std::uint64_t revision,
                 const std::string& actor, const std::string& comment) {
     if (key.rfind("/past/", 0) != 0) return;
-    past.push_back("{\"key\": \"" + key + "\", \"kind\": \"" + kind + "\", \"fnv1a\": \"" + hash_of(value) + "\", \"revision\": " +
-                   std::to_string(revision) + ", \"actor\": \"" + name_of(actor) + "\", \"comment\": \"" + name_of(comment) + "\"}");
+    past.push_back("{\"key\": \"" + key + "\", \"kind\": \"" + kind + "\", \"fnv1a\": \"" + hash_of(value) +
+                   "\", \"revision\": " + std::to_string(revision) + ", \"actor\": \"" + name_of(actor) +
+                   "\", \"comment\": \"" + name_of(comment) + "\"}");
   }
-  void put(const std::string& key, const std::string& value, const write_result& r, const std::string& actor = {},
-           const std::string& comment = {}) {
+  void put(const std::string& key, const std::string& value, const write_result& r,
+           const std::string& actor = {}, const std::string& comment = {}) {
     remember(key, "put", value, r.revision, actor, comment);
     row& k = keys[key];
     if (!r.existed) k = {};
@@ -54,7 +55,8 @@ struct book {
     ++k.version;
     last = std::max(last, r.revision);
   }
-  void erase(const std::string& key, const write_result& r, const std::string& actor = {}, const std::string& comment = {}) {
+  void erase(const std::string& key, const write_result& r, const std::string& actor = {},
+             const std::string& comment = {}) {
     if (keys.count(key) != 0) remember(key, "erase", keys[key].value, r.revision, actor, comment);
     keys.erase(key);
     last = std::max(last, r.revision);
@@ -71,35 +73,39 @@ struct place {
 };
 
 // `more` holds further fields of the set, each with its final comma.
-inline void write_expected(const std::string& cluster, const char* open, const std::map<std::uint64_t, place>& members,
-                           const std::string& more = {}) {
+inline void write_expected(const std::string& cluster, const char* open,
+                           const std::map<std::uint64_t, place>& members, const std::string& more = {}) {
   std::ofstream out(where + "/expected.json", std::ios::binary);
   const auto list = [&](const char* name, char first, char last, const std::vector<std::string>& rows) {
     out << "  \"" << name << "\": " << first;
     for (std::size_t i = 0; i < rows.size(); ++i) out << (i == 0 ? "\n" : ",\n") << "    " << rows[i];
     out << (rows.empty() ? "" : "\n  ") << last;
   };
-  out << "{\n  \"written_by\": \"" << CONFMAN_VERSION_STRING << "\",\n  \"cluster\": \"" << cluster << "\",\n  \"open\": \""
-      << open << "\",\n  \"acknowledged\": " << seen.last << ",\n  \"directories\": [";
+  out << "{\n  \"written_by\": \"" << CONFMAN_VERSION_STRING << "\",\n  \"cluster\": \"" << cluster
+      << "\",\n  \"open\": \"" << open << "\",\n  \"acknowledged\": " << seen.last
+      << ",\n  \"directories\": [";
   const char* comma = "";
   for (const auto& [id, m] : members) out << comma << id, comma = ", ";
   out << "],\n" << more;
   std::vector<std::string> rows;
   for (const auto& [id, m] : members)
-    rows.push_back("\"" + std::to_string(id) + "\": {\"address\": \"" + m.address + "\", \"kind\": \"" + m.kind +
-                   "\", \"priority\": " + std::to_string(m.priority) + "}");
+    rows.push_back("\"" + std::to_string(id) + "\": {\"address\": \"" + m.address + "\", \"kind\": \"" +
+                   m.kind + "\", \"priority\": " + std::to_string(m.priority) + "}");
   list("members", '{', '}', rows), out << ",\n";
   rows.clear();
   for (const auto& [key, k] : seen.keys)
-    rows.push_back("\"" + name_of(key) + "\": {\"bytes\": " + std::to_string(k.value.size()) + ", \"fnv1a\": \"" +
-                   hash_of(k.value) + "\", \"created\": " + std::to_string(k.created) + ", \"modified\": " +
-                   std::to_string(k.modified) + ", \"term\": " + std::to_string(k.term) + ", \"version\": " +
-                   std::to_string(k.version) +
-                   (k.actor.empty() ? "" : ", \"actor\": \"" + name_of(k.actor) + "\", \"comment\": \"" + name_of(k.comment) + "\"") +
+    rows.push_back("\"" + name_of(key) + "\": {\"bytes\": " + std::to_string(k.value.size()) +
+                   ", \"fnv1a\": \"" + hash_of(k.value) + "\", \"created\": " + std::to_string(k.created) +
+                   ", \"modified\": " + std::to_string(k.modified) + ", \"term\": " + std::to_string(k.term) +
+                   ", \"version\": " + std::to_string(k.version) +
+                   (k.actor.empty() ? ""
+                                    : ", \"actor\": \"" + name_of(k.actor) + "\", \"comment\": \"" +
+                                          name_of(k.comment) + "\"") +
                    (k.owner == 0 ? "" : ", \"owner\": " + std::to_string(k.owner)) + "}");
   list("keys", '{', '}', rows), out << ",\n";
   rows.clear();
-  for (const auto& [key, value] : seen.maybe) rows.push_back("\"" + name_of(key) + "\": \"" + hash_of(value) + "\"");
+  for (const auto& [key, value] : seen.maybe)
+    rows.push_back("\"" + name_of(key) + "\": \"" + hash_of(value) + "\"");
   list("maybe", '{', '}', rows), out << ",\n";
   list("sessions", '[', ']', seen.sessions), out << ",\n";
   rows.clear();
@@ -120,7 +126,8 @@ inline void write_expected(const std::string& cluster, const char* open, const s
   for (;;) std::this_thread::sleep_for(std::chrono::seconds(1));
 }
 
-inline confman::options options_of(const std::string& cluster, std::uint64_t id, const std::map<std::uint64_t, place>& all) {
+inline confman::options options_of(const std::string& cluster, std::uint64_t id,
+                                   const std::map<std::uint64_t, place>& all) {
   confman::options o;
   o.self = id;
   for (const auto& [who, m] : all) o.members[who] = m.address;
@@ -140,7 +147,8 @@ struct cluster {
   std::function<void(confman::options&)> change;
   std::map<std::uint64_t, std::unique_ptr<confman::config_map>> members;
 
-  cluster(std::string n, std::size_t count, std::function<void(confman::options&)> c = {}) : name(std::move(n)), change(std::move(c)) {
+  cluster(std::string n, std::size_t count, std::function<void(confman::options&)> c = {})
+      : name(std::move(n)), change(std::move(c)) {
     const auto at = job::addresses(count);
     for (std::size_t i = 0; i < count; ++i) places[i + 1] = {at[i]};
     for (std::size_t i = 1; i <= count; ++i) start(i);
@@ -179,8 +187,12 @@ struct cluster {
   }
 };
 
-inline void put(confman::config_map& map, const std::string& key, const std::string& value) { seen.put(key, value, map.put(key, value)); }
-inline void erase(confman::config_map& map, const std::string& key) { seen.erase(key, map.erase(key)); }
+inline void put(confman::config_map& map, const std::string& key, const std::string& value) {
+  seen.put(key, value, map.put(key, value));
+}
+inline void erase(confman::config_map& map, const std::string& key) {
+  seen.erase(key, map.erase(key));
+}
 
 // A transaction, and what the book has to say of it.
 class changes {
@@ -219,7 +231,8 @@ class changes {
 inline void commit(confman::config_map& map, const changes& c) {
   std::error_code error;
   confman::commit_result r;
-  job::wait_for("a commit", [&] { return r = map.commit(c.t, error), error != confman::errc::format_unsupported; });
+  job::wait_for("a commit",
+                [&] { return r = map.commit(c.t, error), error != confman::errc::format_unsupported; });
   job::expect(!error, "a commit: " + r.what);
   c.done(r);
 }
