@@ -118,7 +118,7 @@ TEST_CASE_FIXTURE(with_backup, "a restore that can't be right is refused, and ch
   refused(file, o, errc::bad_option, "options.cluster");
   o = of(1);
   o.cluster = "test";
-  refused(file, o, errc::bad_option, "Choose a new name");
+  refused(file, o, errc::bad_option, "Give the new cluster a different name");
   o = of(1);
   o.join = true;
   refused(file, o, errc::bad_option, "options.join");
@@ -238,7 +238,7 @@ TEST_CASE_FIXTURE(with_backup,
   refused(survivor, alone(), lost_writes::must_not_happen, errc::bad_option, "confirm with");
   options o = alone();
   o.cluster = "test";
-  refused(survivor, o, confirmed, errc::bad_option, "Choose a new name");
+  refused(survivor, o, confirmed, errc::bad_option, "Give the new cluster a different name");
   o.cluster.clear();
   refused(survivor, o, confirmed, errc::bad_option, "options.cluster");
   refused(survivor, of(1), confirmed, errc::bad_option, "options.members");

@@ -182,7 +182,7 @@ CONFMAN_DECL result<prepared_write> prepare_session(const options& o, command_ki
                                            std::to_string(limit) + " ms (7 days)");
     command.time_to_live_ms = static_cast<std::uint64_t>(time_to_live.count());
   } else if (session == 0) {
-    return failure(errc::bad_option, "0 is not a valid session id: open one with async_open_session()");
+    return failure(errc::bad_option, "0 is not a valid session id: open a session with async_open_session()");
   }
   command.session = session;
   prepared_write write;

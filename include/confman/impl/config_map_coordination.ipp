@@ -36,7 +36,7 @@ CONFMAN_DECL live_session opened_live(live_session session, live_claim& claim, s
 CONFMAN_DECL result<prepared_write> prepare_revocation(const options& o, std::uint64_t live_session_id) {
   if (live_session_id == 0)
     return failure(errc::bad_option,
-                   "0 is not a valid lease (live session) id: get one from map_entry::owner()");
+                   "0 is not a valid lease (live session) id: use the id that map_entry::owner() returns");
   const std::string value = pack_numbers({live_session_id});
   command_view command = command_by(o, command_kind::live_revoke);
   command.value = value;

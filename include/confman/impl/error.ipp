@@ -43,7 +43,7 @@ class category_t final : public std::error_category {
         return "a queue is full, so the request was not applied: retry later";
       case errc::stopped:
         return "the map is not running, or the client was destroyed: start a map with start() or "
-               "async_run(); if it has stopped, last_failure() says why";
+               "async_run(); if it has stopped, call last_failure() for the cause";
       case errc::would_deadlock:
         return "this blocking call would deadlock, because it runs on the thread that must complete it: use "
                "the async form here, or call from another thread";
@@ -113,7 +113,7 @@ class category_t final : public std::error_category {
         return "another membership change is in progress, or the leader was only just elected: wait, then "
                "retry";
       case errc::bad_change:
-        return "the membership change is invalid: name each member once, by its id";
+        return "the membership change is invalid: specify each member only once, by its id";
       case errc::not_a_member:
         return "no member of the cluster has that id: members() lists the members";
       case errc::already_a_member:
@@ -131,10 +131,10 @@ class category_t final : public std::error_category {
         return "a snapshot file is damaged or incomplete: check the disk; use another backup, or let the "
                "member join again with an empty directory";
       case errc::directory_not_empty:
-        return "the data directory is not empty: restore into a new one";
+        return "the data directory is not empty: restore into a new directory";
       case errc::session_expired:
-        return "the session has expired or was closed: open a new one, and read the keys to find out whether "
-               "its last write was applied";
+        return "the session has expired or was closed: open a new session, and read the keys to find out "
+               "whether the last write was applied";
       case errc::upload_expired:
         return "the upload of this large value expired before all its pieces arrived: write the value again";
       case errc::bad_value:
@@ -152,11 +152,11 @@ class category_t final : public std::error_category {
         return process_forked_text;
       case errc::history_lost:
         return "this member and its leader have different committed entries, because a data directory was "
-               "reverted to an earlier state: do not delete any data directory; last_failure() says how to "
-               "recover";
+               "reverted to an earlier state: do not delete any data directory; call last_failure() for "
+               "recovery instructions";
       case errc::directory_lost:
-        return "the data directory was removed or replaced while the member used it: put it back and "
-               "restart, or remove the member and let it join with an empty directory";
+        return "the data directory was removed or replaced while the member used it: restore the directory "
+               "and restart the member, or remove the member and let it join with an empty directory";
       case errc::key_owned:
         return "the key is a lock or an ephemeral key that belongs to a lease (live_session): use another "
                "key, or have the lease's owner change it";
@@ -173,7 +173,8 @@ class category_t final : public std::error_category {
         return "a certificate or its key is unreadable, expired, not yet valid, not trusted, or issued to "
                "another identity: install a valid certificate from the cluster's CA";
       case errc::tls_mismatch:
-        return "one side speaks TLS and the other plain text: give both a certificate, or neither";
+        return "one side of the connection uses TLS and the other uses plain text: configure a certificate "
+               "on both sides, or on neither";
       case errc::unreachable:
         return "no member could be reached: check the addresses, and that the members are running";
       case errc::bad_address:

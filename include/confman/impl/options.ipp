@@ -49,15 +49,16 @@ inline failure validate_priorities(const options& o) {
   bool leads = false;
   for (const auto& [id, priority] : o.priorities)
     if (!o.members.count(id))
-      return bad_option(fmt::format("options.priorities names node {}, which is not in options.members", id));
+      return bad_option(
+          fmt::format("options.priorities contains node {}, which is not in options.members", id));
   for (const auto& [id, address] : o.members) {
     const auto found = o.priorities.find(id);
     leads = leads || found == o.priorities.end() || found->second != 0;
   }
   if (!leads)
     return bad_option(
-        "options.priorities gives every member 0, so no leader could be elected: give at least one member a "
-        "higher priority");
+        "options.priorities gives every member priority 0, so no leader could be elected: give at least one "
+        "member a higher priority");
   return {};
 }
 
@@ -74,8 +75,8 @@ inline failure validate_members(const options& o) {
   }
   if (o.join && o.members.size() < 2)
     return bad_option(
-        "options.join is set, but options.members names no member to ask: add a running member and its "
-        "address");
+        "options.join is set, but options.members lists no other member to contact: add a running member and "
+        "its address");
   if (o.join_as_learner && !o.join)
     return bad_option("options.join_as_learner is set, but options.join is not: set both");
   if (o.compress_snapshots && !zstd_available())
@@ -135,8 +136,8 @@ inline failure validate_clients(const client_access& c) {
   for (const auto& [name, role] : c.roles) {
     if (name.empty() || name.size() > 128 || name.find('/') != std::string::npos)
       return bad_option(
-          fmt::format("options.clients.roles names {}, which is not a valid role name: a role has 1 to 128 "
-                      "bytes and no '/'; for clients without a certificate, use options.clients.plain",
+          fmt::format("options.clients.roles contains {}, which is not a valid role name: a name must have 1 "
+                      "to 128 bytes and no '/'; for clients without a certificate, use options.clients.plain",
                       detail::quoted(name)));
     if (failure error = validate_role("roles[\"" + name + "\"].", role)) return error;
   }
@@ -218,7 +219,7 @@ CONFMAN_DECL failure validate(const options& o) {
   if (failure error = detail::validate_members(o)) return error;
   if (o.directory.empty())
     return detail::bad_option(
-        "options.directory is empty: name the directory in which this member keeps its log");
+        "options.directory is empty: specify the directory in which this member keeps its log");
   if (o.directory.find('\0') != std::string::npos)
     return detail::bad_option("options.directory contains a NUL byte: remove it");
   if (failure error = detail::validate_directory_names(o.directory)) return error;

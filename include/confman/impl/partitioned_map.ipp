@@ -212,7 +212,7 @@ CONFMAN_DECL failure partitioned_map::wait_until_ready(std::chrono::milliseconds
            "; if most of a partition's hosts are down, start them, or move that partition from this host to "
            "another host)";
   if (const std::string refusal = node_->last_refusal(); !refusal.empty())
-    why += " (the last refusal: " + refusal + ")";
+    why += " (the last rejection: " + refusal + ")";
   return {none_yet, "host " + std::to_string(options_.self) + " is not ready after " +
                         std::to_string(limit.count()) + " ms: " + why};
 }

@@ -431,10 +431,10 @@ CONFMAN_DECL void host_node::report(event_source source, const failure& what) {
 CONFMAN_DECL void host_node::on_refused(node_id by) {
   report(event_source::group,
          {errc::wrong_incarnation,
-          "host " + std::to_string(by.value()) + " refuses this host (host " +
+          "host " + std::to_string(by.value()) + " rejects this host (host " +
               std::to_string(self().value()) + "), because '" + options_.node.directory +
               "' is not the data directory with which this host joined the cluster. Restore the original "
-              "directory. If that is lost, call remove_host(" +
+              "directory. If the original is lost, call remove_host(" +
               std::to_string(self().value()) +
               ") on another host, then restart this host with options.join and an empty directory"});
 }
@@ -471,17 +471,18 @@ CONFMAN_DECL void host_node::on_shard_map(const shard_map& shards) {
   replicas_.set_shards(shards);
   watches_->look_again();
   if (before->shards.empty() && shards.shards.size() != options_.host.partitions)
-    reports_.failed(event_source::host,
-                    {errc::bad_option,
-                     "partitioning.partitions is " + std::to_string(options_.host.partitions) +
-                         ", but the cluster was bootstrapped with " + std::to_string(shards.shards.size()) +
-                         ", which can't change: correct the option. Until then, each partition on this host "
-                         "gets the wrong share of options.max_state_bytes and of the other limits"});
+    reports_.failed(
+        event_source::host,
+        {errc::bad_option,
+         "partitioning.partitions is " + std::to_string(options_.host.partitions) +
+             ", but the cluster was bootstrapped with " + std::to_string(shards.shards.size()) +
+             ", and that number can't be changed: correct the option. Until then, each partition "
+             "on this host gets the wrong share of options.max_state_bytes and of the other limits"});
   if (before->shards.empty() && shards.replicas != options_.host.replicas)
     reports_.log({severity::warning, event_kind::host, errc::bad_option,
                   "partitioning.replicas is " + std::to_string(options_.host.replicas) +
                       ", but the cluster was bootstrapped with " + std::to_string(shards.replicas) +
-                      ", which can't change: correct the option"});
+                      ", and that number can't be changed: correct the option"});
   const auto tell = [this](node_id id, const char* news) {
     reports_.log({severity::info, event_kind::members, {}, "host " + std::to_string(id.value()) + news});
   };

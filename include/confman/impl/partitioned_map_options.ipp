@@ -27,7 +27,8 @@ inline failure refuse_unused_options(const options& o) {
       {o.first_election_by_majority, "first_election_by_majority", "bootstrap needs all initial hosts"},
       {o.history_bytes != 0, "history_bytes", "a partitioned_map can't read past revisions"},
       {o.snapshot_on_stop, "snapshot_on_stop", "each partition takes its snapshots by itself"},
-      {!o.clients.roles.empty() || o.clients.plain.has_value(), "clients", "a host's port serves no clients"},
+      {!o.clients.roles.empty() || o.clients.plain.has_value(), "clients",
+       "hosts don't accept client connections"},
   };
   for (const unused& u : all)
     if (u.set)

@@ -70,10 +70,11 @@ inline void add_cluster_families(family_list& f, const metrics& m) {
   f.gauge("confman_build_info", "Always 1; the label gives the confman version.")
       .add(1, {{"version", CONFMAN_VERSION_STRING}});
   f.gauge("confman_running", "1 while this member takes part in its cluster.").add(m.running);
-  f.gauge("confman_has_leader", "1 while this member knows a leader.").add(m.has_leader());
+  f.gauge("confman_has_leader", "1 while this member has a known leader.").add(m.has_leader());
   f.gauge("confman_is_leader", "1 while this member is the leader.").add(m.is_leader());
   f.gauge("confman_term", "The current Raft term.").add(m.term);
-  f.gauge("confman_failure_tolerance", "Healthy voters beyond a majority. Leader only.")
+  f.gauge("confman_failure_tolerance",
+          "How many more voters can fail without losing the quorum. Leader only.")
       .add_if(m.is_leader(), m.failure_tolerance);
   f.gauge("confman_members", "Members of the cluster.")
       .add(m.voters, {{"kind", "voter"}})
@@ -135,7 +136,8 @@ inline void add_state_families(family_list& f, const metrics& m) {
   f.gauge("confman_keys", "Keys in the map.").add(m.keys);
   f.gauge("confman_map_size_bytes", "Memory used by keys, values and sessions.").add(m.map_bytes);
   f.gauge("confman_memory_bytes",
-          "Memory used in addition to the map; the histories share values with the map.")
+          "Memory used in addition to the map. The histories share values with the map, so the sum "
+          "overstates memory use.")
       .add(m.log_cache_bytes, {{"use", "log_cache"}})
       .add(m.history_bytes, {{"use", "history"}})
       .add(m.watch_history_bytes, {{"use", "watch_history"}});

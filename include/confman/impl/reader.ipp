@@ -64,7 +64,7 @@ namespace detail {
   if (!parsed) return {errc::bad_address, field + ": " + parsed.error().what};
   if (check_member_address(1, to_string(host_port{parsed->host, 65535})))
     return {errc::bad_address, field + " is " + shown_address(told) +
-                                   ": write host:port alone, such as 10.0.0.9:7402, in at most " +
+                                   ": specify only host:port, such as 10.0.0.9:7402, in at most " +
                                    std::to_string(max_address_bytes) + " bytes"};
   if (const auto ip = numeric_address(parsed->host); ip && ip->is_unspecified())
     return {errc::bad_address, field + " is " + shown_address(told) +
@@ -166,10 +166,11 @@ CONFMAN_DECL failure reader::wait_until_fresh(std::chrono::milliseconds max_age,
   if (code != errc::timed_out) return {code, code.message()};
   detail::cancel_wait{operation->id}(*own_node_);
   const reader_status now = status();
-  return {code,
-          "after " + std::to_string(limit.count()) + " ms of waiting, the age of this reader's state is " +
-              (now.age ? std::to_string(now.age->count()) + " ms" : "not known") + ", but at most " +
-              std::to_string(max_age.count()) + " ms was requested: " + detail::what_reader_waits_for(now)};
+  return {code, "after " + std::to_string(limit.count()) +
+                    " ms of waiting, the age of this reader's state is " +
+                    (now.age ? std::to_string(now.age->count()) + " ms" : "not known") +
+                    ", but the requested maximum age is " + std::to_string(max_age.count()) +
+                    " ms: " + detail::what_reader_waits_for(now)};
 }
 
 CONFMAN_DECL reader_status reader::status() const {

@@ -122,8 +122,9 @@ CONFMAN_DECL void reader_links::on_answer(member_link& from, protocol::answer&& 
   const auto* const carried = std::get_if<protocol::carried_answer>(&answer.body);
   if (answer.error) return on_lost(from, std::move(answer.error));
   if (!carried || !from.find(answer.id))
-    return on_lost(from,
-                   {errc::bad_frame, "it sent a response that matches no request: check what listens there"});
+    return on_lost(
+        from, {errc::bad_frame,
+               "it sent a response that matches no request: check which program listens at that address"});
   from.forget(answer.id);
   if (there.source != 0) {
     const result<readers::feed_answer> fed = readers::decode_answer(carried->bytes);

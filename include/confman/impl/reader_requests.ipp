@@ -67,7 +67,7 @@ CONFMAN_DECL void reader_requests::accept(write_operation& write, bool cancelled
   if (cancelled) return write.complete(asio::error::operation_aborted, {});
   // Another cluster would take the write, and judge its compares by revisions that mean something else there.
   if (problem.code == errc::wrong_cluster || problem.code == errc::history_lost) {
-    write.why = "nothing was written, since " + problem.what;
+    write.why = "nothing was written, because " + problem.what;
     return write.complete(problem.code, {});
   }
   if (failure why = full() ? failure(errc::busy) : send(write, *command)) {

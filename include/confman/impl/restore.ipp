@@ -47,10 +47,11 @@ inline failure check_directory_is_new(const std::string& directory) {
 }
 
 inline failure same_cluster(const std::string& where, const options& o) {
-  return {errc::bad_option,
-          fmt::format("options.cluster is '{}', the cluster that {} comes from: members of the old and the "
-                      "new cluster would accept each other. Choose a new name; nothing was changed",
-                      o.cluster, where)};
+  return {
+      errc::bad_option,
+      fmt::format("options.cluster is '{}', but {} comes from a cluster with the same name. Give the new "
+                  "cluster a different name, so that old members can't connect to it; nothing was changed",
+                  o.cluster, where)};
 }
 
 // Removes a directory that this call has made.

@@ -84,7 +84,7 @@ CONFMAN_DECL transaction& transaction::note(std::string_view actor, std::string_
 
 CONFMAN_DECL transaction& transaction::owned_by(std::uint64_t live_session_id) & {
   if (live_session_id == 0) {
-    refuse({errc::session_expired, "owned_by(): that lease (live session) was never opened: open one first"});
+    refuse({errc::session_expired, "owned_by(): that lease (live session) was never opened: open it first"});
     return *this;
   }
   owner_.clear();
@@ -301,12 +301,12 @@ CONFMAN_DECL commit_result explain_commit(std::string_view items, std::error_cod
   if (code == errc::key_owned && why.empty()) why = why_owned(items, map);
   if (code == errc::session_expired && why.empty())
     why =
-        "the transaction's session or lease has ended: nothing was changed; open a new one, and recreate any "
-        "keys that it owned";
+        "the transaction's session or lease has ended: nothing was changed; open a new session or lease, and "
+        "recreate any keys that the old one owned";
   if (code == errc::bad_option && why.empty())
     why = "a transaction can't change more than " + std::to_string(max_transaction_keys) +
-          " keys, and a lease can't own more than that: nothing was changed; erase smaller subtrees one at a "
-          "time, or use more leases";
+          " keys, and the same limit applies to the keys that one lease owns: nothing was changed; erase "
+          "smaller subtrees one at a time, or use more leases";
   if (code) result.what = why.empty() ? code.message() : std::move(why);
   return result;
 }

@@ -139,8 +139,8 @@ std::optional<std::string> read_small_file(FileSystem& fs, const std::string& pa
     return {errc::wrong_cluster,
             directory + " belongs to a cluster whose only member was at " + record->address +
                 ", but options.members now gives the address " + claim.members.begin()->second +
-                ". Nothing was changed. If the member has moved to that address, name the cluster with "
-                "options.cluster. If you meant a different cluster, choose another directory"};
+                ". Nothing was changed. If the member has moved to that address, set options.cluster to a "
+                "name for the cluster. If you meant a different cluster, choose another directory"};
   if (claim.name.empty() || id == cluster_of_name(claim.name)) return {};
   if (id == of_other_kind(cluster_of_name(claim.name)))
     return {errc::wrong_cluster, directory +

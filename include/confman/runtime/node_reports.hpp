@@ -74,9 +74,9 @@ class node_reports {
         strangers += (strangers.empty() ? "node " : ", node ") + std::to_string(id.value());
     if (strangers.empty()) return;
     failed(detail::event_source::host,
-           {errc::not_a_member, "options.members names " + strangers +
-                                    ", which the cluster's member list doesn't contain: start each such "
-                                    "process with options.join, or remove it from options.members"});
+           {errc::not_a_member, "options.members contains " + strangers +
+                                    ", but the cluster's member list doesn't: start each such process with "
+                                    "options.join, or remove it from options.members"});
   }
   void members(const configuration& members) {
     const std::lock_guard lock(mutex_);

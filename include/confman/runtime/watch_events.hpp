@@ -37,8 +37,8 @@ namespace confman::detail {
            ", or raise watch_buffer_changes and watch_buffer_bytes" + prevent + "resumes by itself";
   else if (why.code == errc::compacted)
     text =
-        "its next changes are no longer available; read the keys, and start a new watch after the revision "
-        "of that read" +
+        "the changes that it would deliver next are no longer available; read the keys, and start a new "
+        "watch after the revision of that read" +
         prevent + "resumes by itself";
   else if (why.code == errc::revision_in_future)
     text =

@@ -195,7 +195,7 @@ def case_a_watch_reports_an_outage(c):
         watch = one.spawn("watch", "/o/", "--count", 1, "--timeout", "2s")
         require("watching after revision" in next_line(watch.stderr))
         one.kill(1)
-        require("no member serves it" in next_line(watch.stderr))
+        require("no member is serving it" in next_line(watch.stderr))
         one.start()
         require("has resumed" in next_line(watch.stderr))
         eventually(lambda: one("put", "/o/after", "2", code=None).code == 0, "a write")

@@ -144,7 +144,7 @@ TEST_CASE("client: on_log hears of a watch that no member serves, and of its res
     room = 0;
     REQUIRE_GOOD(cluster.start(1));
   }
-  CHECK(was_told("no member serves it"));
+  CHECK(was_told("no member is serving it"));
   if (std::exchange(room, 10) == 0) cluster.destroy(1);
   REQUIRE_GOOD(cluster.start(1));
   CHECK(was_told("has resumed"));

@@ -86,7 +86,7 @@ TEST_CASE("a host hears of a wrong partitioning, of the largest value, and of wh
   hosts.change = [](options& o) { o.cluster = "mistyped"; };
   hosts.start(2);
   CHECK(eventually(
-      [&] { return hosts[2].wait_until_ready(1ms).what.find("last refusal") != std::string::npos; }));
+      [&] { return hosts[2].wait_until_ready(1ms).what.find("last rejection") != std::string::npos; }));
 }
 
 TEST_CASE("a partitioned map and a config_map refuse each other's directories") {

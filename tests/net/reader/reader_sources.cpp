@@ -110,7 +110,7 @@ TEST_CASE("readers: the age grows without a majority, through a relay too, and s
   CHECK(*relay.age() >= since);
   const failure late = map.wait_until_fresh(500ms, 1ms);
   CHECK_ENDS(late, errc::timed_out);
-  CHECK_HAS(late.what, "at most 500 ms was requested");
+  CHECK_HAS(late.what, "the requested maximum age is 500 ms");
 
   REQUIRE_GOOD(cluster.start(leader));
   const auto back_at = std::chrono::steady_clock::now();

@@ -37,8 +37,8 @@ TEST_CASE("bytes that are no requests end their connection with a reason") {
       {raw_client::frame_of(0, put("/a", std::string(5000, 'x'))), "not a protocol handshake"},
       {hello + damaged, "checksum"},
       {hello + raw_client::frame_of(1, p::hello{}), "second protocol handshake"},
-      {hello + raw_client::frame_of(0, p::ping{}), "0 or in use"},
-      {hello + watch + watch, "0 or in use"},
+      {hello + raw_client::frame_of(0, p::ping{}), "not already in use"},
+      {hello + watch + watch, "not already in use"},
   };
   for (const auto& each : cases) {
     raw_client bad(c.address());

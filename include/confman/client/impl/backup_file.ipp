@@ -53,11 +53,12 @@ class backup_file {
     path_ = absolute_path(path);
     directory_ = without_slashes(split_path(path_).first);
     if (name_is_taken(path_))
-      return {errc::bad_option, path_ + " exists already; name a new file, or remove that one"};
+      return {errc::bad_option,
+              path_ + " exists already; specify a new file name, or remove the existing file"};
     // The file system's own sentences are about a member's data directory.
     if (const std::string why = why_not_writable(directory_); !why.empty())
       return {errc::storage_failed,
-              directory_ + ": " + why + "; name a file in a folder that you can write to"};
+              directory_ + ": " + why + "; specify a file in a directory that you can write to"};
     const std::string aside = path_ + '.' + std::to_string(std::random_device{}()) + ".new";
     result<native_file_system::file> made = disk_.open_file(aside, open_mode::create);
     if (!made) return made.error();

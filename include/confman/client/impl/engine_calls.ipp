@@ -83,7 +83,7 @@ CONFMAN_DECL void client_engine::look_at_sent(client_call& call, outlook& look) 
   // Only for a better member: this one may still say that a write was certainly not applied.
   if (may_move && roster_.cut_off(at, look.now)) {
     if (roster_.serving(true, look.now))
-      return interrupted(call, {errc::no_leader, at.name() + " knows no leader"}, look.now);
+      return interrupted(call, {errc::no_leader, at.name() + " has no known leader"}, look.now);
     look.wants_member = true;
     look.hurries = look.hurries || !lasts(call);
   }

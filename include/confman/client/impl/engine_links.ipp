@@ -67,8 +67,8 @@ CONFMAN_DECL void client_engine::welcomed(member_link& from, const protocol::wel
       named ? identity::same : roster_.identify(who, protocol::directories_of(welcome.members), fit);
   if (is == identity::twin)
     return on_lost(from, {errc::wrong_cluster,
-                          "it belongs to another cluster, not to the cluster of the member that answered "
-                          "first: correct the address, and give each cluster a name of its own"});
+                          "the member that answered first belongs to one cluster, and this member belongs to "
+                          "another cluster: correct the address, and give each cluster a unique name"});
   from.unidentified = is == identity::unknown;
   from.of_cluster = !named && !from.unidentified;
   if (from.of_cluster && welcome.id) cluster_id_ = welcome.id;

@@ -83,7 +83,7 @@ class watch_call final : public client_call {
     if (now < *warn_at_) return *warn_at_;
     warn_at_ = client_time::max();
     failure notice(last ? last.code : make_error_code(errc::unreachable),
-                   watch_name(wanted_) + " gets no changes, because no member serves it" +
+                   watch_name(wanted_) + " is receiving no changes, because no member is serving it" +
                        (last ? " (" + last.what + ")" : "") +
                        "; the client keeps retrying. Check that the members are running and have not reached "
                        "their watch limit");

@@ -279,7 +279,7 @@ CONFMAN_DECL failure member_roster::explain() const {
     const bool connected = m.state == known_member::link::connected;
     std::string what = m.why ? m.why.what : "it has not answered yet";
     if (connected && m.leaderless_since)
-      what = "it knows no leader, or is still catching up";
+      what = "it has no known leader, or is still catching up";
     else if (connected && !m.why)
       what = "it has not processed this call yet";
     leaderless = leaderless || (connected && (m.leaderless_since || (m.why && m.why.code != errc::busy)));
@@ -289,10 +289,11 @@ CONFMAN_DECL failure member_roster::explain() const {
   if (refuses) return {refuses->why.code, refuses->last_failure().what + each};
   if (slow) return {errc::busy, "the cluster is overloaded: retry later or allow more time" + each};
   if (leaderless)
-    return {errc::no_leader,
-            "no reachable member knows a leader: a majority of the members must be running and able to reach "
-            "each other" +
-                each};
+    return {
+        errc::no_leader,
+        "no reachable member has a known leader: a majority of the members must be running and able to reach "
+        "each other" +
+            each};
   return {errc::unreachable,
           "no member could be reached: check the addresses, and that the members are running" + each};
 }
@@ -328,9 +329,10 @@ CONFMAN_DECL member_roster::way member_roster::way_to(node_id id, client_time si
     return {nullptr,
             {errc::not_a_member, node + " is not a member of the cluster: members() lists the members"}};
   return {nullptr,
-          {errc::unreachable,
-           node + " is not reachable at any address in client_options.addresses: add its address (" +
-               members_.find_member(id)->address + " is the address at which the other members reach it)"}};
+          {errc::unreachable, node +
+                                  " is not reachable at any address in client_options.addresses: add its "
+                                  "address (the other members reach it at " +
+                                  members_.find_member(id)->address + ")"}};
 }
 
 }  // namespace confman::detail

@@ -13,13 +13,13 @@ CONFMAN_DECL failure validate(const client_options& o) {
     return failure(errc::bad_option, "client_options." + what);
   };
   if (o.addresses.empty())
-    return wrong("addresses is empty: name at least one member, such as 10.0.0.1:7401");
+    return wrong("addresses is empty: specify the address of at least one member, such as 10.0.0.1:7401");
   for (const std::string& address : o.addresses) {
     const result<host_port> parsed = parse_address(address);
     if (!parsed) return {errc::bad_address, "client_options.addresses: " + parsed.error().what};
     if (parsed->port == 0 || parsed->host.find_first_of(" \t,/") != std::string::npos)
       return {errc::bad_address, "client_options.addresses: '" + address +
-                                     "' is not the address of one member; write host:port alone, such as "
+                                     "' is not a valid member address; write host:port only, such as "
                                      "10.0.0.1:7401, with one member per element"};
   }
   for (const auto& [name, time] :

@@ -25,9 +25,9 @@ CONFMAN_DECL failure missed_members::explain(const raft_core& core, const detail
   const bool first = core.members_at() == log_index{} &&
                      std::any_of(members.incoming.begin(), members.incoming.end(), unbound);
   if (first && !core.options().first_election_by_majority)
-    return {errc::no_leader,
-            "the first election needs every member: " + names +
-                (missed.size() == 1 ? " was never reached; start it" : " were never reached; start them")};
+    return {errc::no_leader, "the first election needs every member: " + names +
+                                 (missed.size() == 1 ? " has not been reached yet; start it"
+                                                     : " have not been reached yet; start them")};
   const auto answers = [&](const member& m) {
     return std::optional<bool>(!configuration::find(missed, m.id));
   };

@@ -277,7 +277,7 @@ CONFMAN_DECL void node_monitor::follow_snapshots(const group& g, const group_own
                           event_kind::snapshot,
                           {},
                           "a snapshot up to entry " + std::to_string(snapshot_.at.index.value()) +
-                              " is stored, " + std::to_string(snapshot_.bytes) + " bytes"});
+                              " was saved, " + std::to_string(snapshot_.bytes) + " bytes"});
   }
   tell_due(snapshot_pace_);
 }

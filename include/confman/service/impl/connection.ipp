@@ -337,7 +337,7 @@ CONFMAN_DECL failure connection::overdue(clock::time_point now) const {
   if (state_ != state::open) {
     if (now - since_ > bounds.hello_timeout)
       return {errc::timed_out,
-              "it has not identified itself within " + in_words("hello_timeout", bounds.hello_timeout)};
+              "it has not completed the handshake within " + in_words("hello_timeout", bounds.hello_timeout)};
     if (state_ == state::shaking_hands && home.handshakes_wait() &&
         home.waking_time() - handshake_at_ > bounds.hello_timeout / 4)
       return {

@@ -246,13 +246,16 @@ CONFMAN_DECL void serve(connection& client, protocol::request&& asked, std::size
   const bool refers =
       asked.body.index() == kind_of<protocol::more>() || asked.body.index() == kind_of<protocol::cancel>();
   if (!refers && (asked.id == 0 || client.find(asked.id)))
-    return client.dismiss({errc::bad_frame, "a request has the id " + std::to_string(asked.id) +
-                                                ", which is 0 or in use: check which program sends it"});
+    return client.dismiss(
+        {errc::bad_frame,
+         "a request has the id " + std::to_string(asked.id) +
+             ", but an id must be nonzero and not already in use: check which program sends the request"});
   const std::size_t kind = asked.body.index();
   if (client.home.is_relay() && kind > kind_of<protocol::cancel>() && kind != kind_of<protocol::feed>() &&
       kind != kind_of<protocol::gossip>())
-    return client.refuse(asked.id,
-                         {errc::not_allowed, "this is a relay, which serves only readers: ask a member"});
+    return client.refuse(
+        asked.id,
+        {errc::not_allowed, "this is a relay, which serves only readers: connect to a member instead"});
   const bool writes = std::holds_alternative<protocol::write>(asked.body) ||
                       std::holds_alternative<protocol::commit>(asked.body);
   const order o{client, asked.id, bytes, writes};
