@@ -130,7 +130,7 @@ change_settings() {
   local id good
   good=$(admin history /settings/tariff | awk 'NR == 2 { print $1 }')
   sed 's/^notice/notise/' parcels.yaml >misspelt.yaml
-  refused 1 "the nearest is '/settings/notice'" parcels_1 --check misspelt.yaml
+  refused 1 "the most similar key is '/settings/notice'" parcels_1 --check misspelt.yaml
   sed 's/{id = 2/{id = 1/' process-1.toml >twice.toml
   refused 1 "two members have the id 1" parcels_1 twice.toml
   show sed -i 's/cents: 540/cents: 590/' parcels.yaml

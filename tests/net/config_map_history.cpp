@@ -169,7 +169,7 @@ TEST_CASE("without a history a member gives its current version only") {
   const result<std::vector<change>> history = c[1].history("/a");
   REQUIRE_FALSE(history);
   CHECK(history.error().code == errc::compacted);
-  CHECK(history.error().what.find("'/a' isn't known here: this member keeps no history; set") !=
+  CHECK(history.error().what.find("'/a' is not available: this member keeps no history; set") !=
         std::string::npos);
 }
 

@@ -55,7 +55,7 @@ if command -v promtool >/dev/null; then curl -fsS --noproxy '*' "$url/metrics" |
 echo 'night: {every: 24}' >bad.yaml
 says 'such as 250ms exit 1' "$parcels" --check bad.yaml
 sed 's/^directory/dir/' process-1.toml >bad.toml
-says "the nearest is '/directory' exit 1" "$parcels" bad.toml
+says "the most similar key is '/directory' exit 1" "$parcels" bad.toml
 
 kill -9 "${pids[@]:1}"
 pids=("${pids[0]}")

@@ -408,7 +408,7 @@ TEST_CASE("what makes no sense is refused with a text that names the member and 
       {{{action::update, five}}, errc::not_a_member, {"member 5", "add it first"}},
       {{{action::remove, one}}, errc::last_voter, {"no voter", "add another voter"}},
       {{{action::add_learner, one}}, errc::last_voter, {"no voter", "add another voter"}},
-      {{}, errc::bad_change, {"empty", "name at least one"}},
+      {{}, errc::bad_change, {"empty", "specify at least one"}},
       {{{action::add_voter, {}}}, errc::bad_change, {"0", "start at 1"}},
       {{{action::add_voter, five}, {action::remove, five}}, errc::bad_change, {"member 5", "twice"}},
       {{{action::add_voter, long_address}}, errc::bad_change, {"member 7", "513", "512"}},

@@ -190,7 +190,7 @@ TEST_CASE("an address belongs to one member") {
   const member_change taken{action::add_voter, {node_id(4), {}, "10.0.0.2:7401"}};
   const failure refused = verdict({taken});
   CHECK(refused.code == errc::bad_address);
-  CHECK(refused.what.find("10.0.0.2:7401 is the address of member 2") != std::string::npos);
+  CHECK(refused.what.find("10.0.0.2:7401 is already the address of member 2") != std::string::npos);
   // It comes in before the other one goes, so that doesn't help.
   CHECK(verdict({taken, remove_member(2)}).code == errc::bad_address);
   CHECK(verdict({{action::add_learner, {node_id(4), {}, "10.0.0.4:7401"}},

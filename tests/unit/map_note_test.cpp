@@ -135,7 +135,7 @@ TEST_CASE("a note is text within bounds, and the last one counts") {
   CHECK(refused("a", "") == "");
   CHECK(refused("a", "two\nlines\tand a tab") == "");
   CHECK(refused(std::string(max_actor_bytes, 'a'), std::string(max_comment_bytes, 'c')) == "");
-  CHECK(refused("", "c").find("say who makes the change") != std::string::npos);
+  CHECK(refused("", "c").find("specify who is making the change") != std::string::npos);
   CHECK(refused(std::string(max_actor_bytes + 1, 'a'), "").find("more than 256") != std::string::npos);
   CHECK(refused("a", std::string(max_comment_bytes + 1, 'c')).find("more than 512") != std::string::npos);
   // Control characters, Latin-1, what is cut, too long for its character, a surrogate, beyond Unicode.
@@ -146,7 +146,7 @@ TEST_CASE("a note is text within bounds, and the last one counts") {
     CHECK(refused("a", bad).find("UTF-8") != std::string::npos);
   }
   CHECK(refused("two\nlines", "").find("remove line breaks") != std::string::npos);
-  CHECK(refused("a", "two\r\nlines").find("the \\r of \\r\\n") != std::string::npos);
+  CHECK(refused("a", "two\r\nlines").find("the \\r in a \\r\\n") != std::string::npos);
   CHECK(refused("a", std::string("\0", 1)) != "");
 
   map_state map;

@@ -120,7 +120,7 @@ TEST_CASE_FIXTURE(attached, "a secret setting hides its values and every text th
   const confman::setting_override<std::string> overridden(secret, "tiger override");
   shown += listings_of(all) + joined(map.told);
   for (const char* part :
-       {"by the setting's own rules", "is ignored", "threw", "is refused", "can't be", "is one key"})
+       {"by the setting's own rules", "is ignored", "threw", "is refused", "can't be", "is a single setting"})
     CHECK_MESSAGE(has(shown, part), part);
   CHECK_MESSAGE(!has(shown, "tiger"), shown);
 }

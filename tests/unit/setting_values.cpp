@@ -122,12 +122,12 @@ TEST_CASE("check() of a key that no setting has names the one that may be meant"
   { const setting<int> gone{s, "/billing/timeuot", 1}; }
   const confman::failure misspelt = s.check("/billing/timeuot", "1");
   CHECK(misspelt.code == errc::bad_option);
-  CHECK(misspelt.what == "no setting has the key '/billing/timeuot': the nearest is '/billing/timeout'");
-  CHECK(s.check("/billing/quota2", "1").what.ends_with("the nearest is '/billing/quota'"));
-  CHECK(
-      s.check("/billing/quota/rate", "1").what ==
-      "no setting has the key '/billing/quota/rate': '/billing/quota' is one key, so write all its fields as "
-      "one value, such as '1'");
+  CHECK(misspelt.what ==
+        "no setting has the key '/billing/timeuot': the most similar key is '/billing/timeout'");
+  CHECK(s.check("/billing/quota2", "1").what.ends_with("the most similar key is '/billing/quota'"));
+  CHECK(s.check("/billing/quota/rate", "1").what ==
+        "no setting has the key '/billing/quota/rate': '/billing/quota' is a single setting, so write all "
+        "its fields as one value, such as '1'");
 }
 
 TEST_CASE("explain() lists the settings that there are, by key") {
@@ -329,7 +329,7 @@ TEST_CASE("settings outlive what they belong to") {
 TEST_CASE("a global that is read before its constructor ends the process with a sentence") {
   alignas(setting<int>) static unsigned char not_yet[sizeof(setting<int>)] = {};
   const auto child = confman_test::in_child([] { return **reinterpret_cast<const setting<int>*>(not_yet); });
-  CHECK(child.says("before its constructor ran"));
+  CHECK(child.says("before the setting was constructed"));
   CHECK(child.status == -1);
 }
 

@@ -184,7 +184,7 @@ TEST_CASE("the first error sticks and names its place") {
   CHECK(second == 0);
   CHECK(third == 0);
   CHECK(a.error(errc::bad_frame, "thing").what ==
-        "thing: a length exceeds the remaining bytes at offset 1 of 1 bytes");
+        "thing: a length exceeds the remaining bytes (at offset 1 of 1 bytes)");
 }
 
 TEST_CASE("bytes read from a block are slices of it, bytes read from a view are copies") {

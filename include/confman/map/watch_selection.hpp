@@ -44,8 +44,9 @@ class watch_selection {
   // Why there can't be such a watch.
   [[nodiscard]] static failure check(const watch_options& what) {
     if (what.keys.empty() && what.prefixes.empty())
-      return {errc::bad_option,
-              "this watch names no keys: set watch_options::keys or prefixes; the prefix / selects all keys"};
+      return {
+          errc::bad_option,
+          "this watch selects no keys: set watch_options::keys or prefixes; the prefix / selects all keys"};
     for (const std::vector<std::string>* const texts : {&what.keys, &what.prefixes})
       for (const std::string& text : *texts)
         if (failure refused = validate_key(text)) return refused;

@@ -24,8 +24,9 @@ struct remedies {
 #if defined(_WIN32)
 inline constexpr remedies remedy{
     .port_tool = "netstat -ano",
-    .port_aside = " (Windows reserves some: netsh int ipv4 show excludedportrange tcp)",
-    .files_tool = "Task Manager shows its handles",
+    .port_aside =
+        " (Windows reserves some ports; to list them, run netsh int ipv4 show excludedportrange tcp)",
+    .files_tool = "see the handle count in Task Manager",
     .thread_limit = "the job object's memory limit, or the paging file",
     .memory_limit = "the job object's limit, or the paging file",
     .process_limits = "the job object's limit, or the paging file",
@@ -36,9 +37,9 @@ inline constexpr remedies remedy{
 #elif defined(__APPLE__)
 inline constexpr remedies remedy{.port_tool = "lsof -nP -iTCP -sTCP:LISTEN",
                                  .files_setting = "NumberOfFiles",
-                                 .thread_limit = "sysctl kern.num_taskthreads shows it",
-                                 .memory_limit = "ulimit -a shows them",
-                                 .process_limits = "ulimit -a shows them",
+                                 .thread_limit = "see sysctl kern.num_taskthreads",
+                                 .memory_limit = "see ulimit -a",
+                                 .process_limits = "see ulimit -a",
                                  .more_files =
                                      "this process has reached its limit of open files: raise the limit "
                                      "(ulimit -n, or NumberOfFiles of launchd)",

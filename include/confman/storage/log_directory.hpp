@@ -145,7 +145,8 @@ class log_directory {
     const auto bad = [](const char* what) {
       return failure(errc::bad_option, std::string("log_options: ") + what);
     };
-    if (path_.empty()) return bad("the directory path is empty; name a directory that only this member uses");
+    if (path_.empty())
+      return bad("the directory path is empty; specify a directory that only this member uses");
     if (!options_.cluster) return bad("cluster is 0; use the cluster's id");
     if (!options_.node) return bad("node is 0; ids begin at 1");
     if (!options_.fresh_incarnation) return bad("fresh_incarnation is 0; use a random number");
@@ -184,9 +185,9 @@ class log_directory {
         return failure(
             errc::log_damaged,
             path + " (" + std::to_string(bytes.size()) +
-                " bytes) is damaged or not confman's. Nothing was changed. If this is the wrong directory, "
-                "choose another directory. If it is the member's own, restore this file from a copy, or "
-                "remove the member and let it join again with an empty directory");
+                " bytes) is damaged or is not a confman file. Nothing was changed. If this is the wrong "
+                "directory, choose another directory. If it is the right directory, restore this file from a "
+                "copy, or remove the member and let it join again with an empty directory");
       case log_format::decoded::other_version:
         return failure(errc::format_unsupported,
                        path + " has format version " + std::to_string(version) +

@@ -111,7 +111,7 @@ class log_reader {
   // One record; takes what it is long from `left`, the rest of the frame.
   [[nodiscard]] failure record(std::uint64_t offset, std::uint64_t& left) {
     if (left < log_format::record_head_bytes)
-      return log_replay::damage(path_, offset, "a batch holds fewer records than its header says");
+      return log_replay::damage(path_, offset, "a batch holds fewer records than its header declares");
     const std::size_t looked_at = std::min<std::uint64_t>(left, log_format::entry_head_bytes);
     const result<std::string_view> head = bytes(offset, looked_at);
     if (!head) return head.error();

@@ -73,8 +73,8 @@ template <file_system FileSystem, class GoOn>
   const result<std::vector<std::string>> names = fs.list_directory(directory);
   if (!names) return names.error();
   if (name.empty() || std::find(names->begin(), names->end(), name) != names->end())
-    return {errc::bad_option,
-            "the backup was not written: " + path + " exists already; name a new file, or remove that one"};
+    return {errc::bad_option, "the backup was not written: " + path +
+                                  " exists already; specify another path, or remove the existing file"};
   // Of this call alone: several members may write to one shared folder.
   const std::string aside = path + '.' + std::to_string(std::random_device{}()) + ".new";
   failure f = detail::copy_snapshot(fs, *from, aside, store.options().sync_bytes, go_on);

@@ -89,11 +89,11 @@ class snapshot_receiver {
     if (key.bytes > store.options_.max_receive_bytes)
       return failure(errc::value_too_large,
                      "a snapshot of " + std::to_string(key.bytes) +
-                         " bytes is offered, but snapshot_options.max_receive_bytes is " +
+                         " bytes was offered by a peer, but snapshot_options.max_receive_bytes is " +
                          std::to_string(store.options_.max_receive_bytes));
     if (key.bytes < snapshot_format::preamble_bytes + snapshot_format::footer_bytes)
       return failure(errc::bad_frame, "a snapshot of " + std::to_string(key.bytes) +
-                                          " bytes is offered: that is too short to be valid");
+                                          " bytes was offered by a peer, but is too short to be valid");
     snapshot_receiver made(store, key);
     if (failure f = made.remove_others()) return f;
     result<file> f = store.fs_->open_file(made.path_, open_mode::create);

@@ -217,9 +217,9 @@ class bounded_reader {
 
   // The error as a failure; `what` names the thing that was read.
   [[nodiscard]] failure error(errc code, std::string_view what) const {
-    const char* reason = reason_ != nullptr ? reason_ : "unexpected bytes follow";
-    return {code, std::string(what) + ": " + reason + " at offset " + std::to_string(at_) + " of " +
-                      std::to_string(bytes_.size()) + " bytes"};
+    const char* reason = reason_ != nullptr ? reason_ : "there are unexpected trailing bytes";
+    return {code, std::string(what) + ": " + reason + " (at offset " + std::to_string(at_) + " of " +
+                      std::to_string(bytes_.size()) + " bytes)"};
   }
 
   // The next `size` bytes.

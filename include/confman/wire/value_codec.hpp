@@ -78,7 +78,7 @@ class value_reader : public cereal::InputArchive<value_reader, cereal::AllowEmpt
     std::uint8_t flag = 0;
     load(&flag, 1);
     if (flag != little_endian_flag)
-      throw cereal::Exception("it is not in cereal's little-endian portable form");
+      throw cereal::Exception("it is not in cereal's little-endian portable binary format");
   }
   template <class T>
   void load(T* values, std::size_t count) {

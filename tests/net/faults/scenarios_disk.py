@@ -319,7 +319,7 @@ def storm(room):
 
 # How a node says that its own disk has lost what it had acknowledged: when it starts, or when its leader
 # sends what it no longer has.
-LOSSES = ("log damaged: ", "is damaged or not confman's", "but no file 'identity'",
+LOSSES = ("log damaged: ", "is damaged or is not a confman file", "but no file 'identity'",
           "its log lacks entries that it acknowledged")
 
 

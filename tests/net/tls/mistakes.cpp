@@ -162,7 +162,7 @@ TEST_CASE_FIXTURE(lone_member, "mistake: a transaction expects what it has just 
 TEST_CASE_FIXTURE(lone_member, "mistake: the actor of a note comes from a variable that isn't set") {
   transaction t;
   t.note("", "ticket 4711").put("/rate", "1");
-  says(commit_of(map, t), errc::bad_option, {"note('')", "the actor is empty", "say who"});
+  says(commit_of(map, t), errc::bad_option, {"note('')", "the actor is empty", "specify who"});
 }
 
 TEST_CASE_FIXTURE(lone_member, "mistake: a directory is erased that has an announcement in it") {

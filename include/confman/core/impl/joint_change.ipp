@@ -92,8 +92,8 @@ inline failure check_change(const configuration& current, const member_change& c
   if (!id) return {errc::bad_change, "membership change: 0 is not a valid member id; ids start at 1"};
   if (change.who.address.size() > max_address_bytes)
     return {errc::bad_change, "membership change: the address of " + member_name(id) + " has " +
-                                  std::to_string(change.who.address.size()) + " bytes; " +
-                                  std::to_string(max_address_bytes) + " is the limit; write host:port"};
+                                  std::to_string(change.who.address.size()) + " bytes, but the limit is " +
+                                  std::to_string(max_address_bytes) + "; specify it as host:port"};
   if (change.what == action::add_voter && in_list(current.incoming, id))
     return {errc::already_a_member,
             "add voter: " + member_name(id) +
@@ -120,7 +120,7 @@ inline failure check_address(const configuration& current, const configuration& 
   for (const configuration* c : {&after, newcomer ? &current : &after})
     for (const node_id id : c->ids())
       if (id != who.id && c->find_member(id)->address == who.address)
-        return {errc::bad_address, "membership change: " + who.address + " is the address of " +
+        return {errc::bad_address, "membership change: " + who.address + " is already the address of " +
                                        member_name(id) + "; give " + member_name(who.id) +
                                        " its own address, or remove the other member first"};
   return {};
@@ -168,11 +168,11 @@ CONFMAN_DECL failure check_configuration(const configuration& c) {
 CONFMAN_DECL failure check_changes(const configuration& current, std::span<const member_change> changes) {
   if (current.joint()) return detail::change_while_joint();
   if (changes.empty())
-    return {errc::bad_change, "the membership change is empty; name at least one member to change"};
+    return {errc::bad_change, "the membership change is empty; specify at least one member to change"};
   if (const node_id twice = detail::named_twice(changes))
     return {errc::bad_change,
             "membership change: " + detail::member_name(twice) +
-                " is named twice; give one change per id, describing the member's final state"};
+                " is listed twice; specify one change per id, describing the member's final state"};
   for (const member_change& change : changes)
     if (failure bad = detail::check_change(current, change)) return bad;
   const configuration after = apply_changes(current, changes);

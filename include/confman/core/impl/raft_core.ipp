@@ -79,10 +79,11 @@ CONFMAN_DECL failure check_recovered(const recovered_log& recovered) {
   if (!recovered.snapshot) return {errc::log_damaged, gone + "no readable snapshot exists" + advice};
   const log_place held{recovered.snapshot->at, recovered.snapshot->hash};
   if (held.at.index < recovered.base.index)
-    return {errc::log_damaged,
-            gone + "the newest readable snapshot ends at " + std::to_string(held.at.index.value()) + advice};
+    return {errc::log_damaged, gone + "the newest readable snapshot ends at entry " +
+                                   std::to_string(held.at.index.value()) + advice};
   if (held.at.index == recovered.base.index && held != log_place{recovered.base, recovered.base_hash})
-    return {errc::log_damaged, gone + "the snapshot that ends there belongs to a different log" + advice};
+    return {errc::log_damaged,
+            gone + "the snapshot that ends at that entry belongs to a different log" + advice};
   return {};
 }
 

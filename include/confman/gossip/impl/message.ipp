@@ -24,7 +24,7 @@ inline void read_rumour(bounded_reader& in, rumour& one) {
   in(one.who, one.incarnation, state);
   if (!well_formed(one.who)) in.fail("a relay's address or prefix is invalid");
   if (one.incarnation > max_incarnation) in.fail("a relay's incarnation number is too high");
-  if (state > static_cast<std::uint8_t>(health::left)) in.fail("a relay's health is unknown");
+  if (state > static_cast<std::uint8_t>(health::left)) in.fail("a relay's health field has an unknown value");
   one.state = static_cast<health>(state);
 }
 
@@ -60,7 +60,8 @@ CONFMAN_DECL result<message> decode(std::string_view bytes) {
   if (its_version == 0) in.fail("the version is missing");
   message m;
   in(kind, m.cluster, m.from, m.sequence, m.subject);
-  if (kind == 0 || kind > static_cast<std::uint8_t>(message_kind::tell)) in.fail("the kind is unknown");
+  if (kind == 0 || kind > static_cast<std::uint8_t>(message_kind::tell))
+    in.fail("the message type is unknown");
   if (!detail::harmless(m.from) || !detail::harmless(m.subject))
     in.fail("an address is too long or has invalid characters");
   m.kind = static_cast<message_kind>(kind);

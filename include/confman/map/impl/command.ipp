@@ -104,7 +104,7 @@ inline constexpr std::size_t piece_bytes = 16;
   }
   if (argument != 0) return "it has an unexpected argument";
   const std::size_t most = command.kind == command_kind::live_end ? max_live_sessions : 1;
-  return numbers >= 1 && numbers <= most ? nullptr : "it names no lease, or too many leases";
+  return numbers >= 1 && numbers <= most ? nullptr : "its list of leases is empty or too long";
 }
 
 // What the sections say, and whether everything fits the kind; nullptr if it does.
@@ -128,7 +128,7 @@ inline constexpr std::size_t piece_bytes = 16;
     if (in_session && (command.sequence == 0 || command.acknowledged > command.sequence))
       return "its sequence number is 0, or is below the acknowledged sequence number";
     if (from_upload && (!carries_value(kind) || !command.value.empty()))
-      return "it refers to an uploaded value, but has an inline value or is a command without a value";
+      return "it refers to an uploaded value, although it already has an inline value or takes no value";
     if (kind != command_kind::transaction) return nullptr;
     const bool roomless = command.guarded && command.key == roomless_upload_key;
     if (argument != 0 ||

@@ -90,8 +90,8 @@ class past_version {
 
 CONFMAN_DECL failure no_history(const std::string& what) {
   return {errc::compacted, what +
-                               " isn't known here: this member keeps no history; set options.history_bytes, "
-                               "such as 16 << 20, and restart the member"};
+                               " is not available: this member keeps no history; set options.history_bytes "
+                               "(for example, to 16 << 20) and restart the member"};
 }
 
 CONFMAN_DECL void map_history::stage(version at, const record* before, const record& after) {
@@ -183,7 +183,7 @@ CONFMAN_DECL result<map_snapshot> map_history::at(map_snapshot now, std::uint64_
   if (revision > now.revision())
     return failure(
         errc::revision_in_future,
-        "revision " + std::to_string(revision) + " isn't known here yet: this member is at revision " +
+        "revision " + std::to_string(revision) + " is not available yet: this member is at revision " +
             std::to_string(now.revision()) +
             "; wait until it has caught up (a revision is the number that a write returns, not a timestamp)");
   if (max_bytes_ == 0) return no_history("revision " + std::to_string(revision));
@@ -191,7 +191,7 @@ CONFMAN_DECL result<map_snapshot> map_history::at(map_snapshot now, std::uint64_
   if (revision < changes.floor.index.value())
     return failure(errc::compacted,
                    "revision " + std::to_string(revision) +
-                       " is no longer known here: the history of this member reaches back to revision " +
+                       " is no longer available: the history of this member only reaches back to revision " +
                        std::to_string(oldest(now.revision())) +
                        "; ask another member, or raise options.history_bytes to keep more history");
   const map_core* const core = now.core_.get();

@@ -69,7 +69,8 @@ CONFMAN_DECL const char* state_loader::check_place(tag t) noexcept {
   if ((missing_ != 0) != (t == tag::more)) return "a value is shorter or longer than its declared size";
   if ((answers_ != 0) != (t == tag::answer)) return "a session has too few or too many stored responses";
   if ((last_ == tag{0}) != (t == tag::header)) return "the header is not the first item";
-  if (last_ == tag::note && t != tag::entry) return "an audit note is not followed by its key";
+  if (last_ == tag::note && t != tag::entry)
+    return "an audit note is not followed by the key that it describes";
   if (last_ == tag::owner && t != tag::note && t != tag::entry)
     return "a lease id is not followed by the key that it owns";
   const tag section = last_ == tag::answer ? tag::session : last_ == tag::entry ? tag::owner : last_;
@@ -351,7 +352,8 @@ CONFMAN_DECL void state_loader::add(const record* r) {
 }
 
 CONFMAN_DECL const char* state_loader::read_end() {
-  if (get<std::uint64_t>() != expected_hash_) return "the state's hash at the end doesn't match the header";
+  if (get<std::uint64_t>() != expected_hash_)
+    return "the state hash in the end marker differs from the hash in the header";
   if (entries_ != 0 || clocks_ != 0 || sessions_ != 0 || uploads_ != 0) return "entries are missing";
   ended_ = true;
   return nullptr;
@@ -363,7 +365,7 @@ CONFMAN_DECL result<loaded_map> state_loader::finish() {
   if (!state_->sessions->restored()) return fail("two sessions have the same last-used log index");
   const std::uint64_t hash = state_->hash + state_->sessions->hash() + state_->uploads.hash() +
                              state_->clock.hash() + state_->extra.hash() + state_->live.hash();
-  if (hash != expected_hash_) return fail("the state's hash doesn't match");
+  if (hash != expected_hash_) return fail("the loaded state doesn't match the stored hash");
   return loaded_map(std::move(state_));
 }
 

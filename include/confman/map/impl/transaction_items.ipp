@@ -49,16 +49,16 @@ CONFMAN_DECL bool transaction_reader::next(transaction_item& item) noexcept {
 }
 
 CONFMAN_DECL const char* wrong_note(std::string_view actor, std::string_view comment) noexcept {
-  if (actor.empty()) return "the actor is empty: say who makes the change";
+  if (actor.empty()) return "the actor is empty: specify who is making the change";
   if (actor.size() > max_actor_bytes) return "the actor has more than 256 bytes: shorten it";
   if (comment.size() > max_comment_bytes)
     return "the comment has more than 512 bytes: shorten it, or link to a page with the details";
   if (!is_text(actor, false))
     return "the actor must be one line of UTF-8 text: remove line breaks, other control characters, and "
-           "bytes of another encoding";
+           "invalid UTF-8 bytes";
   if (!is_text(comment, true))
-    return "the comment must be UTF-8 text: remove control characters, such as the \\r of \\r\\n, and bytes "
-           "of another encoding";
+    return "the comment must be UTF-8 text: remove invalid UTF-8 bytes and control characters (such as the "
+           "\\r in a \\r\\n line ending)";
   return nullptr;
 }
 
@@ -72,7 +72,7 @@ CONFMAN_DECL const char* wrong_transaction(std::string_view bytes) noexcept {
     const bool first = begins;
     begins = item.kind == item_kind::otherwise || (begins && item.describes());
     if (item.describes()) {
-      if (!first) return "a note or an owner must come first in its transaction branch";
+      if (!first) return "an audit note or an owning lease must come first in its transaction branch";
       if (item.kind == item_kind::owner) {
         if (item.revision == 0 || !item.key.empty()) return "the transaction's owner is not a valid lease id";
       } else if (const char* const wrong = wrong_note(item.key, item.value)) {

@@ -68,7 +68,7 @@ CONFMAN_DECL result<feed_answer> decode_answer(std::string_view bytes) {
   return message_bytes::read<feed_answer>(bytes, "a source's answer", [](const feed_answer& m) {
     const bool named_well = std::all_of(m.others.begin(), m.others.end(), gossip::well_formed);
     return m.path.size() > max_depth      ? "the chain of relays is too long"
-           : m.others.size() > max_others ? "it names too many sources"
+           : m.others.size() > max_others ? "it lists too many sources"
            : !named_well                  ? "a source's address or prefix is invalid"
                                           : nullptr;
   });

@@ -73,7 +73,7 @@ CONFMAN_DECL failure mirror::take_items(const feed_page& page) {
   const bool one_by_one = page.kind == delivery_kind::changes;
   if (page.kind == delivery_kind::none || page.after != revision() || page.through.index > highest_index ||
       through < page.after + (one_by_one ? 0 : 1))
-    return refusals::bad_page("it doesn't continue from this reader's revision");
+    return refusals::bad_page("it doesn't start at this reader's current revision");
   if (page.number == 0 && page.last && one_by_one && page.items.empty()) {  // nearly every heartbeat
     if (page.hash != hash_) return refusals::other_past(page.after);
     state_.reach(page.through);

@@ -257,15 +257,16 @@ CONFMAN_DECL failure reader_core::objection(const link& from, const feed_answer&
     case verdict::behind:
       return refused(
           errc::busy,
-          "is behind this reader, so the reader can't resume there: that source is only at revision " +
+          "is behind this reader, so the reader can't resume from that source, which is only at revision " +
               std::to_string(answer.revision));
     case verdict::too_narrow:
       return refused(errc::unreachable,
-                     "doesn't hold all keys of this reader's prefix: add a member's address");
+                     "doesn't hold all keys under this reader's prefix: add a member's address to "
+                     "reader_options.addresses");
     case verdict::descendant:
       return refused(errc::busy,
                      "can't be used, because the chain of relays would form a loop or be too long: add a "
-                     "member's address");
+                     "member's address to reader_options.addresses");
     default:
       return refused(errc::busy, "accepts no more readers: start more relays");
   }

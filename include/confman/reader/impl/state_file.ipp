@@ -67,10 +67,9 @@ class block_reader {
     if (!bytes.starts_with(magic)) return damaged("it is not a reader's state file");
     if (const auto written = detail::load_integer<std::uint32_t>(bytes.data() + magic.size());
         written != newest)
-      return failure(errc::format_unsupported, "the saved state '" + path_ + "' has version " +
-                                                   std::to_string(written) +
-                                                   ", which this program doesn't know; the reader starts "
-                                                   "without it, and replaces it");
+      return failure(errc::format_unsupported,
+                     "the saved state '" + path_ + "' has version " + std::to_string(written) +
+                         ", which this program can't read; the reader starts without it, and replaces it");
     if (failure failed = next()) return failed;
     header h;
     bounded_reader in(bytes);

@@ -22,7 +22,7 @@ class json_checker {
       if (value_next)
         value_next = open_or_scalar();
       else if (open_.empty())
-        return at_ == text_.size() ? "" : complain("something follows the end of the document");
+        return at_ == text_.size() ? "" : complain("unexpected text follows the end of the document");
       else
         value_next = comma_or_close();
     }
@@ -74,7 +74,8 @@ class json_checker {
     for (++at_; peek() != '"'; ++at_) {
       if (at_ == text_.size()) return void(complain("a string has no closing quote"));
       if (static_cast<unsigned char>(peek()) < 0x20)
-        return void(complain("a string contains a control character: write \\n or \\u0000"));
+        return void(complain(
+            "a string contains a control character: use an escape sequence, such as \\n or \\u0000"));
       if (peek() == '\\' && !escape()) return void(complain("invalid escape sequence"));
     }
     ++at_;

@@ -539,8 +539,8 @@ CONFMAN_DECL subscription follow(setting_value& value, std::unique_ptr<setting_f
 
 CONFMAN_DECL void read_too_early() noexcept {
   std::fputs(
-      "confman: a setting was read before its constructor ran, by the constructor of another global: declare "
-      "the setting as a static variable inside a function that returns it\n",
+      "confman: the constructor of another global variable read a setting before the setting was "
+      "constructed: declare the setting as a static variable inside a function that returns it\n",
       stderr);
   std::fflush(stderr);
   std::abort();

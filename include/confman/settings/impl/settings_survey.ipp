@@ -35,7 +35,8 @@ CONFMAN_DECL std::string settings_book::undeclared(std::string_view key) const {
   for (const std::shared_ptr<kept_value>& value : in_use()) {
     const std::string& known = value->key->key;
     if (key.starts_with(known + "/"))  // a file makes a key of each field of a struct
-      return none + detail::quoted(known) + " is one key, so write all its fields as one value, such as " +
+      return none + detail::quoted(known) +
+             " is a single setting, so write all its fields as one value, such as " +
              value->key->masked(detail::quoted(value->value->text(*value->value->initial())));
     const auto alike = std::mismatch(key.begin(), key.end(), known.begin(), known.end()).first - key.begin();
     if (alike > most_alike) {
@@ -43,7 +44,8 @@ CONFMAN_DECL std::string settings_book::undeclared(std::string_view key) const {
       nearest = known;
     }
   }
-  return none + (nearest.empty() ? "no settings are declared" : "the nearest is " + detail::quoted(nearest));
+  return none + (nearest.empty() ? "no settings are declared"
+                                 : "the most similar key is " + detail::quoted(nearest));
 }
 
 CONFMAN_DECL failure settings_book::check(std::string_view key, std::string_view text) const {

@@ -164,7 +164,7 @@ CONFMAN_DECL failure log_replay::records(const std::string& path, std::string_vi
   for (; count != 0; --count) {
     if (body.size() - at < log_format::record_head_bytes)
       return damage(path, offset + at,
-                    "a batch with a valid checksum holds fewer records than its header says");
+                    "a batch with a valid checksum holds fewer records than its header declares");
     const auto length = log_format::get<std::uint32_t>(body.data() + at);
     const auto kind = log_format::get<std::uint8_t>(body.data() + at + 4);
     const auto sub = log_format::get<std::uint8_t>(body.data() + at + 5);
@@ -204,7 +204,7 @@ CONFMAN_DECL failure log_replay::record(const std::string& path, std::uint64_t o
       break;
   }
   return {errc::format_unsupported,
-          path + " at offset " + std::to_string(offset) + ": a record of kind " + std::to_string(kind) +
+          path + " at offset " + std::to_string(offset) + ": found a record of kind " + std::to_string(kind) +
               " and " + std::to_string(content.size()) +
               " bytes, which this build can't read. Nothing was changed. A newer confman "
               "wrote it: start that version again"};
@@ -213,10 +213,10 @@ CONFMAN_DECL failure log_replay::record(const std::string& path, std::uint64_t o
 CONFMAN_DECL failure log_replay::entry_record(const std::string& path, std::uint64_t offset,
                                               std::uint8_t type, std::string_view content) {
   if (type > static_cast<std::uint8_t>(entry_type::configuration))
-    return {errc::format_unsupported, path + " at offset " + std::to_string(offset) + ": an entry of type " +
-                                          std::to_string(type) +
-                                          ", which this build does not know. Nothing was "
-                                          "changed. A newer confman wrote it: start that version again"};
+    return {errc::format_unsupported, path + " at offset " + std::to_string(offset) +
+                                          ": found an entry of type " + std::to_string(type) +
+                                          ", which this build can't read. Nothing was changed. A newer "
+                                          "confman wrote it: start that version again"};
   entry e;
   e.term = term_t(log_format::get<std::uint64_t>(content.data()));
   e.index = log_index(log_format::get<std::uint64_t>(content.data() + 8));
@@ -232,7 +232,7 @@ CONFMAN_DECL failure log_replay::entry_record(const std::string& path, std::uint
   if (e.hash != extend_chain(before.hash, e.term, type, payload))
     return damage(path, offset,
                   "entry " + std::to_string(e.index.value()) +
-                      " has a hash that does not continue the hash chain of the previous entry");
+                      " has a hash that does not match its contents and the previous entry's hash");
   e.payload = keep(payload);
   if (!first_in_frame_) first_in_frame_ = e.index;
   entries_.push_back(std::move(e));

@@ -27,7 +27,8 @@ namespace detail {
 
 inline std::string disk_advice(int error) {
   if (posix_files::cannot_lock(error))
-    return "this file system can't lock files (a network share?): put the directory on a local file system";
+    return "this file system can't lock files (it may be a network share): put the directory on a local file "
+           "system";
   switch (error) {
     case ENOSPC:
     case EDQUOT:

@@ -113,7 +113,7 @@ CONFMAN_DECL result<header> decode_header(std::string_view bytes, const std::str
   log_format::detail::reader(bytes.data() + preamble_bytes)(head.cluster)(head.group)(compressed)(length);
   if (compressed > static_cast<std::uint32_t>(compression::zstd))
     return unsupported("uses a compression method (" + std::to_string(compressed) +
-                       ") that this build does not know: start the confman version that wrote it");
+                       ") that this build does not support: start the confman version that wrote it");
   head.compressed = static_cast<compression>(compressed);
   if (head.compressed == compression::zstd && !zstd_available())
     return unsupported(

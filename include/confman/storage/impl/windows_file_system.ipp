@@ -41,8 +41,8 @@ inline const char* advice(DWORD error) {
     return "Windows is short of handles or memory: find the process that uses them (Task Manager)";
   if (missing(error)) return "the file or directory is missing: check the configured data directory";
   if (held_by_another(error))
-    return "another program keeps it open (Resource Monitor shows which): exclude the directory from virus "
-           "scanners, indexers and backup programs";
+    return "another program has the file open (find that program with Resource Monitor): exclude the "
+           "directory from virus scanners, indexers and backup programs";
   switch (error) {
     case ERROR_ACCESS_DENIED:
       return "give the account that runs this process full control of that path (icacls), and check that the "

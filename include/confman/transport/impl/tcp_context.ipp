@@ -142,8 +142,8 @@ CONFMAN_DECL std::string with_advice(std::error_code error) {
 }
 
 CONFMAN_DECL std::string port_is_taken() {
-  return std::string("another process listens there; stop it (") + remedy.port_tool +
-         " shows which), or choose another port" + remedy.port_aside;
+  return std::string("another process listens there; stop it (find it with ") + remedy.port_tool +
+         "), or choose another port" + remedy.port_aside;
 }
 
 CONFMAN_DECL failure check_certified(const tls_identity* certified, const hello& theirs,

@@ -123,10 +123,10 @@ CONFMAN_DECL void tcp_dial::wait_for_names() {
   timer_.expires_after(context_->options.connect_timeout);
   timer_.async_wait([self = shared_from_this()](std::error_code error) {
     if (error || self->ended_ || !self->under_way_.empty()) return;
-    self->to_.waits(
-        {errc::timed_out, self->name(self->plan_.addresses.front()) +
-                              ": the lookup of its host name is slow; does the name server answer (" +
-                              remedy.name_servers + ")? An IP address needs no lookup"});
+    self->to_.waits({errc::timed_out,
+                     self->name(self->plan_.addresses.front()) +
+                         ": the lookup of its host name is slow; check that the name server answers (see " +
+                         remedy.name_servers + "), or use an IP address, which needs no lookup"});
   });
 }
 

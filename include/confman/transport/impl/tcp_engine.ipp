@@ -139,9 +139,9 @@ CONFMAN_DECL void tcp_engine::send(message&& m) {
       if (const auto session = guest->second.lock()) session->send_answer(m);
       return;
     }
-    context_->report(
-        {errc::unknown_peer, "a message to node " + std::to_string(m.to.value()) +
-                                 " was dropped: its address is not known here; add it as a peer"});
+    context_->report({errc::unknown_peer,
+                      "a message to node " + std::to_string(m.to.value()) +
+                          " was dropped: this member has no address for that node; add the node as a peer"});
     return context_->unreachable(m.to);
   }
   it->second->send(m);

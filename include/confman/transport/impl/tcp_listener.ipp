@@ -211,7 +211,7 @@ CONFMAN_DECL failure tcp_listener::unreached(const asio::ip::address& local, boo
             "no member has reached " + who + " yet: its own name '" + wanted_.host + "' resolves to " +
                 here->to_string() + " on this machine, which other machines can't reach. " +
                 (also ? "It now also listens at " + endpoint_text({local, wanted_.port}) + ". " : "") +
-                "Correct the name's line in " + remedy.hosts_file +
+                "Correct the entry for that name in " + remedy.hosts_file +
                 ", or set options.listen to 0.0.0.0:" + std::to_string(wanted_.port)};
   }
   if (!for_long || places_.empty()) return {};

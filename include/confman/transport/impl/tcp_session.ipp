@@ -102,10 +102,10 @@ CONFMAN_DECL bool tcp_session::asks_for_cluster(const hello& theirs) const {
 CONFMAN_DECL void tcp_session::tell_cluster(const hello& theirs) {
   const std::string& name = context_->options.cluster_name;
   if (!theirs.cluster && !name.empty())
-    return refuse({errc::wrong_cluster, "node " + std::to_string(theirs.from.value()) + " at " + where_ +
-                                            " wants to join but names no cluster, and this cluster is '" +
-                                            name +
-                                            "': set options.cluster to that name on the joining member"});
+    return refuse(
+        {errc::wrong_cluster, "node " + std::to_string(theirs.from.value()) + " at " + where_ +
+                                  " wants to join without a cluster name, but this cluster is named '" +
+                                  name + "': set options.cluster to that name on the joining member"});
   refused_ = true;
   hello mine = context_->greeting(theirs.from);
   mine.guest = true;
