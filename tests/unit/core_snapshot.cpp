@@ -356,7 +356,7 @@ TEST_CASE("a log without its beginning and without a snapshot of it is damaged, 
   CHECK(check_recovered(disk).what.find("up to 3") != std::string::npos);
   disk.snapshot = snapshot_of({1, 1, 2, 2, 2}, 2);
   CHECK(check_recovered(disk).code == errc::log_damaged);
-  CHECK(check_recovered(disk).what.find("ends at 2") != std::string::npos);
+  CHECK(check_recovered(disk).what.find("ends at entry 2") != std::string::npos);
   disk.snapshot = snapshot_of({1, 1, 2, 2, 2}, 3);
   CHECK_FALSE(check_recovered(disk));
   disk.snapshot->hash = chain_hash(1);
