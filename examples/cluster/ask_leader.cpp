@@ -66,9 +66,9 @@ class leader_asker::question : public std::enable_shared_from_this<question> {
   }
 
   void fail(const std::string& why) {
-    finish(confman::failure(
-        confman::errc::unreachable,
-        "only the leader knows the replication lag, and asking it at " + address_ + " failed: " + why));
+    finish(confman::failure(confman::errc::unreachable,
+                            "only the leader knows the replication lag, and the request to the leader at " +
+                                address_ + " failed: " + why));
   }
 
   void finish(const confman::result<std::string>& json) {

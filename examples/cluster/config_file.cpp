@@ -32,7 +32,8 @@ confman::result<std::string> read_file(const std::string& path) {
   if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff"))
     return bad("it is UTF-16: save it as UTF-8");
   if (std::count(text.begin(), text.end(), '.') > max_dots)
-    return bad("it has more than " + std::to_string(max_dots) + " dots: is this the right file?");
+    return bad("it has more than " + std::to_string(max_dots) +
+               " dots ('.'), too many for a configuration file: is this the right file?");
   return text;
 }
 
@@ -113,8 +114,8 @@ confman::result<std::vector<given_flag>> read_config_file(const std::string& pat
   } catch (const toml::parse_error& e) {
     return failure(errc::bad_option,
                    place(path, e.source()) + std::string(e.description()) +
-                       ". The file is TOML: each name once, NAME = VALUE, text and addresses in double "
-                       "quotes (http = \"127.0.0.1:8401\"), comments after #");
+                       ". The file must be TOML: write NAME = VALUE, use each name once, put text and "
+                       "addresses in double quotes (http = \"127.0.0.1:8401\"), and begin comments with #");
   } catch (const confman::failure_exception& e) {
     return failure(e.code(), e.what());
   }

@@ -85,7 +85,7 @@ class service {
     if (stopping_) return;
     api_.server().start();
     const std::string address = settings_.http_host + ":" + std::to_string(settings_.http_port);
-    log_(severity::info, event_kind::life, "answers HTTP on " + address);
+    log_(severity::info, event_kind::life, "serving HTTP on " + address);
     if (!api_.server().is_loopback())
       log_(severity::warning, event_kind::security,
            "the HTTP port " + address +
@@ -173,7 +173,8 @@ failure check_directory(const std::string& directory) {
   std::error_code error;
   const std::filesystem::file_status found = std::filesystem::status(directory, error);
   if (error != std::errc::not_a_directory && (!exists(found) || is_directory(found))) return {};
-  return {errc::bad_option, "--directory " + directory + " is a file, or lies below one: name a directory"};
+  return {errc::bad_option,
+          "--directory " + directory + ": this path or one of its parents is a file; specify a directory"};
 }
 
 int run(demo::settings settings) {

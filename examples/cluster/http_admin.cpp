@@ -163,7 +163,7 @@ void http_api::lag(const call& c) {
   const auto leader = settings_.http_peers.find(s.leader.value());
   if (s.leader == s.id) return answer_here("");
   if (!s.leader)
-    return answer_here("only the leader knows the replication lag, and this member knows no leader");
+    return answer_here("only the leader knows the replication lag, and this member has no known leader");
   if (flag_parameter(c->req, "local"))
     return answer_here("only the leader knows the replication lag: ask the leader");
   if (leader == settings_.http_peers.end())
@@ -316,7 +316,7 @@ void http_api::backup(const call& c) {
       throw not_ready("this member has nothing to back up yet");
     if (error == errc::bad_option)
       throw own_problem(409, "backup_exists", "The backup already exists",
-                        "there is a file " + name + " already: choose another name");
+                        "the file " + name + " already exists: choose another name");
     if (error) throw problem_of(error);
     c->res.status = 201;
     send_json(c, json_writer().string("name", name).string("version", to_string(at)));

@@ -19,7 +19,7 @@ T required(confman::result<T> found) {
 
 std::uint64_t revision_parameter(const request& req, const char* name) {
   if (const auto revision = number_parameter(req, name)) return *revision;
-  throw bad_request(std::string(name) + "= is missing: name a revision");
+  throw bad_request(std::string(name) + "= is missing: specify a revision");
 }
 
 json_writer& sized_value(json_writer& json, std::string_view value, bool keys_only) {
@@ -36,7 +36,7 @@ struct selection {
 selection wanted_keys(const request& req, std::string (*read_prefix)(const request&)) {
   const std::optional<std::string> key = parameter(req, "key");
   if (!key) return {read_prefix(req), false};
-  if (parameter(req, "prefix")) throw bad_request("key= and prefix= exclude each other: choose one");
+  if (parameter(req, "prefix")) throw bad_request("key= and prefix= can't be combined: choose one");
   check_key(*key);
   return {*key, true};
 }
@@ -80,8 +80,8 @@ way_back wanted_way_back(const request& req) {
   const bool names_revisions = (wanted.match && !wanted.match->any) || wanted.only_revision();
   if ((!wanted.empty() && !way.which.one_key) || (!way.seen && !names_revisions))
     throw bad_request(
-        "specify the revision that you last read, so that no newer change is undone: seen=REVISION of the "
-        "map, or for one key If-Match: \"REVISION\" or If-None-Match: *");
+        "specify the revision that you last read, so that no newer change is undone: add seen=REVISION with "
+        "the map's revision, or, for a single key, send If-Match: \"REVISION\" or If-None-Match: *");
   return way;
 }
 

@@ -138,10 +138,10 @@ std::string prefix_parameter(const request& req) {
   std::string prefix = parameter(req, "prefix").value_or("");
   if (prefix.empty()) return "/";
   if (prefix.front() != '/')
-    throw problem_with_text({confman::errc::key_not_a_path,
-                             "prefix='" + prefix +
-                                 "' can match no key, since each begins with a slash: write prefix=/" +
-                                 prefix});
+    throw problem_with_text(
+        {confman::errc::key_not_a_path,
+         "prefix='" + prefix + "' can't match any key, because all keys begin with a slash: write prefix=/" +
+             prefix});
   check_key(prefix);
   return prefix;
 }
@@ -167,7 +167,7 @@ void check_name(const request& req, const std::vector<std::string>& names) {
   if (http_host::browser_uses_foreign_name(header, names))
     throw own_problem(403, "cross_origin", "Cross-origin requests are not allowed",
                       "this server doesn't accept the host name '" + req.header("Host").substr(0, 300) +
-                          "': open the page by its address, or add the name to --http-names");
+                          "': open the page by the server's IP address, or add the name to --http-names");
 }
 
 void check_origin(const request& req) {
@@ -176,8 +176,9 @@ void check_origin(const request& req) {
   const std::string host = lower_case(req.header("Host"));
   // Browsers send Sec-Fetch-Site to localhost and over TLS only; it holds behind a proxy that rewrites Host.
   if (site.empty() ? origin != "http://" + host && origin != "https://" + host : site != "same-origin")
-    throw own_problem(403, "cross_origin", "Cross-origin requests are not allowed",
-                      "the request comes from the page of '" + origin + "': open this server's own page");
+    throw own_problem(
+        403, "cross_origin", "Cross-origin requests are not allowed",
+        "the request comes from a web page of another origin, '" + origin + "': open this server's own page");
 }
 
 std::string to_string(confman::version v) {
@@ -194,7 +195,8 @@ freshness wanted_freshness(const request& req) {
   if (const auto text = parameter(req, "at_least")) {
     wanted.at_least = to_version(*text);
     if (!wanted.at_least)
-      throw bad_request("at_least='" + *text + "' is not TERM:INDEX, as X-Confman-Version gives it");
+      throw bad_request("at_least='" + *text +
+                        "' is not TERM:INDEX: use the value of a response's X-Confman-Version header");
   }
   return wanted;
 }

@@ -73,7 +73,7 @@ confman::failure http_server::listen(const std::string& host, int port) {
   const std::string flag = "--http " + host + ":" + std::to_string(port);
   if (error == asio::error::address_in_use)
     return {confman::errc::address_in_use,
-            flag + ": the port is in use by another process; choose another or end that process"};
+            flag + ": the port is in use by another process; choose another port, or stop that process"};
   return {confman::errc::bad_address,
           flag + ": can't listen there: " + error.message() + "; use an address of this machine"};
 }
@@ -110,7 +110,7 @@ bool http_server::make_room(budget& in, std::size_t bytes) {
   const auto now = std::chrono::steady_clock::now();
   for (connection* const c : regular_) {
     if (!c->room_.is_of(in) || !c->uploads_slowly(now)) continue;
-    c->refuse(no_room("the body is arriving too slowly, and memory is short"));  // it stays in the list
+    c->refuse(no_room("the body is arriving too slowly, and memory is running low"));  // it stays in the list
     if (in.has_room(bytes)) return true;
   }
   return false;

@@ -110,7 +110,8 @@ void check_headers(const request& req) {
     if (req.count_header(name) > 1) throw bad_request(std::string(name) + " appears twice: keep one");
   if (req.method != "PUT") return;
   if (req.has_header("Content-Range"))
-    throw bad_request("Content-Range: a value is written as a whole; send all of it. Nothing was done");
+    throw bad_request(
+        "Content-Range: partial writes are not supported; send the whole value. Nothing was done");
   if (req.has_header("Content-Encoding") && lower_case(req.header("Content-Encoding")) != "identity")
     throw own_problem(415, "encoding_unsupported", "Content-Encoding is not supported",
                       "Content-Encoding: this server doesn't decompress values, so readers would get the "
@@ -220,7 +221,7 @@ request_reader::progress request_reader::feed_head(std::string_view& bytes) {
       throw bad_request("this port doesn't support TLS: use http://");
     hold_line(bytes);
     if (held_.starts_with("CFMC"))  // it would wait for an answer, and this side for the end of the line
-      throw bad_request("this port speaks HTTP: give confman's clients an address from --members");
+      throw bad_request("this is the HTTP port: confman clients must connect to an address from --members");
     if (held_ == "\r\n") held_.clear();  // some clients send one behind a body (RFC 9112, 2.2)
   }
   if (held_.ends_with("\n\n"))

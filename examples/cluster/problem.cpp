@@ -30,7 +30,7 @@ constexpr row rows[] = {
     {errc::key_has_nul, 400, 0, "key_has_nul", "The key has a NUL byte"},
     {errc::key_too_long, 400, 0, "key_too_long", "The key is too long"},
     {errc::value_too_large, 413, 0, "value_too_large", "The value is too large"},
-    {errc::compare_failed, 412, 0, "compare_failed", "The key has another revision"},
+    {errc::compare_failed, 412, 0, "compare_failed", "The key is not at the expected revision"},
     {errc::key_owned, 409, 0, "key_owned", "The key belongs to a lease"},
     {errc::compacted, 410, 0, "compacted", "The history does not reach back that far"},
     {errc::watch_lagged, 503, 0, "watch_lagged", "The watch was too slow"},

@@ -247,7 +247,7 @@ failure check_start(const settings& s) {
     return {errc::bad_option, "--learner requires --join: it makes this member join as a learner"};
   const int from = s.map.join + !s.restore.empty() + !s.recover_from.empty();
   if (from > 1)
-    return {errc::bad_option, "--join, --restore and --recover-from exclude each other: choose one"};
+    return {errc::bad_option, "--join, --restore and --recover-from can't be combined: choose one"};
   if ((!s.restore.empty() || !s.recover_from.empty()) && s.map.cluster.empty())
     return {errc::bad_option,
             "--cluster is missing: a restored or recovered cluster is a new cluster, so give it a new name"};
@@ -257,17 +257,18 @@ failure check_start(const settings& s) {
 }
 
 failure check_and_complete(settings& s) {
-  if (s.map.self == 0) return {errc::bad_option, "--id is missing: which of the members is this process?"};
+  if (s.map.self == 0) return {errc::bad_option, "--id is missing: specify this member's id"};
   if (s.map.members.empty())
     return {errc::bad_option, "--members is missing: list every member as ID=HOST:PORT"};
   if (s.map.directory.empty())
     return {errc::bad_option, "--directory is missing: specify this member's data directory"};
-  if (s.http_host.empty()) return {errc::bad_option, "--http is missing: the HOST:PORT to answer HTTP on"};
+  if (s.http_host.empty()) return {errc::bad_option, "--http is missing: specify the HOST:PORT for HTTP"};
   const auto own = s.map.members.find(s.map.self);
   const std::string& listen = s.map.listen.empty() && own != s.map.members.end() ? own->second : s.map.listen;
   if (listen == s.http_host + ":" + std::to_string(s.http_port))
-    return {errc::bad_option,
-            "--http " + listen + " is where this member listens for the other members: choose another port"};
+    return {
+        errc::bad_option,
+        "--http " + listen + " is already this member's address for the other members: choose another port"};
   for (const auto& [id, address] : s.http_peers) {
     std::string host;
     int port = 0;
@@ -285,8 +286,8 @@ failure check_and_complete(settings& s) {
 failure lacks_value(const std::string& argument) {
   if (!argument.starts_with("--"))
     return {errc::bad_option, "'" + argument +
-                                  "' is not a flag, and not the value of the preceding flag; a switch is "
-                                  "written --read-only or --read-only=false; --help lists the flags"};
+                                  "' is not a flag, and not the value of the preceding flag; write a boolean "
+                                  "flag as in --read-only or --read-only=false; --help lists the flags"};
   settings unused;
   const failure unknown = no_such_flag(argument);
   if (argument != "--config" && set(unused, argument, "1").what == unknown.what) return unknown;

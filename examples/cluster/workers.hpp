@@ -22,7 +22,8 @@ class workers {
 
   // Before a request begins something that it will run() here.
   void require_room() const {
-    if (waiting_ >= max_waiting_) throw problem_of(confman::errc::busy, "too many slow requests at once");
+    if (waiting_ >= max_waiting_)
+      throw problem_of(confman::errc::busy, "too many slow requests are in progress");
   }
 
   // Runs `work` on one of the threads, and `then` back on the io_context. What either throws is the answer.

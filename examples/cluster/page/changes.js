@@ -17,7 +17,7 @@ import {
 const kept = 100,
   drawEveryMs = 200,
   mostPerSecond = 2000;
-const tooFast = 'Changes came too fast: some are left out here.';
+const tooFast = 'Changes arrived too fast: some are not shown.';
 const list = byId('changes');
 
 const newest = []; // oldest first: changes, and {gap: why}
@@ -129,7 +129,7 @@ function onError(event) {
   const code = event.data && JSON.parse(event.data).code;
   if (code === 'watch_lagged') skip(tooFast);
   else if (code === 'compacted')
-    skip("The server's history doesn't reach back to here: changes may be missing.");
+    skip("The server's history doesn't go back this far: changes may be missing.");
   else hangUp();
 }
 

@@ -38,11 +38,11 @@ function stateOf(id, status, lag) {
 }
 
 function verdictOf(status, lag, states) {
-  if (!status.running) return ['bad', `The map of node ${status.id} has stopped. Its log says why.`];
+  if (!status.running) return ['bad', `The map of node ${status.id} has stopped. See its log for the cause.`];
   if (status.refused_by)
     return [
       'bad',
-      `Node ${status.refused_by} refuses this member's data directory. This member's log says why.`,
+      `Node ${status.refused_by} refuses this member's data directory. See this member's log.`,
     ];
   if (!status.leader)
     return [
@@ -52,7 +52,7 @@ function verdictOf(status, lag, states) {
     ];
   const leads = `Node ${status.leader} leads`;
   if (!lag.followers)
-    return ['warn', `${leads}, but this member can't tell the followers' lag: ${lag.detail}`];
+    return ['warn', `${leads}, but this member can't determine the followers' lag: ${lag.detail}`];
   const troubles = states.flatMap(state => state.trouble ?? []);
   if (!troubles.length)
     return ['good', states.length > 1 ? `${leads}, and all members keep up.` : `${leads}, alone.`];

@@ -119,7 +119,7 @@ def wrong_flags_are_refused_in_terms_of_flags(c):
                           ("--priority", "1", "ID=NUMBER"), ("--election-ms", "600000", "3 to 60000"),
                           ("--http-peers", "1=http://a:1", "without http://"),
                           ("--directory", c.confmand, "is a file"),
-                          ("--directory", c.confmand + "/data", "below one"),
+                          ("--directory", c.confmand + "/data", "one of its parents is a file"),
                           ("--http", f"127.0.0.1:{c.peers[5]}", "for the other members")):
         said = c.refused(5, *flags, "--check", members=(5,))
         require(words in said and " options." not in said, flags, "gives", said)
