@@ -83,7 +83,7 @@ void check_count(const command_usage& command, const std::vector<std::string>& a
                             example));
   }
   if (arguments.size() > command.most_arguments())
-    wrong_usage(fmt::format("{} is one argument too many; quote arguments that contain spaces. {}",
+    wrong_usage(fmt::format("unexpected extra argument {}; quote arguments that contain spaces. {}",
                             excerpt(arguments[command.most_arguments()]), usage));
 }
 

@@ -63,7 +63,8 @@ class watch_printer {
 // A directory that was typed without its slash would just seem quiet.
 void mention_directory(cluster& in, const std::string& key) {
   if (!key.ends_with('/') && in.has_keys_below(key + '/'))
-    tell(fmt::format("confman: {} is one key; for the keys below it write {}", word(key), word(key + '/')));
+    tell(fmt::format("confman: {} selects only that key; to select the keys below it, write {}", word(key),
+                     word(key + '/')));
 }
 
 }  // namespace
@@ -112,7 +113,7 @@ void run_history(const invocation& asked) {
         exit_code::no,
         in.has_keys_below(directory)
             ? fmt::format("history takes one key; for a directory, use `confman diff {}`", word(directory))
-            : fmt::format("there has been no key {} since revision {}", word(key), oldest));
+            : fmt::format("the key {} has not existed at any time since revision {}", word(key), oldest));
   }
   if (limit && *limit < changes.size())
     changes.erase(changes.begin(), changes.end() - static_cast<std::ptrdiff_t>(*limit));

@@ -159,7 +159,8 @@ calls::handle start(std::vector<std::string> command, const std::string& program
   const calls::handle thread(made.hThread);
   if (const DWORD error = calls::error_unless(::AssignProcessToJobObject(job, process.get()))) {
     ::TerminateProcess(process.get(), killed);
-    return refuse("it could not be set up to terminate when the lock is lost: " + calls::reason(error));
+    return refuse("confman could not ensure that the process terminates if the lock is lost: " +
+                  calls::reason(error));
   }
   ::ResumeThread(thread.get());
   return process;

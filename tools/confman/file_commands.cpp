@@ -133,7 +133,7 @@ backup_source up_to_date_member(const invocation& asked) {
     if (std::chrono::steady_clock::now() >= deadline)
       throw command_error(failure(
           errc::no_leader,
-          "no backup was taken, because it could miss recent writes: no reachable member knows a leader"));
+          "no backup was taken, because it could miss recent writes: no reachable member reports a leader"));
   }
 }
 

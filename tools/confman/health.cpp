@@ -145,7 +145,7 @@ class examination {
         problem(silence_of(*members_.find_member(id)));
       else if (r->node.refused_by)
         problem(fmt::format(
-            "{0} is refused by {1}, because the data directory of {0} was replaced: restore the original "
+            "{1} rejects {0}, because the data directory of {0} was replaced: restore the original "
             "directory, or remove the member and let it join again",
             node(id), node(r->node.refused_by)));
       else if (seen && !seen->healthy && (!seen->lagging || !seen->connected))
@@ -184,7 +184,7 @@ class examination {
   }
 
   std::string lag() {
-    if (!leader_) return skip("only a leader knows who is behind");
+    if (!leader_) return skip("replication lag can't be checked without a leader");
     for (const peer_metrics& p : leader_->figures.peers) {
       if (p.lag_entries == 0 || (!p.lagging && p.lag < long_lag)) continue;
       // A new leader counts the whole log for a follower that hasn't answered it yet.
@@ -271,7 +271,7 @@ class examination {
       look(r->figures.authority_expiry, fmt::format("a CA that {} trusts", node(r->node.id)));
     }
     if (first == std::chrono::seconds::max()) return skip("the members don't use TLS");
-    return "the first certificate expires in " + time_in_words(first);
+    return "the earliest certificate expiry is in " + time_in_words(first);
   }
 
   std::string versions() {

@@ -39,7 +39,7 @@ std::vector<std::string> invocation::addresses() const {
       all.push_back(checked_address(one));
     }
   }
-  if (all.empty()) wrong_usage("--address is empty: name a member, such as 10.0.0.1:7401");
+  if (all.empty()) wrong_usage("--address is empty: specify a member's address, such as 10.0.0.1:7401");
   return all;
 }
 
@@ -59,7 +59,7 @@ std::string checked_key(std::string_view key) {
 std::string checked_address(std::string_view address) {
   if (address.find('/') != address.npos)
     wrong_usage(
-        fmt::format("{} is a URL or a path. confman talks to the port on which the members talk to each "
+        fmt::format("{} is a URL or a path. confman connects to the port that members use to reach each "
                     "other, not to an HTTP port: write HOST:PORT, such as {}",
                     word(address), default_address));
   const std::size_t colon = address.rfind(':');

@@ -52,7 +52,7 @@ int run_lock(const invocation& asked) {
   const std::string key = checked_key(asked.arguments[0]);
   if (asked.arguments.size() == 1 && !asked.dashes) return show_holder(asked, key), 0;
   if (asked.dashes != 1u || asked.arguments.size() == 1)
-    wrong_usage(fmt::format("the command follows --, as in: confman lock {} -- ./job --all", word(key)));
+    wrong_usage(fmt::format("put the command after --, as in: confman lock {} -- ./job --all", word(key)));
   const std::string who = fmt::format("{} (process {})", actor_of(asked), process_id());
   hold_signals();
   guard_command();

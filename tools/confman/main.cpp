@@ -78,8 +78,9 @@ int run(const invocation& asked) {
 // What a user of the command line can do about an error of the library.
 std::string advice(std::error_code cause, const invocation& asked) {
   if (cause == errc::unreachable && !asked.has("address"))
-    return fmt::format("{} is only the default address: name your members with --address or CONFMAN_ADDRESS",
-                       default_address);
+    return fmt::format(
+        "{} is only the default address: specify your members' addresses with --address or CONFMAN_ADDRESS",
+        default_address);
   if (cause == errc::bad_frame)
     return "Is that an HTTP port? confman needs the port on which the members talk to each other, such as "
            "7401";
@@ -89,7 +90,7 @@ std::string advice(std::error_code cause, const invocation& asked) {
                              : "Give --ca, --cert and --key, or set CONFMAN_CA, CONFMAN_CERT and CONFMAN_KEY";
   if (cause == errc::no_leader || cause == errc::timed_out) {
     const bool may_be_stale = asked.command && asked.command->flags.find("stale") != std::string_view::npos;
-    return fmt::format("`confman status` says what is wrong{}",
+    return fmt::format("run `confman status` to find the cause{}",
                        may_be_stale ? "; --stale reads without a leader" : "");
   }
   return {};

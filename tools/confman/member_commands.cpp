@@ -164,8 +164,8 @@ std::optional<node_status> hand_over(cluster& in, const node_status& before, nod
   }
   if (!failed) return std::nullopt;
   throw command_error(exit_code::unknown,
-                      fmt::format("{} has not become the leader in time, but may still do so: `confman "
-                                  "status` says who leads, and what is wrong",
+                      fmt::format("{} has not become the leader in time, but may still do so: run `confman "
+                                  "status` to see the current leader and any problems",
                                   to ? fmt::format("node {}", to.value()) : "another member"));
 }
 
@@ -255,7 +255,8 @@ void run_leader(const invocation& asked) {
           "status`");
     now = *after;
   }
-  if (!now.leader) throw command_error(exit_code::no, "there is no leader: `confman status` says why");
+  if (!now.leader)
+    throw command_error(exit_code::no, "there is no leader: run `confman status` to find the cause");
   const member* const leader = now.members.find_member(now.leader);
   const std::string address = leader ? leader->address : "";
   if (asked.has("json"))

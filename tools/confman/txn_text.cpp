@@ -91,7 +91,7 @@ void add_line(transaction& t, const std::vector<std::string>& w) {
     if (w.size() != 2) wrong_usage("write `erase KEY`, with quotes around a key that has spaces");
     t.erase(checked_key(w[1]));
     if (w[1].ends_with('/'))
-      wrong_usage("a final / names a directory: `erase-below DIRECTORY/` erases its keys");
+      wrong_usage("a trailing / means a directory: use `erase-below DIRECTORY/` to erase its keys");
   } else if (w[0] == "erase-below") {
     if (w.size() != 2 || !w[1].ends_with('/'))
       wrong_usage("write `erase-below DIRECTORY/`, with the final /");
@@ -100,8 +100,9 @@ void add_line(transaction& t, const std::vector<std::string>& w) {
     wrong_usage("`otherwise` must be on a line of its own");
   } else {
     const std::string_view meant = nearest(w[0], {"expect", "put", "erase", "erase-below", "otherwise"});
-    wrong_usage(fmt::format("a line begins with expect, put, erase, erase-below or otherwise, not with {}{}",
-                            excerpt(w[0]), meant.empty() ? "" : fmt::format(". Did you mean {}?", meant)));
+    wrong_usage(
+        fmt::format("a line must begin with expect, put, erase, erase-below or otherwise, not with {}{}",
+                    excerpt(w[0]), meant.empty() ? "" : fmt::format(". Did you mean {}?", meant)));
   }
 }
 

@@ -16,7 +16,7 @@ constexpr std::string_view common_flags = "address cluster timeout ca cert key j
 // clang-format off
 constexpr flag_usage flags[] = {
     {"address", 'a', "HOST:PORT,...", "CONFMAN_ADDRESS", "members to connect to; default 127.0.0.1:7401"},
-    {"cluster", 0, "NAME", "CONFMAN_CLUSTER", "talk only to the cluster of this name"},
+    {"cluster", 0, "NAME", "CONFMAN_CLUSTER", "connect only to a cluster with this name"},
     {"timeout", 0, "TIME", "CONFMAN_TIMEOUT",
      "time limit for each request, such as 500ms or 1m; default 10s"},
     {"ca", 0, "FILE", "CONFMAN_CA", "TLS: the certificate of the cluster's CA"},
@@ -72,7 +72,7 @@ const std::vector<command_usage> commands = {
      "ls\nls /billing/ --long\nls /billing/ --recursive --json"},
     {"tree", "[DIRECTORY]", "keys-only revision stale", "show keys and values as a tree", "",
      "tree /billing/"},
-    {"watch", "KEY...", "after count keys-only", "print changes as they come",
+    {"watch", "KEY...", "after count keys-only", "print changes as they happen",
      "If KEY ends with /, all keys below it are watched. If the connected member\n"
      "fails, the watch resumes on another member.",
      "watch /billing/\nwatch /billing/timeout --count 1\nwatch / --after 1200 --json"},
@@ -116,7 +116,7 @@ const std::vector<command_usage> commands = {
      "Without a command, confman shows who holds the lock.",
      "lock /locks/migrate -- ./migrate.sh --all\nlock /locks/nightly --wait 0 -- make report\n"
      "lock /locks/migrate"},
-    {"status", "", "", "show all members, and say what is wrong", "",
+    {"status", "", "", "show all members and any problems", "",
      "status\nstatus -a 10.0.0.1:7401 --json"},
     {"members", "", "", "list or change the members", "", "members\nmembers add 4 10.0.0.4:7401"},
     {"members add", "ID ADDRESS", "learner priority force", "add a member",
@@ -143,7 +143,7 @@ const std::vector<command_usage> commands = {
      "The checks: leader, answers, spare, members, lag, states, disk, bounds,\ncertificates, versions.\n"
      "With --wait it repeats the checks until they all pass.",
      "check\ncheck --wait 2m\ncheck --skip spare,versions --json\ncheck billing.backup"},
-    {"completion", "SHELL", "", "print the completion for bash, zsh or fish", "",
+    {"completion", "SHELL", "", "print a completion script for bash, zsh or fish", "",
      "completion bash > ~/.local/share/bash-completion/completions/confman\n"
      "completion zsh > \"${fpath[1]}/_confman\"\ncompletion fish > ~/.config/fish/completions/confman.fish"},
 };

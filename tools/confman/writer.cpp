@@ -24,8 +24,8 @@ constexpr std::size_t changes_shown = 30;  // before a question
   throw command_error(
       exit_code::unknown,
       fmt::format(
-          "{}. Of {}, at least the first {} were applied; run the same command again to apply the rest", text,
-          counted(all, "change"), done));
+          "{0}. At least the first {2} of {1} were applied; run the same command again to apply the rest",
+          text, counted(all, "change"), done));
 }
 
 }  // namespace
