@@ -35,8 +35,9 @@ std::optional<converted> to_utf8(std::string_view bytes, const std::string& enco
 }
 
 std::string unknown_encoding(const std::string& encoding) {
-  return fmt::format("the C library knows no encoding \"{}\": `iconv --list` shows the supported encodings",
-                     encoding);
+  return fmt::format(
+      "the C library doesn't support the encoding \"{}\": `iconv --list` shows the supported encodings",
+      encoding);
 }
 
 }  // namespace confman::files::detail

@@ -103,8 +103,8 @@ std::optional<converted> to_utf8(std::string_view bytes, const std::string& enco
 
 std::string unknown_encoding(const std::string& encoding) {
   return fmt::format(
-      "Windows knows no encoding \"{}\": name a code page, as in \"windows-1252\", \"cp850\" or "
-      "\"ISO-8859-15\"",
+      "Windows doesn't support the encoding \"{}\": specify a code page, such as \"windows-1252\", \"cp850\" "
+      "or \"ISO-8859-15\"",
       encoding);
 }
 

@@ -45,7 +45,8 @@ class env_reader {
     skip_blanks();
     if (name.empty() || is_digit(name.front()) || peek() != '=') {
       from_.refuse(name.empty() ? at_ : begin,
-                   "write NAME=value here, with a name of letters, digits and _, or # before a comment");
+                   "write NAME=value here (NAME may contain letters, digits and _), or start the line with # "
+                   "if it is a comment");
     }
     if (at_ != behind)
       from_.refuse(behind, "a shell treats a name followed by a space as a command: remove the space");
@@ -114,8 +115,8 @@ class env_reader {
         return what;
       default:
         from_.refuse(at_ - 1,
-                     "programs disagree about this backslash: write \\\\ for one backslash, or put the text "
-                     "in single quotes, which need no escapes");
+                     "programs interpret this backslash differently: write \\\\ for one backslash, or put "
+                     "the text in single quotes, where backslashes need no escaping");
     }
   }
 

@@ -36,10 +36,11 @@ file_format format_of(const std::string& path, const std::optional<file_format>&
   for (const ending& each : endings)
     if (name.ends_with(each.text)) return each.format;
   if (name.starts_with(".env.")) return file_format::env;
-  throw refusal(failure(errc::bad_option,
-                        fmt::format("{}: the file name doesn't show the format: set the option `format`, or "
-                                    "use a name that ends in .json, .yaml, .toml, .env, .properties or .ini",
-                                    path)));
+  throw refusal(
+      failure(errc::bad_option,
+              fmt::format("{}: the format can't be determined from the file name: set the option `format`, "
+                          "or use a name that ends in .json, .yaml, .toml, .env, .properties or .ini",
+                          path)));
 }
 
 std::string value_of_file(std::string_view bytes, const std::string& encoding, const std::string& name) {
@@ -69,11 +70,9 @@ namespace {
 // An empty one, perhaps of a variable that isn't set, must not let an import erase all of the map.
 void check_prefix(const read_options& options) {
   if (validate_key(options.prefix))
-    throw refusal(failure(
-        errc::bad_option,
-        fmt::format(
-            "the option `prefix` is {}: write a directory of the map, such as /prod/, or / for the whole map",
-            confman::detail::quoted(options.prefix))));
+    throw refusal(failure(errc::bad_option, fmt::format("the option `prefix` is {}: it must be a directory "
+                                                        "of the map, such as /prod/, or / for the whole map",
+                                                        confman::detail::quoted(options.prefix))));
 }
 
 [[noreturn]] void refuse_size(const std::string& path, std::size_t limit) {
@@ -128,7 +127,7 @@ class directory_reader {
     if (paths_.again <= 10'000 + 100 * paths_.first && bytes_.again <= (32u << 20) + 4 * bytes_.first) return;
     throw refusal(std::errc::value_too_large,
                   fmt::format("{}: too many symbolic links lead to the same files ({} paths and {} bytes "
-                              "were read again): remove links, or read the directories below one by one",
+                              "were read again): remove links, or read each subdirectory separately",
                               from_path(path), paths_.again, bytes_.again));
   }
 
@@ -150,8 +149,8 @@ class directory_reader {
   void read_entry(const fs::path& path, const fs::path& real, const std::string& key, std::size_t depth) {
     if (++entries_ > options_.max_keys)
       throw refusal(std::errc::value_too_large,
-                    fmt::format("{}: there are more than {} files: read the directories below "
-                                "one by one, or raise the option `max_keys`",
+                    fmt::format("{}: there are more than {} files: read each subdirectory separately, or "
+                                "raise the option `max_keys`",
                                 from_path(path), options_.max_keys));
     std::error_code failed;
     const fs::file_type type = type_of(path, failed);
@@ -231,8 +230,9 @@ result<file_tree> read_file(const std::string& path, const read_options& options
     if (failed) detail::refuse_path(path, failed);
     if (type == detail::fs::file_type::directory) {
       if (options.format && *options.format != file_format::directory)
-        throw detail::refusal(failure(
-            errc::bad_option, path + ": this is a directory, but the option `format` names a file format"));
+        throw detail::refusal(
+            failure(errc::bad_option,
+                    path + ": this is a directory, but the option `format` specifies a file format"));
       return detail::read_directory(path, options);
     }
     // Opening anything else, such as a pipe, could wait for ever.
@@ -242,8 +242,8 @@ result<file_tree> read_file(const std::string& path, const read_options& options
           path + ": not a regular file: read a pipe or device yourself, and pass the text to from_text()");
     const file_format format = detail::format_of(path, options.format);
     if (format == file_format::directory)
-      throw detail::refusal(
-          failure(errc::bad_option, path + ": this is a file, but the option `format` says directory"));
+      throw detail::refusal(failure(
+          errc::bad_option, path + ": this is a file, but the option `format` specifies a directory"));
     read_options named = options;
     named.name = path;
     std::size_t left = options.max_bytes;

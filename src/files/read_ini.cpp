@@ -59,7 +59,9 @@ class ini_reader {
     const std::size_t equals = line.find('=');
     const std::string_view name = trimmed(line.substr(0, equals));
     if (equals == std::string_view::npos || name.empty() || name.find(':') != std::string_view::npos) {
-      from_.refuse(at, "write name=value here, with no colon in the name, or ; before a comment");
+      from_.refuse(
+          at,
+          "write name=value here (with no colon in the name), or start the line with ; if it is a comment");
     }
     from_.refuse_invisible(at, name);
     const std::string_view rest = line.substr(equals + 1);

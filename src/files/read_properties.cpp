@@ -34,9 +34,9 @@ class properties_reader {
     skip_blanks();
     const char separator = peek();
     if (separator != '=' && separator != ':')
-      from_.refuse(
-          begin,
-          "write name=value here, with a backslash before each space in the name, or # before a comment");
+      from_.refuse(begin,
+                   "write name=value here (with a backslash before each space in the name), or start the "
+                   "line with # if it is a comment");
     const std::size_t colon = at_++;
     if (separator == ':' && !is_blank(peek()) &&
         text_.substr(at_, end_of_line() - at_).find('=') != text_.npos)
@@ -74,8 +74,9 @@ class properties_reader {
       }
       if (value.size() == 2 && is_letter(value[0]) && value[1] == ':' && at_ + 1 < text_.size() &&
           text_[at_ + 1] != '\\')
-        from_.refuse(
-            at_, "this backslash begins an escape: write \\\\ for each backslash of a path, or / instead");
+        from_.refuse(at_,
+                     "this backslash begins an escape sequence: in a path, write each backslash as \\\\, or "
+                     "use / instead");
       if (at_ + 1 >= text_.size() || text_[at_ + 1] == '\n')
         continuation();
       else
@@ -108,7 +109,7 @@ class properties_reader {
     if (line.empty())
       from_.refuse(backslash,
                    "this backslash continues the value on the next line, which is empty: remove the "
-                   "backslash, or write \\\\ for a backslash");
+                   "backslash, or write \\\\ for a literal backslash");
     if (line.front() == '#' || line.front() == '!')
       from_.refuse(at_,
                    "the backslash above makes this line part of the value, not a comment: remove the "
@@ -118,7 +119,7 @@ class properties_reader {
         trimmed(line.substr(0, equals)).find(' ') == line.npos) {
       from_.refuse(backslash,
                    "this backslash makes the next line a part of the value: indent that line if you intend "
-                   "this, or write \\\\ for a backslash");
+                   "this, or write \\\\ for a literal backslash");
     }
     --at_;  // the caller goes on to the line's first character
   }

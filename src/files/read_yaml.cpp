@@ -85,8 +85,8 @@ constexpr std::array<std::string_view, 6> truths{"true", "True", "TRUE", "false"
   if (prefixed || (number.size() > 1 && number[0] == '0' && has_only(number, "0123456789_")) ||
       (has_only(number, "0123456789_.") && number.find('_') != std::string_view::npos)) {
     return fmt::format(
-        "programs disagree about the number {0}: write it in plain decimal digits, or \"{0}\" if it is "
-        "text",
+        "programs interpret the number {0} differently: write it in plain decimal digits, or \"{0}\" if it "
+        "is text",
         text);
   }
   return {};
@@ -118,9 +118,10 @@ void refuse_many_directives(const source& from) {
   std::size_t count = text.starts_with("%TAG") ? 1 : 0;
   for (std::size_t at = text.find("\n%TAG"); at != std::string::npos; at = text.find("\n%TAG", at + 1)) {
     if (++count <= most) continue;
-    from.refuse(at + 1,
-                fmt::format("more than {} %TAG directives: remove them, since tags are not read", most),
-                std::errc::value_too_large);
+    from.refuse(
+        at + 1,
+        fmt::format("more than {} %TAG directives: remove them, because confman doesn't use them", most),
+        std::errc::value_too_large);
   }
 }
 
@@ -486,7 +487,8 @@ class yaml_builder {
       if (name.plain) from_.refuse_invisible(name_at, text);
       if (name.plain && text == "<<") {
         if (merged)
-          from_.refuse(name_at, "this mapping has a second <<: write one, with a list, such as <<: [*a, *b]");
+          from_.refuse(name_at,
+                       "this mapping has a second <<: use a single << with a list, such as <<: [*a, *b]");
         merged = i;
         continue;
       }
@@ -529,7 +531,8 @@ class yaml_builder {
         merge(i, all, depth + 1, false);
       return;
     }
-    if (first.is != YAML_MAPPING_START_EVENT) from_.refuse(first.at, "<< takes a map, or a list of maps");
+    if (first.is != YAML_MAPPING_START_EVENT)
+      from_.refuse(first.at, "the value of the merge key << must be a map, or a list of maps");
     const std::size_t before = all.size();
     const std::optional<std::size_t> merged = members(i, all, depth);
     sort_members(from_, std::span(all).subspan(before));

@@ -184,7 +184,8 @@ fs::path place_of(const std::string& path) {
   fs::path place = fs::absolute(path);
   while (!place.has_filename() && place.has_relative_path()) place = place.parent_path();
   for (int links = 0; fs::is_symlink(fs::symlink_status(place)); ++links) {
-    if (links == 40) throw refusal(std::errc::too_many_symbolic_link_levels, path + ": too many links");
+    if (links == 40)
+      throw refusal(std::errc::too_many_symbolic_link_levels, path + ": too many levels of symbolic links");
     place = place.parent_path() / fs::read_symlink(place);
   }
   return place;

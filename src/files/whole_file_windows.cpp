@@ -155,7 +155,7 @@ void move_directory(const std::wstring& from, const std::wstring& to, const righ
         calls::outlast_others([&] { return calls::error_unless(::RemoveDirectoryW(to.c_str())); });
     require(stays, path,
             stays == ERROR_DIR_NOT_EMPTY
-                ? ": remove its hidden files, such as desktop.ini, or name a new directory"
+                ? ": remove its hidden files, such as desktop.ini, or specify a new directory"
                 : ": it can't be replaced while it is the working directory of a program, or the root of a "
                   "volume");
   }
@@ -225,7 +225,7 @@ fs::path place_of(const std::string& path) {
   if (error == 0) return without_prefix(calls::final_path(opened.get(), place));
   if (code_of_windows(error) != std::errc::no_such_file_or_directory) require(error, path_of(path));
   if (::GetFileAttributesW(place.c_str()) != INVALID_FILE_ATTRIBUTES)
-    require(error, path_of(path), ": it is a dangling link: name the file itself");
+    require(error, path_of(path), ": it is a dangling link: specify the target file instead");
   return without_prefix(place);
 }
 
@@ -256,7 +256,7 @@ void replace_directory(const fs::path& path, const written_tree& tree) {
   const rights old(place, path, calls::private_kind::directory);
   if (old.attributes(FILE_ATTRIBUTE_REPARSE_POINT) != 0)  // place_of() has followed the links
     throw refusal(std::errc::device_or_resource_busy,
-                  from_path(path) + ": a mount point can't be replaced: name a new directory in it");
+                  from_path(path) + ": a mount point can't be replaced: specify a new directory inside it");
   const DWORD error = old.give_to(
       [&](auto* security) { return calls::error_unless(::CreateDirectoryW(temporary.c_str(), security)); });
   require(error, path, error == ERROR_ACCESS_DENIED ? needs_its_directory : "");

@@ -133,7 +133,10 @@ void refuse_file_names(const written_entry& entry) {
   for (std::size_t at = 0; at < entry.path.size();) {
     const std::string_view name = entry.path.substr(at, entry.path.find('/', at) - at);
     at += name.size() + 1;
-    if (name.starts_with('.')) refuse_key(*entry.from, "files whose names begin with a dot aren't read");
+    if (name.starts_with('.'))
+      refuse_key(
+          *entry.from,
+          "its file name would begin with a dot, and such files are skipped when the directory is read");
     if (const std::string_view why = problem_of_file_name(name); !why.empty()) refuse_key(*entry.from, why);
   }
 }
@@ -142,8 +145,8 @@ void refuse_unless_empty(const fs::path& path) {
   const auto refuse = [&](const fs::path& /*found*/) {
     throw refusal(std::errc::directory_not_empty,
                   from_path(path) +
-                      ": not an empty directory: name a new or empty one, because existing files would later "
-                      "be read as additional keys");
+                      ": not an empty directory: specify a new or empty directory, because existing files "
+                      "would later be read as additional keys");
   };
   std::error_code missing;
   const fs::file_type type = type_of(path, missing);

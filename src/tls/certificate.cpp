@@ -88,13 +88,13 @@ result<tls_identity> name_in(X509* certificate) {
   }
   if (ours.empty())
     return failure(errc::bad_certificate,
-                   std::string("names no member and no client: issue one with ") + wanted_names);
+                   std::string("names no member and no client: issue a certificate with ") + wanted_names);
   if (ours.size() > 1)
     return failure(errc::bad_certificate, "has several names, " + shown(ours[0]) + " and " + shown(ours[1]) +
-                                              ": issue one certificate for each name");
+                                              ": issue a certificate for each name");
   if (std::optional<tls_identity> who = parse_name(ours[0].substr(scheme.size()))) return *std::move(who);
   return failure(errc::bad_certificate,
-                 "has the invalid name " + shown(ours[0]) + ": issue one with " + wanted_names +
+                 "has the invalid name " + shown(ours[0]) + ": issue a certificate with " + wanted_names +
                      ". The id must be 1 or more, and each part must have 1 to 128 bytes");
 }
 
@@ -125,7 +125,7 @@ std::string why_not(X509_STORE_CTX* check) {
              ": renew it, or correct this machine's clock";
     case X509_V_ERR_CERT_NOT_YET_VALID:
       return which + "is not valid before " + date_text(validity_of(at).from) +
-             ": wait, or correct the clock of this machine or of the one that issued it";
+             ": wait, or correct the clock of this machine or of the machine that issued the certificate";
     case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT:
     case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
     case X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
@@ -141,7 +141,7 @@ std::string why_not(X509_STORE_CTX* check) {
              "clientAuth, and a client's needs clientAuth. If keyUsage is set, it must include "
              "digitalSignature";
     default:
-      return which + "can't be used (" + X509_verify_cert_error_string(error) + "): issue another";
+      return which + "can't be used (" + X509_verify_cert_error_string(error) + "): issue a new certificate";
   }
 }
 

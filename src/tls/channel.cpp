@@ -69,7 +69,9 @@ failure meaning_of(int reason, const std::string& in_words, const tls_identity& 
                                          ": either the peer is in another cluster, or the certificate is not "
                                          "valid yet by the peer's clock; see the peer's log"};
     case SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE:
-      return {errc::bad_certificate, "the peer presented no certificate: give it one from the cluster's CA"};
+      return {
+          errc::bad_certificate,
+          "the peer presented no certificate: configure the peer with a certificate from the cluster's CA"};
     case SSL_R_UNSUPPORTED_PROTOCOL:
     case SSL_R_TLSV1_ALERT_PROTOCOL_VERSION:
       return {errc::tls_mismatch,
@@ -221,7 +223,8 @@ class channel final : public secure_channel {
       return true;
     }
     end(to_send);
-    broken_ = {errc::bad_certificate, "it must reconnect, because the certificate " + found.error().what};
+    broken_ = {errc::bad_certificate,
+               "the peer must reconnect, because its certificate " + found.error().what};
     return false;
   }
 

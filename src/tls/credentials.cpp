@@ -55,8 +55,8 @@ void drop_byte_order_marks(std::string& text) {
 failure read_file(const file_name& file, std::string& text) {
   const std::error_code error = read_regular_file(file.path, max_file_bytes, text);
   if (error == std::errc::is_a_directory)
-    return file.fault("is a directory, a pipe or a device: name a PEM file");
-  if (error == std::errc::file_too_large) return file.fault("is larger than 1 MiB: name a PEM file");
+    return file.fault("is a directory, a pipe or a device: specify a PEM file");
+  if (error == std::errc::file_too_large) return file.fault("is larger than 1 MiB: specify a PEM file");
   if (error)
     return file.fault(
         "can't be read: " + reason_of(error) +
@@ -80,9 +80,9 @@ failure not_found(const file_name& file, std::string_view text, const std::strin
     return file.fault(
         "holds a certificate signing request: have the CA sign it, and use the resulting certificate");
   if (command == "x509" && has(text, "PRIVATE KEY-----"))
-    return file.fault("holds a private key and no certificate: are the paths swapped?");
+    return file.fault("holds a private key and no certificate: are the certificate and key paths swapped?");
   if (command == "pkey" && !has(text, "PRIVATE KEY-----"))
-    return file.fault("holds no private key: are the paths swapped?");
+    return file.fault("holds no private key: are the certificate and key paths swapped?");
   return file.fault("is damaged, or holds something else: copy it again, and keep its line breaks");
 }
 
@@ -123,7 +123,7 @@ result<std::vector<owned<X509>>> parse_certificates(const file_name& file, const
     all.push_back(std::move(next));
   const bool at_end = ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
   const std::string reason = take_error();
-  if (!at_end) return file.fault("is damaged or cut short (" + reason + "): copy it again");
+  if (!at_end) return file.fault("is damaged or truncated (" + reason + "): copy it again");
   if (all.empty()) return not_found(file, text, "x509");
   return {std::move(all)};
 }
@@ -149,7 +149,7 @@ result<owned<SSL_CTX>> make_context() {
       SSL_CTX_set_ciphersuites(
           c, "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256") != 1)
     return failure(errc::bad_option,
-                   "OpenSSL can't do TLS 1.3 (" + take_error() +
+                   "OpenSSL can't enable TLS 1.3 (" + take_error() +
                        "): check the providers in its openssl.cnf, or the file in OPENSSL_CONF");
   SSL_CTX_set_security_level(c, std::max(SSL_CTX_get_security_level(c), 2));  // RSA from 2,048 bits, no SHA-1
   // SSL_VERIFY_PEER alone would let in whoever shows no certificate.
@@ -248,7 +248,7 @@ result<std::shared_ptr<const credentials>> make_credentials(const file_contents&
   ERR_clear_error();
   if (own == chain->end())
     return key_file.fault("is not the key of the certificate in '" + paths.certificate +
-                          "': install the two files that were made together");
+                          "': install a matching certificate and key");
 
   bool taken = SSL_CTX_use_certificate(context.get(), own->get()) == 1 &&
                SSL_CTX_use_PrivateKey(context.get(), key->get()) == 1;

@@ -156,7 +156,8 @@ class file_security final : public security {
     const verified& now = (*next)->own;
     if (now.who.cluster != before->own.who.cluster || now.who.member != before->own.who.member)
       return {errc::bad_certificate, "'" + options_.certificate + "' is the certificate of " +
-                                         to_string(now.who) + ", but this is " + to_string(before->own.who) +
+                                         to_string(now.who) + ", but this process is " +
+                                         to_string(before->own.who) +
                                          ": install the certificate that was issued for this process"};
     current_->replace(*next);
     warned_at_ = 0;
@@ -228,13 +229,14 @@ result<std::shared_ptr<security>> load_tls(tls_options options) {
     if (path->empty())
       return failure(errc::bad_option,
                      std::string("TLS needs a certificate, its key and the CA certificate, but no ") + name +
-                         " file is named");
+                         " file is specified");
     *path = detail::absolute_path(*path);
   }
   if (options.check_interval.count() < 0 || options.check_interval > std::chrono::hours(24) ||
       options.warn_before.count() < 0)
-    return failure(errc::bad_option,
-                   "tls_options.check_interval must be from 0 to 24 hours, and warn_before 0 or more");
+    return failure(
+        errc::bad_option,
+        "tls_options.check_interval must be from 0 to 24 hours, and warn_before must not be negative");
   // OpenSSL would free its tables at exit, under the threads of a map that is still there.
   if (OPENSSL_init_ssl(OPENSSL_INIT_NO_ATEXIT, nullptr) != 1)
     return failure(errc::bad_option,

@@ -120,13 +120,13 @@ TEST_CASE("a bad line is told by its number, and what to do") {
   }
   CHECK(complaint(replaced(good_lines[4], "at_least\"", "newest\"")).find("\"mode\" must be") !=
         std::string::npos);
-  CHECK(complaint(replaced(good_lines[7], "\"present\"", "\"absent\"")).find("an expectation is") !=
+  CHECK(complaint(replaced(good_lines[7], "\"present\"", "\"absent\"")).find("expectation's kind") !=
         std::string::npos);
-  CHECK(complaint(replaced(good_lines[7], "\"erase\"", "\"forget\"")).find("a transaction does") !=
+  CHECK(complaint(replaced(good_lines[7], "\"erase\"", "\"forget\"")).find("an action in") !=
         std::string::npos);
   CHECK(complaint(replaced(good_lines[7], "\"branch\":1", "\"branch\":2")).find("\"branch\" must be") !=
         std::string::npos);
   CHECK(complaint(replaced(good_lines[5], "3,\"x\"", "3")).find("\"entries\" must be") != std::string::npos);
-  CHECK(complaint(replaced(good_lines[6], "[\"erase\"", "[\"era\"")).find("an event is") !=
+  CHECK(complaint(replaced(good_lines[6], "[\"erase\"", "[\"era\"")).find("event's kind") !=
         std::string::npos);
 }

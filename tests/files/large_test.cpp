@@ -69,7 +69,7 @@ TEST_CASE("YAML merges keep their precedence at every level") {
   CHECK(read(file_format::yaml, "l: &l [{a: 1}, {a: 2, b: 2}]\nm: {<<: *l}").ends_with(" m/a=1 m/b=2"));
   refused(file_format::yaml, "{a: 1, a: 2, <<: {b: 1}}", "1:8", "already defined");
   refused(file_format::yaml, "{a: 1, <<: {a: {b: 1, b: 2}}}", "1:23", "already defined");
-  refused(file_format::yaml, "<<: [[{a: 1}]]", "1:6", "takes a map");
+  refused(file_format::yaml, "<<: [[{a: 1}]]", "1:6", "must be a map");
   const std::string nested = numbered("{<<: ", 90) + "{" + numbered("k@: 1,", 2000) + std::string(91, '}');
   CHECK(keys_in(file_format::yaml, nested) == 2000);
   const std::string defaults =

@@ -42,7 +42,7 @@ TEST_CASE(".properties: escapes, and lines that go on") {
              "# c\n! d\na.b=1.10\na.c : x=y\nd=\\u00fc\\ud83d\\ude00\\t|\ne\\ f=a,\\\n   b\ng=") ==
         "a/b=1.10 a/c=x=y d=ü😀\t| e f=a,b g=");
   CHECK(read(file_format::properties, "p=C:\\\\data\nq=#1 ; x\n") == "p=C:\\data q=#1 ; x");
-  refused(file_format::properties, "p=C:\\temp", "1:5", "write \\\\ for each");
+  refused(file_format::properties, "p=C:\\temp", "1:5", "write each backslash as \\\\");
   refused(file_format::properties, "p=a\\data", "1:4", "drop this backslash");
   refused(file_format::properties, "p=a\\user", "1:4", "four digits");
   refused(file_format::properties, "p=D\\\\x\\\nq=1", "1:7", "next line a part of the value");
@@ -107,7 +107,7 @@ TEST_CASE("text as Windows, Mac and old programs save it") {
   CHECK(read(file_format::env, "name=Hoa", options) == "name=Hoa");
   options.encoding = "klingon";
 #if defined(_WIN32)
-  CHECK(read(file_format::env, "A=1", options).find("name a code page") != std::string::npos);
+  CHECK(read(file_format::env, "A=1", options).find("specify a code page") != std::string::npos);
 #else
   CHECK(read(file_format::env, "A=1", options).find("iconv --list") != std::string::npos);
 #endif

@@ -119,7 +119,7 @@ TEST_CASE("YAML repeats what is marked, and merges it") {
         "a/b=1 c/b=2 c/d=3 e/b=1 e/d=3");
   refused(file_format::yaml, "a: *x", "1:4", "no such anchor");
   refused(file_format::yaml, "a: &x [*x]", "1:8", "is recursive");
-  refused(file_format::yaml, "a: {<<: 1}", "1:9", "takes a map");
+  refused(file_format::yaml, "a: {<<: 1}", "1:9", "must be a map");
   refused(file_format::yaml, "a: {<<: {a: 1, a: 2}}", "1:16", "already defined");
   refused(file_format::yaml, "a: {<<: {a: 1}, <<: {a: 2}}", "1:17", "a second <<");
 }

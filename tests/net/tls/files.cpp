@@ -62,7 +62,7 @@ TEST_CASE("each file that can't be used is named, with the cause and the remedy"
                        row{key, "locked.key", "is encrypted"}, row{key, "locked-old.key", "is encrypted"},
                        row{certificate, "request", "holds a certificate signing request"},
                        row{certificate, "member-1.key", "swapped"}, row{key, "member-1.crt", "swapped"},
-                       row{key, "member-2.key", "is not the key of"}, row{trusted, "cut.crt", "cut short"}}) {
+                       row{key, "member-2.key", "is not the key of"}, row{trusted, "cut.crt", "truncated"}}) {
 #if defined(_WIN32)
     if (r.file == std::string("pipe")) continue;
 #endif
@@ -101,7 +101,7 @@ TEST_CASE("a certificate that no peer would take is refused when it is loaded") 
         too_long.c_str(), "URI:confman://test/member/4,URI:confman://test/client/admin"}) {
     CAPTURE(name);
     ca.set_extension("member-4", NID_subject_alt_name, name);
-    CHECK_SAYS(complaint(ca.files("member-4")), "issue one");
+    CHECK_SAYS(complaint(ca.files("member-4")), "issue a certificate");
   }
   ca.set_extension("member-4", NID_subject_alt_name, "DNS:a,URI:spiffe://b/c,URI:CONFMAN://test/member/4");
   CHECK(ca.member(4)->self().member == node_id(4));
@@ -134,7 +134,8 @@ TEST_CASE("reload takes a good new certificate; a bad one changes nothing, and i
   ca.run("cp member-2.crt member-1.crt");
   CHECK_SAYS(tls->reload().what, "is not the key of");
   ca.run("cp member-2.key member-1.key");
-  CHECK_SAYS(tls->reload().what, "is the certificate of node 2 of cluster 'test', but this is node 1");
+  CHECK_SAYS(tls->reload().what,
+             "is the certificate of node 2 of cluster 'test', but this process is node 1");
   ca.issue("1", "other");
   CHECK(tls->reload().code == errc::bad_certificate);
   CHECK(log.with("CAs stay in use").size() == 3);

@@ -78,7 +78,7 @@ TEST_CASE("mistake: options.tls gets what load_tls() gives, without a look at it
 TEST_CASE("mistake: load_tls() gets no authority, as where the system's are trusted") {
   const authority& ca = mistaken_authority();
   says(load_tls({ca / "member-1.crt", ca / "member-1.key"}).error(), errc::bad_option,
-       {"no authority file is named", "the CA certificate"});
+       {"no authority file is specified", "the CA certificate"});
 }
 
 TEST_CASE("mistake: options.cluster isn't the name that the certificates were made for") {

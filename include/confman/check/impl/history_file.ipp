@@ -137,7 +137,8 @@ inline expectation read_expectation(line_reader& in, const json& row) {
   } else {
     e.what = expectation::kind::present;
     if (kind != "present")
-      in.complain("an expectation is \"revision\", \"present\" or \"value\", not \"" + kind + '"');
+      in.complain("an expectation's kind must be \"revision\", \"present\" or \"value\", not \"" + kind +
+                  '"');
   }
   return e;
 }
@@ -151,7 +152,7 @@ inline edit read_edit(line_reader& in, const json& row) {
   else if (kind == "erase" || kind == "erase_below")
     e.what = kind == "erase" ? edit::kind::erase : edit::kind::erase_below;
   else
-    in.complain("a transaction does \"put\", \"erase\" or \"erase_below\", not \"" + kind + '"');
+    in.complain("an action in \"do\" must be \"put\", \"erase\" or \"erase_below\", not \"" + kind + '"');
   return e;
 }
 
@@ -219,7 +220,7 @@ inline void read_events(line_reader& in, const json& out, operation& op) {
     for (const json& row : rows->GetArray()) {
       const std::string kind = in.text(row[0], "events");
       if (kind != "put" && kind != "erase")
-        in.complain("an event is \"put\" or \"erase\", not \"" + kind + '"');
+        in.complain("an event's kind must be \"put\" or \"erase\", not \"" + kind + '"');
       watched event{kind == "erase", in.text(row[1], "events"), in.number(row[2], "events"), {}};
       if (!event.erased) event.value = in.text(row[3], "events");
       op.events.push_back(std::move(event));

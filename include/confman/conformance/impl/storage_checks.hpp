@@ -52,7 +52,7 @@ class storage_checks {
              "the storage must work on any thread, because a map calls it from several threads, one call at "
              "a time",
              [this] { threads(); });
-    list.run("a long life", "operations that are correct alone must also be correct in a long sequence",
+    list.run("a long life", "operations that work individually must also work in a long sequence",
              [this] { long_life(); });
     if (subject_.durable) run_restarts(list);
     return std::move(list).take();

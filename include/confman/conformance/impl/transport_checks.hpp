@@ -55,8 +55,8 @@ class transport_checks {
              "entries. Only lost messages are harmless, because Raft resends them",
              [this] { judge(witness_->wrong_message()); });
     list.run("threads and handlers",
-             "a map uses no mutexes and relies on its executor to run one handler at a time, so any other "
-             "call can corrupt its state",
+             "a map uses no mutexes and relies on its executor to run one handler at a time, so a handler "
+             "that is called in any other way can corrupt the map's state",
              [this] { judge(witness_->misuse()); });
     return std::move(list).take();
   }

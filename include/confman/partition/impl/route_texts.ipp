@@ -52,8 +52,8 @@ namespace route_texts {
     return what + " expected revision " + std::to_string(request.expected) + ", but the key is at revision " +
            std::to_string(answer.applied.previous_revision) + ": read it again, and retry";
   if (code == errc::value_too_large)
-    return what + " has more than " + std::to_string(max_partitioned_value_bytes) + " bytes of values in " +
-           where + ": read fewer keys at once";
+    return what + " would return more than " + std::to_string(max_partitioned_value_bytes) +
+           " bytes of values in " + where + ": read fewer keys at once";
   if (code == errc::state_full)
     return what + " doesn't fit into " + where + ", which has used up its share of options.max_state_bytes" +
            nothing + "erase keys of that partition, or raise that limit on every host";
@@ -77,8 +77,8 @@ CONFMAN_DECL failure check_request(const route_request& request) {
                                        std::to_string(max_partitioned_value_bytes) + "; split it up"};
   }
   if (request.keys.size() > max_keys_read_together)
-    return {errc::bad_option, "a read of " + std::to_string(request.keys.size()) + " keys: at most " +
-                                  std::to_string(max_keys_read_together) +
+    return {errc::bad_option, "the read asks for " + std::to_string(request.keys.size()) +
+                                  " keys, but at most " + std::to_string(max_keys_read_together) +
                                   " can be read at once; split it into several reads"};
   for (const std::string& key : request.keys)
     if (failure wrong = route_texts::check_key(key)) return wrong;

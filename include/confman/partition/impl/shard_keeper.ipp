@@ -110,8 +110,8 @@ CONFMAN_DECL void shard_keeper::place_replicas() {
   const bool gone = is_me && listed && listed->state == host_state::leaving && replicas_on(map_, self()) == 0;
   if (gone && !std::exchange(removal_told_, true))
     groups_.owner().on_event({errc::not_a_member,
-                              "this host is being removed from the cluster and has no partition left: stop "
-                              "it; to rejoin, start it with options.join and an empty directory"});
+                              "this host is being removed from the cluster and has no partitions left: stop "
+                              "this host; to rejoin, start it with options.join and an empty directory"});
 }
 
 CONFMAN_DECL void shard_keeper::refresh() {

@@ -161,9 +161,9 @@ inline void rebalance_shards(shard_map& map) {
                                         host_name(from->leaving ? change.host : change.to) +
                                         "; retry when the move has finished"};
   if (to->state != host_state::active)
-    return {errc::bad_change,
-            host_name(change.to) +
-                " is being drained or removed, and accepts no partitions; resume it, or choose another host"};
+    return {errc::bad_change, host_name(change.to) +
+                                  " is being drained or removed, and can't take partitions; resume that "
+                                  "host, or choose another host"};
   if (s.generations == max_generation)
     return {errc::bad_change,
             what + " can't be moved again: it has reached the maximum number of moves (replica generations)"};

@@ -31,8 +31,9 @@ void read_shard_list(bounded_reader& a, std::vector<T>& list, std::size_t least,
     if (r.leaving && !s.moving) return "a replica is marked as leaving, but its partition is not moving";
   }
   const shard_replica* const leader = s.find(s.leader);
-  return leader && !leader->leaving ? nullptr
-                                    : "a partition's leader has no replica, or its replica is leaving";
+  return leader && !leader->leaving
+             ? nullptr
+             : "the host chosen to lead a partition has no replica of it, or that replica is moving away";
 }
 
 template <class T>

@@ -88,9 +88,9 @@ CONFMAN_DECL void shared_log_index::count_block(const entry& block) {
 CONFMAN_DECL failure shared_log_index::unreadable(log_index block, const failure& why) const {
   const std::string where = "block " + std::to_string(block.value()) + " of the log in " + directory_;
   if (why.code == errc::format_unsupported)
-    return {why.code,
-            where + " has " + why.what +
-                ", which this build can't read. A newer confman wrote it: start that version again"};
+    return {why.code, where + " has " + why.what +
+                          ", which this build can't read. A newer version of confman wrote this block: run "
+                          "that version instead"};
   return {why.code, "log damaged: " + where + ": " + why.what +
                         ". Check the disk and memory; then remove this host from the cluster, move its "
                         "directory away, and let the host join again with an empty directory"};

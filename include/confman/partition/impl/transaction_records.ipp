@@ -82,8 +82,9 @@ void for_each_item(std::string_view items, Visit&& visit) {
   if (items <= max_transaction_items && bytes <= max_transaction_bytes) return {};
   return {errc::bad_option,
           "the transaction is too large: it has " + std::to_string(items) + " changes and locks totalling " +
-              std::to_string(bytes) + " bytes in partition " + std::to_string(part.partition) + ": at most " +
-              std::to_string(max_transaction_items) + " totalling " + std::to_string(max_transaction_bytes) +
+              std::to_string(bytes) + " bytes in partition " + std::to_string(part.partition) +
+              ", but at most " + std::to_string(max_transaction_items) + " totalling " +
+              std::to_string(max_transaction_bytes) +
               " bytes are allowed (each key also counts as one lock); split the transaction into several "
               "transactions"};
 }
