@@ -238,8 +238,9 @@ CONFMAN_DECL failure check_hello(const hello& theirs, const hello_expectation& o
     return {errc::wrong_node, "node " + to_text(theirs.from) + " answers at " + where + ", where node " +
                                   to_text(ours.peer) + " was expected: correct the members' addresses"};
   if (theirs.to != ours.self || theirs.from == ours.self || !theirs.from)
-    return {errc::wrong_node, who + " wants to talk to node " + to_text(theirs.to) + ", but this is node " +
-                                  to_text(ours.self) + ": correct the members' addresses or ids"};
+    return {errc::wrong_node, who + " tried to connect to node " + to_text(theirs.to) +
+                                  ", but this is node " + to_text(ours.self) +
+                                  ": correct the members' addresses or ids"};
   if (!ours.peer_known && !theirs.guest)
     return {errc::unknown_peer, who + " is not in the member list of node " + to_text(ours.self) +
                                     ": add it to the cluster first, or stop it"};

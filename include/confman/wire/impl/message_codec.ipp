@@ -262,7 +262,7 @@ inline void wire_fields(bounded_reader& a, append_request& m) {
     e.index = ++index;
     e.hash = hash = extend_chain(hash, e.term, static_cast<std::uint8_t>(e.type), e.payload.view());
   }
-  if (hash != last_hash) a.fail("the chain hash of the last entry differs from the one sent");
+  if (hash != last_hash) a.fail("the received log entries don't match the sender's checksum");
 }
 
 template <std::size_t... I>
