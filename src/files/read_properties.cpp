@@ -41,7 +41,8 @@ class properties_reader {
     if (separator == ':' && !is_blank(peek()) &&
         text_.substr(at_, end_of_line() - at_).find('=') != text_.npos)
       from_.refuse(colon,
-                   "this colon ends the name: write \\: if it belongs to the name, or replace it with =");
+                   "this colon ends the name: write \\: if the colon is part of the name, or else replace "
+                   "the colon with =");
     skip_blanks();
     keys_.add(path, begin, value());
     ++at_;

@@ -68,16 +68,17 @@ constexpr std::array<std::string_view, 6> truths{"true", "True", "TRUE", "false"
   constexpr std::array<std::string_view, 6> words{"yes", "no", "on", "off", "y", "n"};
   if (const std::string word = lower(text); is_one_of(word, words)) {
     const bool yes = word == "yes" || word == "on" || word == "y";
-    return fmt::format("{0} means {1} to some programs and is text to others: write {1}, or \"{0}\"", text,
-                       yes ? "true" : "false");
+    return fmt::format(
+        "{0} is ambiguous: some YAML parsers read it as {1}, and others as text; write {1}, or \"{0}\"", text,
+        yes ? "true" : "false");
   }
   std::string_view number = text;
   if (number.starts_with('-') || number.starts_with('+')) number.remove_prefix(1);
   if (number.empty() || !is_digit(number.front())) return {};
   if (is_sexagesimal(number)) {
     return fmt::format(
-        "{0} is a base 60 number to some programs and text to others: write \"{0}\", or the number of "
-        "seconds or minutes",
+        "{0} is ambiguous: some YAML parsers read it as a base 60 number, and others as text; write \"{0}\", "
+        "or the number of seconds or minutes",
         text);
   }
   const bool prefixed = number.size() > 2 && number[0] == '0' && std::strchr("xob", number[1]) &&
@@ -362,8 +363,8 @@ class yaml_events {
   void check_tag(const yaml_char_t* tag, const char* harmless, std::size_t at) {
     const auto* const name = reinterpret_cast<const char*>(tag);
     if (!name || std::strcmp(name, "!") == 0 || std::strcmp(name, harmless) == 0) return;
-    from_.refuse(at, fmt::format("the tag {} asks for a conversion that only some programs support: write "
-                                 "the text itself, without the tag",
+    from_.refuse(at, fmt::format("the tag {} requests a type conversion that only some YAML parsers support: "
+                                 "write the text itself, without the tag",
                                  name));
   }
 
@@ -394,8 +395,8 @@ class yaml_events {
       advice = ". This is a tab: indent with spaces";
     else if (parser_.it.problem && std::strstr(parser_.it.problem, "mapping values"))
       advice =
-          ". Put quotes around text with a colon and a space in it, and indent all names of one mapping "
-          "equally";
+          ". Put quotes around any value that contains a colon followed by a space, and indent all names in "
+          "a mapping equally";
     else if (parser_.it.problem && std::strstr(parser_.it.problem, "start any token"))
       advice = ". Put quotes around text that begins with this character";
     else if (parser_.it.problem && std::strstr(parser_.it.problem, "escape"))
@@ -514,9 +515,11 @@ class yaml_builder {
       return is_letter(c) || is_digit(c) || c == '_' || c == '-' || c == '.';
     };
     if (std::all_of(text.begin(), text.begin() + static_cast<std::ptrdiff_t>(colon), in_name)) {
-      from_.refuse(value.at, fmt::format("write a space after the colon if {} is a name, or put quotes "
-                                         "around the whole value if it is text",
-                                         text.substr(0, colon)));
+      from_.refuse(
+          value.at,
+          fmt::format("this colon is ambiguous: write a space after the colon if {} is a name, or put quotes "
+                      "around the whole value if it is text",
+                      text.substr(0, colon)));
     }
   }
 

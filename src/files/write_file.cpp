@@ -98,8 +98,8 @@ std::string write_text(const written_tree& tree, file_format format, const write
     case file_format::directory:
       break;
   }
-  throw refusal(
-      failure(errc::bad_option, "the directory format can't be written as one text: use write_file()"));
+  throw refusal(failure(errc::bad_option,
+                        "the directory format can't be written to a single string: use write_file()"));
 }
 
 // Empty if `text` is read as `tree` again, else why not.

@@ -58,9 +58,10 @@ failure read_file(const file_name& file, std::string& text) {
     return file.fault("is a directory, a pipe or a device: specify a PEM file");
   if (error == std::errc::file_too_large) return file.fault("is larger than 1 MiB: specify a PEM file");
   if (error)
-    return file.fault(
-        "can't be read: " + reason_of(error) +
-        (error == std::errc::permission_denied ? "; let " + this_user() + " read it" : "; check the path"));
+    return file.fault("can't be read: " + reason_of(error) +
+                      (error == std::errc::permission_denied
+                           ? "; give " + this_user() + " permission to read it"
+                           : "; check the path"));
   drop_byte_order_marks(text);
   return text.empty() ? file.fault("is empty: copy it again") : failure();
 }
@@ -150,7 +151,7 @@ result<owned<SSL_CTX>> make_context() {
           c, "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256") != 1)
     return failure(errc::bad_option,
                    "OpenSSL can't enable TLS 1.3 (" + take_error() +
-                       "): check the providers in its openssl.cnf, or the file in OPENSSL_CONF");
+                       "): check the providers in openssl.cnf, or in the file that OPENSSL_CONF points to");
   SSL_CTX_set_security_level(c, std::max(SSL_CTX_get_security_level(c), 2));  // RSA from 2,048 bits, no SHA-1
   // SSL_VERIFY_PEER alone would let in whoever shows no certificate.
   SSL_CTX_set_verify(c, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
@@ -191,8 +192,8 @@ std::string wanted_keys(const SSL_CTX* context) {
   if (level > 2)
     return "openssl.cnf asks for security level " + std::to_string(level) +
            ", so issue a certificate with a longer key";
-  return "issue a certificate with SHA-256 and an ECDSA (P-256, P-384 or P-521), Ed25519 or RSA (at least "
-         "2,048 bits) key";
+  return "issue a certificate that is signed with SHA-256. Its key must be ECDSA (P-256, P-384 or P-521), "
+         "Ed25519 or RSA (at least 2,048 bits)";
 }
 
 // A member dials and accepts; a client only dials.
@@ -247,7 +248,7 @@ result<std::shared_ptr<const credentials>> make_credentials(const file_contents&
   });
   ERR_clear_error();
   if (own == chain->end())
-    return key_file.fault("is not the key of the certificate in '" + paths.certificate +
+    return key_file.fault("does not match the certificate in '" + paths.certificate +
                           "': install a matching certificate and key");
 
   bool taken = SSL_CTX_use_certificate(context.get(), own->get()) == 1 &&

@@ -111,7 +111,7 @@ TEST_CASE("transactions: what can't be done is refused, and nothing changes") {
   for (int i = 0; i < 2100; ++i) deep.put("/w/{t}/b" + std::to_string(i), "");
   CHECK(w.run(5, w.commit(wide)).succeeded());
   CHECK(w.run(5, w.commit(deep)).succeeded());
-  CHECK(refusal(wide.erase_below("/e/"), "each key also counts as one lock") == errc::bad_option);
+  CHECK(refusal(wide.erase_below("/e/"), "each key needs one lock") == errc::bad_option);
   transaction too_many = three_puts("a");
   CHECK(refusal(too_many.erase_below("/w/"), "more than 4096 keys") == errc::bad_option);
   w.settle();

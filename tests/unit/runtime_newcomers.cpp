@@ -228,7 +228,7 @@ TEST_CASE("before the first election the members say whom they miss, once a whil
     REQUIRE(c[id].observer.events.size() == 1);
     CHECK(c[id].observer.events[0].code == errc::no_leader);
     CHECK(c[id].observer.events[0].what ==
-          "the first election needs every member: node 3 has not been reached yet; start it");
+          "the first election needs every member, but node 3 has not been reached yet; start it");
   }
   c.tick(2000);
   CHECK(c[1].observer.events.size() == 2);

@@ -91,7 +91,7 @@ std::string advice(std::error_code cause, const invocation& asked) {
   if (cause == errc::no_leader || cause == errc::timed_out) {
     const bool may_be_stale = asked.command && asked.command->flags.find("stale") != std::string_view::npos;
     return fmt::format("run `confman status` to find the cause{}",
-                       may_be_stale ? "; --stale reads without a leader" : "");
+                       may_be_stale ? ", or add --stale to read without a leader" : "");
   }
   return {};
 }

@@ -126,8 +126,9 @@ result<txn_text> parse_txn(std::string_view text, std::string_view name) {
         // Such a branch would always be taken, or never.
         if (parsed.expectations.empty()) wrong_usage("`otherwise` needs an `expect` before it");
         if (branches.size() == max_transaction_branches)
-          wrong_usage(fmt::format("a transaction has at most {} branches: split it into several transactions",
-                                  max_transaction_branches));
+          wrong_usage(
+              fmt::format("a transaction can have at most {} branches: split it into several transactions",
+                          max_transaction_branches));
         branches.emplace_back();
         continue;
       }

@@ -156,12 +156,14 @@ CONFMAN_DECL failure any_config_map::wait_until_ready(std::chrono::milliseconds 
   if (code != none_yet) return reason(*node_, code);
   node_->stop_waiting(operation->id, none_yet);
   const node_status now = node_->status();
-  return {none_yet, "node " + std::to_string(options_.self) + " is not ready after " +
-                        std::to_string(limit.count()) + " ms: " +
-                        (now.leader ? "it is catching up with the leader, node " +
-                                          std::to_string(now.leader.value()) + "; wait longer"
-                                    : "no leader is known; check that a majority of the members are running "
-                                      "and can reach each other (bootstrap needs all of them)")};
+  return {none_yet,
+          "node " + std::to_string(options_.self) + " is not ready after " + std::to_string(limit.count()) +
+              " ms: " +
+              (now.leader
+                   ? "it is catching up with the leader, node " + std::to_string(now.leader.value()) +
+                         "; wait longer"
+                   : "no leader is known; check that a majority of the members are running "
+                     "and can reach each other (to bootstrap a new cluster, all members must be running)")};
 }
 
 CONFMAN_DECL bool any_config_map::may_block() const {

@@ -199,7 +199,7 @@ CONFMAN_DECL failure partitioned_map::wait_until_ready(std::chrono::milliseconds
   else if (!listed)
     why =
         "it isn't in the shard map yet; check that a majority of the hosts are running and can reach each "
-        "other (bootstrap needs all of them)";
+        "other (to bootstrap a new cluster, all hosts must be running)";
   else if (leaderless != 0)
     why = std::to_string(leaderless) +
           " of its partitions have no known leader; check that the other hosts are running";
@@ -208,11 +208,11 @@ CONFMAN_DECL failure partitioned_map::wait_until_ready(std::chrono::milliseconds
           " of its replicas are still being copied from other hosts; wait longer, and check that a majority "
           "of each partition's hosts are running";
   if (awaited != 0)
-    why += " (this host is waiting for " + names +
-           "; if most of a partition's hosts are down, start them, or move that partition from this host to "
-           "another host)";
+    why += ". This host is waiting for " + names +
+           ". If most of a partition's hosts are down, start them, or use move() to reassign this host's "
+           "replica to another host";
   if (const std::string refusal = node_->last_refusal(); !refusal.empty())
-    why += " (the last rejection: " + refusal + ")";
+    why += ". The last rejection was: " + refusal;
   return {none_yet, "host " + std::to_string(options_.self) + " is not ready after " +
                         std::to_string(limit.count()) + " ms: " + why};
 }
@@ -311,8 +311,8 @@ CONFMAN_DECL partitioned_map::request partitioned_map::reading(route_kind kind, 
     r.route.versions = *std::move(freshness.versions);
   } else if (freshness.wait_for) {
     r.refused = {errc::bad_option,
-                 "at_least() with a single version does not identify a partition: pass the `versions` of a "
-                 "result instead"};
+                 "at_least() needs a version for each partition, but was given a single version: pass the "
+                 "`versions` of a result instead"};
   }
   return r;
 }

@@ -476,8 +476,8 @@ CONFMAN_DECL void host_node::on_shard_map(const shard_map& shards) {
         {errc::bad_option,
          "partitioning.partitions is " + std::to_string(options_.host.partitions) +
              ", but the cluster was bootstrapped with " + std::to_string(shards.shards.size()) +
-             ", and that number can't be changed: correct the option. Until then, each partition "
-             "on this host gets the wrong share of options.max_state_bytes and of the other limits"});
+             ", and that number can't be changed: correct the option. Until you do, this host divides "
+             "options.max_state_bytes and its other limits by the wrong number of partitions"});
   if (before->shards.empty() && shards.replicas != options_.host.replicas)
     reports_.log({severity::warning, event_kind::host, errc::bad_option,
                   "partitioning.replicas is " + std::to_string(options_.host.replicas) +

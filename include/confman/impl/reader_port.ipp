@@ -54,7 +54,7 @@ CONFMAN_DECL failure relay_port::listen(const std::string& address) {
   if (foreign_address(error))
     return {errc::bad_address, where +
                                    "no interface of this machine has that address; listen on 0.0.0.0 with "
-                                   "the same port, and move the address to reader_options.advertise"};
+                                   "the same port, and put the original address in reader_options.advertise"};
   return {error,
           where + socket_error_text(error) + "; check the limits of the process (" + remedy.files_tool + ")"};
 }
@@ -81,7 +81,8 @@ CONFMAN_DECL void relay_port::accept() {
   if (error) {
     server_.report(severity::warning, event_kind::bound, error,
                    "this relay can't accept a connection: " + socket_error_text(error) +
-                       "; it keeps retrying; check the limits of the process (" + remedy.files_tool + ")");
+                       ". The relay keeps retrying; check the limits of the process (" + remedy.files_tool +
+                       ")");
     pause_.expires_after(std::chrono::milliseconds(100));  // or this would spin
     return pause_.async_wait([this](std::error_code) { accept(); });
   }

@@ -169,8 +169,8 @@ inline void describe(recovery_report& report, const std::string& survivor, const
       "up to {} are known to be committed{}. Any write that the other members committed after entry {} will "
       "be LOST, even if its client was told that it succeeded. Compare the directories of all surviving "
       "members and use the one with the highest term; if the terms are equal, use the one with the highest "
-      "entry. The other members of the old cluster must be stopped permanently: their data can't be merged "
-      "later",
+      "log index. The other members of the old cluster must be stopped permanently: their data can't be "
+      "merged later",
       survivor, who.node.value(), state.term.value(), report.keys, report.last.term.value(), last, sure,
       last > sure ? fmt::format("; the {} later entries may be uncommitted, but will be kept", last - sure)
                   : "",
@@ -248,9 +248,10 @@ CONFMAN_DECL result<recovery_report> recover_lost_majority(const std::string& su
                    "directories once it is running. Nothing was changed");
   if (failure f = detail::check_directory_is_new(o.directory)) return f;
   if (detail::parent_directory(n->directory) == detail::without_slashes(n->directory))
-    return failure(errc::bad_option, "recovery: '" + o.directory +
-                                         "' is the root of a drive, so the surviving member's data can't be "
-                                         "copied next to it: choose a subdirectory. Nothing was changed");
+    return failure(errc::bad_option,
+                   "recovery: '" + o.directory +
+                       "' is the root of a drive, but recovery needs a parent directory for a temporary copy "
+                       "of the surviving member's data: choose a subdirectory. Nothing was changed");
   const result<log_format::identity> who = detail::read_identity(survivor);
   if (!who) return who.error();
   if (who->group == all_groups)

@@ -30,7 +30,7 @@ void write_routed_entry(basic_writer<Sink>& out, const map_entry& entry) {
   in(key, value, from.create_revision, from.at, from.key_version, from.timestamp, from.author, actor,
      comment);
   if (!key.empty() && !is_valid_key(key)) in.fail("a key is invalid");
-  if (!actor.empty() && wrong_note(actor, comment)) in.fail("a note is invalid");
+  if (!actor.empty() && wrong_note(actor, comment)) in.fail("an actor or comment is invalid");
   if (!in.ok()) return {};
   const map_entry note =
       actor.empty() ? map_entry() : map_entry::adopt(record::create(actor, comment, {}, 1));

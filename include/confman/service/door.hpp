@@ -36,8 +36,8 @@ class door {
     const std::uint64_t free = files - std::min<std::uint64_t>(files, descriptor);
     ticket given;
     if (free <= reserve)
-      given.refusal = {errc::busy, "this member is short of file descriptors: it may open " +
-                                       std::to_string(files) + " files, and reserves the last " +
+      given.refusal = {errc::busy, "this member is short of file descriptors: its limit is " +
+                                       std::to_string(files) + " open files, and it reserves the last " +
                                        std::to_string(reserve) +
                                        " for its own use; try another member, or raise the limit (" +
                                        detail::remedy.files_tool + ", " + detail::remedy.files_setting + ")"};

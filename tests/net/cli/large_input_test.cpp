@@ -25,7 +25,9 @@ TEST_CASE("cli: a transaction is refused at its first surplus branch or word") {
   std::string text = "expect /a present\n";
   for (std::size_t i = 1; i < max_transaction_branches; ++i) text += "otherwise\nput /a 1\n";
   CHECK(parse_txn(text, "f"));
-  CHECK(parse_txn(text + "otherwise\n?", "f").error().what.starts_with("f:32: a transaction has at most 16"));
+  CHECK(parse_txn(text + "otherwise\n?", "f")
+            .error()
+            .what.starts_with("f:32: a transaction can have at most 16"));
   // The parser would report the open quote if it read that far.
   CHECK(parse_txn("put /a 1 2 3 \"", "f").error().what.starts_with("f:1: write `put KEY VALUE`"));
   CHECK_FALSE(parse_txn("expect /a value 1 2", "f"));

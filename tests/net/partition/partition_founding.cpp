@@ -12,7 +12,7 @@ TEST_CASE("partitions: new hosts that outnumber a running cluster do not found a
   hosts.wait_until_ready(1);
   hosts.start(2);
   hosts.start(3);
-  CHECK(hosts.logs("does not bootstrap a second cluster"));
+  CHECK(hosts.logs("will not bootstrap a cluster of its own"));
   for (const std::uint64_t id : {2u, 3u}) {
     CHECK_FALSE(hosts[id].ready());
     CHECK(hosts.served_by(id) == 0);

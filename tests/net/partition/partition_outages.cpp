@@ -38,8 +38,8 @@ TEST_CASE("wait_until_ready() names the partitions without a majority, and its r
   hosts.destroy(1);
   hosts.start(1);
   const auto why = [&] { return hosts[1].wait_until_ready(10ms).what; };
-  CHECK(eventually([&] { return why().find("is waiting for " + names + ";") != std::string::npos; }, 60s));
-  CHECK(says(why(), "start them, or move that partition"));
+  CHECK(eventually([&] { return why().find("is waiting for " + names + ".") != std::string::npos; }, 60s));
+  CHECK(says(why(), "start them, or use move() to reassign"));
   for (const partition_id p : lost) hosts[1].async_move(p, 1, 3, [](std::error_code) {});
   hosts.wait_until_ready(1);
 }

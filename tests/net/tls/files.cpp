@@ -54,15 +54,16 @@ TEST_CASE("each file that can't be used is named, with the cause and the remedy"
   };
   const auto certificate = &tls_options::certificate, key = &tls_options::key,
              trusted = &tls_options::authority;
-  for (const row& r : {row{certificate, "missing", "No such file"}, row{key, "missing", "check the path"},
-                       row{trusted, "folder", "is a directory"}, row{key, "pipe", "a pipe"},
-                       row{trusted, "empty", "is empty"}, row{certificate, "text", "not a PEM file"},
-                       row{certificate, "der.crt", "openssl x509 -inform DER"},
-                       row{key, "der.key", "openssl pkey -inform DER"},
-                       row{key, "locked.key", "is encrypted"}, row{key, "locked-old.key", "is encrypted"},
-                       row{certificate, "request", "holds a certificate signing request"},
-                       row{certificate, "member-1.key", "swapped"}, row{key, "member-1.crt", "swapped"},
-                       row{key, "member-2.key", "is not the key of"}, row{trusted, "cut.crt", "truncated"}}) {
+  for (const row& r :
+       {row{certificate, "missing", "No such file"}, row{key, "missing", "check the path"},
+        row{trusted, "folder", "is a directory"}, row{key, "pipe", "a pipe"},
+        row{trusted, "empty", "is empty"}, row{certificate, "text", "not a PEM file"},
+        row{certificate, "der.crt", "openssl x509 -inform DER"},
+        row{key, "der.key", "openssl pkey -inform DER"}, row{key, "locked.key", "is encrypted"},
+        row{key, "locked-old.key", "is encrypted"},
+        row{certificate, "request", "holds a certificate signing request"},
+        row{certificate, "member-1.key", "swapped"}, row{key, "member-1.crt", "swapped"},
+        row{key, "member-2.key", "does not match the certificate"}, row{trusted, "cut.crt", "truncated"}}) {
 #if defined(_WIN32)
     if (r.file == std::string("pipe")) continue;
 #endif
@@ -132,7 +133,7 @@ TEST_CASE("reload takes a good new certificate; a bad one changes nothing, and i
   CHECK(log.with("").empty());
 
   ca.run("cp member-2.crt member-1.crt");
-  CHECK_SAYS(tls->reload().what, "is not the key of");
+  CHECK_SAYS(tls->reload().what, "does not match the certificate");
   ca.run("cp member-2.key member-1.key");
   CHECK_SAYS(tls->reload().what,
              "is the certificate of node 2 of cluster 'test', but this process is node 1");

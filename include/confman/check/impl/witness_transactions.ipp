@@ -235,7 +235,7 @@ CONFMAN_DECL bool witness::may_fail(const expectation& e, std::uint64_t place) {
 CONFMAN_DECL void witness::expect_unmet(const expectation& e, std::uint64_t place, std::size_t by) {
   if (may_fail(e, place)) return;
   find("expectation",
-       fmt::format("a transaction reports that its expectation of {} failed at revision {}, but the "
+       fmt::format("a transaction reports that its expectation about key {} failed at revision {}, but the "
                    "expectation was true",
                    e.key, place),
        both(last_until(keys_[e.key], place), by));
@@ -255,7 +255,7 @@ CONFMAN_DECL void witness::expect_held(const expectation& e, std::uint64_t place
   });
   if (!possible)
     find("expectation",
-         fmt::format("a transaction reports that its expectation of {} held at revision {}, but the "
+         fmt::format("a transaction reports that its expectation about key {} held at revision {}, but the "
                      "expectation was false",
                      e.key, place),
          both(last, by));

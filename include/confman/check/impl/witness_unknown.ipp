@@ -59,8 +59,8 @@ CONFMAN_DECL void witness::blame(const std::string& key, const key_log& log, con
     if (!seen.value || *seen.value != op.value) continue;
     rule = "before_call";
     why =
-        "the matching write can't have caused this change, because it began only after this revision or a "
-        "later one had been seen";
+        "the matching write can't have caused this change, because this revision (or a later one) had "
+        "already been seen before the write began";
     involved = {c.operation};
   }
   if (involved.size() > 3) involved.resize(3);

@@ -66,7 +66,7 @@ CONFMAN_DECL void client_engine::submit(std::uint64_t number, call_pointer call,
       wrong = client_has_ended();
     } else if (pending_ >= options_.max_pending_requests ||
                (pending_bytes_ != 0 && pending_bytes_ + call->bytes > options_.max_pending_bytes)) {
-      wrong = {errc::busy, call->what + ": " + std::to_string(pending_) + " calls with " +
+      wrong = {errc::busy, call->what + ": " + std::to_string(pending_) + " calls totalling " +
                                std::to_string(pending_bytes_) +
                                " bytes are pending; wait for some to complete, or raise "
                                "client_options.max_pending_requests or max_pending_bytes"};

@@ -91,8 +91,9 @@ CONFMAN_DECL failure founding_guard::explain() const {
                               : " belongs to a cluster that does not list this process as a member";
   return {errc::no_leader,
           "no leader: " + name_of(*core_.members().find_member(id)) + why +
-              ", so this member does not bootstrap a second cluster. To join that cluster, restart this "
-              "member with options.join and an empty directory. If this member is misconfigured, correct "
+              ", so this member will not bootstrap a cluster of its own. To join the existing cluster, "
+              "restart this member with options.join and an empty directory. If this member is "
+              "misconfigured, correct "
               "options.members or options.cluster, and restart it"};
 }
 

@@ -25,7 +25,7 @@ CONFMAN_DECL failure missed_members::explain(const raft_core& core, const detail
   const bool first = core.members_at() == log_index{} &&
                      std::any_of(members.incoming.begin(), members.incoming.end(), unbound);
   if (first && !core.options().first_election_by_majority)
-    return {errc::no_leader, "the first election needs every member: " + names +
+    return {errc::no_leader, "the first election needs every member, but " + names +
                                  (missed.size() == 1 ? " has not been reached yet; start it"
                                                      : " have not been reached yet; start them")};
   const auto answers = [&](const member& m) {

@@ -46,7 +46,7 @@ CONFMAN_DECL result<host_beat> decode_beat(std::string_view bytes) {
   check_time(beat.own_time);
   check_time(beat.cluster_time);
   for (const group_pulse& pulse : beat.pulses) check_time(pulse.clock);
-  if (!a.complete()) return a.error(errc::bad_frame, "a host's heartbeat");
+  if (!a.complete()) return a.error(errc::bad_frame, "a host's heartbeat can't be read");
   return beat;
 }
 

@@ -83,10 +83,9 @@ void for_each_item(std::string_view items, Visit&& visit) {
   return {errc::bad_option,
           "the transaction is too large: it has " + std::to_string(items) + " changes and locks totalling " +
               std::to_string(bytes) + " bytes in partition " + std::to_string(part.partition) +
-              ", but at most " + std::to_string(max_transaction_items) + " totalling " +
+              ", but the limits are " + std::to_string(max_transaction_items) + " changes and locks, and " +
               std::to_string(max_transaction_bytes) +
-              " bytes are allowed (each key also counts as one lock); split the transaction into several "
-              "transactions"};
+              " bytes (each key needs one lock); split the transaction into several transactions"};
 }
 
 // The partitions of an item are first to last, both included. A directory without a tag is in all.

@@ -48,8 +48,8 @@ inline std::string disk_advice(int error) {
       return "raise the limit of open files (ulimit -n)";
     case ENFILE:
       return std::string(
-                 "the system-wide limit of open files is reached: find the process that holds them, or "
-                 "raise ") +
+                 "the system-wide limit of open files is reached: find the process that has too many files "
+                 "open, or raise ") +
              posix_files::limit_of_all_files + " (sysctl)";
     case EIO:
       return std::string("the disk reports an error: check it (") + disk_tools +

@@ -31,7 +31,7 @@ CONFMAN_DECL failure tcp_engine::listen() {
   if (options.max_bulk_bytes < smallest_bulk_lane)
     return {errc::bad_option, "tcp_options.max_bulk_bytes is " + std::to_string(options.max_bulk_bytes) +
                                   ": it must be at least " + std::to_string(smallest_bulk_lane) +
-                                  ", for one piece of a snapshot"};
+                                  ", so that one piece of a snapshot fits"};
   for (const std::size_t bound : {options.max_handshakes, options.handshakes_per_second,
                                   options.accepts_at_once, options.accepts_per_second})
     if (bound == 0 || bound > 100'000'000)
@@ -85,8 +85,8 @@ CONFMAN_DECL void tcp_engine::observe_certificate() {
     pass_on({severity::warning,
              event_kind::security,
              {},
-             "this member still accepts plain text, so anyone can impersonate a member: move to the TLS "
-             "stage 'only' once all members connect with TLS"});
+             "this member still accepts plain text, so anyone can impersonate a member: once all members "
+             "connect with TLS, set the TLS stage to 'only'"});
 }
 
 CONFMAN_DECL void tcp_engine::start(cluster_id cluster, incarnation_id incarnation,

@@ -156,9 +156,10 @@ CONFMAN_DECL void tcp_entrance::sort(const arrival_ptr& a) {
   }
   if (a->wire->adopt(descriptor, a->first())) return drop(a);
   if (client)
-    return refuse(a, {errc::not_allowed,
-                      "the member serves no clients: connect to a member that has options.clients.enabled, "
-                      "or set tcp_options.on_client. A partitioned_map serves neither clients nor readers"});
+    return refuse(
+        a, {errc::not_allowed,
+            "the member serves no clients: connect to a member that has options.clients.enabled set, or set "
+            "tcp_options.on_client on this member. A partitioned_map serves neither clients nor readers"});
   if (begins_tls(a->first())) return options.tls ? wait_for_turn(a) : open(a);
   if (options.tls && options.tls->stage() == tls_stage::only) return open(a);  // which refuses it
   if (load_integer<std::uint32_t>(a->bytes.data()) <= max_greeting_bytes) return wait_for_turn(a);
@@ -213,7 +214,7 @@ CONFMAN_DECL void tcp_entrance::give_turns() {
     if (tls && shaking_.size() >= options.max_handshakes) {
       const arrival_ptr slow = most_pressing(shaking_);
       if (now - slow->since < options.hello_timeout / 4) return give_turns_at(now + pause);
-      crowd_out(slow, std::to_string(shaking_.size()) + " TLS handshakes are under way");
+      crowd_out(slow, std::to_string(shaking_.size()) + " TLS handshakes are under way, which is the limit");
     }
     paid_until_ = std::max(paid_until_, now) + (tls ? pause : pause / plain_turns_per_handshake);
     if (!tls) {

@@ -56,7 +56,7 @@ CONFMAN_DECL void tcp_link::send(const message& m) {
   const std::size_t size = encoded_message_size(m, speaks_);
   if (size > options.max_frame_bytes) {
     context_->report({errc::value_too_large, "a message of " + std::to_string(size) + " bytes to " + name() +
-                                                 " was dropped: max_frame_bytes is " +
+                                                 " was dropped because it is too large: max_frame_bytes is " +
                                                  std::to_string(options.max_frame_bytes)});
     return context_->unreachable(peer_);
   }
@@ -258,7 +258,7 @@ CONFMAN_DECL void tcp_link::take_frames(const connection_ptr& c) {
     if (f.kind != frame_kind::message || !guest_)
       return fail({errc::bad_frame, name() + " sent an unexpected frame of kind " +
                                         std::to_string(static_cast<int>(f.kind)) +
-                                        ": do both run the same version?"});
+                                        ": check that both members run the same version of confman"});
     on_answer(c, f);
     if (c != connection_) return;
   }

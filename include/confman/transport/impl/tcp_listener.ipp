@@ -30,7 +30,7 @@ CONFMAN_DECL std::optional<event> plain_text_warning(const asio::ip::tcp::endpoi
                "the port " + endpoint_text(port) +
                    " accepts connections from other machines without TLS: values travel unencrypted, and "
                    "peers are not authenticated. " +
-                   (tls ? "Move to the TLS stage 'only'" : "Set up TLS") + ", or listen at 127.0.0.1"};
+                   (tls ? "Set the TLS stage to 'only'" : "Set up TLS") + ", or listen at 127.0.0.1"};
 }
 
 CONFMAN_DECL tcp_listener::tcp_listener(std::shared_ptr<tcp_context> context)
@@ -207,12 +207,13 @@ CONFMAN_DECL failure tcp_listener::unreached(const asio::ip::address& local, boo
   const std::string who = "node " + std::to_string(context_->options.self.value());
   if (const auto here = only_loopback(); here && here != local) {
     const bool also = !open_at({local, wanted_.port});
-    return {errc::bad_address,
-            "no member has reached " + who + " yet: its own name '" + wanted_.host + "' resolves to " +
-                here->to_string() + " on this machine, which other machines can't reach. " +
-                (also ? "It now also listens at " + endpoint_text({local, wanted_.port}) + ". " : "") +
-                "Correct the entry for that name in " + remedy.hosts_file +
-                ", or set options.listen to 0.0.0.0:" + std::to_string(wanted_.port)};
+    return {
+        errc::bad_address,
+        "no member has reached " + who + " yet: its own name '" + wanted_.host + "' resolves to " +
+            here->to_string() + " on this machine, and other machines can't reach that address. " +
+            (also ? "This member now also listens at " + endpoint_text({local, wanted_.port}) + ". " : "") +
+            "Correct the entry for the host name in " + remedy.hosts_file +
+            ", or set options.listen to 0.0.0.0:" + std::to_string(wanted_.port)};
   }
   if (!for_long || places_.empty()) return {};
   return {errc::bad_address,
