@@ -49,10 +49,11 @@ version=$(openssl version 2>/dev/null) || version=
 OpenSSL 3 first in PATH (macOS: brew install openssl@3). Nothing was written" 1
 directory=${words[0]}
 cluster=${words[1]}
-[ -n "$cluster" ] || die "CLUSTER is empty: for an unnamed cluster, use the same name for all certificates"
+[ -n "$cluster" ] || die "CLUSTER is empty: specify the cluster's name. If the cluster has no name, \
+choose any name and use it for all certificates"
 for who in "${words[@]:2}"; do
   [[ $who =~ ^[1-9][0-9]*$ || ($who =~ ^[^/]+(/[^/]+)?$ && ! $who =~ ^[0-9]+$) ]] ||
-    die "'$who' is neither a member's id, from 1 up, nor ROLE or ROLE/NAME"
+    die "'$who' is neither a member's id (1 or higher) nor a client's ROLE or ROLE/NAME"
 done
 
 # As a part of a URI.

@@ -56,7 +56,7 @@ class leader_asker::question : public std::enable_shared_from_this<question> {
     asio::async_read(socket_, asio::dynamic_buffer(bytes_, max_answer_bytes),
                      [self = shared_from_this()](std::error_code, auto) {
                        if (auto body = body_of_success(self->bytes_)) return self->finish(*std::move(body));
-                       self->fail("it refused the request, or runs an older version");
+                       self->fail("the leader refused the request, or runs an older version of confmand");
                      });
   }
 

@@ -189,7 +189,7 @@ int run(demo::settings settings) {
   if (!settings.empty_source.empty() && settings.restore.empty() && settings.recover_from.empty())
     log(severity::warning, event_kind::host,
         settings.empty_source +
-            " is empty, so nothing is restored: did it come from an unset environment variable?");
+            " is empty, so nothing is restored: did its value come from an unset environment variable?");
   if (settings.check) {
     if (const failure error = check_directory(settings.map.directory)) return fail(error);
     std::cout << "the settings are good\n";

@@ -167,7 +167,9 @@ void http_api::lag(const call& c) {
   if (flag_parameter(c->req, "local"))
     return answer_here("only the leader knows the replication lag: ask the leader");
   if (leader == settings_.http_peers.end())
-    return answer_here("only the leader knows the replication lag, and its address is not in --http-peers");
+    return answer_here(
+        "only the leader knows the replication lag, and this member can't ask the leader: add the leader's "
+        "address to --http-peers");
   using outcome = const confman::result<std::string>&;
   leader_.ask(leader->second, guarded<outcome>(c, [c, answer_here](outcome json) {
                 if (!json) return answer_here(json.error().what);

@@ -40,7 +40,7 @@ std::optional<tag_list> parse_tags(std::string_view text, bool weak_comparison) 
 std::optional<tag_list> tags_in(const request& req, const std::string& name, bool weak_comparison) {
   if (!req.has_header(name)) return std::nullopt;
   if (auto list = parse_tags(req.header(name), weak_comparison)) return list;
-  throw bad_request(name + " is neither * nor a list of tags in double quotes: write, for example, " + name +
+  throw bad_request(name + " is neither * nor a list of ETags in double quotes: write, for example, " + name +
                     ": \"42\" (the ETag of a response)");
 }
 

@@ -71,9 +71,10 @@ failure make_directory(const settings& s, const logger& log) {
   }
   failure error = s.restore.empty() ? recover(s, log) : confman::restore(s.restore, s.map);
   if (error.code == confman::errc::directory_not_empty)
-    error.what += ". The directory was not created by an earlier start with the same " + flag +
-                  " and the cluster name '" + s.map.cluster +
-                  "': to start with its current contents, remove the flag";
+    error.what += ". To start with the directory's current contents, remove " + flag +
+                  ". That flag accepts an existing directory only if an earlier start created it from the "
+                  "same source and with the same cluster name ('" +
+                  s.map.cluster + "')";
   if (error) return error;
   log(severity::info, event_kind::life, "restored " + s.map.directory + " from " + source);
   if (!write_durably(s.map.directory, mark_path, mark))
@@ -94,7 +95,8 @@ void share_out_files(settings& s, const logger& log) {
   if (s.max_connections > room / 4 * 3) {
     log(severity::warning, event_kind::bound,
         "this process may open only " + std::to_string(files.rlim_cur) + " files, so it serves at most " +
-            std::to_string(room / 4 * 3) + " HTTP connections, not " + std::to_string(s.max_connections) +
+            std::to_string(room / 4 * 3) + " HTTP connections instead of " +
+            std::to_string(s.max_connections) +
             ": raise `ulimit -Hn` or LimitNOFILE=, or lower --max-connections");
     s.max_connections = room / 4 * 3;
   }

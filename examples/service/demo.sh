@@ -140,10 +140,10 @@ change_settings() {
 
   show pricing put /settings/tariff '[{"up_to_grams": 2000, "cents": -5}]' -m 'a slip'
   for id in 1 2 3; do
-    wait_for_line "'/settings/tariff' is refused" "node$id.log"
+    wait_for_line "was rejected for '/settings/tariff'" "node$id.log"
     same "parcels_setting_problems of process $id" "$(metric "$id" parcels_setting_problems)" 1
   done
-  grep -h 'is refused' node1.log
+  grep -h 'was rejected for' node1.log
   ask -f "$(url 1)/" | grep 'class=problem.*needs cents' >/dev/null || fail "the page doesn't tell of it"
   all_quote 590
 

@@ -12,8 +12,8 @@ std::string problem_of_path(std::string_view path) {
   if (path.empty()) return "a name is empty: each part of a key must have a name";
   if (path.front() == '/' || path.back() == '/' || path.find("//") != std::string_view::npos) {
     return fmt::format(
-        "the name {} has an empty part: a '/' is allowed only between two names. To put a path before all "
-        "keys, use the option `prefix`",
+        "the name {} has an empty part: a '/' is allowed only between two names. To add a common prefix to "
+        "all keys, use the option `prefix`",
         confman::detail::quoted(path));
   }
   return {};

@@ -125,10 +125,11 @@ class directory_reader {
   // Links multiply a directory as aliases multiply YAML: 30 directories can have a billion paths.
   void refuse_repetition(const fs::path& path) const {
     if (paths_.again <= 10'000 + 100 * paths_.first && bytes_.again <= (32u << 20) + 4 * bytes_.first) return;
-    throw refusal(std::errc::value_too_large,
-                  fmt::format("{}: too many symbolic links lead to the same files ({} paths and {} bytes "
-                              "were read again): remove links, or read each subdirectory separately",
-                              from_path(path), paths_.again, bytes_.again));
+    throw refusal(
+        std::errc::value_too_large,
+        fmt::format("{}: too many symbolic links lead to the same files ({} paths and {} bytes were read "
+                    "more than once): remove some of the links, or read each subdirectory separately",
+                    from_path(path), paths_.again, bytes_.again));
   }
 
   // `real`: the directory's path without links. `key`: what it stands for, with a '/' at its end.
@@ -196,8 +197,8 @@ file_tree read_text(std::string_view bytes, file_format format, const read_optio
   const source from(options.name, decode(bytes, options.encoding, options.name));
   if (from.text().find_first_not_of(" \t\n") == std::string::npos) {
     from.refuse(0,
-                "the file is empty, which suggests a failed export: if it should have no keys, write {} in "
-                "JSON, or a comment in the other formats");
+                "the file is empty, which suggests a failed export: if it should have no keys, write {} in a "
+                "JSON file, or add a comment line in any other format");
   }
   if (from.text().starts_with("```"))
     from.refuse(0, "remove the lines with ```, which are Markdown code fences");

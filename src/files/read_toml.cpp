@@ -65,11 +65,12 @@ toml::table parse_with_index(std::string_view text) {
 
 const char* advice(std::string_view problem) {
   const auto has = [&](std::string_view part) { return problem.find(part) != std::string_view::npos; };
-  if (has("could not determine value type")) return ". Text goes in quotes";
-  if (has("64 bits") || has("could not be interpreted")) return ". Put quotes around it, to keep it as text";
+  if (has("could not determine value type")) return ". If the value is text, put it in quotes";
+  if (has("64 bits") || has("could not be interpreted"))
+    return ". Put quotes around the value to keep it as text";
   if (has("escape") || has("unicode"))
     return ". Put the text in single quotes, where a backslash needs no escape";
-  if (has("redefine")) return ". Remove one of them, or merge their contents";
+  if (has("redefine")) return ". Remove one of the two definitions, or merge their contents";
   return "";
 }
 

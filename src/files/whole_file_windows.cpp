@@ -83,7 +83,7 @@ class rights {
     calls::handle old;
     require(
         calls::open(old, place, READ_CONTROL, calls::share_all, OPEN_EXISTING, FILE_FLAG_BACKUP_SEMANTICS),
-        path, ": its access control list can't be kept");
+        path, ": its access control list can't be preserved");
     constexpr SECURITY_INFORMATION list = DACL_SECURITY_INFORMATION;
     with_owner_ = read(old, list | OWNER_SECURITY_INFORMATION | GROUP_SECURITY_INFORMATION, path);
     without_owner_ = read(old, list, path);
@@ -110,7 +110,7 @@ class rights {
     PSECURITY_DESCRIPTOR found = nullptr;
     const DWORD error =
         ::GetSecurityInfo(old.get(), SE_FILE_OBJECT, parts, nullptr, nullptr, nullptr, nullptr, &found);
-    if (!calls::unsupported(error)) require(error, path, ": its access control list can't be kept");
+    if (!calls::unsupported(error)) require(error, path, ": its access control list can't be preserved");
     return calls::local_memory(found);
   }
 

@@ -13,9 +13,10 @@ std::string write_env(const written_tree& tree) {
   for (const written_entry& entry : tree) {
     const auto fits = [](char c) { return is_letter(c) || is_digit(c) || c == '_' || c == '.' || c == '-'; };
     if (is_digit(entry.path.front()) || !std::all_of(entry.path.begin(), entry.path.end(), fits)) {
-      refuse_key(*entry.from,
-                 "a name in this format may contain only letters, digits, '_', '.' and '-', and can't begin "
-                 "with a digit. If the keys are in a directory, set the tree's `prefix` to that directory");
+      refuse_key(
+          *entry.from,
+          "a name in this format may contain only letters, digits, '_', '.' and '-', and can't begin "
+          "with a digit. If the name contains '/', set the tree's `prefix` to the key's parent directory");
     }
     const std::string& value = entry.from->value;
     if (!is_plain_text(value) && value.find('\r') == std::string::npos)
@@ -72,7 +73,7 @@ std::string write_properties(const written_tree& tree) {
   std::string out;
   for (const written_entry& entry : tree) {
     if (entry.path.find('.') != std::string_view::npos)
-      refuse_key(*entry.from, "it has a dot, which separates names in this format");
+      refuse_key(*entry.from, "it has a dot, which this format would read as a path separator");
     std::string name = escaped(entry.path, true);
     std::replace(name.begin(), name.end(), '/', '.');
     out += name + '=' + escaped(entry.from->value, false) + '\n';
@@ -104,7 +105,7 @@ std::string write_ini(const written_tree& tree) {
                                             static_cast<signed char>(value.back()) > 0));
       const char quote = value.find('"') == std::string::npos ? '"' : '\'';
       if (!plain && value.find(quote) != std::string::npos)
-        refuse_key(*entry.from, "its value has both kinds of quotes");
+        refuse_key(*entry.from, "its value has both single and double quotes");
       out += plain ? fmt::format("{}={}\n", name, value) : fmt::format("{0}={1}{2}{1}\n", name, quote, value);
     }
   }

@@ -158,10 +158,10 @@ TEST_CASE("links may repeat a directory, but not without limit") {
   }
   CHECK(read_file(dir / "d8")->entries.size() == 256);
   check_too_large(read_file(dir / "d16", with_max_keys(5'000'000)), "links lead to the same files",
-                  "remove links");
+                  "remove some of the links");
   dir.put("d0/key", std::string(1 << 20, 'x'));
   read_options large;
   large.max_bytes = std::size_t{1} << 30;
-  check_too_large(read_file(dir / "d6", large), "links lead to the same files", "remove links");
+  check_too_large(read_file(dir / "d6", large), "links lead to the same files", "remove some of the links");
 }
 #endif

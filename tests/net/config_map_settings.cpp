@@ -52,8 +52,8 @@ TEST_CASE("settings get their values at once when the member has caught up, and 
   std::atomic<int> told{0};
   options o = c.options_of(1);
   o.on_event = [&](const failure& event) {
-    if (event.what.find("'/prod/app/workers' is refused, the last good value stays in force") !=
-        std::string::npos)
+    if (event.what.find("was rejected for '/prod/app/workers'") != std::string::npos &&
+        event.what.find("The setting keeps its last valid value") != std::string::npos)
       ++told;
   };
   config_map early(o);
@@ -280,7 +280,8 @@ TEST_CASE("a member that starts while a key holds a bad value has the last good 
   REQUIRE_FALSE(c[1].wait_until_ready(15s));
   CHECK(*n == 5);
   REQUIRE(s.problems().size() == 1);
-  CHECK(s.problems()[0].find("5 stays in force: 'many'") != std::string::npos);
+  CHECK(s.problems()[0].find("the value 'many' was rejected") != std::string::npos);
+  CHECK(s.problems()[0].find("keeps its last valid value (5)") != std::string::npos);
 }
 
 TEST_CASE("on_event is told of settings that nobody has attached") {

@@ -56,7 +56,7 @@ TEST_CASE("near its bound the map refuses puts and goes on erasing; a person is 
   CHECK(put(*d, "/refused", 2000) == errc::state_full);
   d->tick(20);
   CHECK(told(*d, "the value of '/" + std::to_string(keys) + "' (1000 bytes) was refused") == 1);
-  CHECK(told(*d, "options.max_state_bytes = 100000") == 2);
+  CHECK(told(*d, "(options.max_state_bytes) is 100000") == 2);
 
   command_view compare;
   compare.kind = command_kind::compare_exchange;

@@ -81,12 +81,13 @@ TEST_CASE_FIXTURE(attached, "no event quotes a value, a default or a variable of
   const setting<std::string> other{all, "/key", "tiger other default"};
   for (const char* text : {"tiger bad 1", "tiger good", "tiger bad 2"}) put(text);
   const std::string log = joined(map.told);
-  for (const char* part :
-       {"by the setting's own rules", "is ignored", "different defaults", "the default is in force",
-        "the last good value stays in force: it is not allowed"})
+  for (const char* part : {"by the setting's own rules", "is ignored", "different defaults",
+                           "uses its default", "it is not allowed. The setting keeps its last valid value"})
     CHECK_MESSAGE(has(log, part), part);
   CHECK_MESSAGE(!has(log, "tiger"), log);
-  CHECK(has(joined(all.problems()), "tiger good stays in force: 'tiger bad 2'"));
+  CHECK(has(joined(all.problems()),
+            "'tiger bad 2' was rejected for '/key': it is not allowed. The setting keeps its last valid "
+            "value (tiger good)"));
 }
 
 TEST_CASE_FIXTURE(attached, "the problems of an ordinary setting are escaped and short") {
@@ -96,7 +97,7 @@ TEST_CASE_FIXTURE(attached, "the problems of an ordinary setting are escaped and
   for (const std::string& line : {all.problems().at(0), text.explain().refused, map.told.at(0)}) {
     CHECK(line.size() < 2000);
     CHECK(line.find_first_of("\n\x1b") == std::string::npos);
-    CHECK(line.ends_with(" is not allowed"));
+    CHECK((line.ends_with(" is not allowed") || has(line, " is not allowed. The setting keeps")));
   }
 }
 
@@ -119,8 +120,8 @@ TEST_CASE_FIXTURE(attached, "a secret setting hides its values and every text th
   CHECK(secret.explain().value == "(secret)");
   const confman::setting_override<std::string> overridden(secret, "tiger override");
   shown += listings_of(all) + joined(map.told);
-  for (const char* part :
-       {"by the setting's own rules", "is ignored", "threw", "is refused", "can't be", "is a single setting"})
+  for (const char* part : {"by the setting's own rules", "is ignored", "threw", "was rejected", "can't be",
+                           "is a single setting"})
     CHECK_MESSAGE(has(shown, part), part);
   CHECK_MESSAGE(!has(shown, "tiger"), shown);
 }

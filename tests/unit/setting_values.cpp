@@ -311,8 +311,8 @@ TEST_CASE("a refused value is named by its key in the map") {
   confman::detail::settings_door door;
   REQUIRE_FALSE(door.attach(s, map));
   door.call(door.take_all());
-  CHECK(names(s.problems(), "'/prod/n' is refused"));
-  CHECK(names(map.told, "'/prod/n' is refused"));
+  CHECK(names(s.problems(), "was rejected for '/prod/n'"));
+  CHECK(names(map.told, "was rejected for '/prod/n'"));
 }
 
 TEST_CASE("settings outlive what they belong to") {
@@ -402,8 +402,10 @@ TEST_CASE("the values of a map come at once when it has caught up, and stay when
     CHECK(names(s.problems(), "two"));
     door.call(door.take({"/a"}));
     CHECK(map.told.size() == 1);
-    CHECK(names(map.told, "'/a' is refused, the last good value stays in force: it is not a whole number"));
-    CHECK(names(s.problems(), "'/a' is refused, 1 stays in force: 'two'"));
+    CHECK(names(map.told, "a value was rejected for '/a': it is not a whole number"));
+    CHECK(names(map.told, "The setting keeps its last valid value"));
+    CHECK(names(s.problems(), "the value 'two' was rejected for '/a'"));
+    CHECK(names(s.problems(), "keeps its last valid value (1)"));
     CHECK(*text == "old");  // erased: the default again
     CHECK(*late == 3);
     const setting<long> later{s, "/late", 0};
@@ -463,13 +465,14 @@ TEST_CASE("a member that starts while a key holds a bad value looks back for the
   CHECK(*n == 5);
   CHECK(n.explain().revision == 2);
   CHECK(n.explain().refused == "'10': the maximum is 9");
-  CHECK(names(map.told, "'/n' is refused, the last good value stays in force"));
-  CHECK(names(s.problems(), "'/n' is refused, 5 stays in force"));
+  CHECK(names(map.told, "rejected for '/n': the maximum is 9. The setting keeps its last valid value"));
+  CHECK(
+      names(s.problems(), "rejected for '/n': the maximum is 9. The setting keeps its last valid value (5)"));
   CHECK(*erased == 1);
   CHECK(*never == 2);
-  CHECK(names(map.told,
-              "'/never' is refused, and there is no earlier valid value, so the default is in force"));
-  CHECK(names(s.problems(), "no earlier valid value, so the default, 2, is in force"));
+  CHECK(names(map.told, "a value was rejected for '/never'"));
+  CHECK(names(map.told, "There is no earlier valid value, so the setting uses its default"));
+  CHECK(names(s.problems(), "no earlier valid value, so the setting uses its default (2)"));
   CHECK(s.problems().size() == 3);
   const setting<long> later{s, "/n", 0};
   CHECK(*later == 10);

@@ -81,7 +81,7 @@ files::file_tree read_tree(const invocation& asked) {
                      : " is not a dump, and has no file extension that shows its format: add --format"));
   if (asked.has("prune") && asked.arguments.size() == 1)
     wrong_usage(
-        "--prune erases keys that are not in the file: specify the DIRECTORY to prune, even if it is /");
+        "--prune erases keys that are not in the file: specify the DIRECTORY to prune (/ for the whole map)");
   if (!folder) limit_by_size(how, text.size());
   if (!stream) std::string().swap(text);  // read_file() reads its own copy.
   result<files::file_tree> tree =
@@ -108,10 +108,9 @@ std::uint64_t confirmed_revision(cluster& in) {
     return in.revision("/");
   } catch (const failure_exception& error) {
     if (error.code() == errc::not_allowed) return 0;
-    throw command_error(
-        exit_code::not_done,
-        fmt::format("no backup was taken, because it could miss recent writes: {}; --stale takes one anyway",
-                    error.what()));
+    throw command_error(exit_code::not_done, fmt::format("no backup was taken, because it could miss recent "
+                                                         "writes: {}; add --stale to take a backup anyway",
+                                                         error.what()));
   }
 }
 
@@ -158,7 +157,7 @@ void run_export(const invocation& asked) {
   if (format == file_format::directory && path.empty())
     wrong_usage("--format directory needs --output FOLDER");
   if (!path.empty() && detail::kind_of_file(path) == detail::file_kind::other)
-    wrong_usage(path + " is not a regular file: omit --output, and use > or |");
+    wrong_usage(path + " is not a regular file: omit --output, and redirect standard output with > or |");
   files::file_tree tree{{}, asked.directory(0)};
   cluster in(asked);
   key_list all = read_keys(in, tree.prefix);

@@ -21,7 +21,7 @@ constexpr std::pair<std::string_view, std::string_view> library_phrases[] = {
     {"the option `encoding`", "--encoding"},
     {"the option `prefix`", "DIRECTORY"},
     {"The option `prefix`", "DIRECTORY"},
-    {"raise the option `max_bytes`", "import the directories below one by one"},
+    {"raise the option `max_bytes`", "import each subdirectory separately"},
     {"members()", "`confman members`"},
     {"status()", "`confman status`"},
     {"holder()", "`confman lock KEY`"},

@@ -42,8 +42,8 @@ class category_t final : public std::error_category {
       case errc::busy:
         return "a queue is full, so the request was not applied: retry later";
       case errc::stopped:
-        return "the map is not running, or the client was destroyed: start a map with start() or "
-               "async_run(); if it has stopped, call last_failure() for the cause";
+        return "the map is not running, or the client was destroyed: call start() or async_run() to start "
+               "the map; if the map has stopped, call last_failure() for the cause";
       case errc::would_deadlock:
         return "this blocking call would deadlock, because it runs on the thread that must complete it: use "
                "the async form here, or call from another thread";
@@ -100,7 +100,7 @@ class category_t final : public std::error_category {
         return "the disk or file system refused an operation: check free space, permissions and the disk's "
                "health";
       case errc::unknown_peer:
-        return "the peer is not a member of this cluster: add it, or stop it";
+        return "the peer is not a member of this cluster: add it as a member, or stop its process";
       case errc::bad_frame:
         return "the peer sent data that is not valid in the confman protocol: check that the address and "
                "port belong to a member";
@@ -161,7 +161,8 @@ class category_t final : public std::error_category {
         return "the key is a lock or an ephemeral key that belongs to a lease (live_session): use another "
                "key, or have the lease's owner change it";
       case errc::clock_ahead:
-        return "a timestamp was rejected because it is further ahead than the allowed clock skew: correct "
+        return "a timestamp was rejected because it is further in the future than the allowed clock skew: "
+               "correct "
                "the clock that produced it";
       case errc::lock_taken:
         return "the wait timed out because the lock is taken: wait longer, or call holder() to see who holds "

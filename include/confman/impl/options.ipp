@@ -123,11 +123,12 @@ inline failure validate_role(const std::string& name, const client_role& role) {
     for (const std::string& path : *paths) {
       const bool pattern = path.ends_with('*');
       if (const failure wrong = validate_key(path); wrong || pattern)
-        return bad_option(fmt::format(
-            "options.clients.{}{} has {}: {}; write a path such as /billing, which covers all keys below it, "
-            "or / for all keys",
-            name, field, detail::quoted(path),
-            pattern && !wrong ? "'*' is not a wildcard here" : wrong.what));
+        return bad_option(
+            fmt::format("options.clients.{}{} contains the invalid path {}: {}; write a path such as "
+                        "/billing, which covers all keys below it, "
+                        "or / for all keys",
+                        name, field, detail::quoted(path),
+                        pattern && !wrong ? "'*' is not a wildcard here" : wrong.what));
     }
   return {};
 }
@@ -154,9 +155,9 @@ inline failure validate_clients(const client_access& c) {
 inline failure validate_roles_apply(const options& o) {
   if (o.tls || o.clients.roles.empty() || o.clients.plain || !o.clients.enabled) return {};
   return bad_option(
-      "options.clients.roles is set, but options.tls is not: roles come from certificates, so every client "
-      "could do everything. Set options.tls, or restrict clients without a certificate in "
-      "options.clients.plain");
+      "options.clients.roles is set, but options.tls is not: without TLS, clients have no certificates, so "
+      "roles can't be enforced and every client could do everything. Set options.tls, or use "
+      "options.clients.plain to restrict clients that have no certificate");
 }
 
 inline failure validate_sizes(const options& o) {
@@ -206,7 +207,7 @@ inline failure validate_sizes(const options& o) {
   if (constexpr std::size_t least = 16 << 10; o.history_bytes != 0 && o.history_bytes < least)
     return bad_option(
         fmt::format("options.history_bytes is {}, which is too small to hold one change: the option counts "
-                    "bytes; choose {} or more, such as 16 << 20, or 0 for no history",
+                    "bytes, not changes; choose {} or more (16 << 20 is 16 MiB), or 0 for no history",
                     o.history_bytes, least));
   if (o.segment_bytes % 8 != 0)
     return bad_option(fmt::format("options.segment_bytes is {}: choose a multiple of 8", o.segment_bytes));

@@ -28,7 +28,7 @@ template <class Work>
   } catch (const std::bad_alloc&) {
     return failure(std::make_error_code(std::errc::not_enough_memory),
                    std::string("there was not enough memory ") + task +
-                       "; give the process more memory (its limits: " + detail::remedy.memory_limit +
+                       "; give the process more memory (check its limits: " + detail::remedy.memory_limit +
                        "), then start it again");
   } catch (const std::exception& e) {
     return failure(errc::storage_failed, std::string("an attempt ") + task + " failed: " + e.what());

@@ -81,7 +81,7 @@ class disk_caretaker {
     if (!trouble || !tell_ || std::exchange(told_, trouble.what) == trouble.what) return;
     tell_({trouble.code,
            "the next log segment can't be prepared; unless this is fixed, writes will stop when the current "
-           "segment is full: " +
+           "segment is full. Cause: " +
                trouble.what},
           false);
   }

@@ -30,10 +30,10 @@ namespace confman::detail {
 [[nodiscard]] inline failure watch_ended(const std::string& name, const failure& why, std::uint64_t through) {
   const std::string resume = "start a new watch after revision " + std::to_string(through);
   const std::string prevent =
-      "; to avoid this, set watch_options::after without every_change, so that the watch ";
+      "; to avoid this error, set watch_options::after and leave every_change off, so that the watch ";
   std::string text = why.what + "; correct the cause and start a new watch";
   if (why.code == errc::watch_lagged)
-    text = "the program consumed its changes too slowly, and its buffer overflowed; " + resume +
+    text = "the program consumed the changes too slowly, and the watch's buffer overflowed; " + resume +
            ", or raise watch_buffer_changes and watch_buffer_bytes" + prevent + "resumes by itself";
   else if (why.code == errc::compacted)
     text =

@@ -231,7 +231,7 @@ class log_directory {
                      "Set options.cluster to its original value");
     if (found.group != options_.group)
       return differs(errc::wrong_cluster, "group", found.group.value(), options_.group.value(),
-                     "Start the program that wrote it");
+                     "Start the program that created this directory");
     if (found.node != options_.node)
       return differs(errc::wrong_node, "node", found.node.value(), options_.node.value(),
                      "Correct options.self");

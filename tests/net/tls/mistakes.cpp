@@ -40,7 +40,7 @@ TEST_CASE_FIXTURE(lone_member, "mistake: a duration is put under a setting's key
   const setting<std::chrono::milliseconds> timeout{all, "/timeout", 250ms};
   REQUIRE_FALSE(map.attach(all, "/prod/"));
   map.put("/prod/timeout", std::to_string((500ms).count()));
-  tells({"'/prod/timeout' is refused", "mistakes.cpp:", "the default is in force", "the unit is missing",
+  tells({"was rejected for '/prod/timeout'", "mistakes.cpp:", "uses its default", "the unit is missing",
          "such as 250ms"});
 }
 

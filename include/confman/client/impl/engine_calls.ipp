@@ -337,7 +337,7 @@ CONFMAN_DECL void client_engine::time_is_up(client_call& call) {
   if (named || (call.last && roster_.serving(true, now))) {
     const std::string who =
         call.target.id ? "node " + std::to_string(call.target.id.value()) : call.target.address;
-    why = call.last ? call.last : failure(errc::unreachable, who + ": it has not answered");
+    why = call.last ? call.last : failure(errc::unreachable, who + " has not answered");
     const bool is_promised = why.code == errc::busy || why.code == errc::unreachable ||
                              (why.code == errc::timed_out && !call.record.has_effect());
     if (!is_promised) why.code = errc::no_leader;
@@ -374,7 +374,7 @@ CONFMAN_DECL void client_engine::fail(client_call& call, const failure& why) {
   failure told(why.code, call.what.empty() ? why.what : call.what + ": " + why.what);
   if (may_have_happened && !aborted)
     told = {errc::outcome_unknown,
-            call.what + " may or may not have happened, so check before you retry: " + why.what};
+            call.what + " may or may not have happened, so check before you retry. Cause: " + why.what};
   if (call.counted && !aborted) noted(told);
   finish(call);
   call.fail(*this, std::move(told));

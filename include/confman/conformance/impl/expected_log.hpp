@@ -52,10 +52,10 @@ struct log_content {
              ", but older entries have reappeared";
     if (before > start.at.index && before >= needed)
       return "entries up to " + std::to_string(before.value()) + " are missing, but only those before " +
-             std::to_string(needed.value()) + " were released";
+             std::to_string(needed.value()) + " were released for compaction";
     if (before > last() || found.before != place(before))
       return "the log begins after entry " + std::to_string(before.value()) +
-             ", whose term or hash isn't the one that was written";
+             ", but the term or hash reported for that entry differs from what was written";
     const std::size_t skipped = before - start.at.index;
     for (std::size_t i = 0; i < std::max(found.entries.size(), entries.size() - skipped); ++i) {
       if (i >= found.entries.size()) return name_of(entries[skipped + i]) + " is missing";

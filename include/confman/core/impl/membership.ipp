@@ -87,7 +87,7 @@ CONFMAN_DECL raft_core::change_proposed raft_core::check_majority_after(const co
        "membership change: " + names_of(silent) + (silent.size() == 1 ? " doesn't answer" : " don't answer") +
            ", so the cluster would have no majority after the change and could accept no more writes or "
            "membership changes. First start the unreachable members, or remove those that are permanently "
-           "lost. If you know that they will return, you can force the change"},
+           "lost. If you know that the unreachable members will return, you can force the change"},
       {}};
 }
 

@@ -96,7 +96,7 @@ inline constexpr std::size_t piece_bytes = 16;
 
 [[nodiscard]] inline const char* read_live(std::uint64_t argument, command_view& command) noexcept {
   const std::size_t numbers = count_packed(command.value);
-  if (command.value.size() % sizeof(std::uint64_t) != 0) return "a truncated number";
+  if (command.value.size() % sizeof(std::uint64_t) != 0) return "its value ends in the middle of a number";
   if (command.kind == command_kind::live_open) {
     command.time_to_live_ms = argument;
     if (argument == 0 || argument > max_live_ttl_ms) return "its time to live is out of range";
@@ -128,7 +128,8 @@ inline constexpr std::size_t piece_bytes = 16;
     if (in_session && (command.sequence == 0 || command.acknowledged > command.sequence))
       return "its sequence number is 0, or is below the acknowledged sequence number";
     if (from_upload && (!carries_value(kind) || !command.value.empty()))
-      return "it refers to an uploaded value, although it already has an inline value or takes no value";
+      return "it refers to an uploaded value, but it also has an inline value, or this kind of command takes "
+             "no value";
     if (kind != command_kind::transaction) return nullptr;
     const bool roomless = command.guarded && command.key == roomless_upload_key;
     if (argument != 0 ||

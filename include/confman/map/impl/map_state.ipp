@@ -132,10 +132,11 @@ CONFMAN_DECL failure map_state::unreadable(const entry& e) const {
       e.payload.empty() ? format_number{0} : detail::command_codec::load<std::uint8_t>(e.payload.data());
   return {errc::format_unsupported,
           "entry " + std::to_string(e.index.value()) + " of term " + std::to_string(e.term.value()) + ": " +
-              (command ? "this version of confman can't apply it" : command.error().what) + ": start " +
+              (command ? "this version of confman can't apply it" : command.error().what) +
+              "; nothing is lost. To continue, start " +
               first_release(std::max<format_number>(written, static_cast<format_number>(reads_ + 1))) +
-              " on this member, with the same data directory; nothing is lost. Choose the confman version "
-              "that the other members run, or that this member ran before"};
+              " on this member, with the same data directory. Choose the confman version that the other "
+              "members run, or that this member ran before"};
 }
 
 CONFMAN_DECL void map_state::write(const command_view& command, apply_result& answer) {

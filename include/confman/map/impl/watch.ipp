@@ -533,9 +533,9 @@ CONFMAN_DECL void watch_hub::offer(feed& f, const detail::kept_change& c,
         f, position, last,
         {{},
          {errc::watch_lagged,
-          "the watch of " + f.what->text() + " fell behind: revision " + std::to_string(c.revision()) +
-              " no longer fits its buffer of " + std::to_string(f.limits.max_changes) + " changes and " +
-              std::to_string(f.limits.max_bytes) +
+          "the watch of " + f.what->text() + " fell behind: the changes of revision " +
+              std::to_string(c.revision()) + " don't fit into the watch's buffer of " +
+              std::to_string(f.limits.max_changes) + " changes and " + std::to_string(f.limits.max_bytes) +
               " bytes; consume changes faster, raise the limits, or watch again after revision " +
               std::to_string(c.revision() - 1)},
          c.revision() - 1,

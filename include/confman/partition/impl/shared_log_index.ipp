@@ -158,7 +158,7 @@ CONFMAN_DECL failure shared_log_index::misplaced(const replica_id& id, const std
   return {errc::storage_failed,
           "refused to write " + what + " for group " + std::to_string(id.group.value()) + " (generation " +
               std::to_string(id.generation) + ") to the log in " + directory_ +
-              ": it does not continue the existing log; this is a bug, please report it"};
+              ": this write is inconsistent with the existing log; this is a bug, please report it"};
 }
 
 CONFMAN_DECL failure shared_log_index::add(const replica_write& step) {

@@ -98,8 +98,9 @@ CONFMAN_DECL void carry_out(const order& o, protocol::lock&& r) {
   server& home = o.client.home;
   if (home.ended()) return o.refuse(failure(errc::stopped));
   if (r.who.size() > max_who_bytes)
-    return o.refuse({errc::value_too_large, "a lock's `who` has " + std::to_string(r.who.size()) +
-                                                " bytes, but the limit is " + std::to_string(max_who_bytes)});
+    return o.refuse({errc::value_too_large, "the lock holder's name (`who`) has " +
+                                                std::to_string(r.who.size()) + " bytes, but the limit is " +
+                                                std::to_string(max_who_bytes)});
   if (failure full = o.client.lacks(resource::locks)) return o.refuse(std::move(full));
   // The lock's thread writes up to four entries for it. Those entries are no requests of the connection, so
   // only their pace keeps them from filling the map's queues.

@@ -119,7 +119,7 @@ CONFMAN_DECL std::vector<std::string> settings_book::faults_of(const kept_value&
                   (to == audience::log ? "" : ", " + record.brief(*value.value, *initial) + ",") +
                   " is refused by the setting's own rules: " + record.reason(why));
   if (value.ignored)
-    all.push_back(value.place + ": the environment variable " + value.variable + " of " +
+    all.push_back(value.place + ": the environment variable " + value.variable + " for the setting " +
                   detail::quoted(record.key) + " is ignored: " + record.describe(*value.ignored, to));
   // Skips unused values: their code may be in a plugin that is gone.
   const auto first = std::find_if(record.values.begin(), record.values.end(),
@@ -228,15 +228,16 @@ CONFMAN_DECL explanation settings_book::explain(const kept_value& value) const {
 CONFMAN_DECL std::string settings_book::refusal(const kept_value& value, audience to) const {
   const key_record& record = *value.key;
   const bool is_default = value.layer() == setting_layer::initial;
-  std::string in_force = is_default ? "the default" : "the last good value";
+  std::string rejected = "a value";
+  std::string in_use = is_default ? "There is no earlier valid value, so the setting uses its default"
+                                  : "The setting keeps its last valid value";
   if (to == audience::caller) {
-    const std::string text = record.brief(*value.value, *value.best());
-    in_force = is_default ? in_force + ", " + text + "," : text;
+    rejected = "the value " + record.masked(value.refused->quoted);
+    in_use += " (" + record.brief(*value.value, *value.best()) + ")";
   }
   const std::string key = source_ != nullptr ? source_->whole_key(record.key) : record.key;
-  return value.place + ": the value of " + detail::quoted(key) + " is refused, " +
-         (is_default ? "and there is no earlier valid value, so " + in_force + " is" : in_force + " stays") +
-         " in force: " + record.describe(*value.refused, to);
+  return value.place + ": " + rejected + " was rejected for " + detail::quoted(key) + ": " +
+         record.reason(value.refused->why) + ". " + in_use;
 }
 
 CONFMAN_DECL failure settings_book::set(std::string_view key, std::string_view text) {
@@ -246,10 +247,9 @@ CONFMAN_DECL failure settings_book::set(std::string_view key, std::string_view t
   {
     const lock guard(mutex_);
     if (source_ != nullptr)
-      return {
-          errc::bad_option,
-          "settings::set(" + detail::quoted(key) +
-              "): these settings are attached to a map: put the key in that map, or use a setting_override"};
+      return {errc::bad_option, "settings::set(" + detail::quoted(key) +
+                                    "): these settings are attached to a map, so they can't be set directly: "
+                                    "write the key to that map, or use a setting_override"};
     const std::shared_ptr<key_record> record = record_of(key);
     record->text = text;
     for (std::size_t i = 0; i < record->values.size(); ++i) {

@@ -217,12 +217,13 @@ CONFMAN_DECL void tcp_session::on_message_frame(const frame& f) {
     context_->report({errc::unknown_peer, "node " + std::to_string(peer_.from.value()) + " at " + where_ +
                                               " sent a message with a wrong sender or recipient (from " +
                                               std::to_string(m->from.value()) + " to " +
-                                              std::to_string(m->to.value()) + "): it was dropped"});
+                                              std::to_string(m->to.value()) + "): the message was dropped"});
     return;
   }
   if (guest_) {
     if (!std::holds_alternative<join_request>(m->body))
-      return fail({errc::unknown_peer, "a process that is not a member may only ask to join"});
+      return fail({errc::unknown_peer,
+                   "the sender is not a member, but it sent a message other than a join request"});
     expect_question();
   }
   m->reads = peer_.newest_version;
@@ -230,8 +231,9 @@ CONFMAN_DECL void tcp_session::on_message_frame(const frame& f) {
 }
 
 CONFMAN_DECL void tcp_session::fail(const failure& why) {
-  const std::string who = admitted_ ? "node " + std::to_string(peer_.from.value()) + " at " + where_
-                                    : "a connection from " + where_;
+  const std::string who =
+      admitted_ ? "the connection from node " + std::to_string(peer_.from.value()) + " at " + where_
+                : "a connection from " + where_;
   if (!admitted_ && !refused_) context_->count_refusal(why.code);
   context_->report({why.code, who + " was closed: " + why.what});
   close();
