@@ -91,7 +91,7 @@ std::optional<std::string> get_string(std::ifstream& in) {
   if (!in.read(reinterpret_cast<char*>(&size), sizeof(size))) return std::nullopt;
   std::string text(size, '\0');
   if (!in.read(text.data(), static_cast<std::streamsize>(size)))
-    throw std::runtime_error("the corpus is cut off");
+    throw std::runtime_error("the corpus file is truncated");
   return text;
 }
 
@@ -135,7 +135,7 @@ std::vector<pair> load_corpus(const std::string& path) {
   std::vector<pair> files;
   while (auto key = get_string(in)) {
     auto value = get_string(in);
-    if (!value) throw std::runtime_error(path + " is cut off");
+    if (!value) throw std::runtime_error(path + " is truncated");
     files.push_back({std::move(*key), std::move(*value)});
   }
   return files;

@@ -218,10 +218,11 @@ std::optional<confman::once> wanted_once(const request& req) {
     }
     rest.remove_prefix(dash + 1);
   }
-  throw bad_request("Idempotency-Key: " + header +
-                    " is not SESSION-SEQUENCE or SESSION-SEQUENCE-ACKNOWLEDGED: SESSION is the id from POST "
-                    "/v1/sessions, SEQUENCE numbers the writes from 1, and ACKNOWLEDGED (at most SEQUENCE) "
-                    "says that all lower-numbered writes have been answered");
+  throw bad_request(
+      "Idempotency-Key: " + header +
+      " is not SESSION-SEQUENCE or SESSION-SEQUENCE-ACKNOWLEDGED. SESSION is the id from POST /v1/sessions. "
+      "SEQUENCE is the number of this write, starting at 1. ACKNOWLEDGED confirms that you have received the "
+      "responses to all writes numbered below it, and must not exceed SEQUENCE");
 }
 
 namespace {
@@ -239,7 +240,8 @@ std::uint64_t to_id(const std::string& name, std::string_view text) {
 std::pair<std::uint64_t, std::string> to_pair(const std::string& name, const std::string& text) {
   const std::size_t comma = text.find(',');
   if (comma == std::string::npos || comma + 1 == text.size())
-    throw bad_request(name + "=" + text + " is not ID," + (name == "priority" ? "NUMBER" : "HOST:PORT"));
+    throw bad_request(name + "=" + text + " must have the form ID," +
+                      (name == "priority" ? "NUMBER" : "HOST:PORT"));
   return {to_id(name, std::string_view(text).substr(0, comma)), text.substr(comma + 1)};
 }
 
@@ -286,7 +288,7 @@ std::vector<confman::member_change> wanted_changes(const request& req, const con
     }
     const auto priority = to_number(text);
     if (!priority || *priority > 255)
-      throw bad_request("priority=" + value + " is not ID,NUMBER with a NUMBER from 0 to 255");
+      throw bad_request("priority=" + value + " must have the form ID,NUMBER, where NUMBER is from 0 to 255");
     updated(all, id, now).priority = static_cast<std::uint8_t>(*priority);
   }
   if (all.empty())

@@ -236,9 +236,10 @@ failure check_security(const settings& s) {
   if (files != 0 || !s.tls_stage.empty())
     return {errc::bad_option, "TLS needs all of --tls-certificate, --tls-key and --tls-ca"};
   if (!s.map.clients.roles.empty())
-    return {errc::bad_option,
-            "--role needs TLS, since a client's certificate names its role: give --tls-certificate, "
-            "--tls-key and --tls-ca, or use --plain-clients to restrict clients that have no certificate"};
+    return {
+        errc::bad_option,
+        "--role needs TLS, because a client's role is read from its certificate: specify --tls-certificate, "
+        "--tls-key and --tls-ca, or use --plain-clients to restrict clients that have no certificate"};
   return {};
 }
 
@@ -266,9 +267,9 @@ failure check_and_complete(settings& s) {
   const auto own = s.map.members.find(s.map.self);
   const std::string& listen = s.map.listen.empty() && own != s.map.members.end() ? own->second : s.map.listen;
   if (listen == s.http_host + ":" + std::to_string(s.http_port))
-    return {
-        errc::bad_option,
-        "--http " + listen + " is already this member's address for the other members: choose another port"};
+    return {errc::bad_option, "--http " + listen +
+                                  " conflicts with the address on which this member listens for the other "
+                                  "members: choose another port"};
   for (const auto& [id, address] : s.http_peers) {
     std::string host;
     int port = 0;
@@ -285,9 +286,10 @@ failure check_and_complete(settings& s) {
 // A variable that isn't set must not make the next flag a value: `--cluster $NAME --read-only`.
 failure lacks_value(const std::string& argument) {
   if (!argument.starts_with("--"))
-    return {errc::bad_option, "'" + argument +
-                                  "' is not a flag, and not the value of the preceding flag; write a boolean "
-                                  "flag as in --read-only or --read-only=false; --help lists the flags"};
+    return {errc::bad_option,
+            "'" + argument +
+                "' is not a flag or a flag's value. A boolean flag takes no separate value: write, for "
+                "example, --read-only or --read-only=false. --help lists the flags"};
   settings unused;
   const failure unknown = no_such_flag(argument);
   if (argument != "--config" && set(unused, argument, "1").what == unknown.what) return unknown;

@@ -96,9 +96,9 @@ class ini_reader {
     const auto begin = static_cast<std::size_t>(value.data() - from_.text().data());
     for (const std::string_view reference : {"%(", "${"}) {
       if (const std::size_t found = value.find(reference); found != value.npos)
-        from_.refuse(
-            begin + found,
-            "some programs expand this as a reference to another name, others don't: write the value itself");
+        from_.refuse(begin + found,
+                     "some programs expand this as a reference to another name, others don't: write the "
+                     "value itself instead of the reference");
     }
     if (const std::size_t found = value.find("%%"); found != value.npos)
       from_.refuse(begin + found, "Python reads %% as one %, other programs as two: write a single %");
@@ -113,8 +113,8 @@ class ini_reader {
       const std::string_view rest = value.substr(end + 1);
       if (!rest.empty() && (!is_blank(rest.front()) || !begins_comment(trimmed(rest)))) {
         from_.refuse(at + end + 1,
-                     "there is text after the closing quote: put all of the value in quotes, using the other "
-                     "kind of quotes if it contains this kind");
+                     "there is text after the closing quote: put all of the value in quotes (single quotes "
+                     "if it contains double quotes, and vice versa)");
       }
       return value.substr(1, end - 1);
     }

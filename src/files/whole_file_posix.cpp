@@ -103,8 +103,8 @@ void take_owner(const descriptor& file, const struct stat& like, const fs::path&
   if (::fchown(file.get(), like.st_uid, like.st_gid) == 0) return;
   const std::error_code code(errno, std::generic_category());
   throw refusal(
-      failure(code, fmt::format("{}: it belongs to user {} and group {}, and this process may not create "
-                                "files with that owner ({}): write it as that user, or remove it first",
+      failure(code, fmt::format("{}: it belongs to user {} and group {}, and this process can't give its "
+                                "replacement the same owner ({}): run as that user, or remove the file first",
                                 path.string(), like.st_uid, like.st_gid, code.message())));
 }
 

@@ -56,7 +56,7 @@ TEST_CASE(
   driven later(2, 3);
   hand(later, {{entry_type::configuration, shared_bytes::copy("\x02 of a later format")}});
   CHECK(later->failed().code == errc::format_unsupported);
-  CHECK(later->failed().what.find("and the same data directory") != std::string::npos);
+  CHECK(later->failed().what.find("and keep its data directory") != std::string::npos);
   driven malformed(2, 3);
   hand(malformed, {{entry_type::configuration, shared_bytes::copy("\x01 nonsense")}});
   CHECK_FALSE(malformed->failed());

@@ -103,8 +103,7 @@ TEST_CASE("the first transaction waits for members that are just starting, not f
   away.stop(lost);
   away.tick(100);
   CHECK(commit(away, away.leader(), "/a") == errc::format_unsupported);
-  CHECK(
-      says(away, ("start member " + std::to_string(lost) + ", which is unreachable, or remove it").c_str()));
+  CHECK(says(away, ("member " + std::to_string(lost) + " is unreachable, so start it or remove it").c_str()));
   away.start(lost, 2);
   away.tick(60);
   CHECK_FALSE(commit(away, lost, "/a"));

@@ -138,8 +138,8 @@ calls::handle start(std::vector<std::string> command, const std::string& program
   };
   if (program.empty())
     return refuse(
-        "there is no such .exe, .com, .bat or .cmd. Write .\\ before a program in the current folder, and "
-        "cmd /c before a built-in command");
+        "there is no such .exe, .com, .bat or .cmd file. For a program in the current folder, write .\\NAME; "
+        "for a built-in command, write cmd /c NAME");
   const bool batch = has_ending(program, ".bat") || has_ending(program, ".cmd");
   const std::optional<std::string> text = batch ? batch_line(command) : program_line(command);
   if (!text)

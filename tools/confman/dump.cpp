@@ -63,8 +63,8 @@ class dump_reader {
     if (line.MemberCount() != 2) wrong_usage("the line has more than one key and one value");
     require_success(validate_key(key));
     if (!key.starts_with(directory_))
-      wrong_usage(
-          fmt::format("{} isn't below {}, the directory in the first line", word(key), word(directory_)));
+      wrong_usage(fmt::format("{} isn't below {}, the directory that the dump's first line specifies",
+                              word(key), word(directory_)));
     if (!entries_.emplace(key, std::move(value)).second)
       wrong_usage(word(key) + " appears twice: remove one");
   }

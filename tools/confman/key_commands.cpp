@@ -20,7 +20,7 @@ namespace {
   const std::string directory = key.ends_with('/') ? key : key + '/';
   std::string text = "there is no key " + word(key);
   if (in.has_keys_below(directory))
-    text += fmt::format(", but there are keys below it: `confman {} {}`", command, word(directory));
+    text += fmt::format(", but there are keys below it: try `confman {} {}`", command, word(directory));
   throw command_error(exit_code::no, text);
 }
 
@@ -55,8 +55,9 @@ key_list list_directory(const invocation& asked, bool values, bool one_level) {
   const std::string& named = asked.arguments[0];
   if (std::optional<item> key = named == directory ? std::nullopt : in.get(named)) {
     if (asked.command->name == "ls") return {all.revision, {*std::move(key)}};
-    throw command_error(exit_code::no,
-                        fmt::format("{0} is a key, not a directory: `confman get {0}`", word(named)));
+    throw command_error(
+        exit_code::no,
+        fmt::format("{0} is a key, not a directory: read it with `confman get {0}`", word(named)));
   }
   throw command_error(exit_code::no, "there are no keys below " + word(directory));
 }
@@ -119,8 +120,9 @@ void run_erase(const invocation& asked) {
                         fmt::format("{} is at revision {}", word(key), found[0].written.revision));
   const plan changes = plan_erase(found);
   if (changes.size() != found.size())
-    tell(fmt::format("confman: leaving out {}: locks and ephemeral keys are erased when their lease ends",
-                     counted(found.size() - changes.size(), "key")));
+    tell(
+        fmt::format("confman: leaving out {}: locks and ephemeral keys are erased only when their lease ends",
+                    counted(found.size() - changes.size(), "key")));
   writer(in, asked).propose(changes);
 }
 

@@ -136,11 +136,12 @@ std::optional<std::string> read_small_file(FileSystem& fs, const std::string& pa
   // its own address.
   if (claim.name.empty() && claim.members.size() == 1 && remembered &&
       record->address != claim.members.begin()->second)
-    return {errc::wrong_cluster,
-            directory + " belongs to a cluster whose only member was at " + record->address +
-                ", but options.members now gives the address " + claim.members.begin()->second +
-                ". Nothing was changed. If the member has moved to that address, set options.cluster to a "
-                "name for the cluster. If you meant a different cluster, choose another directory"};
+    return {errc::wrong_cluster, directory + " belongs to a cluster whose only member was at " +
+                                     record->address + ", but options.members now gives the address " +
+                                     claim.members.begin()->second +
+                                     ". Nothing was changed. If the member has moved to the new address, "
+                                     "confirm this by setting options.cluster to a name of your choice. If "
+                                     "you meant a different cluster, choose another directory"};
   if (claim.name.empty() || id == cluster_of_name(claim.name)) return {};
   if (id == of_other_kind(cluster_of_name(claim.name)))
     return {errc::wrong_cluster, directory +
@@ -206,8 +207,8 @@ template <class StorageTraits, class Options, class Transport>
       id = **said;
     } else if (claim.name.empty()) {
       return {errc::bad_option,
-              "options.join is set, but options.cluster is empty: set it to the name of the cluster to join, "
-              "because this transport can't discover the name"};
+              "options.join is set, but options.cluster is empty: set options.cluster to the name of the "
+              "cluster to join, because this transport can't discover the name"};
     }
     claim.began_unnamed = claim.name.empty() || id != cluster_of_name(claim.name);
   } else {

@@ -130,7 +130,7 @@ TEST_CASE("cli: a mistake gets a sentence that says what to type") {
   check_has(refusal_of({"frobnicate"}), "confman --help");
   check_has(refusal_of({"ls", "--endpoints=a:1"}), "Did you mean --address?");
   check_has(refusal_of({"ls", "-json"}), "Did you mean --json?");
-  check_has(refusal_of({"put", "/a", "-x"}), "goes after --");
+  check_has(refusal_of({"put", "/a", "-x"}), "put `--` before it");
   check_has(refusal_of({"put", "/a", "two", "words"}), "quote arguments");
   check_has(refusal_of({"rollback", "/a"}), "REVISION is missing");
   check_has(refusal_of({"get", "/a", "--revision"}), "--revision needs a value");

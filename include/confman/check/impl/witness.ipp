@@ -277,7 +277,9 @@ CONFMAN_DECL void witness::replay_list(std::size_t at) {
   for (const listed& e : op.entries) {
     const bool added = listed_at.emplace(e.key, e.revision).second;
     if (!added || e.revision == 0 || e.key.compare(0, op.key.size(), op.key) != 0)
-      find("list", "a list returned " + e.key + " twice, with revision 0, or outside the requested prefix",
+      find("list",
+           "a list returned " + e.key +
+               ", which is a duplicate, has revision 0, or is outside the requested prefix",
            {at});
   }
   for (auto k = keys_.lower_bound(op.key); k != keys_.end() && k->first.starts_with(op.key); ++k) {

@@ -80,8 +80,9 @@ CONFMAN_DECL void member_link::broken(failure why) {
   if (welcomed_) return lose({errc::unreachable, "the connection was lost: " + why.what});
   if (why.code == errc::bad_frame)
     why.what =
-        "the server there is not a confman member: use the port from options.members, not an HTTP port (" +
-        why.what + ")";
+        "the server at this address is not a confman member: use the port from options.members, not an HTTP "
+        "port. Details: " +
+        why.what;
   if (needs_a_person(why.code) || why.code == errc::busy) return lose(std::move(why));
   if (heard_ || member.met) return lose({errc::unreachable, why.what});
   // Once, that may be a member that is stopping.

@@ -83,7 +83,9 @@ CONFMAN_DECL failure check_recovered(const recovered_log& recovered) {
                                    std::to_string(held.at.index.value()) + advice};
   if (held.at.index == recovered.base.index && held != log_place{recovered.base, recovered.base_hash})
     return {errc::log_damaged,
-            gone + "the snapshot that ends at that entry belongs to a different log" + advice};
+            gone +
+                "the snapshot on disk doesn't match the log (its last entry has a different term or hash)" +
+                advice};
   return {};
 }
 

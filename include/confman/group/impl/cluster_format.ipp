@@ -91,9 +91,10 @@ CONFMAN_DECL std::string cluster_format::explain(const raft_core& core, format_n
     text += std::string("start ") + first_release(needed) + " on " + name(members.old) +
             ", with the same data directory";
   if (!members.silent.empty())
-    text += (members.old.empty() ? "start " : "; start ") + name(members.silent) +
-            (members.silent.find(',') == std::string::npos ? ", which is unreachable, or remove it"
-                                                           : ", which are unreachable, or remove them");
+    text +=
+        (members.old.empty() ? "" : "; ") + name(members.silent) +
+        (members.silent.find(',') == std::string::npos ? " is unreachable, so start it or remove it"
+                                                       : " are unreachable, so start them or remove them");
   return text;
 }
 

@@ -91,8 +91,8 @@ CONFMAN_DECL std::error_code group::receive(message&& m) {
   if (error == errc::format_unsupported)
     fail({error, "node " + std::to_string(options_.raft.self.value()) + ": leader " +
                      std::to_string(from.value()) +
-                     " sent a member list in a format that this version of confman can't read: restart this "
-                     "member with the leader's version and the same data directory; nothing is lost"});
+                     " sent a member list in a format that this version of confman can't read: upgrade this "
+                     "member to the leader's confman version, and keep its data directory; nothing is lost"});
   if (error == errc::log_damaged)
     fail({error, "node " + std::to_string(options_.raft.self.value()) +
                      ": its log lacks entries that it acknowledged earlier. The data directory was emptied "
@@ -101,7 +101,8 @@ CONFMAN_DECL std::error_code group::receive(message&& m) {
   if (error == errc::log_diverged)
     fail(another_history(errc::log_diverged, "its log differs from that of leader " +
                                                  std::to_string(from.value()) +
-                                                 " in an entry with the same index and term"));
+                                                 ": both have an entry with the same index and term, but the "
+                                                 "logs differ at or before that entry"));
   return error;
 }
 
@@ -409,14 +410,15 @@ CONFMAN_DECL failure group::lost_history() const {
 
 CONFMAN_DECL failure group::another_history(errc code, const std::string& found) const {
   const version last = core_.log().last();
-  return {code,
-          "node " + std::to_string(options_.raft.self.value()) + ": " + found +
-              ". A data directory is stale (reverted to an earlier state), or a disk has lost data. Keep "
-              "this member's directory, whose log ends at entry " +
-              std::to_string(last.index.value()) + " of term " + std::to_string(last.term.value()) +
-              ", and find out which directory is stale. If this member has data that the other members lost, "
-              "stop them and create a new cluster from this directory with recover_lost_majority() "
-              "(confman/restore.hpp); otherwise remove this member and add it again with an empty directory"};
+  return {
+      code,
+      "node " + std::to_string(options_.raft.self.value()) + ": " + found +
+          ". A data directory is stale (reverted to an earlier state), or a disk has lost data. Keep "
+          "this member's directory (its log ends at entry " +
+          std::to_string(last.index.value()) + " of term " + std::to_string(last.term.value()) +
+          "), and find out which member's directory is stale. If this member has data that the other "
+          "members lost, stop them and create a new cluster from this directory with recover_lost_majority() "
+          "(confman/restore.hpp); otherwise remove this member and add it again with an empty directory"};
 }
 
 CONFMAN_DECL void group::ask_to_join() {

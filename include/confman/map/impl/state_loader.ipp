@@ -162,9 +162,9 @@ CONFMAN_DECL const char* state_loader::read_header() {
   if (format < oldest_format || format > reads_) {
     const auto shown = static_cast<format_number>(std::min<std::uint32_t>(format, 0xffff));
     failed_ = {errc::format_unsupported,
-               "the snapshot has format " + std::to_string(format) + ", but only formats up to " +
-                   std::to_string(reads_) + " are supported here: start " + first_release(shown) +
-                   " on this member, with the same data directory; nothing is lost"};
+               "the snapshot has format " + std::to_string(format) +
+                   ", but this member supports only formats up to " + std::to_string(reads_) + ": start " +
+                   first_release(shown) + " on this member, with the same data directory; nothing is lost"};
     return "format";
   }
   state_->extra.format = static_cast<format_number>(format);

@@ -257,7 +257,7 @@ CONFMAN_DECL failure reader_core::objection(const link& from, const feed_answer&
     case verdict::behind:
       return refused(
           errc::busy,
-          "is behind this reader, so the reader can't resume from that source, which is only at revision " +
+          "can't be used yet, because it is behind this reader: the source has only reached revision " +
               std::to_string(answer.revision));
     case verdict::too_narrow:
       return refused(errc::unreachable,
@@ -351,7 +351,7 @@ CONFMAN_DECL void reader_core::start_from_disk(instant now) {
       {errc::unreachable,
        "no up-to-date source has answered, so this reader starts from its saved state of revision " +
            std::to_string(mirror_.revision()) + ", which may be stale" +
-           (problem_ ? ": " + problem_.what : "")});
+           (problem_ ? ". Cause: " + problem_.what : "")});
 }
 
 CONFMAN_DECL bool reader_core::unsaved() const noexcept {

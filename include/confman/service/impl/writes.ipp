@@ -156,7 +156,7 @@ inline void write_unnamed(const write_pointer& waiting, const protocol::write& r
   connection& client = waiting->client();
   client.home.report(severity::warning, event_kind::security, why,
                      client.name() + " writes " + detail::quoted(r.key) +
-                         ", but the client can't be recorded as the actor: " + because);
+                         ", but the client can't be recorded as the actor in the key's history: " + because);
   write_plainly(waiting, r);
 }
 
@@ -232,8 +232,8 @@ CONFMAN_DECL void carry_out(const order& o, protocol::commit&& r) {
 CONFMAN_DECL void carry_out(const order& o, protocol::open_session&& r) {
   if (r.time_to_live_ms < 1 || r.time_to_live_ms > max_session_ttl_ms)
     return o.refuse({errc::bad_option, "a session's time to live is " + std::to_string(r.time_to_live_ms) +
-                                           " ms: choose 1 to " + std::to_string(max_session_ttl_ms) +
-                                           " ms (7 days)"});
+                                           " ms, which is out of range: choose 1 to " +
+                                           std::to_string(max_session_ttl_ms) + " ms (7 days)"});
   const result<write_pointer> waits = client_write::begin(o, {});
   if (!waits) return o.refuse(waits.error());
   o.client.home.map().session(
