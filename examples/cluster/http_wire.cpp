@@ -107,7 +107,8 @@ void check_headers(const request& req) {
   if (codings > 1 || (codings == 1 && lower_case(req.header("Transfer-Encoding")) != "chunked"))
     throw bad_request("Transfer-Encoding: only 'chunked' is understood");
   for (const char* const name : {"Host", "Content-Encoding", "Idempotency-Key"})
-    if (req.count_header(name) > 1) throw bad_request(std::string(name) + " appears twice: keep one");
+    if (req.count_header(name) > 1)
+      throw bad_request(std::string(name) + " appears twice in the headers: send it only once");
   if (req.method != "PUT") return;
   if (req.has_header("Content-Range"))
     throw bad_request(

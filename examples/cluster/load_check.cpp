@@ -82,7 +82,7 @@ int run_verify(const arguments& args) {
   const std::vector<pair> files = load_corpus(args.text("--corpus"));
   const std::string node = args.text("--http");
   const auto at_least = to_token(args.text("--at-least", "0:0"));
-  if (!at_least) throw std::runtime_error("--at-least is not TERM:INDEX");
+  if (!at_least) throw std::runtime_error("--at-least must have the form TERM:INDEX");
   findings wrong;
   const auto start = clock::now();
   in_parallel(args.number("--threads", 8), [&](std::size_t first, std::size_t step) {
@@ -134,11 +134,12 @@ int run_check(const arguments& args) {
       if (r.what == 'A') {
         if (!there || found.revision != r.at.index)
           lost.add(node + ": acknowledged write of " + r.key + " at " + to_string(r.at) +
-                   " is not there: " + describe(found));
+                   " is missing or differs; a read returned: " + describe(found));
       } else if (!there && !absent) {
         lost.add(node + ": " + r.key + ": " + describe(found));
       } else if (there && r.what == 'F') {
-        resurrected.add(node + ": " + r.key + " was refused, but is there: " + describe(found));
+        resurrected.add(node + ": " + r.key +
+                        " exists although its write was rejected; a read returned: " + describe(found));
       } else if (there) {
         ++unknown_applied;
       }

@@ -283,10 +283,10 @@ inline failure any_config_map::announce(std::string_view key, std::string_view v
                                         std::chrono::milliseconds time_to_live) {
   failure wrong = validate_key(key);
   if (constexpr std::size_t most = max_piece_bytes / 2; !wrong && value.size() > most)
-    wrong = {errc::value_too_large, "the value has " + std::to_string(value.size()) +
-                                        " bytes, but the limit for an ephemeral key's value is " +
-                                        std::to_string(most) +
-                                        ": put() the value under another key, and announce that key's name"};
+    wrong = {errc::value_too_large,
+             "the value has " + std::to_string(value.size()) +
+                 " bytes, but the limit for an ephemeral key's value is " + std::to_string(most) +
+                 ": put() the value under another key, and store that key's name in the ephemeral key"};
   if (!wrong) wrong = check_time_to_live(settle_time_to_live(time_to_live));
   if (wrong) {
     wrong.what = "announce(" + detail::quoted(key) + "): " + wrong.what;

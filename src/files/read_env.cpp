@@ -130,10 +130,9 @@ class env_reader {
       // A shell takes a tilde there for a home directory.
       const bool home = text_[i] == '~' && (i == begin || text_[i - 1] == ':');
       if (!home && std::string_view("\\'\";&|<>()").find(text_[i]) == std::string_view::npos) continue;
-      from_.refuse(
-          i,
-          fmt::format("shells read this {} differently from other programs: put {} quotes around the value",
-                      text_[i], value.find('\'') == value.npos ? "single" : "double"));
+      from_.refuse(i, fmt::format("shells and other programs interpret the character {} differently: put {} "
+                                  "quotes around the value",
+                                  text_[i], value.find('\'') == value.npos ? "single" : "double"));
     }
     from_.refuse_invisible(begin, value);
     next_line();
@@ -144,10 +143,9 @@ class env_reader {
   [[noreturn]] void refuse_end(std::size_t i, std::size_t end) const {
     const std::size_t next = std::min(text_.find_first_not_of(" \t", i), end);
     if (next < end && text_[next] == '#') {
-      from_.refuse(
-          next,
-          "for some programs a comment begins here, for others the # belongs to the value: put quotes around "
-          "the value if the # belongs to it, or move the comment to a line of its own");
+      from_.refuse(next,
+                   "some programs treat this # as the start of a comment, and others as part of the value: "
+                   "put quotes around the value to keep the #, or move the comment to a line of its own");
     }
     from_.refuse(i,
                  "shells end the value at this space, but other programs may not: remove the space, or put "

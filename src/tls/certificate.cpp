@@ -87,15 +87,17 @@ result<tls_identity> name_in(X509* certificate) {
     if (has_scheme(text)) ours.push_back(text);
   }
   if (ours.empty())
-    return failure(errc::bad_certificate,
-                   std::string("names no member and no client: issue a certificate with ") + wanted_names);
+    return failure(
+        errc::bad_certificate,
+        std::string("names no member or client identity: issue a certificate with ") + wanted_names);
   if (ours.size() > 1)
-    return failure(errc::bad_certificate, "has several names, " + shown(ours[0]) + " and " + shown(ours[1]) +
-                                              ": issue a certificate for each name");
+    return failure(errc::bad_certificate,
+                   "has several names, " + shown(ours[0]) + " and " + shown(ours[1]) +
+                       ": only one confman name is allowed, so issue a certificate for each name");
   if (std::optional<tls_identity> who = parse_name(ours[0].substr(scheme.size()))) return *std::move(who);
   return failure(errc::bad_certificate,
                  "has the invalid name " + shown(ours[0]) + ": issue a certificate with " + wanted_names +
-                     ". The id must be 1 or more, and each part must have 1 to 128 bytes");
+                     ". ID must be 1 or more, and CLUSTER, ROLE and NAME must each have 1 to 128 bytes");
 }
 
 std::int64_t seconds_of(const ASN1_TIME* time) {

@@ -24,8 +24,8 @@ TEST_CASE(".env: what its readers agree on") {
   refused(file_format::env, "A=b c", "1:4", "quotes around the value");
   refused(file_format::env, "A =b", "1:2", "remove the space");
   refused(file_format::env, "A=pa$$word", "1:5", "single quotes");
-  refused(file_format::env, "A=b#c", "1:4", "a comment begins here");
-  refused(file_format::env, "A=#c", "1:3", "a comment begins here");
+  refused(file_format::env, "A=b#c", "1:4", "as the start of a comment");
+  refused(file_format::env, "A=#c", "1:3", "as the start of a comment");
   refused(file_format::env, "\nA=$HOME/x", "2:3", "single quotes");
   refused(file_format::env, "A=\"x${B}\"", "1:5", "single quotes");
   refused(file_format::env, "A=\"C:\\data\"", "1:6", "\\\\ for one");

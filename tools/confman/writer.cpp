@@ -82,8 +82,10 @@ written writer::write(const std::string& key, const std::optional<std::string>& 
   if (noted && !too_large) return *noted;
   const written plain = to_.write(key, value, if_revision);
   if (too_large && !plain.error)
-    tell(fmt::format("confman: {} is too large for a transaction, so it is written without actor and comment",
-                     word(key)));
+    tell(
+        fmt::format("confman: {} is too large for a transaction, so it is written without actor and comment "
+                    "(only transactions can record them)",
+                    word(key)));
   return plain;
 }
 

@@ -76,8 +76,8 @@ CONFMAN_DECL bool lasts(const lock_place& place, std::chrono::nanoseconds margin
   try {
     desk->report(
         {errc::bad_option,
-         fmt::format("still_held() of {} is never true, because the margin of {} ms is too large when the "
-                     "time to live is {} ms: use a smaller margin, or raise the time to live",
+         fmt::format("still_held() of {} is never true, because the margin of {} ms is too large for the "
+                     "lock's time to live of {} ms: use a smaller margin, or raise the time to live",
                      detail::quoted(lock_of(place)), margin.count() / 1'000'000,
                      time_to_live.count() / 1'000'000)});
   } catch (const std::bad_alloc&) {

@@ -76,7 +76,7 @@ CONFMAN_DECL void working_desk::published(const std::string& key, const failure&
                           (occupied ? "the key already exists, either as another process's ephemeral key or "
                                       "as an ordinary key; erase it, or wait until it is gone"
                                     : why.what) +
-                          "; confman keeps retrying"});
+                          ". confman keeps trying to create the key"});
   if (std::exchange(a.retries, true)) return;
   later(soon ? pause : long_pause, [key](working_desk& self) {
     if (const auto found = self.announcements_.find(key); found != self.announcements_.end())

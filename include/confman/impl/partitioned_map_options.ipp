@@ -24,7 +24,8 @@ inline failure refuse_unused_options(const options& o) {
   const unused all[] = {
       {!o.priorities.empty(), "priorities", "the shard map assigns the leaders; see prefer_leader()"},
       {o.join_as_learner, "join_as_learner", "to keep partitions off a host, drain that host"},
-      {o.first_election_by_majority, "first_election_by_majority", "bootstrap needs all initial hosts"},
+      {o.first_election_by_majority, "first_election_by_majority",
+       "all initial hosts must be running to bootstrap the cluster"},
       {o.history_bytes != 0, "history_bytes", "a partitioned_map can't read past revisions"},
       {o.snapshot_on_stop, "snapshot_on_stop", "each partition takes its snapshots by itself"},
       {!o.clients.roles.empty() || o.clients.plain.has_value(), "clients",
@@ -32,9 +33,11 @@ inline failure refuse_unused_options(const options& o) {
   };
   for (const unused& u : all)
     if (u.set)
-      return {errc::bad_option, fmt::format("options.{} is set, but a partitioned_map does not support this "
-                                            "option ({}): leave the option unset",
-                                            u.name, u.instead)};
+      return {
+          errc::bad_option,
+          fmt::format(
+              "options.{} is set, but a partitioned_map does not support this option: leave it unset ({})",
+              u.name, u.instead)};
   return {};
 }
 

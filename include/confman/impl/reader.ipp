@@ -74,7 +74,8 @@ namespace detail {
     return {errc::bad_option,
             field + " is " + shown_address(told) +
                 ", which is also the only entry in reader_options.addresses, so this relay would have no "
-                "source: list the members in that option, and give the relay its own address"};
+                "source other than itself: list the members' addresses in reader_options.addresses, and use "
+                "a different address for the relay"};
   if (!o.clients.enabled || (o.tls && o.tls->stage() == tls_stage::only && o.clients.roles.empty()))
     return {errc::bad_option,
             std::string("this relay can't serve readers, because reader_options.clients ") +
@@ -88,7 +89,8 @@ namespace detail {
   if (now.problem) return now.problem.what;
   if (now.source.empty())
     return "no source has answered yet; check that members are running at reader_options.addresses";
-  return "its source is " + now.source + ", at depth " + std::to_string(now.depth) +
+  return "its source is " + now.source + ", and the number of hops to a member is " +
+         std::to_string(now.depth) +
          "; a large state takes time to load, and each level of relays adds about 200 ms of delay";
 }
 
@@ -117,7 +119,7 @@ CONFMAN_DECL failure validate(const reader_options& o) {
       return wrong(std::string(name) + " is " + std::to_string(time.count()) +
                    " ms: it must be between 1 ms and one day");
   if (o.max_state_bytes == 0)
-    return wrong("max_state_bytes is 0, which leaves no room for any key: raise it");
+    return wrong("max_state_bytes is 0, which leaves no room for any key: raise the limit");
   if (const tls_identity self = o.tls ? o.tls->self() : tls_identity(); self.member)
     return {errc::bad_certificate, "reader_options.tls has the certificate of " + to_string(self) +
                                        ": a reader needs a client certificate with a role"};
@@ -184,9 +186,10 @@ CONFMAN_DECL std::optional<std::chrono::milliseconds> reader::age() const noexce
 CONFMAN_DECL failure reader::attach(settings& which, std::string_view below) {
   const std::string& prefix = own_node_->prefix();
   if (below.starts_with('/') && !below.starts_with(prefix) && !prefix.starts_with(below))
-    return {errc::bad_option, "reader::attach(): this reader holds only " + detail::quoted(prefix) +
-                                  ", so it has no key below " + detail::quoted(below) +
-                                  ": correct the directory of the settings, or change reader_options.prefix"};
+    return {errc::bad_option,
+            "reader::attach(): this reader holds only " + detail::quoted(prefix) +
+                ", so it has no key below " + detail::quoted(below) +
+                ": correct the prefix that you pass to attach(), or change reader_options.prefix"};
   return any_config_map::attach(which, below);
 }
 

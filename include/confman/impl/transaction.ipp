@@ -132,8 +132,8 @@ CONFMAN_DECL result<transaction> transaction::decoded(std::string_view items, st
 CONFMAN_DECL failure transaction::problem() const {
   if (problem_ || count_ != 0) return problem_;
   return {errc::bad_option,
-          "the transaction is empty: add an expectation or a change; revert() and import_transaction() "
-          "return an empty transaction when nothing differs, so check its size() first"};
+          "the transaction is empty: add an expectation or a change. revert() and import_transaction() "
+          "return an empty transaction when nothing differs, so check size() before you commit"};
 }
 
 namespace detail {
@@ -277,8 +277,8 @@ CONFMAN_DECL result<transaction> make_revert(const map_view& then, const map_vie
   const std::string key = map ? owned_key(items, *map) : std::string();
   return "the transaction would change " + (key.empty() ? "a key that" : "the key " + key + ", which") +
          " belongs to a lease (live session): nothing was changed. Only the lease's owner can change its "
-         "locks and ephemeral keys (announcements), so use another key; list() shows such keys: their "
-         "owner() is not 0";
+         "locks and ephemeral keys (announcements), so use another key. To find the keys that belong to "
+         "leases, call list() and look for records whose owner() is not 0";
 }
 
 CONFMAN_DECL commit_result explain_commit(std::string_view items, std::error_code code,
@@ -305,8 +305,8 @@ CONFMAN_DECL commit_result explain_commit(std::string_view items, std::error_cod
         "recreate any keys that the old one owned";
   if (code == errc::bad_option && why.empty())
     why = "a transaction can't change more than " + std::to_string(max_transaction_keys) +
-          " keys, and the same limit applies to the keys that one lease owns: nothing was changed; erase "
-          "smaller subtrees one at a time, or use more leases";
+          " keys, and a lease can't own more than that many keys: nothing was changed. Erase large subtrees "
+          "in several transactions, or spread the keys over more leases";
   if (code) result.what = why.empty() ? code.message() : std::move(why);
   return result;
 }

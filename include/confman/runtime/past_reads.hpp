@@ -60,11 +60,11 @@ class past_reads {
   [[nodiscard]] result<transaction> revert(key_prefix what, std::uint64_t to) const {
     if (failure wrong = validate_key(what)) return wrong;
     if (to == 0)
-      return failure(
-          errc::bad_option,
-          "revert(" + detail::quoted(what) +
-              "): reverting to revision 0 would erase every selected key. Pass a real revision, or use "
-              "erase_below() to erase the keys. A write returns revision 0 if it failed or changed nothing");
+      return failure(errc::bad_option,
+                     "revert(" + detail::quoted(what) +
+                         "): reverting to revision 0 would erase every selected key. Pass a real revision (1 "
+                         "or more), or use erase_below() to erase the keys. If the 0 came from the result of "
+                         "a write, that write failed or changed nothing");
     const result<map_snapshot> then = at(to);
     if (!then) return then.error();
     const map_snapshot now = self().node_->map().snapshot();

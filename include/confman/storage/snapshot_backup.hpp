@@ -123,7 +123,7 @@ template <file_system FileSystem>
   if (!names) return names.error();
   for (const std::string& name : *names)
     if (!detail::made_by_the_system(name))
-      return failure(errc::directory_not_empty, directory + " is not empty (" + name +
+      return failure(errc::directory_not_empty, directory + " is not empty (it contains " + name +
                                                     "); nothing was changed: restore into a new directory");
   snapshot_options options;
   options.cluster = identity.cluster;

@@ -51,10 +51,10 @@ CONFMAN_DECL void client_engine::welcomed(member_link& from, const protocol::wel
                                           client_time now) {
   // A member that was dialed before the first one had told the name was asked for any cluster.
   if (!cluster_.empty() && welcome.cluster != cluster_)
-    return on_lost(
-        from, {errc::wrong_cluster,
-               "it is not a member of cluster " + detail::quoted(cluster_) +
-                   ", which this client reached first: correct the address, and set client_options.cluster"});
+    return on_lost(from, {errc::wrong_cluster,
+                          "it is not a member of cluster " + detail::quoted(cluster_) +
+                              ", the first cluster that this client connected to: correct the address, and "
+                              "set client_options.cluster to the expected cluster name"});
   known_member& who = from.member;
   if (is_of_other_cluster(who, welcome))
     return on_lost(from, {errc::wrong_cluster,
@@ -67,8 +67,8 @@ CONFMAN_DECL void client_engine::welcomed(member_link& from, const protocol::wel
       named ? identity::same : roster_.identify(who, protocol::directories_of(welcome.members), fit);
   if (is == identity::twin)
     return on_lost(from, {errc::wrong_cluster,
-                          "the member that answered first belongs to one cluster, and this member belongs to "
-                          "another cluster: correct the address, and give each cluster a unique name"});
+                          "it belongs to another cluster, not to the cluster of the member that answered "
+                          "first: correct the address, and give each cluster a unique name"});
   from.unidentified = is == identity::unknown;
   from.of_cluster = !named && !from.unidentified;
   if (from.of_cluster && welcome.id) cluster_id_ = welcome.id;

@@ -23,7 +23,7 @@ inline void doubt_margin(client_lease& lease, std::chrono::nanoseconds margin) n
     const failure mistake(errc::bad_option, "still_held() of " + detail::quoted(lease.lock) +
                                                 " is never true with a margin of " +
                                                 std::to_string(margin_ms) +
-                                                " ms, since the time to live is " +
+                                                " ms, because the lock's time to live is only " +
                                                 std::to_string(lease.granted.time_to_live_ms) +
                                                 " ms: use a smaller margin, or raise the time to live");
     client_engine* const engine = lease.engine.get();

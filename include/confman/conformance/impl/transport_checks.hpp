@@ -29,7 +29,8 @@ class transport_checks {
              "of message",
              [this] { kinds(); });
     list.run("all members at once",
-             "under load, all members send to each other at the same time, on every lane (priority class)",
+             "the transport must cope with all members sending to each other at the same time, on every lane "
+             "(priority class), as they do under load",
              [this] { bursts(); });
     list.run("a member that isn't there",
              "without on_unreachable, the leader keeps waiting for a member that is down, which delays "

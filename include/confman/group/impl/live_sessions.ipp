@@ -120,10 +120,11 @@ CONFMAN_DECL void live_sessions::watch_leaders(tick_count now) {
   led_since_ = now;
   if (now - restless_since_ <= 4 * patience) return;
   restless_since_ = now;  // told again after as long
-  owner_.on_event({errc::no_leader,
-                   "leases (live sessions) can't expire, because failovers are too frequent. Dead processes "
-                   "keep their locks and ephemeral keys until a leader is stable. Check for a slow disk, a "
-                   "slow network, or an election_timeout that is too short"});
+  owner_.on_event(
+      {errc::no_leader,
+       "leases (live sessions) can't expire, because failovers are too frequent and each new "
+       "leader restarts the lease timers. Dead processes keep their locks and ephemeral keys until a leader "
+       "is stable. Check for a slow disk, a slow network, or an election_timeout that is too short"});
 }
 
 CONFMAN_DECL void live_sessions::leadership(bool leads, tick_count now) {

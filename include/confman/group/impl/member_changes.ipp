@@ -27,8 +27,8 @@ CONFMAN_DECL void member_changes::jumped(log_index index) {
   end_if([index](const waiting& w) { return w.at.index && !w.decided && w.at.index <= index; },
          [](const waiting&) {
            return failure(errc::outcome_unknown,
-                          "the outcome of the membership change is unknown, because this member installed a "
-                          "snapshot meanwhile; check the member list");
+                          "the outcome of the membership change is unknown, because this member caught up "
+                          "from a snapshot and so did not see the change's log entry; check the member list");
          });
 }
 
@@ -84,7 +84,7 @@ CONFMAN_DECL std::optional<failure> member_changes::prepare(waiting& w) {
   if (core_.change_under_way() || !core_.committed_in_term()) return std::nullopt;
   for (const node_id id : w.voters)
     if (!core_.members().contains(id))
-      return failure(errc::change_undone, "membership change: node " + std::to_string(id.value()) +
+      return failure(errc::change_undone, "membership change: member " + std::to_string(id.value()) +
                                               " was removed while it was still catching up");
   const std::vector<member_change> changes = left(w);
   if (changes.empty()) {

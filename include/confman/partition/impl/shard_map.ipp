@@ -166,7 +166,7 @@ inline void rebalance_shards(shard_map& map) {
                                   "host, or choose another host"};
   if (s.generations == max_generation)
     return {errc::bad_change,
-            what + " can't be moved again: it has reached the maximum number of moves (replica generations)"};
+            what + " can't be moved again: it has reached the maximum number of moves for a partition"};
   shard_planner(map).move(s, change.host, change.to);
   return {};
 }

@@ -80,7 +80,7 @@ CONFMAN_DECL bool read_unsigned(std::string_view text, std::uint64_t highest, st
 CONFMAN_DECL bool read_real(std::string_view text, double highest, double& value, std::string& why) {
   double number = 0;
   if (!read_whole(text, number, "a number, such as 0.25", why)) return false;
-  if (!std::isfinite(number)) return why = "it is not a number, such as 0.25", false;
+  if (!std::isfinite(number)) return why = "it is not a finite number, such as 0.25", false;
   if (std::abs(number) > highest) return why = "it is out of the range of its type", false;
   value = number;
   return true;
@@ -141,7 +141,8 @@ template <class Number, std::size_t Count>
     if (!divide(u, numerator, denominator, up, down))
       return why = "it is out of the range of its type", false;
     const auto parts = static_cast<Number>(down);
-    if (number % parts != 0) return why = "it is not a whole multiple of the setting's unit", false;
+    if (number % parts != 0)
+      return why = "it is too precise for the setting's unit (such as 1500ms for whole seconds)", false;
     if (!multiply(number / parts, up, number)) return why = "it is out of the range of its type", false;
     value = number;
     return true;

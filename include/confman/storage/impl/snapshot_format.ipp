@@ -118,7 +118,7 @@ CONFMAN_DECL result<header> decode_header(std::string_view bytes, const std::str
   if (head.compressed == compression::zstd && !zstd_available())
     return unsupported(
         "is compressed with zstd, but this build has no zstd support: build confman with -DCONFMAN_ZSTD=ON "
-        "(Debian: libzstd-dev), or have the other members write snapshots uncompressed");
+        "(Debian: libzstd-dev), or configure the other members to write uncompressed snapshots");
   if (length > bytes.size() - preamble_bytes - detail::header_fields - 4)
     return damage(path, 0, "the header has a valid checksum but invalid values");
   result<snapshot_meta> meta =
