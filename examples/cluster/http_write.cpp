@@ -119,8 +119,8 @@ void http_api::check_repeated(const job& w, std::error_code error, const write_r
     if (w->puts()) asked.value = w->c->req.body;
     if (repeated_.answers_another(asked, !error, result))
       throw own_problem(422, "idempotency_key_reused", "The Idempotency-Key belongs to another request",
-                        "Idempotency-Key: " + w->c->req.header("Idempotency-Key") + " was used at revision " +
-                            std::to_string(result.at.index.value()) +
+                        "Idempotency-Key: " + w->c->req.header("Idempotency-Key") +
+                            " was already used at revision " + std::to_string(result.at.index.value()) +
                             " with another method, key, value or condition. This request was not applied: "
                             "use the next sequence number");
   };
@@ -169,7 +169,7 @@ void http_api::open_session(const call& c) {
 
 void http_api::use_session(const route& r, const call& c) {
   allow_parameters(c->req, {});
-  if (r.id == 0) throw bad_request("0 is not a valid session id: POST /v1/sessions opens one");
+  if (r.id == 0) throw bad_request("0 is not a valid session id: open a session with POST /v1/sessions");
   require_condition(c->req, false);
   const bool keeps = c->req.method == "POST";
   auto done = after_write(c, [c, id = r.id, keeps](std::error_code error, const write_result& result) {

@@ -93,10 +93,12 @@ void source::refuse_invisible(std::size_t offset, std::string_view plain) const 
   for (const std::string_view space : spaces) {
     const bool first = plain.starts_with(space);
     if (!first && !plain.ends_with(space)) continue;
-    refuse(offset + (first ? 0 : plain.size() - space.size()),
-           fmt::format("an invisible character, U+{:04X}, as in text copied from a web page: remove it, or "
-                       "put quotes around the text to keep the character",
-                       static_cast<std::uint32_t>(first_character(space))));
+    refuse(
+        offset + (first ? 0 : plain.size() - space.size()),
+        fmt::format(
+            "found an invisible character, U+{:04X} (common in text copied from a web page): remove it, or "
+            "put quotes around the text to keep the character",
+            static_cast<std::uint32_t>(first_character(space))));
   }
 }
 

@@ -61,7 +61,8 @@ failure meaning_of(int reason, const std::string& in_words, const tls_identity& 
                                          ", whose CA it doesn't trust: use a certificate from the cluster's "
                                          "CA, or add the issuing CA to the peer's CA file"};
     case SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED:
-      return {errc::bad_certificate, refuses + " as expired: renew it, or correct the peer's clock"};
+      return {errc::bad_certificate,
+              refuses + " as expired: renew the certificate, or correct the peer's clock"};
     case SSL_R_SSLV3_ALERT_BAD_CERTIFICATE:
     case SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN:
     case SSL_R_SSLV3_ALERT_UNSUPPORTED_CERTIFICATE:

@@ -235,7 +235,7 @@ TEST_CASE("metrics: a change of leader is one event, and a warning only where th
   CHECK(c.of(next).read().elections_won == 1);
   CHECK(c.of(next).read().leader_changes == 2);
   CHECK(has(c.told(next, event_kind::leader).back().what, "(this one) leads in term"));
-  CHECK(has(c.told(next, event_kind::leader).back().what, "after node 1"));
+  CHECK(has(c.told(next, event_kind::leader).back().what, "previous leader was node 1"));
   CHECK_FALSE(c.of(1).read().has_leader());
   CHECK(c.peer(2).match == log_index());  // it leads no more
   REQUIRE(c.told(1, event_kind::leader).size() == 2);

@@ -112,7 +112,8 @@ void run_history(const invocation& asked) {
     throw command_error(
         exit_code::no,
         in.has_keys_below(directory)
-            ? fmt::format("history takes one key; for a directory, use `confman diff {}`", word(directory))
+            ? fmt::format("`confman history` takes one key; for a directory, use `confman diff {}`",
+                          word(directory))
             : fmt::format("the key {} has not existed at any time since revision {}", word(key), oldest));
   }
   if (limit && *limit < changes.size())

@@ -44,8 +44,8 @@ std::shared_ptr<security> security_of(const invocation& asked) {
                             .authority = asked.text("ca")}));
 #else
   wrong_usage(
-      "this confman was built without TLS, so it can't use --ca, --cert and --key or their variables: "
-      "build it with -DCONFMAN_TLS=ON");
+      "this confman was built without TLS, so it can't use --ca, --cert and --key or the corresponding "
+      "environment variables: build confman with -DCONFMAN_TLS=ON");
 #endif
 }
 

@@ -113,11 +113,11 @@ class examination {
       return problem(
           "there is no leader yet: the first election of a new cluster needs all members; start them");
     if (to_spare() < 0)
-      return problem(
-          fmt::format("there is no leader, so nothing can be written: {} of {} answer, and {} are needed. "
-                      "Start the others; if they are lost for good, see \"Majority lost\" in the runbooks",
-                      working(members_.incoming), counted(members_.incoming.size(), "voter"),
-                      members_.incoming.size() / 2 + 1));
+      return problem(fmt::format(
+          "there is no leader, so nothing can be written: {} of {} answer, and {} are needed. Start the "
+          "other voters; if they are permanently lost, see \"Majority lost\" in the runbooks",
+          working(members_.incoming), counted(members_.incoming.size(), "voter"),
+          members_.incoming.size() / 2 + 1));
     return problem(
         "there is no leader, although enough voters answer: if this persists, check their logs and the "
         "network between them");
@@ -159,7 +159,8 @@ class examination {
 
   std::string spare() {
     const std::ptrdiff_t voters = std::ssize(members_.incoming), good = working(members_.incoming);
-    if (to_spare() > 0) return counted(static_cast<std::uint64_t>(to_spare()), "voter") + " may fail";
+    if (to_spare() > 0)
+      return counted(static_cast<std::uint64_t>(to_spare()), "voter") + " may fail without losing the quorum";
     if (good == voters && voters < 3)
       return problem(
           fmt::format("with {}, any failure stops all writes: use three voters to tolerate one failure",
@@ -176,7 +177,7 @@ class examination {
       if (r.silent.code == errc::wrong_cluster || (!r.silent && !same_cluster(r, all_.best())))
         problem(fmt::format("a member of another cluster answers at {}", word(r.address)));
       else if (!r.silent && !members_.contains(r.node.id))
-        problem(fmt::format("{} runs at {} but is not a member: it was removed, or hasn't joined yet",
+        problem(fmt::format("{} is running at {} but is not a member: it was removed, or hasn't joined yet",
                             node(r.node.id), word(r.address)));
     }
     return counted(members_.incoming.size(), "voter") + " and " +

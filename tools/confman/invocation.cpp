@@ -51,7 +51,7 @@ std::string invocation::directory(std::size_t index) const {
 
 std::string checked_key(std::string_view key) {
   if (!key.empty() && key[0] != '/')
-    wrong_usage(fmt::format("keys begin with a /: did you mean {}?", excerpt('/' + std::string(key))));
+    wrong_usage(fmt::format("keys begin with a slash: did you mean {}?", excerpt('/' + std::string(key))));
   require_success(validate_key(key));
   return std::string(key);
 }

@@ -26,8 +26,8 @@ using action = member_change::action;
 node_id checked_id(std::string_view text) {
   const node_id id(parse_number(text).value_or(0));
   if (!id)
-    wrong_usage(
-        fmt::format("a member's ID is a number from 1 up, not {}: see `confman members`", excerpt(text)));
+    wrong_usage(fmt::format("a member's ID must be a positive integer, not {}: see `confman members`",
+                            excerpt(text)));
   return id;
 }
 
@@ -83,9 +83,10 @@ void check_move(cluster& in, const member& who, const std::string& address) {
   if (in.node_at(who.address) != who.id || in.node_at(address) == who.id) return;
   throw command_error(
       exit_code::no,
-      fmt::format("node {} still answers at {}, and not at {}: correct the address, or move the member "
-                  "first. If only other members can reach the new address, add --force",
-                  who.id.value(), word(who.address), word(address)));
+      fmt::format(
+          "node {} still answers at {}, and not at the new address {}: correct the new address, or restart "
+          "the member at that address first. If only other members can reach the new address, add --force",
+          who.id.value(), word(who.address), word(address)));
 }
 
 // Nothing: the member is as wanted already.
@@ -109,12 +110,14 @@ std::optional<member_change> change_asked_for(cluster& in, const invocation& ask
   const member& now = member_of(members, who.id);
   if ((verb == "remove" || verb == "demote") && members.is_voter(who.id) && members.incoming.size() == 1 &&
       !members.joint())
-    throw command_error(exit_code::no,
-                        fmt::format("node {} is the only voter, and a cluster needs one: add or promote "
-                                    "another first. To shut down the cluster, stop its processes",
-                                    who.id.value()));
+    throw command_error(
+        exit_code::no,
+        fmt::format("node {} is the only voter, and a cluster needs at least one: add or promote another "
+                    "voter first. To shut down the cluster, stop its processes",
+                    who.id.value()));
   if (verb == "remove") {
-    confirm(asked, fmt::format("This will remove {} from the cluster, with its copy of the data. Continue?",
+    confirm(asked, fmt::format("This will remove {} from the cluster, and its copy of the data will no "
+                               "longer be used. Continue?",
                                name_of(now)));
     return member_change{action::remove, who};
   }
@@ -181,7 +184,7 @@ void run_check(const invocation& asked) {
   const std::vector<std::string_view> skipped = split(skip, ','), known = split(check_names, ' ');
   for (const std::string_view name : skipped)
     if (std::find(known.begin(), known.end(), name) == known.end())
-      wrong_usage(fmt::format("there is no check {}: the checks are {}", excerpt(name), check_names));
+      wrong_usage(fmt::format("there is no check named {}: the checks are {}", excerpt(name), check_names));
   const auto deadline = std::chrono::steady_clock::now() + asked.time("wait").value_or(0ms);
   for (;; std::this_thread::sleep_for(250ms)) {
     const bool last = std::chrono::steady_clock::now() >= deadline;
@@ -218,8 +221,8 @@ void run_members(const invocation& asked) {
       tell("the member was removed: stop its process if it is still running");
     if (change && asked.command->name == "members demote")
       tell(
-          "if the member is configured with `join`, remove that option, or it will become a voter again when "
-          "it restarts");
+          "if the member is configured with `join`, remove that option; otherwise the member will become a "
+          "voter again when it restarts");
   }
   node_status now;
   try {

@@ -26,9 +26,10 @@ plan plan_import(std::vector<item> current, files::file_tree wanted, bool prune)
     item& there = *now++;
     if (there.value == entry.value) continue;
     if (there.owned)
-      throw command_error(exit_code::no, word(entry.key) +
-                                             " is a lock or an ephemeral key of a running process: remove it "
-                                             "from the file. Nothing was changed");
+      throw command_error(exit_code::no,
+                          word(entry.key) +
+                              " is a lock or an ephemeral key of a running process, so it can't be "
+                              "overwritten: remove the key from the file. Nothing was changed");
     changes.push_back(
         {std::move(entry.key), std::move(there.value), std::move(entry.value), there.written.revision});
   }

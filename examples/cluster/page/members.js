@@ -47,7 +47,8 @@ function verdictOf(status, lag, states) {
   if (!status.leader)
     return [
       'bad',
-      `Node ${status.id} knows no leader: writes through it fail, and what you see may be out of date. ` +
+      `Node ${status.id} has no known leader: writes through this node fail, ` +
+        'and what you see may be out of date. ' +
         'If this persists, check that a majority of the voters are running and can reach each other.',
     ];
   const leads = `Node ${status.leader} leads`;

@@ -52,8 +52,9 @@ CONFMAN_DECL failure any_config_map::check_time_to_live(std::chrono::millisecond
   const std::chrono::milliseconds least = 10 * options_.election_timeout, most(max_live_ttl_ms);
   if (time_to_live >= least && time_to_live <= most) return {};
   return {errc::bad_option,
-          "a lease's time to live is " + std::to_string(time_to_live.count()) + " ms: choose " +
-              std::to_string(least.count()) + " to " + std::to_string(most.count()) +
+          "a lease's time to live is " + std::to_string(time_to_live.count()) +
+              " ms, which is out of range: choose " + std::to_string(least.count()) + " to " +
+              std::to_string(most.count()) +
               " ms (the minimum is 10 election timeouts, so that leases survive a failover)"};
 }
 

@@ -30,8 +30,8 @@ CONFMAN_DECL failure working_desk::too_late(const waiter& who) {
     return say(errc::lock_taken, "the lock wasn't free" + time + ": wait longer (lock_options.wait)");
   if (!map_.status().leader) return say(errc::no_leader, failure(errc::no_leader).what);
   return say(errc::timed_out, "nobody holds the lock, but the cluster didn't answer" + time +
-                                  ": wait longer (lock_options.wait); all members must be running when a "
-                                  "cluster creates its first lock");
+                                  ": wait longer (lock_options.wait). If this is the cluster's first lock, "
+                                  "all members must be running");
 }
 
 CONFMAN_DECL bool working_desk::waits_for_itself(const waiter& who) const {

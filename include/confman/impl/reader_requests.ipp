@@ -80,12 +80,13 @@ CONFMAN_DECL void reader_requests::accept(write_operation& write, bool cancelled
 CONFMAN_DECL failure reader_requests::send(write_operation& write, const command_view& command) {
   const command_kind kind = command.kind;
   if (command.session != 0 || (kind > command_kind::compare_erase && kind != command_kind::transaction))
-    return only_for_members("explicit sessions (it already applies each write exactly once)");
+    return only_for_members("explicit sessions (a reader's writes are already applied exactly once)");
   const bool held_here = kind == command_kind::transaction || command.key.starts_with(options_.prefix);
   // update() would compare with a key that it can't see, again and again.
   if ((kind == command_kind::compare_exchange || kind == command_kind::compare_erase) && !held_here)
-    return {errc::bad_option, "this reader holds only " + detail::quoted(options_.prefix) +
-                                  ", so it can't compare " + detail::quoted(command.key) +
+    return {errc::bad_option, "this reader holds only the keys with the prefix " +
+                                  detail::quoted(options_.prefix) +
+                                  ", so it can't make a conditional write to " + detail::quoted(command.key) +
                                   ": use reader::client(), or widen reader_options.prefix"};
   const std::int64_t number = ++last_number_;
   auto done = asio::bind_executor(queue_, [this, number](std::error_code code, const apply_result& outcome) {

@@ -75,8 +75,8 @@ class node_reports {
     if (strangers.empty()) return;
     failed(detail::event_source::host,
            {errc::not_a_member, "options.members contains " + strangers +
-                                    ", but the cluster's member list doesn't: start each such process with "
-                                    "options.join, or remove it from options.members"});
+                                    ", but the cluster's member list doesn't: either start each missing node "
+                                    "with options.join, or remove that node from options.members"});
   }
   void members(const configuration& members) {
     const std::lock_guard lock(mutex_);

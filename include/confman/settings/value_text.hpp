@@ -164,7 +164,8 @@ bool read_scalar(std::string_view text, T& value, std::string& why) {
   } else if constexpr (a_duration<T>) {
     std::int64_t count = 0;
     if (!read_duration(text, T::period::num, T::period::den, count, why)) return false;
-    if (!std::in_range<typename T::rep>(count)) return why = "it is out of the range of its type", false;
+    if (!std::in_range<typename T::rep>(count))
+      return why = "it is out of the range of the setting's type", false;
     value = T(static_cast<typename T::rep>(count));
     return true;
   } else if constexpr (a_real<T>) {

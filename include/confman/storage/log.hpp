@@ -222,12 +222,12 @@ class log {
   // A batch that doesn't continue the log could be written but never replayed: better to stop now.
   [[nodiscard]] failure check(const write_batch& batch) const {
     const auto misplaced = [this](const char* what, log_index index) {
-      return failure(errc::storage_failed,
-                     std::string("refused to write ") + what + " " + std::to_string(index.value()) +
-                         " to the log in " + directory_.path() + ", which holds entries " +
-                         std::to_string(first_index().value()) + " to " +
-                         std::to_string(last_index().value()) +
-                         ": the write does not continue that log; this is a bug, please report it");
+      return failure(
+          errc::storage_failed,
+          std::string("refused to write ") + what + " " + std::to_string(index.value()) + " to the log in " +
+              directory_.path() + ", which holds entries " + std::to_string(first_index().value()) + " to " +
+              std::to_string(last_index().value()) +
+              ": the write is inconsistent with the existing entries; this is a bug, please report it");
     };
     if (batch.reset && batch.reset->at.index > highest_index)
       return misplaced("a reset to entry", batch.reset->at.index);

@@ -41,7 +41,7 @@ namespace detail {
 [[nodiscard]] inline const char* slip_in_address(std::string_view text) noexcept {
   if (text.find('/') != std::string_view::npos)
     return "a URL is not accepted, so leave out the scheme and the path";
-  if (text.find_first_of(",;") != std::string_view::npos) return "give one address here, not a list";
+  if (text.find_first_of(",;") != std::string_view::npos) return "specify one address here, not a list";
   if (!std::all_of(text.begin(), text.end(), fits_address))
     return "it has a space, a control character, or a non-ASCII character";
   return nullptr;
@@ -69,7 +69,7 @@ namespace detail {
   host_port parsed;
   const auto [end, error] = std::from_chars(port.data(), port.data() + port.size(), parsed.port);
   if (error != std::errc{} || end != port.data() + port.size())
-    return bad("the port is not a number up to 65535");
+    return bad("the port is not a number from 0 to 65535");
   parsed.host = std::string(host);
   return parsed;
 }

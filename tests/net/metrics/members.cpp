@@ -317,7 +317,8 @@ TEST_CASE("a leader sees a follower go, lag and catch up, while another thread r
   CHECK(books[other].gets(severity::info, event_kind::members, "; learners: node " + std::to_string(gone)));
   CHECK(eventually([&] { return leader.metrics().learners == 1 && !follower().voter; }));
   REQUIRE_FALSE(leader.transfer_leadership(other));
-  CHECK(books[gone].gets(severity::info, event_kind::leader, "after node " + std::to_string(leads)));
+  CHECK(books[gone].gets(severity::info, event_kind::leader,
+                         "previous leader was node " + std::to_string(leads)));
   CHECK(eventually([&] { return cluster[other].metrics().elections_won >= 1; }));
   cluster.stop_all();
   books[leads].check_failures(1);

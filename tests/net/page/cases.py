@@ -370,7 +370,7 @@ def trouble_is_told_in_words(c, b):
     b.screenshot("silent")
     c.kill(leader)
     c.start(here)
-    b.sees("#verdict", "knows no leader")
+    b.sees("#verdict", "has no known leader")
     b.screenshot("no-leader")
     c.start(leader)
     c.start(other)

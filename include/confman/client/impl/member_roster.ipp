@@ -330,8 +330,8 @@ CONFMAN_DECL member_roster::way member_roster::way_to(node_id id, client_time si
             {errc::not_a_member, node + " is not a member of the cluster: members() lists the members"}};
   return {nullptr,
           {errc::unreachable, node +
-                                  " is not reachable at any address in client_options.addresses: add its "
-                                  "address (the other members reach it at " +
+                                  " is not reachable at any address in client_options.addresses: add the "
+                                  "node's address to that list (the other members reach the node at " +
                                   members_.find_member(id)->address + ")"}};
 }
 

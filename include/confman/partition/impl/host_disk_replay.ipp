@@ -38,11 +38,10 @@ CONFMAN_DECL failure replica_replay::add(entry&& e) {
     return {};
   }
   if (e.hash != extend_chain(before.hash, e.term, static_cast<std::uint8_t>(e.type), e.payload.view()))
-    return {
-        errc::log_damaged,
-        "log entry " + std::to_string(e.index.value()) +
-            " is corrupt: its checksum doesn't match its contents and the previous entry. Check this host's "
-            "memory, keep its data directory for analysis, and let the host rejoin with an empty directory"};
+    return {errc::log_damaged, "log entry " + std::to_string(e.index.value()) +
+                                   " is corrupt: its checksum doesn't match the checksum computed from its "
+                                   "contents and the previous entry. Test this host's RAM, keep its data "
+                                   "directory for analysis, and let the host rejoin with an empty directory"};
   if (e.index > left_to_) {
     out_->log.entries.push_back(std::move(e));
     return {};

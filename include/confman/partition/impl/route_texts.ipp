@@ -24,7 +24,7 @@ namespace route_texts {
     case route_kind::get_many:
       return "the read of " + std::to_string(request.keys.size()) + " keys";
     case route_kind::list:
-      return "the list of " + quoted(request.key);
+      return "the listing of " + quoted(request.key);
     case route_kind::barrier:
       return "the wait for a version";
     default:
@@ -45,7 +45,7 @@ namespace route_texts {
   if (code == errc::no_leader || code == errc::timed_out)
     return what + " found no leader of " + where + " in time" +
            (request.freshness == route_freshness::at_least
-                ? ", or no replica that has reached the requested version"
+                ? ", or found no replica that has reached the requested version"
                 : "") +
            nothing + "check that a majority of the partition's hosts are running and reachable";
   if (code == errc::compare_failed)

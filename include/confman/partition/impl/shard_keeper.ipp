@@ -79,7 +79,7 @@ CONFMAN_DECL void shard_keeper::start_found() {
         r.id.generation > map_.shards[partition].generations)
       return groups_.fail({errc::log_damaged, "the data directory has a replica of group " +
                                                   std::to_string(r.id.group.value()) +
-                                                  ", but the shard map never assigned that replica; remove "
+                                                  ", but the shard map has no record of that replica; remove "
                                                   "this host, and let it rejoin with an empty directory"});
     const shard& wanted = map_.shards[partition];
     configuration bootstrap = r.id.generation == 0 ? founding_members(map_, partition) : configuration{};

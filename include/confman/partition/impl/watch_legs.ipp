@@ -318,10 +318,11 @@ CONFMAN_DECL void watch_legs::check(time now) {
   }
   if (silent.empty() || !to_.warn) return;
   const std::string others = silent.size() == 1 ? "" : " and " + std::to_string(silent.size() - 1) + " more";
-  to_.warn({errc::timed_out,
-            "watches may be missing changes of partition " + std::to_string(silent.front()) + others +
-                ", because this host can't reach a majority of the replicas. The watches resume "
-                "automatically; check that the other hosts are running and reachable"});
+  to_.warn(
+      {errc::timed_out, "watches may not be receiving the changes of partition " +
+                            std::to_string(silent.front()) + others +
+                            ", because this host can't reach a majority of the replicas. The watches resume "
+                            "automatically; check that the other hosts are running and reachable"});
 }
 
 // A replica refuses a feed after a revision that it has not reached. Hosts of every release answer so.

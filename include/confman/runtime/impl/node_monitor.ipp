@@ -208,7 +208,7 @@ CONFMAN_DECL void node_monitor::follow_leader(const raft_core& core) {
   };
   if (leader && (core.term() != term_told_ || news == alarm::news::ended)) {
     std::string what = name(leader) + " leads in term " + std::to_string(core.term().value());
-    if (leader_told_ && leader_told_ != leader) what += ", after " + name(leader_told_);
+    if (leader_told_ && leader_told_ != leader) what += "; the previous leader was " + name(leader_told_);
     leader_pace_.offer({severity::info, event_kind::leader, {}, std::move(what)});
     leader_told_ = leader;
     term_told_ = core.term();
@@ -277,7 +277,7 @@ CONFMAN_DECL void node_monitor::follow_snapshots(const group& g, const group_own
                           event_kind::snapshot,
                           {},
                           "a snapshot up to entry " + std::to_string(snapshot_.at.index.value()) +
-                              " was saved, " + std::to_string(snapshot_.bytes) + " bytes"});
+                              " was saved (" + std::to_string(snapshot_.bytes) + " bytes)"});
   }
   tell_due(snapshot_pace_);
 }

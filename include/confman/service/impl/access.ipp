@@ -102,7 +102,7 @@ class judge {
       may += (i == 0 ? "" : ", ") + detail::quoted(paths[i]);
     if (paths.size() > named) may += " and " + std::to_string(paths.size() - named) + " more";
     if (how == prefix && std::find(paths.begin(), paths.end(), text) != paths.end())
-      may += " (end the prefix with '/')";
+      may += " (end the prefix with '/' to stay within the permitted keys)";
     return refusal(verb + (how == prefix ? " all keys that begin with " : " ") + detail::quoted(text) +
                        ": it may " + verb + " " + may,
                    verb);
@@ -116,7 +116,7 @@ class judge {
     if (item.kind == detail::item_kind::owner)
       return {errc::not_allowed,
               "a client can't use owned_by(), because only members can hold leases (live_session): remove "
-              "the call, or take a lock instead"};
+              "the owned_by() call, or take a lock instead"};
     if (item.kind == detail::item_kind::note || item.kind == detail::item_kind::otherwise) return {};
     return need(write, item.key, item.kind == detail::item_kind::erase_below ? prefix : one_key);
   }
@@ -149,8 +149,9 @@ CONFMAN_DECL result<caller> identify(const client_access& access, const tls_iden
     return caller{{}, {}, access.plain ? &*access.plain : everything};
   }
   if (certificate->member)
-    return failure(errc::not_allowed, "the certificate belongs to " + to_string(*certificate) +
-                                          ", and has no role: use a client certificate");
+    return failure(errc::not_allowed,
+                   "the certificate belongs to " + to_string(*certificate) +
+                       ", and a member's certificate has no role: use a client certificate");
   const auto found = access.roles.find(certificate->role);
   if (found == access.roles.end())
     return failure(errc::not_allowed,
@@ -159,8 +160,11 @@ CONFMAN_DECL result<caller> identify(const client_access& access, const tls_iden
   caller who{certificate->role, certificate->role, &found->second};
   if (!certificate->name.empty()) who.actor += "/" + certificate->name;
   if (const char* const wrong = detail::wrong_note(who.actor, {}))
-    return failure(errc::bad_certificate,
-                   std::string("the certificate's role and name can't be recorded as an actor: ") + wrong);
+    return failure(
+        errc::bad_certificate,
+        std::string(
+            "the certificate's role and name can't be recorded as an actor (the author of a write): ") +
+            wrong);
   return who;
 }
 

@@ -240,7 +240,8 @@ CONFMAN_DECL failure connection::admit(const request_reader::request_head& head)
   if (who_.rights->write.empty() && of_others >= most.in_all / 2)
     return {errc::busy,
             "the member is too busy for read-only clients, because half of options.clients.max_request_bytes "
-            "is in use: nothing was done; retry later or use another member"};
+            "is in use, and the rest is reserved for clients that may write: nothing was done; retry later "
+            "or use another member"};
   return {};
 }
 
@@ -365,7 +366,7 @@ CONFMAN_DECL failure connection::overdue(clock::time_point now) const {
 
 [[nodiscard]] inline failure has_stopped(const server& home) {
   return {errc::stopped,
-          home.is_relay() ? "this relay has stopped" : "this member has stopped: ask another one"};
+          home.is_relay() ? "this relay has stopped" : "this member has stopped: use another member"};
 }
 
 CONFMAN_DECL void connection::look(clock::time_point now, bool running) {

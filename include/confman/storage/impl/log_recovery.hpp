@@ -103,10 +103,10 @@ failure log<FileSystem>::read_header(const log_format::identity& who, std::uint6
   std::uint32_t version = 0;
   const log_format::decoded outcome = log_format::decode(bytes, header, version);
   if (outcome == log_format::decoded::other_version)
-    return {errc::format_unsupported, path + " has format version " + std::to_string(version) +
-                                          ", but this build reads version " +
-                                          std::to_string(log_format::version) +
-                                          ". Nothing was changed. Start the confman version that wrote it"};
+    return {errc::format_unsupported,
+            path + " has format version " + std::to_string(version) + ", but this build reads version " +
+                std::to_string(log_format::version) +
+                ". Nothing was changed. Start the confman version that wrote the file"};
   if (outcome == log_format::decoded::damaged)
     return log_replay::damage(path, 0, "the segment header is unreadable");
   if (header.cluster != who.cluster || header.node != who.node || header.group != who.group ||

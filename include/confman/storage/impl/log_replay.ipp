@@ -152,9 +152,9 @@ CONFMAN_DECL failure log_replay::continues(const std::string& path, const log_fo
       next.state == state_)
     return {};
   return damage(path, end_.last_frame,
-                "the next segment does not begin where this one ends (entry " +
-                    std::to_string(base.at.index.value()) + " here, " +
-                    std::to_string(next.base.at.index.value()) + " there)");
+                "the next segment does not begin where this one ends (this segment ends at entry " +
+                    std::to_string(base.at.index.value()) + ", and the next one begins after entry " +
+                    std::to_string(next.base.at.index.value()) + ")");
 }
 
 CONFMAN_DECL failure log_replay::records(const std::string& path, std::string_view body, std::uint64_t offset,
@@ -203,11 +203,11 @@ CONFMAN_DECL failure log_replay::record(const std::string& path, std::uint64_t o
         return reset(path, offset, {{term_t(number(1)), log_index(number(0))}, chain_hash(number(2))});
       break;
   }
-  return {errc::format_unsupported,
-          path + " at offset " + std::to_string(offset) + ": found a record of kind " + std::to_string(kind) +
-              " and " + std::to_string(content.size()) +
-              " bytes, which this build can't read. Nothing was changed. A newer confman "
-              "wrote it: start that version again"};
+  return {errc::format_unsupported, path + " at offset " + std::to_string(offset) +
+                                        ": found a record of kind " + std::to_string(kind) + " and " +
+                                        std::to_string(content.size()) +
+                                        " bytes, which this build can't read. Nothing was changed. A newer "
+                                        "confman wrote the log: start that version again"};
 }
 
 CONFMAN_DECL failure log_replay::entry_record(const std::string& path, std::uint64_t offset,
@@ -216,7 +216,7 @@ CONFMAN_DECL failure log_replay::entry_record(const std::string& path, std::uint
     return {errc::format_unsupported, path + " at offset " + std::to_string(offset) +
                                           ": found an entry of type " + std::to_string(type) +
                                           ", which this build can't read. Nothing was changed. A newer "
-                                          "confman wrote it: start that version again"};
+                                          "confman wrote the log: start that version again"};
   entry e;
   e.term = term_t(log_format::get<std::uint64_t>(content.data()));
   e.index = log_index(log_format::get<std::uint64_t>(content.data() + 8));
@@ -227,12 +227,13 @@ CONFMAN_DECL failure log_replay::entry_record(const std::string& path, std::uint
   const log_place before = last();
   if (e.index != before.at.index + 1)
     return damage(path, offset,
-                  "entry " + std::to_string(e.index.value()) + " follows entry " +
+                  "entry " + std::to_string(e.index.value()) + " is out of sequence: it follows entry " +
                       std::to_string(before.at.index.value()));
   if (e.hash != extend_chain(before.hash, e.term, type, payload))
     return damage(path, offset,
                   "entry " + std::to_string(e.index.value()) +
-                      " has a hash that does not match its contents and the previous entry's hash");
+                      " has a hash that does not match the hash computed from its contents and the previous "
+                      "entry's hash");
   e.payload = keep(payload);
   if (!first_in_frame_) first_in_frame_ = e.index;
   entries_.push_back(std::move(e));

@@ -26,9 +26,10 @@ inline std::string at_offset(const std::string& path, std::uint64_t offset) {
 }
 
 inline failure directory_in_use(const std::string& lock) {
-  return {errc::directory_in_use, lock +
-                                      " is locked: another process (or another map in this process) uses "
-                                      "this directory; stop it, or give this member a directory of its own"};
+  return {errc::directory_in_use,
+          lock +
+              " is locked: another process (or another map in this process) uses this directory; stop that "
+              "process or map, or give this member a directory of its own"};
 }
 
 inline failure directory_lost(const std::string& directory) {
@@ -36,7 +37,7 @@ inline failure directory_lost(const std::string& directory) {
           "the data directory " + directory +
               " was removed, renamed or replaced while this process used it, so later writes would be lost "
               "at a restart. Put the same directory back and restart the member; if the directory is "
-              "permanently lost, remove this member and let it join again with an empty one"};
+              "permanently lost, remove this member and let it join again with an empty directory"};
 }
 
 template <class FileSystem>

@@ -263,7 +263,7 @@ CONFMAN_DECL void tcp_dial::on_frame(const connection_ptr& c, const frame& f) {
   if (f.kind != frame_kind::welcome)
     return fail(c, {errc::bad_frame, name(c->address) + " sent an unexpected frame of kind " +
                                          std::to_string(static_cast<int>(f.kind)) +
-                                         ": do both run the same version?"});
+                                         ": do both processes run the same confman version?"});
   result<hello> theirs = decode_hello(f.body);
   if (!theirs) return fail(c, {theirs.error().code, name(c->address) + ": " + theirs.error().what});
   on_welcome(c, *std::move(theirs));
