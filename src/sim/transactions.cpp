@@ -108,7 +108,7 @@ void history::replay_items(std::string_view items, std::int64_t timestamp, effec
       after.clear();
       of_branch = {};
     } else if (item.kind == item_kind::note) {
-      (branch == 0 ? of_all : of_branch) = {name, std::string(item.value)};
+      (branch == 0 ? of_all : of_branch) = note{name, std::string(item.value)};
     } else if (item.kind == item_kind::owner) {
       owner = item.revision;
     } else if (item.expects()) {
