@@ -363,8 +363,7 @@ class node final : public any_node, private node_storage<node<Transport, Storage
     return background_.run(
         queue_.get_executor(),
         [w = found_.snapshots.get(), work = std::move(work)]() mutable { return work(*w); },
-        // NOLINTNEXTLINE(performance-unnecessary-value-param): some callbacks take the outcome by value
-        [this, done = std::move(done)](auto outcome) mutable {
+        [this, done = std::move(done)](auto outcome) mutable {  // NOLINT(*-value-param): `done` may keep it
           count_time();
           done(*this, std::move(outcome));
           pump();
