@@ -75,8 +75,8 @@ TEST_CASE("where the cluster has left a format behind, its readers are told what
   failure f = check_hello(old, ours);
   CHECK(f.code == errc::protocol_mismatch);
   CHECK(f.what ==
-        "node 2 at 10.0.0.2 reads formats up to 1, but node 1 and its cluster already write format 2: start "
-        "confman 0.2.0 or later on that peer, with its existing data directory");
+        "node 2 at 10.0.0.2 supports only data formats up to 1, but node 1 and its cluster already write "
+        "format 2: start confman 0.2.0 or later on that peer, with its existing data directory");
   ours.least = 1;
   CHECK_FALSE(check_hello(old, ours));
   // The other way round: this node is the one left behind.

@@ -49,7 +49,8 @@ void append_frame(frame_kind kind, gather_buffer& out, F write_body) {
   const std::string self = "node " + to_text(ours.self);
   if (theirs.newest_version < ours.least)
     return {errc::protocol_mismatch,
-            they + " reads formats up to " + std::to_string(theirs.newest_version) + ", but " + self +
+            they + " supports only data formats up to " + std::to_string(theirs.newest_version) + ", but " +
+                self +
                 (ours.least > oldest_format ? " and its cluster already write format "
                                             : " needs at least format ") +
                 std::to_string(ours.least) + ": start " + first_release(ours.least) +
@@ -57,7 +58,7 @@ void append_frame(frame_kind kind, gather_buffer& out, F write_body) {
   if (theirs.oldest_version > ours.reads)
     return {errc::protocol_mismatch,
             they + " needs at least format " + std::to_string(theirs.oldest_version) + ", but " + self +
-                " reads formats up to " + std::to_string(ours.reads) +
+                " supports only data formats up to " + std::to_string(ours.reads) +
                 ": upgrade this member to the peer's confman version, and keep its data directory"};
   return {};
 }
@@ -130,15 +131,15 @@ CONFMAN_DECL bool frame_reader::parse_header(header& head) {
   head.seed = crc32c(std::string_view(at, 5));
   if (kind < static_cast<std::uint8_t>(frame_kind::hello) ||
       kind > static_cast<std::uint8_t>(frame_kind::message)) {
-    error_ = failure(errc::bad_frame, "frame of unknown kind " + std::to_string(kind) +
-                                          ": is the other side a confman member? check the address and port");
+    error_ = failure(errc::bad_frame, "received a frame of unknown kind " + std::to_string(kind) +
+                                          ": check that the address and port belong to a confman member");
     return false;
   }
   head.kind = static_cast<frame_kind>(kind);
   if (head.length <= max_body_) return true;
   error_ = failure(errc::bad_frame, "frame of " + std::to_string(head.length) +
                                         " bytes is too large; at most " + std::to_string(max_body_) +
-                                        " are accepted here: give all members the same max_frame_bytes");
+                                        " bytes are accepted: give all members the same max_frame_bytes");
   return false;
 }
 
@@ -171,7 +172,7 @@ CONFMAN_DECL bool frame_reader::finish_large(frame& out) {
 CONFMAN_DECL bool frame_reader::intact(const header& head, std::uint32_t crc) {
   if (crc == head.crc) return true;
   error_ = failure(errc::bad_frame, "frame of " + std::to_string(head.length) +
-                                        " bytes was damaged in transit: its checksum differs; if this "
+                                        " bytes was damaged in transit: its checksum doesn't match; if this "
                                         "repeats, suspect the network hardware or memory of either side");
   return false;
 }
