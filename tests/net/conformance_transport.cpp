@@ -9,6 +9,7 @@
 #include "confman/conformance/transport.hpp"
 #include "confman/transport/loopback_transport.hpp"
 #include "confman/transport/tcp_transport.hpp"
+#include "confman/wire/message_codec.hpp"
 #include "net_harness.hpp"
 #include "relays.hpp"
 
@@ -23,6 +24,23 @@ std::string texts(const std::vector<conformance::finding>& findings) {
   return all;
 }
 
+// Each message passes through the codec, which is given no format.
+class byte_transport {
+ public:
+  byte_transport(loopback_network& network, node_id self, asio::any_io_executor executor)
+      : inner_(network, self, std::move(executor)) {}
+  void start(transport_handlers handlers) { inner_.start(std::move(handlers)); }
+  void stop() { inner_.stop(); }
+  void send(message&& m) {
+    gather_buffer bytes;
+    encode_message(std::exchange(m, {}), bytes);
+    if (result<message> decoded = decode_message(bytes.str())) inner_.send(*std::move(decoded));
+  }
+
+ private:
+  loopback_transport inner_;
+};
+
 }  // namespace
 
 TEST_CASE("loopback_transport does what a transport must") {
@@ -33,6 +51,15 @@ TEST_CASE("loopback_transport does what a transport must") {
   };
   subject.isolate = [&network](node_id member) { network.isolate(member); };
   subject.heal = [&network] { network.heal(); };
+  CHECK(texts(check_transport(subject)) == "");
+}
+
+TEST_CASE("a transport that passes no format to the codec passes the checks") {
+  loopback_network network;
+  transport_under_test<byte_transport> subject;
+  subject.make = [&network](node_id self, asio::any_io_executor executor) {
+    return std::make_unique<byte_transport>(network, self, std::move(executor));
+  };
   CHECK(texts(check_transport(subject)) == "");
 }
 

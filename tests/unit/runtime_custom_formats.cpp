@@ -6,6 +6,8 @@
 #include <ostream>
 #include <string>
 #include <system_error>
+#include <utility>
+#include <variant>
 
 #include "confman/transaction.hpp"
 #include "unit/runtime_mixed_cluster.hpp"
@@ -42,6 +44,14 @@ void check_serving(mixed_cluster& c) {
     CHECK(c[id]->core().term() == term);
   }
   c.check_equal();
+}
+
+message from_peer(cluster_id cluster, message_body body) {
+  return {cluster, group_id(1), node_id(2), node_id(1), incarnation_id(5), term_t(4), std::move(body)};
+}
+
+message to_peer(term_t term, message_body body) {
+  return {cluster_id(7), group_id(1), node_id(1), node_id(2), incarnation_id(6), term, std::move(body)};
 }
 
 }  // namespace
@@ -103,7 +113,83 @@ TEST_CASE("custom transport: an old candidate gets the vote of a member that has
   }
 }
 
+TEST_CASE("custom transport: voters that have voted unequally often still try a format in the same term") {
+  for (const format_number old : {format_number{1}, format_number{2}}) {
+    CAPTURE(old);
+    mixed_cluster c(5, 0, old, custom_link);
+    const std::uint64_t leader = c.leader(), ahead = leader % 5 + 1, early = ahead % 5 + 1,
+                        late = early % 5 + 1, spare = late % 5 + 1;
+    c.stop(early);
+    c.stop(late);
+    CHECK_FALSE(c.put(leader));
+    c.stop(leader);
+    c.stop(spare);
+    c.upgrade(early, newest_format);
+    c.upgrade(late, newest_format);
+    message earlier = to_peer(term_t(1), vote_response{});
+    earlier.to = node_id(ahead);
+    CHECK(c.formats(early).sending(earlier));
+    CHECK(c.leader() == ahead);
+    CHECK_FALSE(c.put(late));
+  }
+}
+
+TEST_CASE("custom transport: a leader that does not know the cluster's time sends 0.2.0 a clock of zero") {
+  confman::detail::peer_formats formats;
+  message m = to_peer(term_t(4), heartbeat{log_index(1), 9});
+  REQUIRE(formats.sending(m));
+  gather_buffer bytes;
+  encode_message(m, bytes);
+  CHECK(bytes.size() == encoded_message_size(m, 2));
+  CHECK(std::get<heartbeat>(m.body).clock == 0);
+  CHECK(std::get<heartbeat>(decode_message(bytes.str())->body).clock == 0);
+}
+
+TEST_CASE("custom transport: the messages of another cluster change no peer's format") {
+  confman::detail::peer_formats formats;
+  formats.start(cluster_id(7));
+  message announcing = from_peer(cluster_id(8), heartbeat{log_index(1), std::uint64_t{2} << 56});
+  message old = from_peer(cluster_id(8), heartbeat{log_index(1), 9});
+  old.reads = 1;
+  for (message* m : {&announcing, &old}) {
+    formats.received(*m);
+    CHECK(m->reads == 0);
+  }
+  message answer = to_peer(term_t(4), heartbeat_response{9});
+  REQUIRE(formats.sending(answer));
+  CHECK(answer.reads == 2);
+  CHECK(std::get<heartbeat_response>(answer.body).round == 9);
+}
+
 #if defined(CONFMAN_NEXT_FORMAT)
+TEST_CASE("custom transport: a leader that wraps tcp_transport raises the format when its peers read it") {
+  mixed_cluster c(3, 0, 2);
+  c.upgrade(1, newest_format);
+  c.start(2, newest_format);
+  // Member 1 must lead, because another leader could raise the format instead.
+  for (std::uint64_t other = c.leader(); other != 1; other = c.leader())
+    c.start(other, other == 2 ? newest_format : format_number{2});
+  check_serving(c);
+  CHECK(c[1].map.format() <= 2);
+  c.start(3, newest_format);
+  check_serving(c);
+  CHECK(c.leader() == 1);
+  CHECK(c[1].map.format() == newest_format);
+}
+
+TEST_CASE("custom transport: the decoder reports no format that an old sender may lack") {
+  const auto shown = [](message_body body, format_number written) {
+    gather_buffer bytes;
+    encode_message(to_peer(term_t(4), std::move(body)), bytes, written);
+    CHECK(decode_message(bytes.str(), newest_format)->reads == decode_message(bytes.str())->reads);
+    return decode_message(bytes.str())->reads;
+  };
+  CHECK(shown(heartbeat_response{9}, 1) == 1);
+  CHECK(shown(heartbeat_response{9}, 2) == 2);
+  CHECK(shown(heartbeat{}, 2) == 2);
+  CHECK(shown(heartbeat{}, 3) == 3);
+}
+
 TEST_CASE("custom transport: members that announce format 2 move to the next format, and one goes back") {
   mixed_cluster c(3, 0, 2, custom_link);
   for (std::uint64_t id = 1; id <= 3; ++id) c.upgrade(id, 2);

@@ -20,7 +20,8 @@ namespace confman::testing {
 class mixed_cluster {
  public:
   // With `custom`, a transport that negotiates nothing connects the members instead. They start as 0.1.0 or
-  // 0.2.0, until upgrade() replaces them.
+  // 0.2.0, until upgrade() replaces them. With `tcp`, upgrade() gives a member a custom transport that wraps
+  // tcp_transport.
   enum class link : std::uint8_t { tcp, custom };
 
   // `reads`: the newest format of all members at first.
@@ -60,8 +61,9 @@ class mixed_cluster {
   // Starts a release later than 0.2.0.
   void upgrade(std::uint64_t id, format_number reads) {
     start(id, reads);
-    formats_[id - 1].emplace(reads, [] { return std::int64_t{1}; });
+    formats_[id - 1].emplace(reads).start(cluster_id(7));
   }
+  [[nodiscard]] confman::detail::peer_formats& formats(std::uint64_t id) { return formats_[id - 1].value(); }
   void stop(std::uint64_t id) { up_[id - 1] = false; }
 
   void tick(int times = 1) {
@@ -154,15 +156,16 @@ class mixed_cluster {
     }
     if (!up_[to - 1]) return;
     auto arrived = decode_message(bytes.str(), reads_[to - 1]);
-    if (arrived) arrived->reads = reads_[to - 1];
-    if (!arrived && receiver) arrived = decode_message(bytes.str());
-    if (!arrived || arrived->reads > reads_[to - 1]) {
+    if (!arrived || (!receiver && encoded_message_size(*arrived, reads_[to - 1]) != bytes.size())) {
       ++rejected;
       return;
     }
     CONFMAN_NEXT(if (const auto* beat = std::get_if<heartbeat>(&arrived->body))++(
                      beat->marker != 0 ? with_marker : without_marker);)
-    if (receiver) receiver->received(*arrived);
+    if (receiver)
+      receiver->received(*arrived);
+    else
+      arrived->reads = reads_[to - 1];
     CHECK((*this)[to]->receive(*std::move(arrived)) != errc::bad_command);
   }
   bool round() {
@@ -173,11 +176,15 @@ class mixed_cluster {
       for (message& m : (*this)[i].transport.sent) wire.push_back(std::move(m));
       (*this)[i].transport.sent.clear();
     }
-    for (const message& m : wire) {
+    for (message& m : wire) {
       const std::uint64_t from = m.from.value(), to = m.to.value();
       if (kind_ == link::custom) {
         carry_as_custom_transport(m);
         continue;
+      }
+      if (auto& sender = formats_[from - 1]) {
+        sender->require((*this)[from].map.format());
+        if (!sender->sending(m)) continue;
       }
       if (!up_[to - 1] || !connects(from, to)) continue;
       const format_number agreed = std::min(reads_[from - 1], reads_[to - 1]);
@@ -190,6 +197,7 @@ class mixed_cluster {
         CHECK((beat->marker == (agreed == newest_format ? 7 : 0)));
         ++(agreed == newest_format ? with_marker : without_marker);
       })
+      if (auto& receiver = formats_[to - 1]) receiver->received(*arrived);
       (void)(*this)[to]->receive(*std::move(arrived));
     }
     return !wire.empty();

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "confman/core/message.hpp"
+#include "confman/transport/framing.hpp"
 #include "confman/wire/message_codec.hpp"
 
 namespace {
@@ -156,11 +157,24 @@ TEST_CASE("the default format is the oldest that holds the message, and never ne
   CHECK_FALSE(decode_message(bytes, 1));
   for (std::size_t size = 0; size < bytes.size(); ++size) {
     const std::string_view part = std::string_view(bytes).substr(0, size);
-    CHECK_FALSE(decode_message(part, 2));
+    CHECK(static_cast<bool>(decode_message(part, 2)) == (size == encoded_message_size(m, 1)));
     CHECK(static_cast<bool>(decode_message(part)) == (size == encoded_message_size(m, 1)));
   }
   m.reads = 1;
   CHECK(encode(m).size() == encoded_message_size(m, 1));
+}
+
+TEST_CASE("frames and a decoder that is given the newest format agree with the default encoding") {
+  for (message& m : one_of_each())
+    for (m.reads = format_of(m); m.reads <= newest_format; ++m.reads) {
+      const std::string bytes = encode(m);
+      gather_buffer frame;
+      append_message_frame(m, frame);
+      CHECK(frame.str().substr(frame_header_bytes) == bytes);
+      const result<message> back = decode_message(bytes, newest_format);
+      REQUIRE(back);
+      CHECK(encode(*back) == bytes);
+    }
 }
 
 TEST_CASE("a changed payload is found by the chain hash, even behind a right frame checksum") {

@@ -49,6 +49,7 @@ class transport_behind final : public any_transport {
   [[nodiscard]] failure listen() override { return detail::listen(*own_); }
   void start(cluster_id cluster, incarnation_id incarnation, transport_handlers handlers) override {
     if constexpr (custom) {
+      formats_.start(cluster);
       handlers.on_message = [this, next = std::move(handlers.on_message)](message&& m) {
         formats_.received(m);
         next(std::move(m));

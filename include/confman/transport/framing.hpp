@@ -16,6 +16,7 @@
 #include "confman/core/shared_bytes.hpp"
 #include "confman/error.hpp"
 #include "confman/wire/gather_buffer.hpp"
+#include "confman/wire/message_codec.hpp"
 
 namespace confman {
 
@@ -103,9 +104,10 @@ class frame_reader {
 };
 
 // Appends one frame holding `m`. Precondition: its body fits max_body of the reader (see
-// encoded_message_size()). `format`: what both ends of the connection read, see agreed_format().
+// encoded_message_size()). `format`: what both ends of the connection read, see agreed_format(). Without
+// it, the body is what encode_message() writes without a format.
 CONFMAN_DECL void append_message_frame(const message& m, gather_buffer& out,
-                                       format_number format = newest_format);
+                                       format_number format = detail::format_not_given);
 
 // What each side says of itself before the first message.
 struct hello {

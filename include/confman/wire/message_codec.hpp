@@ -23,13 +23,21 @@ inline constexpr std::size_t shared_block_bytes = 4096;
 
 namespace detail {
 inline constexpr format_number format_not_given = 0;
+// This is the format of 0.2.0, the last release that announces nothing.
+inline constexpr format_number last_unannounced_format = 2;
+// A map with a custom transport announces its newest format in bits 56 to 62 of a heartbeat's round.
+inline constexpr unsigned announcement_shift = 56;
+inline constexpr std::uint64_t announcement_bits = std::uint64_t{0x7f} << announcement_shift;
 }  // namespace detail
 
 // A transport that negotiates passes `format`, the newest that both ends of the connection read, to each
 // function below. Other transports omit it. The encoder then writes the oldest format that holds all fields
-// of the message that are not zero, but none newer than message::reads. The decoder accepts every format, and
-// sets message::reads to the newest one that has these bytes. A map prepares each message so that its
-// receiver can read the result (docs/format/protocol.md#transports-that-do-not-negotiate).
+// of the message that are not zero, but none newer than message::reads. A map prepares each message so that
+// its receiver can read the result (docs/format/protocol.md#transports-that-do-not-negotiate).
+//
+// The decoder accepts every format up to `format`, or up to newest_format if it is omitted. It sets
+// message::reads to the format that the bytes show. If they are valid in several formats, it chooses the one
+// closest to 2. A transport that knows the sender's newest format overwrites the field.
 
 // The format that this type of message belongs to: whoever reads only older ones can't be sent it.
 [[nodiscard]] CONFMAN_DECL format_number format_of(const message& m) noexcept;
@@ -50,7 +58,7 @@ CONFMAN_DECL void encode_message(const message& m, gather_buffer& out,
 // times its size, or shared_block_bytes. A command or a piece of a snapshot fills its frame and is never
 // copied. Entry indices and chain hashes are computed here, from previous_hash on; the last must equal the
 // one sent, so that a payload damaged anywhere between the two logs is found. Fields of later formats are
-// zero or empty. Errors: bad_frame, for any bytes that encode_message() can't have written for that format.
+// zero or empty. Errors: bad_frame, if encode_message() can't have written the bytes in an accepted format.
 [[nodiscard]] CONFMAN_DECL result<message> decode_message(const shared_bytes& body,
                                                           format_number format = detail::format_not_given);
 

@@ -14,6 +14,7 @@
 #include "confman/transport/lane.hpp"
 #include "confman/transport/tcp_options.hpp"
 #include "confman/wire/gather_buffer.hpp"
+#include "confman/wire/message_codec.hpp"
 
 namespace confman::detail {
 
@@ -49,7 +50,7 @@ class outbox {
   };
   // `size`: encoded_message_size(m, format). `format`: what the peer reads.
   [[nodiscard]] CONFMAN_DECL pushed push(const message& m, std::size_t size,
-                                         format_number format = newest_format);
+                                         format_number format = format_not_given);
 
   [[nodiscard]] bool empty() const noexcept {
     for (const auto& l : lanes_)

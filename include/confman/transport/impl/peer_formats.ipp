@@ -1,7 +1,7 @@
 #pragma once
 
 #include <algorithm>
-#include <chrono>
+#include <cstdint>
 #include <variant>
 
 #include "confman/core/read_rounds.hpp"
@@ -10,15 +10,10 @@
 
 namespace confman::detail {
 
-// Bits 56 to 62 of a round hold the announced format. A follower that writes its own format there sets bit
-// 55, because an old follower returns the leader's.
-inline constexpr unsigned announcement_shift = 56;
-inline constexpr std::uint64_t announcement_bits = std::uint64_t{0x7f} << announcement_shift;
+// A follower that announces its own format sets this bit, because an old follower returns the leader's.
 inline constexpr std::uint64_t announced_by_follower = std::uint64_t{1} << 55;
 static_assert(newest_format <= 0x7f);
 
-// This is the format of 0.2.0, the last release that announces nothing.
-inline constexpr format_number last_unannounced_format = 2;
 // After this many heartbeats without an answer, the peer may be rejecting their format.
 inline constexpr unsigned heartbeats_per_trial = 4;
 
@@ -29,19 +24,10 @@ inline constexpr unsigned heartbeats_per_trial = 4;
   return format;
 }
 
-CONFMAN_DECL std::int64_t peer_formats::system_time() {
-  const auto now = std::chrono::system_clock::now().time_since_epoch();
-  return std::chrono::duration_cast<std::chrono::microseconds>(now).count();
-}
-
 // 0.1.0 and 0.2.0 cannot share a cluster over such a transport, so one old peer shows the format of all.
 CONFMAN_DECL format_number peer_formats::usual_format(const peer& p) const noexcept {
   const format_number assumed = old_release_ != 0 ? old_release_ : last_unannounced_format;
   return std::max(required_, p.format != 0 ? p.format : assumed);
-}
-
-CONFMAN_DECL format_number peer_formats::other_format(const peer& p) const noexcept {
-  return usual_format(p) == oldest_format ? last_unannounced_format : required_;
 }
 
 CONFMAN_DECL format_number peer_formats::heartbeat_format(peer& p, heartbeat& beat) const {
@@ -58,31 +44,30 @@ CONFMAN_DECL format_number peer_formats::heartbeat_format(peer& p, heartbeat& be
   // A silent peer is probably down, and would log the wrong format as an error when it returns.
   if (old_release_ != 0 && !p.alive) return usual_format(p);
   p.alive = false;
-  return other_format(p);
+  return usual_format(p) == oldest_format ? last_unannounced_format : required_;
+}
+
+// A candidate that keeps asking may be unable to read the votes. It needs a majority of readable votes in one
+// term, so the term chooses the format, and all voters try the same one.
+CONFMAN_DECL format_number peer_formats::vote_format(peer& p, term_t term) const {
+  if (++p.votes <= (old_release_ != 0 ? 3U : 1U)) return usual_format(p);
+  return std::max(required_, term.value() % 2 != 0 ? oldest_format : last_unannounced_format);
 }
 
 CONFMAN_DECL bool peer_formats::sending(message& m) {
   const auto known = peers_.find(m.to);
   const peer to = known != peers_.end() ? known->second : peer{};
-  format_number format = usual_format(to);
-  std::int64_t* clock = nullptr;
+  m.reads = usual_format(to);
   if (auto* beat = std::get_if<heartbeat>(&m.body)) {
-    format = heartbeat_format(peers_[m.to], *beat);
-    clock = &beat->clock;
+    m.reads = heartbeat_format(peers_[m.to], *beat);
   } else if (auto* answer = std::get_if<heartbeat_response>(&m.body)) {
     // An old leader would take the announcement for a round.
     if (to.announced_in == m.term)
       answer->round |= announced_by_follower | std::uint64_t{reads_} << announcement_shift;
-    clock = &answer->clock;
-  } else if (auto* vote = std::get_if<vote_response>(&m.body)) {
-    // A candidate that keeps asking may be unable to read the votes.
-    if (++peers_[m.to].votes % (old_release_ != 0 ? 4 : 2) == 0) format = other_format(to);
-    clock = &vote->clock;
+  } else if (std::holds_alternative<vote_response>(m.body)) {
+    m.reads = vote_format(peers_[m.to], m.term);
   }
-  m.reads = format;
-  // A message without a clock is written in format 1, which 0.2.0 rejects.
-  if (clock != nullptr && *clock == 0 && format > oldest_format && !to.announces) *clock = now_();
-  return format_of(m) <= format;
+  return format_of(m) <= m.reads;
 }
 
 CONFMAN_DECL void peer_formats::learn(message& m, format_number announced) {
@@ -90,12 +75,17 @@ CONFMAN_DECL void peer_formats::learn(message& m, format_number announced) {
   p.announces = announced != 0;
   p.alive = false;
   p.unanswered = p.votes = 0;
-  m.reads = p.announces ? announced : std::clamp(m.reads, oldest_format, last_unannounced_format);
+  // Without an announcement, the decoder or a transport that negotiates has supplied the format.
+  m.reads = p.announces ? announced : std::max(m.reads, oldest_format);
   p.format = std::min(m.reads, reads_);
-  if (!p.announces) old_release_ = p.format;
+  if (!p.announces) old_release_ = std::min(p.format, last_unannounced_format);
 }
 
 CONFMAN_DECL void peer_formats::received(message& m) {
+  if (m.cluster != cluster_) {
+    m.reads = 0;
+    return;
+  }
   if (auto* beat = std::get_if<heartbeat>(&m.body)) {
     const format_number announced = take_announcement(beat->round);
     if (announced != 0) peers_[m.from].announced_in = std::max(peers_[m.from].announced_in, m.term);
@@ -109,7 +99,7 @@ CONFMAN_DECL void peer_formats::received(message& m) {
   // A vote has no announcement: its sender reads the vote's format, and possibly newer ones.
   if (std::holds_alternative<vote_response>(m.body)) {
     peer& p = peers_[m.from];
-    if (!p.announces) p.format = std::clamp(m.reads, oldest_format, last_unannounced_format);
+    if (!p.announces) p.format = std::clamp(m.reads, oldest_format, reads_);
   }
   // Only a peer that has missed heartbeats and still sends other messages may be rejecting heartbeats.
   const auto known = peers_.find(m.from);

@@ -334,6 +334,9 @@ inline void wire_fields(format_finder&, append_request&) {}
 
 [[nodiscard]] inline format_number format_to_write(const message& m, format_number given) {
   if (given != format_not_given) return given;
+  // A map has chosen the format of this heartbeat, and 0.2.0 needs the clock's bytes even if they are zero.
+  if (const auto* beat = std::get_if<heartbeat>(&m.body); beat && (beat->round & announcement_bits) != 0)
+    return std::clamp(m.reads, oldest_format, newest_format);
   format_finder finder{m.reads, format_of(m)};
   std::visit([&](const auto& body) { wire_fields(finder, const_cast<std::decay_t<decltype(body)>&>(body)); },
              m.body);
@@ -343,17 +346,21 @@ inline void wire_fields(format_finder&, append_request&) {}
 // Later formats only append fields, so bytes that are valid in two formats mean the same in both.
 template <class Bytes>
 [[nodiscard]] result<message> read_message(const Bytes& body, format_number given) {
-  const bool any = given == format_not_given;
-  bounded_reader a(body, any ? newest_format : given);
-  result<message> first = read_message(a);
-  if (first || !any) return first;
-  for (format_number format = newest_format; format-- > oldest_format;) {
-    bounded_reader older(body, format);
-    if (result<message> m = read_message(older)) {
-      m->reads = format;
-      return m;
-    }
-  }
+  const auto read_in = [&body](format_number format) {
+    bounded_reader a(body, format);
+    result<message> m = read_message(a);
+    if (!m) return m;
+    // The cluster's format may be raised to `reads`, so it must not name a format that the sender may lack.
+    m->reads = format;
+    while (m->reads > std::max(last_unannounced_format, format_of(*m)) &&
+           encoded_message_size(*m, static_cast<format_number>(m->reads - 1)) == body.size())
+      --m->reads;
+    return m;
+  };
+  format_number format = given == format_not_given ? newest_format : given;
+  result<message> first = read_in(format);
+  while (!first && format-- > oldest_format)
+    if (result<message> older = read_in(format)) return older;
   return first;
 }
 
