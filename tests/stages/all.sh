@@ -32,7 +32,7 @@ stage_surroundings() {
   ./tests/surroundings.sh
 }
 
-stage_newest() { ./tests/newest.sh; }
+stage_newest() { run_counted all ./tests/newest.sh; }
 
 # ARM64, Windows, macOS and musl.
 stage_platforms() { run_counted all ./tests/platforms.sh; }
@@ -40,8 +40,8 @@ stage_platforms() { run_counted all ./tests/platforms.sh; }
 # --- packages ---
 
 stage_deb() { ./tests/deb.sh "$build/release"; }
-stage_conan() { ./tests/conan.sh; }
-stage_vcpkg() { ./tests/vcpkg.sh; }
+stage_conan() { run_counted all ./tests/conan.sh; }
+stage_vcpkg() { run_counted all ./tests/vcpkg.sh; }
 
 # --- searches for faults ---
 

@@ -43,10 +43,10 @@ stage_tsan() { run_suites tsan "$threaded_suites"; }
 
 # shellcheck disable=SC2120  # all.sh passes the option
 run_clang_tidy() {  # [--deep]
-  install_missing clang=clang++ clang-tidy-22=clang-tidy-22 git=git
-  python3 tests/lint/self_test.py
+  install_missing clang=clang++ clang-22=clang++-22 clang-tidy-22=clang-tidy-22 git=git
+  run_counted self_test tests/lint/self_test.py
   configure test -B "$build/lint" -DCONFMAN_PCH=OFF
-  python3 tests/lint/clang_tidy.py "$@" "$build/lint"
+  run_counted run tests/lint/clang_tidy.py "$@" "$build/lint"
 }
 
 stage_clang_tidy() { run_clang_tidy; }
@@ -54,7 +54,7 @@ stage_clang_tidy() { run_clang_tidy; }
 stage_python() {
   install_missing git=git
   install_venv
-  python3 tests/lint/python.py
+  run_counted run tests/lint/python.py
 }
 
 # This builds the API reference and the site that includes it. A warning is an error.
