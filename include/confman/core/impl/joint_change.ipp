@@ -171,8 +171,7 @@ CONFMAN_DECL failure check_changes(const configuration& current, std::span<const
     return {errc::bad_change, "the membership change is empty; specify at least one member to change"};
   if (const node_id twice = detail::named_twice(changes))
     return {errc::bad_change, "membership change: " + detail::member_name(twice) +
-                                  " is listed twice; list each member only once, with the state that it "
-                                  "should have after the change"};
+                                  " is listed twice; list each member only once, with its final state"};
   for (const member_change& change : changes)
     if (failure bad = detail::check_change(current, change)) return bad;
   const configuration after = apply_changes(current, changes);
