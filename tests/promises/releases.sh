@@ -17,7 +17,8 @@ usage() { die "$(sed -n '2,10s/^# \{0,1\}//p' "$0")"; }
 jobs=${JOBS:-$(nproc)}
 cheaply=(-G Ninja --no-warn-unused-cli -DCMAKE_BUILD_TYPE=Debug '-DCMAKE_CXX_FLAGS_DEBUG=-O0 -g0 -w')
 
-# Release 0.1.0 has no clients, readers, partitions or command line, so only its confmand is tested.
+# Release 0.1.0 has no clients, readers, partitions or command line, so only confmand and a custom transport
+# are tested with it.
 has_clients() { [ "$1" != 0.1.0 ]; }
 
 logged() {  # log command...
@@ -30,7 +31,7 @@ logged() {  # log command...
 build_release() {  # version
   local at=$work/$1 commit targets=(confmand) options=(-DCMAKE_UNITY_BUILD=ON)
   commit=$(cat "$kit/data/$1/commit") || return
-  [ "$(cat "$at/built" 2> /dev/null)" != "$commit" ] || return 0
+  if [[ -d $at/prefix && $(cat "$at/built" 2> /dev/null) == "$commit" ]]; then return 0; fi
   if ! git -C "$kit" cat-file -e "$commit^{commit}"; then
     echo "error: release $1 cannot be built, because this copy of the repository lacks commit $commit." \
       "Run 'git fetch --unshallow' in a shallow clone; otherwise use a full 'git clone'." >&2
@@ -48,7 +49,7 @@ build_release() {  # version
       -DCONFMAN_BUILD_TESTS=OFF -DCONFMAN_BUILD_BENCHMARKS=OFF -DCONFMAN_SIM=OFF -DCONFMAN_CHECK=OFF \
       -DCONFMAN_WARNINGS_AS_ERRORS=OFF -DCMAKE_EXE_LINKER_FLAGS_DEBUG=-s &&
     logged "$at/log" cmake --build "$at/build" --parallel "$jobs" --target "${targets[@]}" &&
-    { ! has_clients "$1" || logged "$at/log" cmake --install "$at/build" --prefix "$at/prefix"; } &&
+    logged "$at/log" cmake --install "$at/build" --prefix "$at/prefix" &&
     mv "$at/build/examples/cluster/confmand" "$at/confmand" &&
     rm -rf "$at/src.tar" "$at/src" "$at/build" &&
     echo "$commit" > "$at/built"
@@ -65,7 +66,7 @@ build_all() {
   local version
   for version in "${versions[@]}"; do
     build_release "$version" || return
-    if has_clients "$version"; then build_peer "$work/$version" "$work/$version/prefix" || return; fi
+    build_peer "$work/$version" "$work/$version/prefix" || return
   done
   ln -sfn "${released[-1]}" "$work/newest"
   [[ $work/client -nt $kit/tools/client.cpp && $work/client -nt $kit/api/job.hpp ]] ||
@@ -96,7 +97,7 @@ roll_confmand() {  # version confmand
 
 # The upgrades of confmand run beside today's compilation, but not beside the scenarios' many processes.
 run_all() {  # prefix confmand
-  local version compiled=yes
+  local version only compiled=yes
   local -A rolling
   for version in "${versions[@]}"; do
     roll_confmand "$version" "$2" &
@@ -107,10 +108,10 @@ run_all() {  # prefix confmand
     wait "${rolling[$version]}"
     count "confmand $version" "$work/$version/rolling.log" $?
   done
-  [ -n "$compiled" ] || { fail "mixed/peer.cpp compiles against $1"; return; }
+  [ -n "$compiled" ] || { fail "the programs in mixed/ compile against $1"; return; }
   for version in "${versions[@]}"; do
-    has_clients "$version" || continue
-    timeout -k 5 900 python3 -B "$kit/mixed/main.py" --new "$1" "$work/today/peer/peer" \
+    if has_clients "$version"; then only=(); else only=(custom_transport); fi
+    timeout -k 5 900 python3 -B "$kit/mixed/main.py" "${only[@]}" --new "$1" "$work/today/peer/peer" \
       --old "$work/$version/prefix" "$work/$version/peer/peer" > "$work/$version/mixed.log" 2>&1
     count "$version" "$work/$version/mixed.log" $?
   done

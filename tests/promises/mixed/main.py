@@ -10,6 +10,7 @@ import time
 import traceback
 
 import command_line
+import custom_transport
 import members
 import partitions
 import readers
@@ -19,6 +20,7 @@ from peers import Build, Site
 UPGRADES = (
     members.rolling_upgrade_and_downgrade,
     partitions.rolling_upgrade_and_downgrade,
+    custom_transport.rolling_upgrade_and_downgrade,
     members.client_lock_survives_upgrade,
 )
 # These run twice, and the versions swap their roles.
@@ -56,7 +58,7 @@ def main():
             required=True,
             metavar=("PREFIX", "PEER"),
             type=os.path.abspath,
-            help="an installation, and peer.cpp as built against it",
+            help="an installation, and peer.cpp as built against it; udp_member is in the same folder",
         )
     parser.add_argument("--jobs", type=int, default=6, help="the number of scenarios that run at once")
     parser.add_argument("only", nargs="*", help="selects scenarios by a part of their names")
