@@ -16,7 +16,8 @@ if(CONFMAN_CCACHE)
 endif()
 
 # The default linker takes seconds per program for the sections of unoptimised templates.
-if(PROJECT_IS_TOP_LEVEL AND CONFMAN_BUILD_TESTS AND LINUX AND NOT CMAKE_CROSSCOMPILING)
+if(PROJECT_IS_TOP_LEVEL AND CONFMAN_BUILD_TESTS AND LINUX AND NOT CMAKE_CROSSCOMPILING AND
+   NOT "${CMAKE_CXX_FLAGS} ${CMAKE_EXE_LINKER_FLAGS}" MATCHES "-fuse-ld" AND NOT CMAKE_LINKER_TYPE)
   include(CheckLinkerFlag)
   foreach(linker mold gold)
     check_linker_flag(CXX -fuse-ld=${linker} CONFMAN_HAS_LINKER_${linker})

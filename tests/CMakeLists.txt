@@ -174,13 +174,15 @@ if(CONFMAN_FUZZ)
   add_subdirectory(fuzz)
 endif()
 
-# Those unit tests that have threads: all that the thread sanitizer needs of them.
-add_executable(confman_threads EXCLUDE_FROM_ALL unit/clock_hybrid.cpp unit/clock_lamport.cpp
-                                                unit/core_types.cpp
-                                                unit/map_bridge_test.cpp unit/map_snapshot_test.cpp
-                                                unit/map_threads_test.cpp unit/map_upload_test.cpp
-                                                unit/runtime_mailbox.cpp
-                                                unit/setting_followers.cpp unit/setting_structs.cpp)
+# The thread sanitizer runs these files, which start threads, and the suites in net/.
+add_executable(confman_threads EXCLUDE_FROM_ALL)
+file(GLOB candidates unit/*.cpp storage/*.cpp partition/*.cpp reader/*.cpp)
+foreach(source IN LISTS candidates)
+  file(STRINGS "${source}" uses REGEX "std::(j?thread|async)|thread_pool|clock_threads\\.hpp" LIMIT_COUNT 1)
+  if(uses)
+    target_sources(confman_threads PRIVATE "${source}")
+  endif()
+endforeach()
 target_include_directories(confman_threads PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}")
 target_link_libraries(confman_threads PRIVATE confman::confman confman_test_main)
 target_compile_definitions(confman_threads PRIVATE DOCTEST_CONFIG_USE_STD_HEADERS)

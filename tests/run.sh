@@ -21,9 +21,10 @@ source tests/stages/all.sh
 
 #     set    name               kind     needs
 stage usual  build_programs     compute
+stage usual  packages           timed
 stage usual  tidy               timed
 stage usual  shell              timed
-stage usual  processes          timed    build_programs
+stage usual  processes          timed    build_programs packages
 stage usual  build_suites       compute  build_programs
 stage usual  network            timed    build_suites
 stage usual  suites             compute  build_suites
@@ -50,7 +51,7 @@ stage ci     windows            compute
 stage ci     clang_tidy         compute
 
 stage all    build_release      compute
-stage all    release_processes  timed    build_release
+stage all    release_processes  timed    build_release packages
 stage all    release_network    timed    build_release
 stage all    release_suites     compute  build_release
 stage all    more_seeds         compute  build_release
@@ -62,12 +63,12 @@ stage all    surroundings       compute
 stage all    deb                compute  install
 stage all    deep_tidy          compute
 stage all    fuzz               compute
-stage all    mutants            compute
-stage all    demo               timed
-stage all    newest             timed
-stage all    conan              timed
-stage all    vcpkg              timed
-stage all    platforms          timed
+stage all    mutants            alone
+stage all    demo               alone
+stage all    newest             alone
+stage all    conan              alone
+stage all    vcpkg              alone
+stage all    platforms          alone
 
 stage quick  quick              compute
 
@@ -105,8 +106,9 @@ while [ $# -gt 0 ]; do
 done
 if [ "${#chosen[@]}" -eq 0 ]; then mapfile -t chosen < <(stages_in "${sets[@]}"); fi
 
-install_build_packages python3=python3 curl=curl xz-utils=xz mold=mold libspdlog-dev=spdlog/spdlog.h \
-  prometheus-cpp-dev=prometheus/exposer.h libzstd-dev=/usr/include/zstd.h,/usr/local/include/zstd.h
+install_build_packages python3=python3 curl=curl xz-utils=xz mold=mold procps=pgrep \
+  libspdlog-dev=spdlog/spdlog.h prometheus-cpp-dev=prometheus/exposer.h \
+  libzstd-dev=/usr/include/zstd.h,/usr/local/include/zstd.h
 
 # The projects that the stages configure use the cache too. With relative paths all checkouts share it.
 export CMAKE_CXX_COMPILER_LAUNCHER=ccache CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1

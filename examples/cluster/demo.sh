@@ -181,6 +181,8 @@ show_watch() {
 
 now_us() { echo "${EPOCHREALTIME//[!0-9]/}"; }
 
+has_another_leader() { [ "$(leader "$1")" != "$2" ]; }  # node id, id of the old leader
+
 kill_leader_under_load() {
   local writes_pid killed_us started_us survivor
   "${tied[@]}" "$bin/confman_load" write-load --http "$(all_http)" --log "$work/writes" --seconds 60 \
@@ -195,6 +197,7 @@ kill_leader_under_load() {
   echo "killed node $victim, the leader, with kill -9 while 12 clients write"
   sleep 3
   survivor=$((victim % 3 + 1))
+  wait_until has_another_leader "$survivor" "$victim"
   echo "node $(leader "$survivor") leads now; starting node $victim again on its directory"
   started_us=$(now_us)
   start_node "$victim"

@@ -2,7 +2,8 @@
 # Orders the stages of tests/lib/stages.sh, runs two at a time, and resumes a run that failed or was stopped.
 #
 # A `timed` stage has tests that use real time and mostly wait. A `compute` stage uses every processor, so it
-# runs at the lowest priority. One stage of each kind runs at a time.
+# runs at the lowest priority. One stage of each kind runs at a time. A stage that both compiles and has
+# deadlines runs `alone`, after the stages that were declared before it.
 
 # shellcheck source=tests/lib/stages.sh
 source tests/lib/stages.sh
@@ -26,10 +27,14 @@ stages_in() {  # set...
   done
 }
 
-# A stage's result counts only for the sources that it ran on.
+# A stage's result counts only for the sources and the seeds that it ran on.
 checksum_of_sources() {
-  find . \( -name .git -o -path './build*' -o -name __pycache__ \) -prune -o -type f -print0 |
-    LC_ALL=C sort -z | xargs -0 sha256sum | sha256sum | cut -c1-64
+  {
+    echo "${CONFMAN_SEEDS:-}"
+    find . \( -name .git -o -name build -o -path './build-*' -o -name .cache -o -name __pycache__ \
+      -o -name '*.swp' -o -name CMakeUserPresets.json \) -prune -o -type f -print0 |
+      LC_ALL=C sort -z | xargs -0 sha256sum
+  } | sha256sum | cut -c1-64
 }
 
 has_passed() {  # name
@@ -59,16 +64,30 @@ start_if_ready() {  # name
     if [ "${state[$needed]}" != passed ]; then return; fi
   done
   for needed in "${running[@]}"; do
-    if [ "${kind_of[$needed]}" = "${kind_of[$1]}" ]; then return; fi
+    case "${kind_of[$needed]} ${kind_of[$1]}" in
+      "timed compute" | "compute timed") ;;
+      *) return 0 ;;
+    esac
   done
   state[$1]=running
   rm -f "$build/logs/$1.end"
   (
-    trap - INT QUIT  # bash ignores both in a background job
     if [ "${kind_of[$1]}" = compute ]; then renice -n 19 -p "$BASHPID" >/dev/null; fi
     perform_stage "$1"
   ) &
   running[$!]=$1
+}
+
+# Ctrl-C does not reach background jobs, nor the process group that `timeout` makes. Each process is paused
+# first, so that it starts nothing new, and is then asked to end, so that it can clean up.
+end_descendants() {  # process id
+  local child
+  for child in $(pgrep -P "$1"); do
+    kill -STOP "$child" 2>/dev/null || continue
+    end_descendants "$child"
+    kill -TERM "$child" 2>/dev/null || true
+    kill -CONT "$child" 2>/dev/null || true
+  done
 }
 
 # run_stages RESUME NAME...: with RESUME true, a stage that has passed on these sources is only reported.
@@ -77,6 +96,7 @@ run_stages() {
   local -A state=() running=()
   mkdir -p "$build/logs"
   sources=$(checksum_of_sources)
+  trap 'end_descendants $$; exit 130' INT TERM HUP
   for name in "${@:2}"; do
     if ! { "$1" && has_passed "$name"; }; then plan "$name"; fi
   done

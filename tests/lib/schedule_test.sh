@@ -15,10 +15,17 @@ stage_make() { ran; }
 stage_use() { ran; }
 stage_other() { ran; }
 stage_killed() { read -r _ _ _ parent _ <"/proc/$BASHPID/stat" && kill -9 "$parent"; }
+stage_stopped() {
+  mkfifo build/never
+  timeout 60 sh -c "echo \$\$ >build/child; kill $$; read -r _ <build/never"
+}
+stage_single() { [ -e build/logs/make.end ] && [ -e build/logs/use.end ] && ran; }
 stage usual make compute
 stage usual use timed make
 stage usual other compute
 stage usual killed timed
+stage usual stopped timed
+stage usual single alone
 run_stages "$@"
 finish
 END
@@ -35,7 +42,7 @@ expect() {  # "STAGES THAT RUN" "LAST LINE" RESUME STAGE...
   fi
 }
 
-expect "make use" "2 passed, 0 failed" false use
+expect "make single use" "3 passed, 0 failed" false use single
 expect "other" "3 passed, 0 failed" true make use other
 expect "" "3 passed, 0 failed" true make use other
 touch build/fail_use
@@ -47,4 +54,11 @@ expect "make other use" "3 passed, 0 failed" true make use other
 touch build/fail_make
 expect "make other" "1 passed, 2 failed" false make use other
 expect "other" "1 passed, 1 failed" false killed other
+
+# A run that is stopped ends its tests, also those under `timeout`.
+bash run.sh false stopped >build/output 2>&1 || true
+if ! timeout 20 tail --pid "$(cat build/child)" -s 0.1 -f /dev/null; then
+  echo "error: a test continued after the run was stopped"
+  exit 1
+fi
 echo "the stages are ordered, resumed and counted correctly"

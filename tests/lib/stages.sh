@@ -134,6 +134,7 @@ run_suite() {  # suite[:part/parts]
 # LOG.status gets the command's status, its seconds, and the processor seconds of it and its children.
 run_logged() {  # log command...
   local TIMEFORMAT='%0R %0U %0S' status=0 times
+  echo "137 0 0 0" >"$1.status"  # this stays if the caller is killed
   times=$({ time "${@:2}" >"$1" 2>&1; } 2>&1) || status=$?
   echo "$status ${times##*$'\n'}" >"$1.status"
 }

@@ -9,7 +9,7 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
 for name in one two; do
-  timeout --kill-after=20 240 examples/cluster/demo.sh --election-ms 1000 >"$work/$name.log" 2>&1 </dev/null &
+  timeout --kill-after=20 240 examples/cluster/demo.sh --election-ms 2000 >"$work/$name.log" 2>&1 </dev/null &
   pids+=($!)
 done
 failed=0
@@ -20,6 +20,11 @@ for log in "$work"/*.log; do
   echo "--- $(basename "$log" .log)"
   cat "$log"
   grep -q '^all held' "$log" || failed=1
+  # The demo excuses a user's slow disk. Here a stall of two seconds means that the large value blocked it.
+  if grep -q '^the leader stepped down' "$log"; then
+    echo "error: the large value caused an election"
+    failed=1
+  fi
   directory=$(sed -n 's/^== three processes in //p' "$log")
   if [ -z "$directory" ]; then
     echo "error: a demo did not get as far as starting its processes"

@@ -27,7 +27,7 @@ stage_asan() {
 
 stage_asan_network() { run_suites asan "$timed_suites" "$timed_width"; }
 
-# confman_threads has the unit tests that start threads. confman_net runs whole and in order, because the
+# confman_threads has the other tests that start threads. confman_net runs whole and in order, because the
 # sanitizer ends a forked child that starts threads if the parent already had some, such as Asio's own.
 threaded_suites="${timed_suites/confman_net:4/confman_net} confman_threads"
 

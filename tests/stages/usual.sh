@@ -15,6 +15,12 @@ configure_with_clang() {  # preset
   configure "$1"
 }
 
+# The scripts in tests/net would install these under `timeout`, where sudo cannot ask for a password.
+stage_packages() {
+  install_missing zsh=zsh fish=fish prometheus=promtool chromium=chromium chromium-driver=chromedriver \
+    python3-selenium=/usr/lib/python3/dist-packages/selenium
+}
+
 stage_tidy() {
   install_missing clang-format=clang-format-14,clang-format
   python3 tests/tidy.py --self-test
