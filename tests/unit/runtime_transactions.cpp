@@ -45,7 +45,7 @@ TEST_CASE("with an old member transactions are refused, by name, and work once i
   for (const std::uint64_t on : {1u, 2u, 4u}) {  // on the leader, and through it
     CAPTURE(on);
     CHECK(commit(c, on, "/early") == errc::format_unsupported);
-    CHECK(says(c, "start confman 0.2.0 or later on member 3, with the same data directory"));
+    CHECK(says(c, "upgrade member 3 to confman 0.2.0 or later, and keep the data directory"));
   }
   for (std::uint64_t on = 1; on <= 4; ++on) CHECK_FALSE(c.put(on));
   CHECK(c[1].map.format() == 1);

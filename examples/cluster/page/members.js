@@ -38,7 +38,7 @@ function stateOf(id, status, lag) {
 }
 
 function verdictOf(status, lag, states) {
-  if (!status.running) return ['bad', `The map of node ${status.id} has stopped. See its log for the cause.`];
+  if (!status.running) return ['bad', `confman has stopped on node ${status.id}. Its log has the cause.`];
   if (status.refused_by)
     return [
       'bad',

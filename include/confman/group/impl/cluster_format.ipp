@@ -88,8 +88,7 @@ CONFMAN_DECL std::string cluster_format::explain(const raft_core& core, format_n
   };
   std::string text = "this operation needs a newer data format, but some members may not support it: ";
   if (!members.old.empty())
-    text += std::string("start ") + first_release(needed) + " on " + name(members.old) +
-            ", with the same data directory";
+    text += "upgrade " + name(members.old) + " to " + first_release(needed) + ", and keep the data directory";
   if (!members.silent.empty())
     text +=
         (members.old.empty() ? "" : "; ") + name(members.silent) +

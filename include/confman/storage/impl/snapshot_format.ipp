@@ -59,12 +59,11 @@ CONFMAN_DECL void content_digest::add(std::string_view bytes) noexcept {
 }
 
 CONFMAN_DECL failure damage(const std::string& path, std::uint64_t offset, const std::string& why) {
-  return {
-      errc::snapshot_damaged,
-      "snapshot damaged: " + path + " at offset " + std::to_string(offset) + ": " + why +
-          ". Check the disk (" + confman::detail::disk_tools +
-          "). If this file is in a member's data directory, remove this file and the log, and let the member "
-          "join again to get a snapshot from its peers. If this file is a backup, use another copy"};
+  return {errc::snapshot_damaged,
+          "snapshot damaged: " + path + " at offset " + std::to_string(offset) + ": " + why +
+              ". Check the disk (" + confman::detail::disk_tools +
+              "). If this file is in a member's data directory, remove the member from the cluster, move the "
+              "directory away, and let the member join again. If this file is a backup, use another copy"};
 }
 
 CONFMAN_DECL result<std::string> encode(const header& head) {
