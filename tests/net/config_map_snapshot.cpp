@@ -117,7 +117,10 @@ TEST_CASE("snapshots come by themselves, and the log's files before them are fre
 }
 
 TEST_CASE("a member that was down for long gets the snapshot, while the leader is written to") {
-  tcp_cluster c(3, compact_eagerly);
+  tcp_cluster c(3, [](options& o) {
+    compact_eagerly(o);
+    o.election_timeout = 1s;  // a busy machine must not cause the election that this test looks for
+  });
   REQUIRE_FALSE(c.start_all());
   const std::uint64_t leader = c.leader(), victim = c.follower();
   put_many(c[leader], 100, "/before/");

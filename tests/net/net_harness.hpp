@@ -333,7 +333,7 @@ class tcp_cluster {
  private:
   std::unique_ptr<config_map>& slot(std::uint64_t id) { return maps_[static_cast<std::size_t>(id - 1)]; }
 
-  temporary_directory directory_;
+  temporary_directory directory_{place_without_stalls()};
   std::uint64_t count_;
   std::function<void(options&)> change_;
   std::map<std::uint64_t, std::string> members_, addresses_;

@@ -1,5 +1,7 @@
 #pragma once
 
+#include <cstdint>
+#include <cstdlib>
 #include <filesystem>
 #include <random>
 #include <string>
@@ -9,12 +11,25 @@
 
 namespace confman::testing {
 
+// Returns a place for the data of members with short timeouts. A shared disk can stall for longer than their
+// election timeout, so this is in memory, unless TMPDIR is set or memory is short.
+inline std::filesystem::path place_without_stalls() {
+#if defined(__linux__)
+  std::error_code error;
+  const std::filesystem::space_info memory = std::filesystem::space("/dev/shm", error);
+  if (std::getenv("TMPDIR") == nullptr && !error && memory.available >= (std::uintmax_t{4} << 30))
+    return "/dev/shm";
+#endif
+  return std::filesystem::temp_directory_path();
+}
+
 // A directory that is removed with this object.
 class temporary_directory {
  public:
-  temporary_directory() {
+  temporary_directory() : temporary_directory(std::filesystem::temp_directory_path()) {}
+  explicit temporary_directory(const std::filesystem::path& parent) {
     std::random_device random;
-    do path_ = std::filesystem::temp_directory_path() / ("confman-test-" + std::to_string(random()));
+    do path_ = parent / ("confman-test-" + std::to_string(random()));
     while (!std::filesystem::create_directory(path_));
     std::filesystem::permissions(path_, std::filesystem::perms::owner_all);
   }

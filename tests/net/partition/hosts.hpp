@@ -86,7 +86,7 @@ class socket_hosts {
     return static_cast<std::size_t>(std::count_if(status.partitions.begin(), status.partitions.end(), pick));
   }
 
-  temporary_directory directory_;
+  temporary_directory directory_{place_without_stalls()};
   std::uint64_t founders_;
   std::map<std::uint64_t, std::string> addresses_;
   std::mutex mutex_;
