@@ -66,7 +66,7 @@ expect 1 'monotonic: ' writes back --monotonic
 expect 1 'search by value: undecided' writes stale --max-steps 1
 
 expect 2 "missing can't be opened" missing
-expect 2 "can't be read" .
+expect 2 "an I/O error occurred" .
 expect 2 'bad: line 1: not JSON' writes bad
 expect 2 'no operations in empty' empty
 expect 2 'a final state consists of get and list only' writes --final writes

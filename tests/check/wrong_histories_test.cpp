@@ -427,7 +427,8 @@ void refuse_all(const std::vector<wrong>& cases, bool unknown) {
       history all = recorded_map(d, 30, unknown).record(60);
       if (!c.spoil(d, all)) continue;
       ++spoiled;
-      const report seen = check_witness(all);
+      // One wrong answer can break many rules, and the expected one need not be among the first ten findings.
+      const report seen = check_witness(all, {}, {.max_findings = 1000});
       const bool may_be_missed = unknown && c.rules.back().empty();
       if (seen.end != verdict::violation && may_be_missed) {
         ++unnoticed;

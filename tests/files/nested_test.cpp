@@ -102,7 +102,7 @@ TEST_CASE("YAML that programs read in different ways is refused") {
   refused(file_format::yaml, "a:\n\tb: 1", "2:1", "indent with spaces");
   refused(file_format::yaml, "a: 1\n---\na: 2", "2:1", "second document");
   refused(file_format::yaml, "s:\n  host:x\n  port:80", "2:3", "space after the colon");
-  refused(file_format::yaml, "a: b: c", "1:5", "quotes around text");
+  refused(file_format::yaml, "a: b: c", "1:5", "Put quotes around any value");
   refused(file_format::yaml, "a: !!binary aGk=", "1:4", "tag");
   refused(file_format::yaml, "a: @x", "1:4", "quotes");
   refused(file_format::yaml, "[a]: 1", "1:1", "a name must be text");

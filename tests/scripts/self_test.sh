@@ -3,7 +3,7 @@
 # Ends with a line `N passed, N failed`.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-export CONFMAN_SCRIPTS=${1:-build/release/tests/confman_scripts}
+export CONFMAN_SCRIPTS=${1:-${CONFMAN_SCRIPTS:-build/release/tests/confman_scripts}}
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
 

@@ -125,7 +125,7 @@ TEST_CASE("cli: members that are silent or behind") {
   }
   SUBCASE("a removed member still runs") {
     for (member_report& r : c.reports) r.node.members.incoming.pop_back();
-    CHECK(c.said().find("node 3 runs at h:3 but is not a member") != std::string::npos);
+    CHECK(c.said().find("node 3 is running at h:3 but is not a member") != std::string::npos);
   }
 }
 

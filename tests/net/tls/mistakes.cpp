@@ -315,7 +315,7 @@ TEST_CASE_FIXTURE(lone_member, "mistake: still_held() gets a margin beyond the t
   CHECK_FALSE(lock.still_held(1min));
   map.withdraw("behind the others");
   REQUIRE(log.comes("behind the others"));
-  tells({"still_held() of '/locks/a'", "60000 ms", "time to live is 10000 ms", "use a smaller margin"});
+  tells({"still_held() of '/locks/a'", "60000 ms", "time to live of 10000 ms", "use a smaller margin"});
   CHECK(log.with("still_held()").size() == 1);
 }
 

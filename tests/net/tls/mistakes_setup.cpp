@@ -108,7 +108,7 @@ TEST_CASE("mistake: TLS is set up, and roles are forgotten") {
   const lone_member one([](options& o) { o.tls = mistaken_authority().member(1); });
   client c(client_of(one, authority::load(mistaken_authority().files("client-billing"))));
   says(thrown_by([&] { c.put("/billing/rate", "1"); }), errc::not_allowed,
-       {"no role 'billing'", "options.clients.roles"});
+       {"no role named 'billing'", "options.clients.roles"});
 }
 
 TEST_CASE_FIXTURE(member_with_roles, "mistake: a client gets the files of a member") {
