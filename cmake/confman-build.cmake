@@ -10,7 +10,8 @@ if(CONFMAN_CCACHE)
       set(confman_ccache_settings --unset=CCACHE_BASEDIR CCACHE_SLOPPINESS=pch_defines,time_macros)
       add_compile_options("$<$<CXX_COMPILER_ID:Clang,AppleClang>:SHELL:-Xclang -fno-pch-timestamp>")
     endif()
-    set(CMAKE_CXX_COMPILER_LAUNCHER "${CMAKE_COMMAND}" -E env ${confman_ccache_settings}
+    # The depend mode saves a run of the preprocessor for each file that is not in the cache.
+    set(CMAKE_CXX_COMPILER_LAUNCHER "${CMAKE_COMMAND}" -E env ${confman_ccache_settings} CCACHE_DEPEND=1
                                     "${CONFMAN_CCACHE_PROGRAM}")
   endif()
 endif()

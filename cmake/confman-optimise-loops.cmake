@@ -27,6 +27,9 @@ endforeach()
 # The linker keeps the first copy of each template instance. The optimised objects come first, or they would
 # call the unoptimised copies of the tests; a simulation then takes half as long again.
 get_property(confman_suites GLOBAL PROPERTY CONFMAN_SUITES)
+if(TARGET port_allocator_sim)
+  target_link_options(port_allocator_sim PRIVATE "$<TARGET_OBJECTS:confman_simulator>")
+endif()
 foreach(suite IN LISTS confman_suites)
   get_target_property(libraries ${suite} LINK_LIBRARIES)
   if("confman::sim" IN_LIST libraries)

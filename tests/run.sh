@@ -21,10 +21,9 @@ source tests/stages/all.sh
 
 #     set    name               kind     needs
 stage usual  build_programs     compute
-stage usual  packages           timed
 stage usual  tidy               timed
 stage usual  shell              timed
-stage usual  processes          timed    build_programs packages
+stage usual  processes          timed    build_programs
 stage usual  build_suites       compute  build_programs
 stage usual  network            timed    build_suites
 stage usual  suites             compute  build_suites
@@ -34,6 +33,7 @@ stage usual  scripts            compute  build_suites
 
 stage ci     python             timed
 stage ci     reference          timed
+stage ci     browser            timed    build_programs
 stage ci     build_tsan         compute
 stage ci     tsan               timed    build_tsan
 stage ci     install            compute
@@ -51,7 +51,7 @@ stage ci     windows            compute
 stage ci     clang_tidy         compute
 
 stage all    build_release      compute
-stage all    release_processes  timed    build_release packages
+stage all    release_processes  timed    build_release
 stage all    release_network    timed    build_release
 stage all    release_suites     compute  build_release
 stage all    more_seeds         compute  build_release
@@ -106,12 +106,17 @@ while [ $# -gt 0 ]; do
 done
 if [ "${#chosen[@]}" -eq 0 ]; then mapfile -t chosen < <(stages_in "${sets[@]}"); fi
 
-install_build_packages python3=python3 curl=curl xz-utils=xz mold=mold procps=pgrep \
-  libspdlog-dev=spdlog/spdlog.h prometheus-cpp-dev=prometheus/exposer.h \
-  libzstd-dev=/usr/include/zstd.h,/usr/local/include/zstd.h
+packages=(clang=clang++ mold=mold python3=python3 procps=pgrep libspdlog-dev=spdlog/spdlog.h
+  prometheus-cpp-dev=prometheus/exposer.h "libzstd-dev=/usr/include/zstd.h,/usr/local/include/zstd.h")
+# The scripts in tests/net cannot install their packages here: under `timeout` sudo cannot ask for a password.
+if [ "${chosen[*]}" != quick ]; then
+  packages+=(curl=curl xz-utils=xz shellcheck=shellcheck "clang-format=clang-format-14,clang-format" zsh=zsh
+    fish=fish prometheus=promtool iproute2=ip nftables=nft e2fsprogs=mkfs.ext4)
+fi
+install_build_packages "${packages[@]}"
 
 # The projects that the stages configure use the cache too. With relative paths all checkouts share it.
-export CMAKE_CXX_COMPILER_LAUNCHER=ccache CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1
+export CMAKE_CXX_COMPILER_LAUNCHER=ccache CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1 CCACHE_DEPEND=1
 
 run_stages "$resume" "${chosen[@]}"
 finish

@@ -28,7 +28,7 @@ stage_header_only() {
 
 # Standards, libraries and flags other than the build's.
 stage_surroundings() {
-  install_missing clang=clang++ libc++-14-dev=/usr/lib/llvm-14/include/c++/v1/version
+  install_missing libc++-14-dev=/usr/lib/llvm-14/include/c++/v1/version
   ./tests/surroundings.sh
 }
 

@@ -8,7 +8,7 @@ export TSAN_OPTIONS="second_deadlock_stack=1 suppressions=$PWD/tests/lib/tsan.su
 
 # Without llvm-symbolizer the reports name no functions, and the suppressions match nothing.
 configure_sanitizer() {  # preset
-  install_missing clang=clang++ llvm=llvm-symbolizer
+  install_missing llvm=llvm-symbolizer
   install_missing "libclang-rt-dev=$(clang++ -print-runtime-dir)"
   configure "$1"
 }
@@ -39,11 +39,15 @@ stage_build_tsan() {
 
 stage_tsan() { run_suites tsan "$threaded_suites"; }
 
+# --- confmand's page in Chromium ---
+
+stage_browser() { BUILD_DIR=$PWD/$build/test tests/net/page_test.sh; }
+
 # --- linters and documents ---
 
 # shellcheck disable=SC2120  # all.sh passes the option
 run_clang_tidy() {  # [--deep]
-  install_missing clang=clang++ clang-22=clang++-22 clang-tidy-22=clang-tidy-22 git=git
+  install_missing clang-22=clang++-22 clang-tidy-22=clang-tidy-22 git=git
   run_counted self_test tests/lint/self_test.py
   configure test -B "$build/lint" -DCONFMAN_PCH=OFF
   run_counted run tests/lint/clang_tidy.py "$@" "$build/lint"
@@ -140,7 +144,7 @@ stage_surface() {
 }
 
 stage_build_releases() {
-  install_missing clang=clang++ git=git
+  install_missing git=git
   CXX=clang++ ./tests/promises/releases.sh build "$build/releases"
 }
 

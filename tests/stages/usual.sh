@@ -10,19 +10,7 @@ timed_suites="confman_net:4 confman_client_tests confman_tls_tests confman_servi
 # Timed tests mostly wait, so more of them run at once than there are processors.
 timed_width=$(($(nproc) + 2))
 
-configure_with_clang() {  # preset
-  install_missing clang=clang++
-  configure "$1"
-}
-
-# The scripts in tests/net would install these under `timeout`, where sudo cannot ask for a password.
-stage_packages() {
-  install_missing zsh=zsh fish=fish prometheus=promtool chromium=chromium chromium-driver=chromedriver \
-    python3-selenium=/usr/lib/python3/dist-packages/selenium
-}
-
 stage_tidy() {
-  install_missing clang-format=clang-format-14,clang-format
   python3 tests/tidy.py --self-test
   python3 tests/tidy.py
   python3 tests/links.py --self-test
@@ -32,7 +20,6 @@ stage_tidy() {
 }
 
 stage_shell() {
-  install_missing shellcheck=shellcheck
   find . \( -name .git -o -name 'build*' -o -path ./tests/promises \) -prune -o \
     \( -name '*.sh' -o -path ./.ci/run \) -print0 |
     xargs -0 shellcheck -x
@@ -41,7 +28,7 @@ stage_shell() {
 
 # These come first, so that the tests of processes can run while the suites compile.
 stage_build_programs() {
-  configure_with_clang test
+  configure test
   build_targets test confmand confman_{load,cli,cli_host,kill,check,state_bench,metrics_tests} parcels_{1,2}
 }
 
@@ -68,10 +55,14 @@ run_script() {  # script
   run_logged "$(suite_log "${1##*/}")" timeout --kill-after=20 900 "$1" "${arguments[@]}"
 }
 
-# Real processes: the command line, the demos, HTTP, the page, the runbooks, kills and other faults.
+# Real processes: the command line, the demos, HTTP, the runbooks, kills and other faults. The script that
+# installs Chromium is a stage of CI.
 run_processes() {  # preset
   local script status=0
-  local -a scripts=(tests/net/*_test.sh tests/net/run.sh)
+  local -a scripts=()
+  for script in tests/net/*_test.sh tests/net/run.sh; do
+    if [[ $script != */page_test.sh ]]; then scripts+=("$script"); fi
+  done
   BUILD_DIR=$PWD/$build/$1 NO_BUILD=1 in_parallel "$((timed_width - 1))" run_script "${scripts[@]}"
   for script in "${scripts[@]}"; do report_suite "$1" "${script##*/}" || status=1; done
   return "$status"
@@ -114,7 +105,7 @@ stage_scripts() {
 }
 
 stage_quick() {
-  configure_with_clang test
+  configure test
   build_targets test confman_unit
   run_suites test confman_unit:2
 }
