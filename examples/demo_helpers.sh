@@ -82,7 +82,7 @@ build() {  # DIRECTORY PROGRAM 'TARGET...' [CMAKE_OPTION...]
   flock 9  # another demo may be building
   if [ ! -f "$built/CMakeCache.txt" ]; then
     options=(-G Ninja -DCMAKE_BUILD_TYPE=Release "-DCMAKE_CXX_FLAGS_RELEASE=-O2 -DNDEBUG" -DCONFMAN_CCACHE=ON
-      -DCONFMAN_BUILD_TESTS=OFF -DCONFMAN_BUILD_BENCHMARKS=OFF "${@:4}")
+      -DCONFMAN_BUILD_TESTS=OFF -DCONFMAN_BUILD_BENCHMARKS=OFF -DCONFMAN_WARNINGS_AS_ERRORS=OFF "${@:4}")
   fi
   if ! { cmake -S . -B "$built" "${options[@]}" &&
     cmake --build "$built" --target "${targets[@]}"; } >"$log" 2>&1; then

@@ -33,26 +33,28 @@ stage usual  scripts            compute  build_suites
 
 stage ci     python             timed
 stage ci     reference          timed
+stage ci     install            timed    build_suites
 stage ci     browser            timed    build_programs
 stage ci     build_tsan         compute
 stage ci     tsan               timed    build_tsan
-stage ci     install            compute
-stage ci     promises           timed    install
-stage ci     surface            timed    install
-stage ci     build_releases     compute
-stage ci     releases           timed    install build_releases
 stage ci     build_asan         compute
 stage ci     asan_network       timed    build_asan
 stage ci     asan               compute  build_asan
+stage ci     promises           timed    install
+stage ci     surface            timed    install
 stage ci     find_package       timed    install
 stage ci     pkg_config         timed    install
 stage ci     guides             timed    install
+stage ci     build_releases     compute
+stage ci     releases           timed    install build_releases
+stage ci     gcc                compute
 stage ci     windows            compute
 stage ci     clang_tidy         compute
 
 stage all    build_release      compute
 stage all    release_processes  timed    build_release
 stage all    release_network    timed    build_release
+stage all    release_promises   timed    build_release
 stage all    release_suites     compute  build_release
 stage all    more_seeds         compute  build_release
 stage all    headers            compute
@@ -60,7 +62,7 @@ stage all    benchmarks         compute
 stage all    header_only        compute  install
 stage all    subdirectory       compute
 stage all    surroundings       compute
-stage all    deb                compute  install
+stage all    deb                compute  build_release
 stage all    deep_tidy          compute
 stage all    fuzz               compute
 stage all    mutants            alone

@@ -8,6 +8,12 @@ stage_release_suites() { run_suites release "$computing_suites"; }
 stage_release_network() { run_timed_suites release; }
 stage_release_processes() { run_processes release; }
 
+stage_release_promises() {
+  prefix=$PWD/$build/release-prefix
+  install_build release
+  stage_promises
+}
+
 stage_more_seeds() {
   CONFMAN_SIM=$build/release/tests/confman_sim ./tests/sim.sh --seeds "${CONFMAN_SEEDS:-4000}"
 }

@@ -64,20 +64,24 @@ stage_python() {
 # This builds the API reference and the site that includes it. A warning is an error.
 stage_reference() { ./docs/site.sh; }
 
-# --- the libraries as users get them: optimised by g++, and installed ---
+# --- the installed libraries, used by programs that g++ compiles ---
 
 prefix=$PWD/$build/prefix
 
-stage_install() {
-  build_release confman confman_{simulator,checker,files,tls,cli,load} confmand
+# The default linker takes seconds for each unoptimised program. The stage `find_package` keeps it.
+link_quickly() { export LDFLAGS=-fuse-ld=mold; }
+
+install_build() {  # preset
   # What is shipped must not have the format that only tests have (include/confman/core/format.hpp).
-  if grep -aF "the next confman" "$build/release/libconfman.a"; then
+  if grep -aF "the next confman" "$build/$1/libconfman.a"; then
     echo "error: the library contains a test's format"
     return 1
   fi
   rm -rf "$prefix"
-  cmake --install "$build/release" --prefix "$prefix" >/dev/null
+  cmake --install "$build/$1" --prefix "$prefix" >/dev/null
 }
+
+stage_install() { install_build test; }
 
 configure_consumer() {  # folder [cmake options]
   cmake -S "tests/consumer/$1" -B "$build/consumer/$1" -G Ninja -DCMAKE_BUILD_TYPE=Debug \
@@ -123,6 +127,7 @@ stage_pkg_config() {
 
 # The programs of the README and the guides compile, and the tutorial runs.
 stage_guides() {
+  link_quickly
   rm -rf "$build/readme"
   python3 tests/readme.py "$build/readme"
   cmake -S tests/consumer/readme -B "$build/consumer/readme" -G Ninja -DCMAKE_PREFIX_PATH="$prefix" \
@@ -134,29 +139,40 @@ stage_guides() {
 # --- compatibility with the releases (tests/promises/README.md) ---
 
 stage_promises() {
+  link_quickly
   # As many at once as there are processors: some of them give a member three seconds.
-  PROMISES_PREFIX=$prefix PROMISES_WORK=$PWD/$build/promises PROMISES_JOBS=$(nproc) \
+  PROMISES_PREFIX=$prefix PROMISES_WORK=$prefix-promises PROMISES_JOBS=$(nproc) \
     run_counted check ./tests/promises/check.sh .
 }
 
 stage_surface() {
-  run_counted check tests/promises/surface/check.py "$prefix" "$build/release/examples/cluster/confmand"
+  run_counted check tests/promises/surface/check.py "$prefix" "$build/test/examples/cluster/confmand"
 }
 
 stage_build_releases() {
+  link_quickly
   install_missing git=git
-  CXX=clang++ ./tests/promises/releases.sh build "$build/releases"
+  CXX=clang++ ./tests/promises/releases.sh build "$build/tests"
 }
 
 stage_releases() {
+  link_quickly
   local status=0
-  run_counted mixed ./tests/promises/releases.sh run "$build/releases" "$prefix" \
-    "$build/release/examples/cluster/confmand" || status=1
-  BUILD_DIR=$PWD/$build/release tests/net/runbooks_test.sh upgrade || status=1
+  run_counted mixed ./tests/promises/releases.sh run "$build/tests" "$prefix" \
+    "$build/test/examples/cluster/confmand" || status=1
+  BUILD_DIR=$PWD/$build/test tests/net/runbooks_test.sh upgrade || status=1
   return "$status"
 }
 
-# --- Windows ---
+# --- other compilers ---
+
+# g++ must compile all that is shipped without a warning. The stage `build_release` adds -O2 and the tests.
+stage_gcc() {
+  link_quickly
+  configure release -B "$build/gcc" -DCMAKE_CXX_COMPILER=g++ -DCMAKE_CXX_FLAGS_RELEASE=-O0 \
+    -DCONFMAN_LIBRARY_BATCHES=ON -DCONFMAN_BUILD_TESTS=OFF
+  build_targets gcc confman_{cli,simulator,checker} confmand
+}
 
 # This only compiles the library. The stage `platforms` runs programs under Wine.
 stage_windows() {
