@@ -9,6 +9,7 @@ stage_release_network() { run_timed_suites release; }
 stage_release_processes() { run_processes release; }
 
 stage_release_promises() {
+  # shellcheck disable=SC2034  # the next two functions read it
   prefix=$PWD/$build/release-prefix
   install_build release
   stage_promises
