@@ -6,6 +6,7 @@ build=build
 jobs=${JOBS:-$(nproc)}
 emulator=()  # platforms.sh sets these two for the suites of another platform
 suffix=
+suite_options=()  # options for doctest
 
 passed=0
 failed=0
@@ -128,7 +129,8 @@ run_suite() {  # suite[:part/parts]
   output=$(suite_log "$1")
   local -a range=()
   if [[ "$1" == *:* ]]; then mapfile -t range < <(range_of "$program" "${1#*:}"); fi
-  run_logged "$output" timeout --kill-after=10 1500 "${emulator[@]}" "$program" "${range[@]}"
+  run_logged "$output" timeout --kill-after=10 1500 "${emulator[@]}" "$program" \
+    "${suite_options[@]}" "${range[@]}"
 }
 
 # LOG.status gets the command's status, its seconds, and the processor seconds of it and its children.
@@ -143,7 +145,8 @@ run_logged() {  # log command...
 # side by side in the files.
 range_of() {  # program part/parts
   local cases part=${2%/*} parts=${2#*/}
-  cases=$("${emulator[@]}" "$1" --dt-count | sed -nE 's/.*filters: ([0-9]+).*/\1/p')
+  cases=$("${emulator[@]}" "$1" "${suite_options[@]}" --dt-count |
+    sed -nE 's/.*filters: ([0-9]+).*/\1/p')
   printf -- '--dt-%s\n' order-by=rand rand-seed=1 "first=$((cases * (part - 1) / parts + 1))" \
     "last=$((cases * part / parts))"
 }

@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2154  # stages.sh and usual.sh set the variables
+# shellcheck shell=bash disable=SC2154,SC2034  # it shares variables with stages.sh and usual.sh
 # The stages that tests/run.sh --ci adds.
 
 # --- sanitizers ---
@@ -27,17 +27,22 @@ stage_asan() {
 
 stage_asan_network() { run_suites asan "$timed_suites" "$timed_width"; }
 
-# confman_threads has the other tests that start threads. confman_net runs whole and in order, because the
-# sanitizer ends a forked child that starts threads if the parent already had some, such as Asio's own.
-threaded_suites="${timed_suites/confman_net:4/confman_net} confman_threads"
-
+# confman_threads has the other tests that start threads.
 stage_build_tsan() {
   configure_sanitizer tsan
   # shellcheck disable=SC2086  # each word is a target
-  build_targets tsan $threaded_suites
+  build_targets tsan ${timed_suites//:[0-9]/} confman_threads confman_platform
 }
 
-stage_tsan() { run_suites tsan "$threaded_suites"; }
+# The sanitizer ends a forked child that starts threads if the parent has some, such as Asio's own. The file
+# that forks therefore runs in confman_platform, and not after the other tests of confman_net.
+stage_tsan() {
+  local status=0
+  run_suites tsan "confman_platform confman_portable" || status=1
+  suite_options=("--dt-source-file-exclude=*platform_threads.cpp")
+  run_suites tsan "${timed_suites/confman_portable/confman_threads}" "$timed_width" || status=1
+  return "$status"
+}
 
 # --- confmand's page in Chromium ---
 
