@@ -6,6 +6,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -93,13 +94,18 @@ template <class Storage, bool Blocks>
                 std::make_unique<storage_behind<Storage, Blocks>>(*std::move(opened)));
           }};
 }
+
+// The library compiles this, so that users of memory_storage need not. It is not a specialisation of the
+// template below, because g++ and clang give such a specialisation different symbol names.
+[[nodiscard]] CONFMAN_DECL storage_traits<any_storage<false>> any_traits_of_memory_storage();
+
 template <class Storage>
 [[nodiscard]] storage_traits<any_storage<storage_traits<Storage>::blocks>> any_traits_of() {
-  return make_any_traits<Storage, storage_traits<Storage>::blocks>();
+  if constexpr (std::is_same_v<Storage, memory_storage>)
+    return any_traits_of_memory_storage();
+  else
+    return make_any_traits<Storage, storage_traits<Storage>::blocks>();
 }
-// In the library, so that files which name this type compile nothing of it.
-template <>
-[[nodiscard]] CONFMAN_DECL storage_traits<any_storage<false>> any_traits_of<memory_storage>();
 
 }  // namespace detail
 }  // namespace confman

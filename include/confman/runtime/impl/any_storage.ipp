@@ -6,8 +6,7 @@
 
 namespace confman::detail {
 
-template <>
-CONFMAN_DECL storage_traits<any_storage<false>> any_traits_of<memory_storage>() {
+CONFMAN_DECL storage_traits<any_storage<false>> any_traits_of_memory_storage() {
   return make_any_traits<memory_storage, false>();
 }
 
