@@ -86,7 +86,10 @@ install_build() {  # preset
   cmake --install "$build/$1" --prefix "$prefix" >/dev/null
 }
 
-stage_install() { install_build test; }
+stage_install() {
+  install_missing make=make  # some of the users' projects take CMake's default generator
+  install_build test
+}
 
 configure_consumer() {  # folder [cmake options]
   cmake -S "tests/consumer/$1" -B "$build/consumer/$1" -G Ninja -DCMAKE_BUILD_TYPE=Debug \
