@@ -37,6 +37,7 @@ NOT_CHECKED = {
     'tests/net/threads/exit*.cpp': 'it is part of a test of a Windows DLL',
     '*_macos.?pp': 'it needs the headers of macOS',
     'examples/metrics/with_opentelemetry.cpp': 'Debian 12 has no package of OpenTelemetry',
+    'tests/consumer/packaged/fmt_library.cpp': 'it needs a newer fmt than that of Debian 12',
 }
 
 # The analyzer skips headers, unless a file named UnifiedSource* includes them directly and their names end
