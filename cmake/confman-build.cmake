@@ -34,6 +34,9 @@ if(CONFMAN_SANITIZE)
   add_link_options(-fsanitize=${CONFMAN_SANITIZE})
   if(CONFMAN_SANITIZE MATCHES "undefined")
     add_compile_options(-fno-sanitize-recover=all)
+    if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 15)
+      add_compile_options(-fno-sanitize=function)  # with this check, clang 14 cannot compile a coroutine
+    endif()
   endif()
   if(CONFMAN_SANITIZE MATCHES "thread" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     # gcc warns that it does not instrument the fences in Asio 1.22.
