@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>  // the Unicode header of toml++ needs it, and is included first below
 #include <exception>
 #include <unordered_map>
 #include <utility>

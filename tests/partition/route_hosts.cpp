@@ -55,7 +55,7 @@ struct routed_cluster {
   }
   const asked& wait(const asked& a) {
     REQUIRE(hosts.run_until([&] { return a.answer.has_value(); }));
-    return a;
+    return a;  // NOLINT(bugprone-return-const-ref-from-parameter): `hosts` owns every request
   }
   // Reads a key that exists, as partitioned_map::get(key) does.
   [[nodiscard]] std::string plain_get(std::uint64_t on, const std::string& key) {

@@ -88,6 +88,7 @@ inline void write_expected(const std::string& cluster, const char* open,
   for (const auto& [id, m] : members) out << comma << id, comma = ", ";
   out << "],\n" << more;
   std::vector<std::string> rows;
+  rows.reserve(members.size());
   for (const auto& [id, m] : members)
     rows.push_back("\"" + std::to_string(id) + "\": {\"address\": \"" + m.address + "\", \"kind\": \"" +
                    m.kind + "\", \"priority\": " + std::to_string(m.priority) + "}");

@@ -52,7 +52,7 @@ class transport_member {
     if (state_ && !stuck_) {
       try {
         stop();
-      } catch (const deviation&) {  // it was noticed before, or doesn't matter
+      } catch (const deviation&) {  // NOLINT(bugprone-empty-catch): it was reported, or is harmless
       }
     }
     asio::post(place_->io, [p = place_.get()] { p->io.stop(); });  // after what is there already
