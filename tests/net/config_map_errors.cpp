@@ -211,7 +211,7 @@ TEST_CASE("a directory in use by another map of this process is refused, and tha
   CHECK(first.put("/first", "2").existed);
 }
 
-#if CONFMAN_HAS_FORK  // tests/storage has the lock between processes of Windows
+#if CONFMAN_THREADS_AFTER_FORK  // tests/storage has the lock between processes of Windows
 TEST_CASE("a directory in use by another process is refused, and free once that process was killed") {
   prepared p;
   int ready[2];
@@ -223,6 +223,7 @@ TEST_CASE("a directory in use by another process is refused, and free once that 
     (void)!::write(ready[1], &answer, 1);
     for (;;) ::pause();
   }
+  ::close(ready[1]);  // the read must end if the child dies
   char answer = 0;
   REQUIRE(::read(ready[0], &answer, 1) == 1);
   CHECK(answer == 's');
@@ -236,7 +237,6 @@ TEST_CASE("a directory in use by another process is refused, and free once that 
   ::kill(child, SIGKILL);
   ::waitpid(child, nullptr, 0);
   ::close(ready[0]);
-  ::close(ready[1]);
   p.still_works();
 }
 #endif
