@@ -3,7 +3,7 @@
 #
 # A `timed` stage has tests that use real time and mostly wait. A `compute` stage uses every processor, so it
 # runs at the lowest priority. One stage of each kind runs at a time. A stage that both compiles and has
-# deadlines runs `alone`, after the stages that were declared before it.
+# deadlines runs `alone`: it starts only when no other stage is running.
 
 # shellcheck source=tests/lib/stages.sh
 source tests/lib/stages.sh

@@ -82,7 +82,7 @@ inline std::vector<item> smallest(std::vector<item> items, std::size_t keys, reg
       good = middle + 1;
   }
   if (std::vector<item> early = until(items, ends[bad]); wrong(early)) items = std::move(early);
-  // What is left of a history of many thousand operations may be more than need be.
+  // A long history gets fewer tries, so the result may keep operations that the violation does not need.
   std::size_t tries = std::clamp<std::size_t>(5'000'000 / items.size(), 20, 400);
   for (std::size_t size = (items.size() + 1) / 2; size > 0 && tries > 0; size /= 2) {
     for (std::size_t from = 0; from < items.size() && tries > 0; from += size) {

@@ -290,7 +290,7 @@ CONFMAN_DECL void witness::replay_list(std::size_t at) {
 
 CONFMAN_DECL void witness::replay_watch(std::size_t at) {
   const operation& op = all_[at];
-  // What a transaction changed comes in the order of its keys.
+  // The changes of one transaction arrive in key order.
   std::vector<std::pair<std::uint64_t, std::string_view>> seen;
   for (const watched& e : op.events) {
     const std::pair<std::uint64_t, std::string_view> next(e.revision, e.key);
