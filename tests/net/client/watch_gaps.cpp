@@ -107,6 +107,7 @@ TEST_CASE("client: a watch that ends with an error raises one event, and a cance
   REQUIRE(told.reaches(1));
   watch_reader refused = c.watch({.keys = {"no path"}});
   CHECK_THROWS_AS(refused.next(asio::use_future).get(), std::system_error);
+  REQUIRE(events.reaches(2));  // on_log runs on another thread than the future's completion
   const std::vector<event> all = events.all();
   REQUIRE(all.size() == 2);
   CHECK((all[0].severity == severity::warning && all[0].code == errc::compacted));
