@@ -107,7 +107,8 @@ struct marked_value : pinnable {
 
 template <class Meanwhile>
 bool pins_survive_a_race(Meanwhile meanwhile) {
-  static std::array<marked_value, 16> values;  // the last ones wait for whoever retires a value next
+  // The next retire() frees the last values, and it can come from the destructor of a static setting.
+  static auto& values = *new std::array<marked_value, 16>;
   const auto fresh = [&]() -> std::shared_ptr<marked_value> {
     for (marked_value& value : values)
       if (value.freed.exchange(false)) return {&value, [](marked_value* v) { v->freed = true; }};
