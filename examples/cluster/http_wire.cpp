@@ -10,6 +10,7 @@
 #include <boost/beast/http/chunk_encode.hpp>
 #include <boost/beast/http/empty_body.hpp>
 #include <boost/beast/http/message.hpp>
+#include <boost/version.hpp>
 
 #include "../http_host.hpp"
 #include "percent.hpp"
@@ -53,6 +54,9 @@ class body_parser : public http::basic_parser<IsRequest> {
   void on_request_impl(http::verb, beast_text, beast_text, int, beast_error&) override {}
   void on_response_impl(int code, beast_text, int, beast_error&) override { status = code; }
   void on_field_impl(http::field, beast_text, beast_text, beast_error&) override {}
+#if BOOST_VERSION >= 109000  // older versions pass trailers to on_field_impl()
+  void on_trailer_field_impl(http::field, beast_text, beast_text, beast_error&) override {}
+#endif
   void on_header_impl(beast_error&) override {}
   void on_body_init_impl(const boost::optional<std::uint64_t>&, beast_error&) override {}
   std::size_t on_body_impl(beast_text bytes, beast_error&) override {
