@@ -1,8 +1,21 @@
 # confman::files, which reads and writes configuration files (CONFMAN_FILES). It needs RapidJSON, toml++ and
 # libyaml. Only the last is a library to link: whoever uses the installed confman::files needs that one, and
-# on macOS the system's libiconv.
+# libiconv where iconv is not part of the C library.
 
 include_guard(GLOBAL)
+include(CheckCXXSourceCompiles)
+
+# The prefix of a dependency can also hold GNU libiconv, whose header then hides that of the C library.
+function(_confman_link_iconv)  # include directory...
+  set(CMAKE_REQUIRED_INCLUDES ${ARGN})
+  check_cxx_source_compiles("#include <iconv.h>
+    int main() { return iconv_close(iconv_open(\"UTF-8\", \"UTF-16\")); }" CONFMAN_ICONV_IN_LIBC)
+  if(NOT CONFMAN_ICONV_IN_LIBC)
+    list(TRANSFORM ARGN APPEND /../lib OUTPUT_VARIABLE hints)
+    find_library(CONFMAN_ICONV_LIBRARY iconv HINTS ${hints} REQUIRED DOC "The library libiconv")
+    target_link_libraries(confman_files PRIVATE "${CONFMAN_ICONV_LIBRARY}")
+  endif()
+endfunction()
 
 function(confman_add_files directory)
   set(CONFMAN_RAPIDJSON AUTO)  # OFF is meant for confman::check, which can do without
@@ -37,12 +50,14 @@ function(confman_add_files directory)
   target_link_libraries(confman_files PUBLIC confman::confman
                                       PRIVATE $<BUILD_INTERFACE:${YAML_LIBRARY}>
                                               $<INSTALL_INTERFACE:confman::libyaml>)
+  set(includes "${RAPIDJSON_INCLUDE_DIR}" "${TOMLPLUSPLUS_INCLUDE_DIR}" "${YAML_INCLUDE_DIR}")
   if(APPLE)
     find_package(Iconv REQUIRED)
     target_link_libraries(confman_files PRIVATE $<BUILD_INTERFACE:Iconv::Iconv> $<INSTALL_INTERFACE:iconv>)
+  elseif(NOT WIN32)
+    _confman_link_iconv(${includes})
   endif()
-  target_include_directories(confman_files SYSTEM PRIVATE
-                             "${RAPIDJSON_INCLUDE_DIR}" "${TOMLPLUSPLUS_INCLUDE_DIR}" "${YAML_INCLUDE_DIR}")
+  target_include_directories(confman_files SYSTEM PRIVATE ${includes})
   if(NOT EXISTS "${TOMLPLUSPLUS_INCLUDE_DIR}/toml++/toml.hpp")
     set_property(SOURCE "${directory}/read_toml.cpp" APPEND PROPERTY COMPILE_DEFINITIONS CONFMAN_TOML_3_3)
   endif()
@@ -62,7 +77,7 @@ function(confman_add_files directory)
 endfunction()
 
 function(confman_install_files)
-  if(APPLE)
+  if(APPLE OR CONFMAN_ICONV_LIBRARY)
     set(iconv iconv)
   endif()
   confman_install_part(files "Configuration files for confman: JSON, YAML, TOML and others" yaml-0.1 ${iconv})
