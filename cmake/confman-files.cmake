@@ -62,9 +62,8 @@ function(confman_add_files directory)
     set_property(SOURCE "${directory}/read_toml.cpp" APPEND PROPERTY COMPILE_DEFINITIONS CONFMAN_TOML_3_3)
   endif()
   set_target_properties(confman_files PROPERTIES EXPORT_NAME files POSITION_INDEPENDENT_CODE ON)
-  if(PROJECT_IS_TOP_LEVEL AND NOT CONFMAN_SANITIZE)
-    # Most of the time of each file would go into the headers that all read. The sanitizers' build has them
-    # apart: clang-tidy finds them there.
+  if(PROJECT_IS_TOP_LEVEL)
+    # Compiling the common headers once for each file would take most of the time.
     set_target_properties(confman_files PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 8)
     # toml_library.hpp has a macro `toml`.
     set_source_files_properties("${directory}/read_toml.cpp" PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

@@ -12,8 +12,8 @@ add_library(confman_tls STATIC ${confman_tls_sources})
 add_library(confman::tls ALIAS confman_tls)
 target_link_libraries(confman_tls PUBLIC confman::confman PRIVATE OpenSSL::SSL OpenSSL::Crypto)
 set_target_properties(confman_tls PROPERTIES EXPORT_NAME tls POSITION_INDEPENDENT_CODE ON)
-if(PROJECT_IS_TOP_LEVEL AND NOT CONFMAN_SANITIZE)
-  # Most of the time of each file would go into the headers that all read.
+if(PROJECT_IS_TOP_LEVEL)
+  # Compiling the common headers once for each file would take most of the time.
   set_target_properties(confman_tls PROPERTIES UNITY_BUILD ON)
 endif()
 confman_own_target(confman_tls)

@@ -212,6 +212,7 @@ endif()
 
 # Upgrades to a later format: headers alone, with one format more than the library has (core/format.hpp).
 confman_suite(confman_formats formats 300)
+confman_batches(confman_formats "formats/*.cpp")
 set_target_properties(confman_formats PROPERTIES LINK_LIBRARIES "confman::header_only;confman_test_main")
 target_compile_definitions(confman_formats PRIVATE CONFMAN_NEXT_FORMAT)
 
