@@ -9,6 +9,7 @@
 
 #include "confman/check/linearizability.hpp"
 #include "confman/sim/partition_world.hpp"
+#include "lib/effort.hpp"
 
 namespace {
 
@@ -99,7 +100,7 @@ std::string first_fault(Change&& change) {
 
 TEST_CASE("partitioned worlds keep their promises") {
   const std::uint64_t first = from_environment("CONFMAN_FIRST_SEED", 1);
-  const std::uint64_t seeds = from_environment("CONFMAN_SEEDS", 40);
+  const std::uint64_t seeds = from_environment("CONFMAN_SEEDS", confman_test::effort(40U));
   std::function<void(const std::string&)> trace;
   if (from_environment("CONFMAN_TRACE", 0) != 0)
     trace = [](const std::string& line) { std::puts(line.c_str()); };

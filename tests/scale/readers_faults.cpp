@@ -1,6 +1,7 @@
 // Small worlds of readers in which everything goes wrong, and then heals.
 #include <doctest/doctest.h>
 
+#include "lib/effort.hpp"
 #include "scale/readers_seeds.hpp"
 #include "scale/readers_world.hpp"
 
@@ -207,7 +208,7 @@ class troubled_world {
 };
 
 TEST_CASE("readers: the invariants hold in small worlds with faults of all kinds") {
-  const std::uint64_t seeds = from_environment("CONFMAN_READERS_SEEDS", 100);
+  const std::uint64_t seeds = from_environment("CONFMAN_READERS_SEEDS", confman_test::effort(100U));
   std::map<std::string, std::uint64_t> met;
   for (std::uint64_t seed = first_seed(); seed < first_seed() + seeds; ++seed) {
     troubled_world one(seed, sabotage::none);
