@@ -64,7 +64,7 @@ class flattener {
         refuse(node, "the file has more entries than confmand has flags: is this the right file?");
       const auto same = [&flag](const given_flag& other) { return other.flag == flag; };
       if (flag != "--role" && std::any_of(flags.begin(), flags.end(), same))
-        refuse(node, flag + " appears twice, in two spellings: keep one");
+        refuse(node, flag + " appears twice, under two equivalent names: remove one of the two entries");
       if (node.is_table() && !by_id)
         add(*node.as_table(), flag + "-");
       else

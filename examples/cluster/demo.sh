@@ -108,7 +108,7 @@ leader() {  # as node $1 sees it; waits until it sees one
     fi
     sleep 0.1
   done
-  echo "error: node $1 knows no leader" >&2
+  echo "error: node $1 has no known leader" >&2
   return 1
 }
 

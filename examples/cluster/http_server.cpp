@@ -110,8 +110,8 @@ bool http_server::make_room(budget& in, std::size_t bytes) {
   const auto now = std::chrono::steady_clock::now();
   for (connection* const c : regular_) {
     if (!c->room_.is_of(in) || !c->uploads_slowly(now)) continue;
-    c->refuse(
-        no_room("the body is arriving too slowly, and the server needs the memory"));  // it stays in the list
+    c->refuse(no_room(
+        "the body is arriving too slowly, and other uploads need its buffer"));  // it stays in the list
     if (in.has_room(bytes)) return true;
   }
   return false;

@@ -47,8 +47,8 @@ void http_api::write(const route& r, const call& c) {
     throw bad_request("actor= can't be combined with an Idempotency-Key: use If-Match to make retries safe");
   if (w->follows_key() && w->token)
     throw bad_request(
-        "with an Idempotency-Key, the condition must name a single revision, so that a retry checks the same "
-        "condition: send If-Match with one revision, or If-None-Match: *");
+        "this condition can't be combined with an Idempotency-Key, because a retry might compare against a "
+        "different revision. Send If-Match with one revision, or send If-None-Match: *");
   w->follows_key() ? write_at_current(w) : attempt(w, w->wanted.only_revision());
 }
 

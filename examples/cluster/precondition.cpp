@@ -47,8 +47,8 @@ std::optional<tag_list> tags_in(const request& req, const std::string& name, boo
 problem precondition_failed(std::uint64_t revision) {
   if (revision == 0)
     return own_problem(412, "precondition_failed", "The request's condition is false",
-                       "the If-Match or If-None-Match condition failed, so nothing was done. Only keys have "
-                       "an ETag: omit the header for this resource");
+                       "the If-Match or If-None-Match condition failed, so nothing was done. This resource "
+                       "has no ETag (only keys do): omit the header");
   problem p = problem_of(confman::errc::compare_failed);
   p.current_revision = revision;
   return p;

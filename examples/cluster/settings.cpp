@@ -245,7 +245,7 @@ failure check_security(const settings& s) {
 
 failure check_start(const settings& s) {
   if (s.map.join_as_learner && !s.map.join)
-    return {errc::bad_option, "--learner requires --join: it makes this member join as a learner"};
+    return {errc::bad_option, "--learner requires --join: add --join, or remove --learner"};
   const int from = s.map.join + !s.restore.empty() + !s.recover_from.empty();
   if (from > 1)
     return {errc::bad_option, "--join, --restore and --recover-from can't be combined: choose one"};

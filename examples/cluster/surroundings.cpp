@@ -65,14 +65,14 @@ failure make_directory(const settings& s, const logger& log) {
   if (contents_of(mark_path) == mark) {
     log(severity::warning, event_kind::host,
         flag + " is ignored: " + s.map.directory + " was created from " + source +
-            " at an earlier start. Remove the flag: if the data directory is ever lost, the flag would "
-            "recreate it from that stale state");
+            " at an earlier start. Remove the flag. Otherwise, if the data directory is ever lost, the next "
+            "start will restore the stale data again");
     return {};
   }
   failure error = s.restore.empty() ? recover(s, log) : confman::restore(s.restore, s.map);
   if (error.code == confman::errc::directory_not_empty)
     error.what += ". To start with the directory's current contents, remove " + flag +
-                  ". That flag accepts an existing directory only if an earlier start created it from the "
+                  ". With that flag, the directory must be new, or already restored by confmand from the "
                   "same source and with the same cluster name ('" +
                   s.map.cluster + "')";
   if (error) return error;

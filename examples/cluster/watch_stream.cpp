@@ -214,7 +214,8 @@ void watch_streams::open(const call& c, wish wanted) {
 void watch_streams::close_all() {
   for (const std::shared_ptr<stream>& s : std::vector(open_.begin(), open_.end()))
     s->end({errc::stopped,
-            "this member is shutting down: resume the watch on another member, after the last event id"});
+            "this member is shutting down: resume the watch on another member, and send the id of the last "
+            "event that you received as Last-Event-ID"});
 }
 
 piece watch_streams::shared_event(const confman::change& c) {

@@ -140,7 +140,7 @@ export function connect(status) {
   // A member that has just started is behind for a while; one that is level with its leader was restored.
   if (after > revision) {
     if (!status.leader || status.applied < status.last || ++waits < 5) return;
-    skip('The server is at an earlier revision than before.');
+    skip('The revision went backwards: the cluster may have been restored from a backup.');
   }
   waits = 0;
   if (after === undefined) {
