@@ -116,10 +116,10 @@ class watched_keys {
     watch_batch made;
     made.through = through_;
     made.restart_at = all.through;
-    made.error = {
-        errc::compacted,
-        "the watch can't resume, because the missed changes are no longer in the history, so the client "
-        "can't tell which keys were erased: read the keys again, then watch after the revision of that read"};
+    made.error = {errc::compacted,
+                  "the watch can't resume: the missed changes are no longer in the history, and the client "
+                  "can't tell which keys were erased. To recover, read the keys again, then start a new "
+                  "watch after the revision that the read returns"};
     return made;
   }
 

@@ -18,7 +18,9 @@ CONFMAN_DECL void witness::check_log() {
     const operation& op = all_[at];
     if (op.end != outcome::answered || op.kind == operation_kind::watch) continue;
     if (op.is_write() && !op.failed && op.version.index != op.revision)
-      find("log", "a write returned a revision that differs from the index in its version (term:index)",
+      find("log",
+           "a write returned a revision and a version (term:index) that disagree: the revision must equal "
+           "the index",
            {at});
     places.emplace_back(op.version, at);
   }

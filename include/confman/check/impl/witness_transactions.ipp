@@ -280,7 +280,9 @@ CONFMAN_DECL void witness::replay_transaction(std::size_t at) {
     const auto& expected = op.branches.front().expected;
     if (passed_over == 0 || op.unmet > expected.size())
       return find("expectation",
-                  "a transaction reports a failed expectation that doesn't exist or can't have failed", {at});
+                  "a transaction reports a failed expectation, but its first branch either was applied or "
+                  "has no such expectation",
+                  {at});
     for (std::size_t i = 0; i + 1 < op.unmet; ++i) expect_held(expected[i], place, at);
     expect_unmet(expected[op.unmet - 1], place, at);
   }

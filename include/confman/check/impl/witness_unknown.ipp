@@ -51,7 +51,8 @@ CONFMAN_DECL void witness::blame(const std::string& key, const key_log& log, con
     involved.push_back(at);
     why = op.end == outcome::refused ? "the change is visible, although its write was refused"
           : op.failed                ? "the change is visible, although its write failed"
-                      : "the matching write took effect at another revision, or was applied twice";
+                      : "a write made the same change, but at another revision: either a revision is wrong, "
+                        "or the write was applied twice";
   }
   for (const candidate& c : log.unknown) {
     const operation& op = all_[c.operation];
@@ -59,8 +60,8 @@ CONFMAN_DECL void witness::blame(const std::string& key, const key_log& log, con
     if (!seen.value || *seen.value != op.value) continue;
     rule = "before_call";
     why =
-        "the matching write can't have caused this change, because this revision (or a later one) had "
-        "already been seen before the write began";
+        "the write of this value began too late to have caused the change: this revision (or a later one) "
+        "had already been seen before the write began";
     involved = {c.operation};
   }
   if (involved.size() > 3) involved.resize(3);
@@ -128,7 +129,8 @@ CONFMAN_DECL void witness::attribute_erases(const std::string& key, key_log& log
     const effect& e = *needs[i].seen;
     const std::size_t by = e.erased ? e.by : e.gone_seen_by;
     if (i < erases.size())
-      find("before_call", key + " was seen absent before its erase began", {erases[i]->operation, by});
+      find("before_call", key + " was seen absent before the operation that erased it began",
+           {erases[i]->operation, by});
     else
       find("nowhere", key + " was seen absent, but no operation erased it",
            both(e.erased ? nullptr : &e, by));

@@ -53,8 +53,8 @@ CONFMAN_DECL void client_engine::welcomed(member_link& from, const protocol::wel
   if (!cluster_.empty() && welcome.cluster != cluster_)
     return on_lost(from, {errc::wrong_cluster,
                           "it is not a member of cluster " + detail::quoted(cluster_) +
-                              ", the first cluster that this client connected to: correct the address, and "
-                              "set client_options.cluster to the expected cluster name"});
+                              ", which this client connected to first. Remove the addresses of the wrong "
+                              "cluster, and set client_options.cluster to the expected cluster name"});
   known_member& who = from.member;
   if (is_of_other_cluster(who, welcome))
     return on_lost(from, {errc::wrong_cluster,
@@ -67,8 +67,8 @@ CONFMAN_DECL void client_engine::welcomed(member_link& from, const protocol::wel
       named ? identity::same : roster_.identify(who, protocol::directories_of(welcome.members), fit);
   if (is == identity::twin)
     return on_lost(from, {errc::wrong_cluster,
-                          "it belongs to another cluster, not to the cluster of the member that answered "
-                          "first: correct the address, and give each cluster a unique name"});
+                          "it belongs to another cluster with the same name as the cluster that this client "
+                          "connected to first. Correct the address, and give each cluster a unique name"});
   from.unidentified = is == identity::unknown;
   from.of_cluster = !named && !from.unidentified;
   if (from.of_cluster && welcome.id) cluster_id_ = welcome.id;
@@ -102,8 +102,8 @@ CONFMAN_DECL void client_engine::begin_afresh(const member_link& at, client_time
   const failure why(
       errc::history_lost,
       at.member.name() +
-          " belongs to a cluster that was bootstrapped again: none of its members kept its data directory. "
-          "The client continues with the new cluster; earlier revisions are no longer valid");
+          " belongs to a cluster that was bootstrapped again: all members have new data directories. The "
+          "client continues with the new cluster; earlier revisions are no longer valid");
   log(severity::warning, why);
   for (const auto& [whom, link] : std::map(links_))
     if (link.get() != &at) hang_up(*link, {errc::unreachable, why.what}, now);

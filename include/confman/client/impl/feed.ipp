@@ -73,7 +73,8 @@ class watch_call final : public client_call {
     if (!position_.forget() || !wanted_.every_change) return;
     engine.fail(*this, {errc::compacted,
                         "the watch can't resume, because the cluster was bootstrapped again and its old "
-                        "history is gone: read the keys again, then watch after the revision of that read"});
+                        "history is gone. To recover, read the keys again, then start a new watch after the "
+                        "revision that the read returns"});
   }
 
   // A watch that has begun waits without a deadline. Its consumer could mistake that for a lack of changes.

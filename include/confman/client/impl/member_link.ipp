@@ -133,7 +133,9 @@ CONFMAN_DECL void member_link::on_frame(const frame& f) {
                                                 ", but presents the certificate of " + to_string(*proven) +
                                                 ": give each member its own certificate"});
     if (!greeting->member && !takes_relays)
-      return lose({errc::unreachable, "it is a relay, which serves only readers: add a member's address"});
+      return lose({errc::unreachable,
+                   "it is a relay, not a member, and only a confman::reader can use a relay: add a member's "
+                   "address"});
     welcome_ = *greeting;
     welcomed_ = true;
     pinged_at_ = alive_at_;

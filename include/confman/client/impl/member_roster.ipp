@@ -175,8 +175,8 @@ CONFMAN_DECL member_roster::comparison member_roster::compare_addresses(client_t
   compared_ = !stranger;
   if (stranger)
     found.two_clusters = {errc::wrong_cluster,
-                          "the addresses lead to more than one cluster, so nothing was changed: remove the "
-                          "addresses of the wrong cluster. " +
+                          "the client's addresses belong to more than one cluster, so nothing was changed. "
+                          "Remove the addresses of the wrong cluster. Details: " +
                               stranger->last_failure().what};
   return found;
 }

@@ -188,7 +188,7 @@ class reader {
     std::int32_t number = 0;
     std::string_view sentence;
     plain_(number, sentence);
-    require(number > 0, "an error has no code");
+    require(number > 0, "it reports an error with an invalid error code");
     error.code = family == code_family::library ? std::error_code(number, confman_category())
                                                 : detail::from_wire_errno(number);
     error.what = detail::one_line(std::string(sentence), max_sentence_bytes);

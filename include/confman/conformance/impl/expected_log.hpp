@@ -63,7 +63,7 @@ struct log_content {
         return name_of(found.entries[i]) + " is still in the log, although it was removed";
       if (found.entries[i] != entries[skipped + i])
         return name_of(entries[skipped + i]) + " was written, but " + name_of(found.entries[i]) +
-               " was found; if these look the same, the type, hash or payload differs";
+               " was read back. The two entries differ in index, term, type, hash or payload";
     }
     if (found.state != state)
       return "the stored state has " + name_of(found.state) + " instead of " + name_of(state);

@@ -41,8 +41,8 @@ class storage_checks {
              "a reset replaces the log with a snapshot: if old entries reappear, they are applied twice",
              [this] { reset(); });
     list.run("release",
-             "the storage may delete only released entries: later entries are not in a snapshot yet, so "
-             "deleting them loses data",
+             "the storage may delete only the entries that the member has released for compaction. Later "
+             "entries are not in a snapshot yet, so deleting them loses data",
              [this] { release(); });
     list.run("reading back",
              "the leader uses read() to fetch entries for lagging followers, so a wrong result would corrupt "
@@ -75,8 +75,8 @@ class storage_checks {
              [this] { one_at_a_time(); });
     if (subject_.lose_power)
       list.run("a crash",
-               "after a crash, synced batches must survive because the member has acknowledged them, and a "
-               "partly written batch would leave the log inconsistent",
+               "synced batches must survive a crash, because the member has acknowledged them. A partly "
+               "written batch must be discarded, or the log would be inconsistent",
                [this] { crash(); });
     if (subject_.damage)
       list.run("a damaged disk",

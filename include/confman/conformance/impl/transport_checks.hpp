@@ -33,8 +33,9 @@ class transport_checks {
              "(priority class), as they do under load",
              [this] { bursts(); });
     list.run("a member that isn't there",
-             "without on_unreachable, the leader keeps waiting for a member that is down, which delays "
-             "writes. The transport must also connect by itself once that member starts",
+             "the transport must call on_unreachable when a member is down. Otherwise, the leader keeps "
+             "waiting for that member, which delays writes. The transport must also connect automatically "
+             "once that member starts",
              [this] { absent_member(); });
     list.run("a member that starts again",
              "the transport must reconnect to a restarted member, or rolling upgrades fail",
@@ -56,8 +57,8 @@ class transport_checks {
              "entries. Only lost messages are harmless, because Raft resends them",
              [this] { judge(witness_->wrong_message()); });
     list.run("threads and handlers",
-             "a map uses no mutexes and relies on its executor to run one handler at a time, so a handler "
-             "that is called in any other way can corrupt the map's state",
+             "the transport must call handlers through the map's executor, one at a time. The map uses no "
+             "mutexes, so any other call can corrupt its state",
              [this] { judge(witness_->misuse()); });
     return std::move(list).take();
   }
