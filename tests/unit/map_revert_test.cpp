@@ -104,10 +104,9 @@ TEST_CASE("what can't be reverted in one transaction is refused, and the text sa
   REQUIRE_FALSE(many);
   CHECK(many.error().code == errc::bad_option);
   CHECK(many.error().what ==
-        "revert('/'): 2049 keys differ from revision 0, and one transaction can revert at most 2048 keys "
-        "with 16 MiB "
-        "in total; revert its subtrees one at a time, or build several transactions from the result of "
-        "diff()");
+        "revert('/'): 2049 keys differ from revision 0, but one transaction can revert at most 2048 keys and "
+        "16 MiB of data; revert smaller subtrees one at a time, or build several transactions from the "
+        "result of diff()");
 
   map_state large(history_limits{0, 0, plenty});
   for (std::uint64_t i = 1; i <= 3; ++i) {

@@ -42,10 +42,9 @@ TEST_CASE("a newcomer that is never reached has no vote, harms nobody and can be
     CHECK(writes(c, 1));
     c.tick(20);
     CHECK(add.ended_with(errc::learner_behind));
-    CHECK(
-        add.error.what ==
-        "membership change: node 9 (host:9) was never reached: it stays a learner, without a vote; start it, "
-        "or remove it");
+    CHECK(add.error.what ==
+          "membership change: node 9 (host:9) was never reached, so it can't be promoted to voter: it stays "
+          "a learner; start it, or remove it");
     CHECK(is_member(c[1], 9));
     CHECK_FALSE(is_voter(c[1], 9));
     if (members == 3) {  // one of the old ones down: two of three write on

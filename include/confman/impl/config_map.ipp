@@ -114,8 +114,8 @@ inline command_view command_by(const options& o, command_kind kind) {
 inline failure enter_session(const once& token, command_view& command) {
   if (token.session == 0 ? token.sequence != 0 : token.sequence == 0 || token.acknowledged > token.sequence)
     return {errc::bad_option,
-            "the `once` token needs a session, a `sequence` of at least 1, and an `acknowledged` that is not "
-            "greater than `sequence`"};
+            "the `once` token of this write is invalid: once.session must be a session id, once.sequence "
+            "must be at least 1, and once.acknowledged must not exceed once.sequence"};
   command.session = token.session;
   command.sequence = token.sequence;
   command.acknowledged = token.acknowledged;

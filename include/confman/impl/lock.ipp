@@ -76,8 +76,8 @@ CONFMAN_DECL bool lasts(const lock_place& place, std::chrono::nanoseconds margin
   try {
     desk->report(
         {errc::bad_option,
-         fmt::format("still_held() of {} is never true, because the margin of {} ms is too large for the "
-                     "lock's time to live of {} ms: use a smaller margin, or raise the time to live",
+         fmt::format("still_held() of {} is never true, because the requested margin of {} ms is not less "
+                     "than the lock's time to live of {} ms: use a smaller margin, or raise the time to live",
                      detail::quoted(lock_of(place)), margin.count() / 1'000'000,
                      time_to_live.count() / 1'000'000)});
   } catch (const std::bad_alloc&) {
@@ -224,7 +224,8 @@ struct elected::candidate {
     if (!returned)
       desk->report(
           {errc::timed_out,
-           "the destructor of `elected` is blocked, because the `work` function of the election " +
+           "the destructor of a confman::elected object is blocked, because the `work` function of the "
+           "election " +
                detail::quoted(key) +
                " has not returned: make `work` return when office.wait_for() or still_held() returns false"});
     if (thread.joinable()) thread.join();

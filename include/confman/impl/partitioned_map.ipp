@@ -198,8 +198,9 @@ CONFMAN_DECL failure partitioned_map::wait_until_ready(std::chrono::milliseconds
     why = "it was removed from the cluster; to rejoin, start it with options.join and an empty directory";
   else if (!listed)
     why =
-        "it isn't in the shard map yet; check that a majority of the hosts are running and can reach each "
-        "other (to bootstrap a new cluster, all hosts must be running)";
+        "it isn't in the shard map (the cluster's list of hosts and partitions) yet; check that a majority "
+        "of the hosts are running and can reach each other (to bootstrap a new cluster, all hosts must be "
+        "running)";
   else if (leaderless != 0)
     why = std::to_string(leaderless) +
           " of its partitions have no known leader; check that the other hosts are running";
@@ -312,7 +313,7 @@ CONFMAN_DECL partitioned_map::request partitioned_map::reading(route_kind kind, 
   } else if (freshness.wait_for) {
     r.refused = {errc::bad_option,
                  "at_least() needs a version for each partition, but was given a single version: pass the "
-                 "`versions` of a result instead"};
+                 "`versions` field from the result of an earlier call instead"};
   }
   return r;
 }

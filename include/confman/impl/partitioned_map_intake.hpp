@@ -132,10 +132,9 @@ class host_intake {
     if (write.partitions && !node_.watches_->would_miss(write.newest_watch, *write.partitions))
       return node_.router_->submit(call);
     if (node_.host_->now() < call.deadline) return overdue_.push_back(std::move(write));
-    call.fail(
-        {errc::no_leader,
-         "the write was not made, because a watch on this host would miss it: that watch is still connecting "
-         "to the key's partition. Retry, and check that the other hosts are running and reachable"});
+    call.fail({errc::no_leader,
+               "the write was not made: a watch on this host is still connecting to the key's partition, and "
+               "would miss the write. Retry, and check that the other hosts are running and reachable"});
   }
   // Returns nothing while the shard map is unknown, and no partition for a commit that the router will
   // refuse.

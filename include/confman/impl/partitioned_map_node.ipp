@@ -471,13 +471,13 @@ CONFMAN_DECL void host_node::on_shard_map(const shard_map& shards) {
   replicas_.set_shards(shards);
   watches_->look_again();
   if (before->shards.empty() && shards.shards.size() != options_.host.partitions)
-    reports_.failed(
-        event_source::host,
-        {errc::bad_option,
-         "partitioning.partitions is " + std::to_string(options_.host.partitions) +
-             ", but the cluster was bootstrapped with " + std::to_string(shards.shards.size()) +
-             ", and that number can't be changed: correct the option. Until you do, this host divides "
-             "options.max_state_bytes and its other limits by the wrong number of partitions"});
+    reports_.failed(event_source::host,
+                    {errc::bad_option,
+                     "partitioning.partitions is " + std::to_string(options_.host.partitions) +
+                         ", but the cluster was bootstrapped with " + std::to_string(shards.shards.size()) +
+                         ", and that number can't be changed: correct the option. Until you do, the "
+                         "per-partition limits on this host are wrong, because the host divides "
+                         "options.max_state_bytes and its other limits by the value of this option"});
   if (before->shards.empty() && shards.replicas != options_.host.replicas)
     reports_.log({severity::warning, event_kind::host, errc::bad_option,
                   "partitioning.replicas is " + std::to_string(options_.host.replicas) +

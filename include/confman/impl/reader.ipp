@@ -71,16 +71,16 @@ namespace detail {
                                    ", a wildcard address that other readers can't connect to: set "
                                    "reader_options.advertise to this machine's address"};
   if (std::all_of(o.addresses.begin(), o.addresses.end(), [&](const std::string& a) { return a == told; }))
-    return {errc::bad_option,
-            field + " is " + shown_address(told) +
-                ", which is also the only entry in reader_options.addresses, so this relay would have no "
-                "source other than itself: list the members' addresses in reader_options.addresses, and use "
-                "a different address for the relay"};
+    return {errc::bad_option, field + " is " + shown_address(told) +
+                                  ", which is also the only entry in reader_options.addresses, so this relay "
+                                  "could only connect to itself. Instead, list the members' addresses in "
+                                  "reader_options.addresses, and use a different address for the relay"};
   if (!o.clients.enabled || (o.tls && o.tls->stage() == tls_stage::only && o.clients.roles.empty()))
     return {errc::bad_option,
             std::string("this relay can't serve readers, because reader_options.clients ") +
                 (o.clients.enabled ? "has no roles" : "is not enabled") +
-                ": copy the members' options.clients into it, or leave reader_options.listen empty"};
+                ": set reader_options.clients to the same value as the members' options.clients. If this "
+                "reader should not be a relay, leave reader_options.listen empty"};
   return {};
 }
 
@@ -89,9 +89,8 @@ namespace detail {
   if (now.problem) return now.problem.what;
   if (now.source.empty())
     return "no source has answered yet; check that members are running at reader_options.addresses";
-  return "its source is " + now.source + ", and the number of hops to a member is " +
-         std::to_string(now.depth) +
-         "; a large state takes time to load, and each level of relays adds about 200 ms of delay";
+  return "this reader gets its data from " + now.source + " (hops to a member: " + std::to_string(now.depth) +
+         "). A large map takes time to load, and each level of relays adds about 200 ms of delay";
 }
 
 CONFMAN_DECL void when_fresh(any_node& node, read_operation& who, std::chrono::milliseconds max_age) {
@@ -169,7 +168,7 @@ CONFMAN_DECL failure reader::wait_until_fresh(std::chrono::milliseconds max_age,
   detail::cancel_wait{operation->id}(*own_node_);
   const reader_status now = status();
   return {code, "after " + std::to_string(limit.count()) +
-                    " ms of waiting, the age of this reader's state is " +
+                    " ms of waiting, this reader's data is not fresh enough. Its age is " +
                     (now.age ? std::to_string(now.age->count()) + " ms" : "not known") +
                     ", but the requested maximum age is " + std::to_string(max_age.count()) +
                     " ms: " + detail::what_reader_waits_for(now)};

@@ -108,8 +108,8 @@ CONFMAN_DECL failure reader_links::check_role(const tls_identity* source) const 
     return {};
   return {errc::bad_certificate,
           "its certificate belongs to " + to_string(*source) +
-              ", and that role is not a relay: correct the address, or set `relay` for "
-              "the role in reader_options.clients"};
+              ", and that role is not a relay, so this reader won't accept data from it: correct the "
+              "address, or set `relay` for the role in reader_options.clients"};
 }
 
 CONFMAN_DECL void reader_links::on_answer(member_link& from, protocol::answer&& answer) {

@@ -165,12 +165,12 @@ inline void describe(recovery_report& report, const std::string& survivor, const
   const std::uint64_t last = report.last.index.value();
   const std::uint64_t sure = std::min(report.known_committed.value(), last);
   report.what = fmt::format(
-      "recovery from a lost majority: '{}' (node {}, in term {}) holds {} keys, up to entry {}:{}. Entries "
-      "up to {} are known to be committed{}. Any write that the other members committed after entry {} will "
-      "be LOST, even if its client was told that it succeeded. Compare the directories of all surviving "
-      "members and use the one with the highest term; if the terms are equal, use the one with the highest "
-      "log index. The other members of the old cluster must be stopped permanently: their data can't be "
-      "merged later",
+      "recovery from a lost majority: '{}' (node {}, in term {}) holds {} keys, up to entry {}:{} "
+      "(term:index). Entries up to {} are known to be committed{}. Any write that the other members "
+      "committed after entry {} will be LOST, even if its client was told that it succeeded. Compare the "
+      "directories of all surviving members and use the one with the highest term; if the terms are equal, "
+      "use the one with the highest log index. The other members of the old cluster must be stopped "
+      "permanently: their data can't be merged later",
       survivor, who.node.value(), state.term.value(), report.keys, report.last.term.value(), last, sure,
       last > sure ? fmt::format("; the {} later entries may be uncommitted, but will be kept", last - sure)
                   : "",
@@ -257,7 +257,7 @@ CONFMAN_DECL result<recovery_report> recover_lost_majority(const std::string& su
   if (who->group == all_groups)
     return failure(errc::bad_option, "recovery: '" + survivor +
                                          "' belongs to a partitioned_map, and only a config_map can be "
-                                         "recovered from one survivor. Nothing was changed");
+                                         "recovered from one surviving member. Nothing was changed");
   native_file_system fs;
   if (who->cluster == n->log.cluster || detail::name_in(fs, survivor) == o.cluster)
     return detail::same_cluster("'" + survivor + "'", o);

@@ -209,11 +209,11 @@ CONFMAN_DECL result<transaction> make_revert(const map_view& then, const map_vie
   if (too_much.code == errc::value_too_large) return too_much;
   return failure(errc::bad_option, "revert(" + quoted(what) + "): " + std::to_string(keys) +
                                        " keys differ from revision " + std::to_string(then.revision()) +
-                                       ", and one transaction can revert at most " +
-                                       std::to_string(max_transaction_items / 2) + " keys with " +
+                                       ", but one transaction can revert at most " +
+                                       std::to_string(max_transaction_items / 2) + " keys and " +
                                        std::to_string(max_transaction_bytes >> 20) +
-                                       " MiB in total; revert its subtrees one at a time, or build several "
-                                       "transactions from the result of diff()");
+                                       " MiB of data; revert smaller subtrees one at a time, or build "
+                                       "several transactions from the result of diff()");
 }
 
 // The lock in whose queue this key is a place, as name_place() writes one; empty for other keys.
@@ -304,9 +304,9 @@ CONFMAN_DECL commit_result explain_commit(std::string_view items, std::error_cod
         "the transaction's session or lease has ended: nothing was changed; open a new session or lease, and "
         "recreate any keys that the old one owned";
   if (code == errc::bad_option && why.empty())
-    why = "a transaction can't change more than " + std::to_string(max_transaction_keys) +
-          " keys, and a lease can't own more than that many keys: nothing was changed. Erase large subtrees "
-          "in several transactions, or spread the keys over more leases";
+    why = "the transaction would change more than " + std::to_string(max_transaction_keys) +
+          " keys (the limit), or its lease would own more than that number: nothing was changed. Erase large "
+          "subtrees in several transactions, or spread the keys over more leases";
   if (code) result.what = why.empty() ? code.message() : std::move(why);
   return result;
 }

@@ -168,7 +168,7 @@ TEST_CASE("a watch that a partition hasn't heard of stops only the writes that i
   CHECK(eventually([&] { return succeeds(here); }, 60s));
   std::error_code error;
   transaction t;
-  CHECK(says(hosts[1].commit(t.put(here, "2").put(there, "2"), error).what, "would miss it"));
+  CHECK(says(hosts[1].commit(t.put(here, "2").put(there, "2"), error).what, "would miss the write"));
   CHECK(error == errc::no_leader);
   hosts.start(2);
   CHECK(eventually([&] { return succeeds(there); }, 60s));
@@ -229,7 +229,7 @@ TEST_CASE("calls that wait are cancelled, or completed by the destructor") {
   write.emit(asio::cancellation_type::terminal);
   REQUIRE(run_until(io, [&] { return ends.size() == 2; }));
   for (const auto& [name, code] : std::exchange(ends, {})) CHECK(code == asio::error::operation_aborted);
-  CHECK(says(map->wait_until_ready(1ms).what, "isn't in the shard map yet"));
+  CHECK(says(map->wait_until_ready(1ms).what, "it isn't in the shard map"));
 
   transaction t;
   map->async_commit(t.put("/a", "1").put("/b", "2"), note("commit"));

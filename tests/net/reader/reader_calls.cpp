@@ -180,7 +180,7 @@ TEST_CASE("reader: a mistake in its options fails the start, and names the optio
       {[](auto& o) { o.history_bytes = 100; }, "reader_options.history_bytes"},
       {[](auto& o) { o.listen = "7402"; }, "reader_options.listen"},
       {[](auto& o) { o.listen = "0.0.0.0:0"; }, "reader_options.advertise"},
-      {[](auto& o) { o.listen = o.addresses[0]; }, "would have no source"},
+      {[](auto& o) { o.listen = o.addresses[0]; }, "could only connect to itself"},
       {[](auto& o) { o.advertise = "127.0.0.1:7402"; }, "listen is not"},
       {[](auto& o) { o.clients.max_readers = 0; }, "reader_options.clients.max_readers"},
       {[](auto& o) { o.clients.roles["a"] = {}; }, "reader_options.tls is not"},

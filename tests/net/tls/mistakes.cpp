@@ -345,7 +345,7 @@ TEST_CASE_FIXTURE(lone_member, "mistake: the work of an office never looks wheth
     });
     REQUIRE(eventually([&] { return began.load(); }));
   }
-  tells({"the destructor of `elected` is blocked", "'/jobs/nightly'", "office.wait_for()"});
+  tells({"the destructor of a confman::elected object is blocked", "'/jobs/nightly'", "office.wait_for()"});
 }
 
 TEST_CASE_FIXTURE(lone_member, "mistake: work that is done destroys its own election") {

@@ -83,11 +83,12 @@ CONFMAN_DECL raft_core::change_proposed raft_core::check_majority_after(const co
     for (const member& m : *voters)
       if (is_answering(m, lately) == false && !configuration::find(silent, m.id)) silent.push_back(m);
   return {
-      {errc::majority_at_risk,
-       "membership change: " + names_of(silent) + (silent.size() == 1 ? " doesn't answer" : " don't answer") +
-           ", so the cluster would have no majority after the change and could accept no more writes or "
-           "membership changes. First start the unreachable members, or remove those that are permanently "
-           "lost. If you know that the unreachable members will return, you can force the change"},
+      {errc::majority_at_risk, "membership change: " + names_of(silent) +
+                                   (silent.size() == 1 ? " doesn't answer" : " don't answer") +
+                                   ", so the cluster would have no majority after the change. Without a "
+                                   "majority, it can't accept writes or membership changes. First start the "
+                                   "unreachable members, or remove those that are permanently lost. If you "
+                                   "know that the unreachable members will return, you can force the change"},
       {}};
 }
 
@@ -132,7 +133,7 @@ CONFMAN_DECL failure raft_core::refuse_promotion(const member_change& change) co
   if (change.what != member_change::action::add_voter || !known) return {};
   const progress* p = progress_of(change.who.id);
   const std::string learner = "membership change: " + name_of(*known);
-  const std::string advice = ": it stays a learner, without a vote; start it, or remove it";
+  const std::string advice = ", so it can't be promoted to voter: it stays a learner; start it, or remove it";
   if (!p || (!p->heard && !known->incarnation))
     return {errc::learner_behind, learner + " was never reached" + advice};
   // A new leader has heard nobody yet; and an answer alone says nothing of the log.

@@ -410,15 +410,14 @@ CONFMAN_DECL failure group::lost_history() const {
 
 CONFMAN_DECL failure group::another_history(errc code, const std::string& found) const {
   const version last = core_.log().last();
-  return {
-      code,
-      "node " + std::to_string(options_.raft.self.value()) + ": " + found +
-          ". A data directory is stale (reverted to an earlier state), or a disk has lost data. Keep "
-          "this member's directory (its log ends at entry " +
-          std::to_string(last.index.value()) + " of term " + std::to_string(last.term.value()) +
-          "), and find out which member's directory is stale. If this member has data that the other "
-          "members lost, stop them and create a new cluster from this directory with recover_lost_majority() "
-          "(confman/restore.hpp); otherwise remove this member and add it again with an empty directory"};
+  return {code, "node " + std::to_string(options_.raft.self.value()) + ": " + found +
+                    ". A data directory is stale (reverted to an earlier state), or a disk has lost data. "
+                    "Keep this member's directory, and find out which member's directory is stale. This "
+                    "member's log ends at entry " +
+                    std::to_string(last.index.value()) + " of term " + std::to_string(last.term.value()) +
+                    ". If the other members lost data that this member still has, stop them and create a new "
+                    "cluster from this directory with recover_lost_majority() (confman/restore.hpp). "
+                    "Otherwise, remove this member and add it again with an empty directory"};
 }
 
 CONFMAN_DECL void group::ask_to_join() {

@@ -132,12 +132,13 @@ CONFMAN_DECL result<bool> group_snapshots::received(result<received_piece> outco
   } else if (!agrees(loaded.meta)) {
     const log_index at = loaded.meta.at.index;
     set_aside(std::move(loaded));
-    return failure(
-        errc::log_diverged,
-        "node " + std::to_string(core_.options().self.value()) + ": a snapshot from node " +
-            std::to_string(receiver_.from().value()) + " at log entry " + std::to_string(at.value()) +
-            " differs from this member's log: a data directory is stale (reverted to an earlier state), or a "
-            "disk or memory is faulty. Keep this member's directory until you know the cause");
+    return failure(errc::log_diverged,
+                   "node " + std::to_string(core_.options().self.value()) + ": a snapshot from node " +
+                       std::to_string(receiver_.from().value()) + " at log entry " +
+                       std::to_string(at.value()) +
+                       " differs from this member's log. Either a member's data directory is stale (reverted "
+                       "to an earlier state), or a member's disk or RAM is faulty. Keep this member's "
+                       "directory until you know the cause");
   } else {
     // The log goes on as it is, and needs no longer hold what this file does.
     owner_.destroy(std::move(loaded.map));

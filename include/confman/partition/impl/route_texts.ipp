@@ -40,12 +40,12 @@ namespace route_texts {
     return what + " timed out waiting for " + where +
            ", and may or may not be applied: check with a linearizable read";
   if (code == errc::lock_taken)
-    return what + " timed out waiting for a transaction that holds a key in " + where + nothing +
+    return what + " timed out waiting for a transaction that has locked a key in " + where + nothing +
            "retry, and if this persists, check for a partition without a leader";
   if (code == errc::no_leader || code == errc::timed_out)
     return what + " found no leader of " + where + " in time" +
            (request.freshness == route_freshness::at_least
-                ? ", or found no replica that has reached the requested version"
+                ? " (or no replica had reached the requested version)"
                 : "") +
            nothing + "check that a majority of the partition's hosts are running and reachable";
   if (code == errc::compare_failed)
