@@ -136,12 +136,12 @@ std::optional<std::string> read_small_file(FileSystem& fs, const std::string& pa
   // its own address.
   if (claim.name.empty() && claim.members.size() == 1 && remembered &&
       record->address != claim.members.begin()->second)
-    return {errc::wrong_cluster, directory + " belongs to a cluster whose only member was at " +
-                                     record->address + ", but options.members now gives the address " +
-                                     claim.members.begin()->second +
-                                     ". Nothing was changed. If the member has moved to the new address, "
-                                     "confirm this by setting options.cluster to a name of your choice. If "
-                                     "you meant a different cluster, choose another directory"};
+    return {errc::wrong_cluster,
+            directory + " belongs to a cluster whose only member was at " + record->address +
+                ", but options.members now gives the address " + claim.members.begin()->second +
+                ". Nothing was changed. An unnamed cluster with one member is identified by that member's "
+                "address. If the member has moved, set options.cluster to a name of your choice. If you "
+                "meant a different cluster, choose another directory"};
   if (claim.name.empty() || id == cluster_of_name(claim.name)) return {};
   if (id == of_other_kind(cluster_of_name(claim.name)))
     return {errc::wrong_cluster, directory +

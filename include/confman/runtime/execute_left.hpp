@@ -40,8 +40,8 @@ template <class Storage, class Applied>
         extend_chain(at.hash, first.term, static_cast<std::uint8_t>(first.type), first.payload.view()))
       return found.snapshot ? snapshot_of_another_log(*found.snapshot)
                             : failure(errc::log_damaged,
-                                      "the log is corrupt: the checksum of its first remaining entry doesn't "
-                                      "match the compacted entries before it");
+                                      "the log is corrupt: the first entry after the compacted part of the "
+                                      "log has the wrong checksum");
     const std::size_t known = map.apply_all(
         entries.size(), [&](std::size_t i) -> const entry& { return entries[i]; },
         [&](const entry& e, const apply_result& result) {

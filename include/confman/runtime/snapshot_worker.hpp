@@ -213,9 +213,9 @@ class snapshot_worker {
     result<loaded_map> map = loader.finish();
     if (!map) return failure(map.error().code, from.path() + ": " + map.error().what);
     if (map->at() != from.meta().at)
-      return failure(
-          errc::snapshot_damaged,
-          from.path() + ": the snapshot's state belongs to a different log position than expected");
+      return failure(errc::snapshot_damaged, from.path() +
+                                                 ": the snapshot's header and its data disagree about the "
+                                                 "last log entry that the snapshot includes");
     return map;
   }
 

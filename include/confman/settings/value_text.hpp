@@ -348,7 +348,10 @@ template <class T>
       } else {
         binary_value whole(text);
         whole.read(value);
-        if (!whole.complete()) why = "it is a binary value of another type or version: write it as text";
+        if (!whole.complete())
+          why =
+              "it is a binary value that was written for another type, or for another version of this type: "
+              "write it as text";
         return whole.complete();
       }
     }

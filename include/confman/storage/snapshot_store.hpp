@@ -224,8 +224,8 @@ class snapshot_store {
     if (f)
       unsynced_ = {errc::sync_failed, f.what + ". This member has to stop, because new files in " +
                                           directory_ +
-                                          ", including log files, may be lost in a crash, even if the sync "
-                                          "is retried. Check the disk, then restart the member"};
+                                          ", including log files, may be lost in a crash. Retrying the sync "
+                                          "can't rule that out. Check the disk, then restart the member"};
     return unsynced_;
   }
 

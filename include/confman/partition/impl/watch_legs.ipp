@@ -149,11 +149,11 @@ CONFMAN_DECL void watch_legs::go_on(leg_name name, time now) {
   l.failures = 0;
   if (std::exchange(l.compacted, false) && !l.lenient) {
     if (w.what.every_change)
-      return end(name.watch, {errc::compacted,
-                              "watch after revision " + std::to_string(l.after.value_or(0)) +
-                                  " of partition " + std::to_string(name.partition) +
-                                  ": no replica still has the changes since that revision; list the keys "
-                                  "again, and start a new watch from the versions that the list returns"});
+      return end(name.watch,
+                 {errc::compacted, "watch after revision " + std::to_string(l.after.value_or(0)) +
+                                       " of partition " + std::to_string(name.partition) +
+                                       ": no replica still has the changes since that revision. Call list() "
+                                       "again, and start a new watch from the versions in its result"});
     l.lenient = true;
     return ask(name, w, l, now);
   }

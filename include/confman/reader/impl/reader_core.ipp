@@ -242,7 +242,7 @@ CONFMAN_DECL failure reader_core::objection(const link& from, const feed_answer&
                                                          named(cluster_));
   }
   if (!cluster_.confirms(answer.cluster) && !is_configured(from.address))
-    return refused(errc::busy, "does not know its cluster yet");
+    return refused(errc::busy, "can't be used yet, because it has not found out which cluster it belongs to");
   if (answer.revision < mirror_.revision() && answer.age_us &&
       readers::fresh_as_of(from.asked, now, answer.held_us, *answer.age_us) > advanced_)
     return refused(errc::history_lost,
@@ -285,9 +285,9 @@ CONFMAN_DECL void reader_core::note(const failure& why) {
   problem_ = why;
   if (weight(why) == 3 && mirror_.revision() != 0)
     problem_.what +=
-        ". A reader never returns to an older revision, so it keeps its state. If the cluster was restored "
-        "or bootstrapped again, restart this process (with the new name in reader_options.cluster, if that "
-        "is set); otherwise correct the address";
+        ". A reader never returns to an older revision, so it keeps its state. If the address is wrong, "
+        "correct it. If the cluster was restored or bootstrapped again, restart this process; if you set "
+        "reader_options.cluster, first change it to the cluster's new name";
 }
 
 CONFMAN_DECL void reader_core::lose_source(const failure& why, bool close) {

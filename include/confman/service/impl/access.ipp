@@ -149,9 +149,10 @@ CONFMAN_DECL result<caller> identify(const client_access& access, const tls_iden
     return caller{{}, {}, access.plain ? &*access.plain : everything};
   }
   if (certificate->member)
-    return failure(errc::not_allowed,
-                   "the certificate belongs to " + to_string(*certificate) +
-                       ", and a member's certificate has no role: use a client certificate");
+    return failure(
+        errc::not_allowed,
+        "the certificate belongs to " + to_string(*certificate) +
+            ", but clients need a role, and a member's certificate has no role: use a client certificate");
   const auto found = access.roles.find(certificate->role);
   if (found == access.roles.end())
     return failure(errc::not_allowed,

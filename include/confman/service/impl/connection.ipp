@@ -239,9 +239,9 @@ CONFMAN_DECL failure connection::admit(const request_reader::request_head& head)
   }
   if (who_.rights->write.empty() && of_others >= most.in_all / 2)
     return {errc::busy,
-            "the member is too busy for read-only clients, because half of options.clients.max_request_bytes "
-            "is in use, and the rest is reserved for clients that may write: nothing was done; retry later "
-            "or use another member"};
+            "the member is too busy for read-only clients: nothing was done. Requests already use half of "
+            "options.clients.max_request_bytes, and the other half is reserved for clients that may write. "
+            "Retry later or use another member"};
   return {};
 }
 

@@ -61,9 +61,7 @@ CONFMAN_DECL void reader_desk::dismiss(readers::link_id link) {
   const auto found = links_.find(link);
   if (found == links_.end()) return;
   const std::shared_ptr<connection> client = found->second->client();
-  client->guard([&] {
-    client->dismiss({errc::timed_out, "it is a reader that has stopped requesting changes"});
-  });
+  client->guard([&] { client->dismiss({errc::timed_out, "the reader has stopped requesting changes"}); });
 }
 
 // Made for the first reader: a member without any has no watch and no timer for them.

@@ -108,17 +108,18 @@ CONFMAN_DECL void order::when_fresh(const protocol::freshness& fresh,
   const result<call_pointer> waits = begin_call();
   if (!waits) return then(waits.error());
   const bool by_majority = fresh.kind == level::linearizable;
-  map.read_barrier(by_majority ? linearizable : at_least(fresh.token), [waiting = *waits, by_majority,
-                                                                        then = std::move(then)](
-                                                                           std::error_code code) {
-    waiting->client->guard([&] {
-      if (code != errc::timed_out) return then(code ? failure(code, code.message()) : failure());
-      then({code, by_majority
-                      ? "no majority of the members has confirmed the read in time: check that they "
-                        "are running and can reach each other. A local read needs no majority"
-                      : "this member has not reached the requested revision in time: try another member"});
-    });
-  });
+  map.read_barrier(
+      by_majority ? linearizable : at_least(fresh.token),
+      [waiting = *waits, by_majority, then = std::move(then)](std::error_code code) {
+        waiting->client->guard([&] {
+          if (code != errc::timed_out) return then(code ? failure(code, code.message()) : failure());
+          then({code,
+                by_majority
+                    ? "the read was not confirmed by a majority in time: check that the members are running "
+                      "and can reach each other. A local read needs no majority, but may return stale data"
+                    : "this member has not reached the requested revision in time: try another member"});
+        });
+      });
 }
 
 // --- the connection's own

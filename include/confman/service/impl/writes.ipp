@@ -19,8 +19,8 @@ namespace confman::service {
   if (session.id == client.proven.id && session.proof == client.proven.proof) return {};
   if (!is_proven(client.home.map().status().members, client.who().role, session))
     return {errc::session_expired, "session " + std::to_string(session.id) +
-                                       " belongs to another role or cluster, or was opened through a member "
-                                       "that has since left: open a new session"};
+                                       " can't be used: it belongs to another role or cluster, or the member "
+                                       "that opened it has left the cluster. Open a new session"};
   client.proven = session;
   return {};
 }
@@ -67,8 +67,8 @@ using write_pointer = std::shared_ptr<client_write>;
   return {errc::bad_option, "the write has invalid session data: session " + std::to_string(t.session.id) +
                                 ", sequence " + std::to_string(t.sequence) + ", acknowledged " +
                                 std::to_string(t.acknowledged) +
-                                "; the session must be open, the sequence must be at least 1, and "
-                                "acknowledged must not exceed the sequence"};
+                                ". With a session, the sequence must be at least 1, and acknowledged must "
+                                "not exceed the sequence. Without a session (id 0), the sequence must be 0"};
 }
 
 inline void write_plainly(const write_pointer& waiting, const protocol::write& r) {
@@ -178,8 +178,8 @@ inline void write_named(const write_pointer& waiting, const std::shared_ptr<cons
         waiting->client().guard([&] {
           if (code == errc::format_unsupported && !home.ended())
             return write_unnamed(waiting, *r, errc::format_unsupported,
-                                 "some members may not support transactions; upgrade the older members, and "
-                                 "start those that are down");
+                                 "recording the actor needs a transaction, and some members may not support "
+                                 "transactions; upgrade the older members, and start those that are down");
           apply_result done;
           done.at = c.at;
           done.revision = c.revision;

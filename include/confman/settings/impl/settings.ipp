@@ -539,8 +539,8 @@ CONFMAN_DECL subscription follow(setting_value& value, std::unique_ptr<setting_f
 
 CONFMAN_DECL void read_too_early() noexcept {
   std::fputs(
-      "confman: the constructor of another global variable read a setting before the setting was "
-      "constructed: declare the setting as a static variable inside a function that returns it\n",
+      "confman: a global variable's constructor read a global setting before the setting was constructed. "
+      "Declare the setting as a static variable inside a function that returns it\n",
       stderr);
   std::fflush(stderr);
   std::abort();

@@ -45,9 +45,9 @@ CONFMAN_DECL result<std::string> renew_text_of(const setting_value& value, std::
   return failure(
       errc::bad_value,
       value.kept->place + ": the setting " + detail::quoted(record.key) + " was not updated: " + part +
-          " has fields that are unknown to this program, and confman can't determine where they "
-          "belong in the new value. Remove elements in one update and add elements in another, or edit the "
-          "key's JSON text. To drop the unknown fields, replace the value with put()");
+          " has fields that are unknown to this program. An update preserves such fields, but confman can't "
+          "determine where they belong in the new value. Remove and add elements in separate updates, or "
+          "edit the key's JSON text. To drop the unknown fields, replace the value with put()");
 }
 
 }  // namespace confman::detail

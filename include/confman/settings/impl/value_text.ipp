@@ -142,7 +142,7 @@ template <class Number, std::size_t Count>
       return why = "it is out of the range of its type", false;
     const auto parts = static_cast<Number>(down);
     if (number % parts != 0)
-      return why = "it is too precise for the setting's unit (such as 1500ms for whole seconds)", false;
+      return why = "it is too precise for the setting's unit (whole seconds can't hold 1500ms)", false;
     if (!multiply(number / parts, up, number)) return why = "it is out of the range of its type", false;
     value = number;
     return true;

@@ -14,8 +14,9 @@ CONFMAN_DECL failure log_replay::damage(const std::string& path, std::uint64_t o
           "log damaged: " + path + " at offset " + std::to_string(offset) + ": " + why +
               ". Nothing was changed. Check the disk (" + detail::disk_tools +
               "). Then remove this member from the cluster (confman members remove ID), move its directory "
-              "away, and let it join again as a new member; it copies the data from its peers. Or restore "
-              "this directory from a copy, but only if the member has not run since the copy was taken"};
+              "away, and let it join again as a new member. The new member copies the data from its peers. "
+              "Alternatively, restore this directory from a copy, but only if the member has not run since "
+              "the copy was taken"};
 }
 
 CONFMAN_DECL log_replay::log_replay(const log_format::identity& who, const log_format::segment_header& first)
@@ -232,8 +233,8 @@ CONFMAN_DECL failure log_replay::entry_record(const std::string& path, std::uint
   if (e.hash != extend_chain(before.hash, e.term, type, payload))
     return damage(path, offset,
                   "entry " + std::to_string(e.index.value()) +
-                      " has a hash that does not match the hash computed from its contents and the previous "
-                      "entry's hash");
+                      " has a hash that does not match its contents, or the entry comes from a different log "
+                      "than the previous entry");
   e.payload = keep(payload);
   if (!first_in_frame_) first_in_frame_ = e.index;
   entries_.push_back(std::move(e));
