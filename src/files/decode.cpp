@@ -30,7 +30,7 @@ std::string with_line_feeds(std::string text) {
                   std::errc::illegal_byte_sequence);
   std::string hint;
   if (const std::optional<converted> western = to_utf8(byte, "windows-1252"); western && western->read == 1)
-    hint = fmt::format(", in which this byte means \"{}\"", western->text);
+    hint = fmt::format(" (in that encoding, this byte means \"{}\")", western->text);
   so_far.refuse(so_far.text().size(),
                 fmt::format("{} isn't UTF-8. Save the file as UTF-8, or set the option `encoding`, for "
                             "example to \"windows-1252\"{}",

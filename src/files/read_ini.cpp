@@ -43,8 +43,8 @@ class ini_reader {
     if (const std::string problem = problem_of_path(section_); !problem.empty()) from_.refuse(at, problem);
     if (section_ == "DEFAULT")
       from_.refuse(at,
-                   "Python copies the keys of this section into all other sections: move the keys to where "
-                   "they belong, or rename the section");
+                   "Python copies the keys of [DEFAULT] into all other sections, but other programs don't: "
+                   "move the keys to the sections that need them, or rename the section");
     section_ += '/';
     indent_ = std::string::npos;
   }
@@ -122,8 +122,8 @@ class ini_reader {
       if (begins_comment(value.substr(i)) && (i == 0 || is_blank(value[i - 1]))) {
         from_.refuse(
             at + i,
-            fmt::format("for some programs a comment begins here, for others the {} belongs to the value: "
-                        "put quotes around the value, or move the comment to a line of its own",
+            fmt::format("some programs treat this {} as the start of a comment, and others as part of the "
+                        "value: put quotes around the value, or move the comment to a line of its own",
                         value[i]));
       }
     }

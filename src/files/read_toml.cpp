@@ -45,9 +45,9 @@ class toml_builder {
     if (value.is_integer() || value.is_floating_point()) std::erase(made.text, '_');
     const std::size_t digits = made.text.find_first_not_of("+-");
     if (value.is_integer() && made.text.find_first_of("xob", digits) != std::string::npos) {
-      from_.refuse(made.at,
-                   fmt::format("{0} means {1} in TOML, but is text in other formats: write {1}, or \"{0}\"",
-                               made.text, value.as_integer()->get()));
+      from_.refuse(made.at, fmt::format("{0} means {1} in TOML, but is text in other formats: write {1} for "
+                                        "the number, or \"{0}\" for the text",
+                                        made.text, value.as_integer()->get()));
     }
     if (is_literal(made.text))
       made.is = node::kind::literal;

@@ -102,10 +102,10 @@ void take_owner(const descriptor& file, const struct stat& like, const fs::path&
   if (now.st_uid == like.st_uid && now.st_gid == like.st_gid) return;
   if (::fchown(file.get(), like.st_uid, like.st_gid) == 0) return;
   const std::error_code code(errno, std::generic_category());
-  throw refusal(
-      failure(code, fmt::format("{}: it belongs to user {} and group {}, and this process can't give its "
-                                "replacement the same owner ({}): run as that user, or remove the file first",
-                                path.string(), like.st_uid, like.st_gid, code.message())));
+  throw refusal(failure(
+      code, fmt::format("{}: it belongs to user {} and group {}. This process can't give the new file that "
+                        "replaces it the same owner ({}): run as that user, or remove the old file first",
+                        path.string(), like.st_uid, like.st_gid, code.message())));
 }
 
 #if defined(__APPLE__)

@@ -84,7 +84,9 @@ failure not_found(const file_name& file, std::string_view text, const std::strin
     return file.fault("holds a private key and no certificate: are the certificate and key paths swapped?");
   if (command == "pkey" && !has(text, "PRIVATE KEY-----"))
     return file.fault("holds no private key: are the certificate and key paths swapped?");
-  return file.fault("is damaged, or holds something else: copy it again, and keep its line breaks");
+  return file.fault(
+      "is damaged, or holds the wrong kind of PEM data: check the path, or copy the file again and keep its "
+      "line breaks");
 }
 
 owned<BIO> reader_of(const std::string& text) {

@@ -252,9 +252,10 @@ result<tls_stage> parse_tls_stage(std::string_view text) {
   if (text == "accept") return tls_stage::accept;
   if (text == "dial") return tls_stage::dial;
   if (text == "only") return tls_stage::only;
-  return failure(errc::bad_option, "'" + std::string(text) +
-                                       "' is not a TLS stage: write 'accept', 'dial' or 'only'; to enable "
-                                       "TLS on a plain-text cluster, use them in that order");
+  return failure(errc::bad_option,
+                 "'" + std::string(text) +
+                     "' is not a TLS stage: write 'accept', 'dial' or 'only'. To enable TLS on a running "
+                     "plain-text cluster, move all members through these stages in that order");
 }
 
 }  // namespace confman

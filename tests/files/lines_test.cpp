@@ -90,7 +90,7 @@ TEST_CASE("text as Windows, Mac and old programs save it") {
   CHECK(read(file_format::env, "\xfe\xff\0A\0=\0\xfc"sv) == "A=ü");
   CHECK(read(file_format::env, "A\0=\0"sv).find("\"UTF-16LE\"") != std::string::npos);
   refused(file_format::env, "A=1\r\nB=\xc3\xbc\xfc", "2:4", "0xFC isn't UTF-8");
-  refused(file_format::env, "B=\xfc", "1:3", "in which this byte means \"ü\"");
+  refused(file_format::env, "B=\xfc", "1:3", "in that encoding, this byte means \"ü\"");
   refused(file_format::env, "B=1\n\x1b[0m", "2:1", "control character 0x1B");
   refused(file_format::env, "B=\"a\0\""sv, "1:5", "control character 0x00");
   refused(file_format::env, "B=\xed\xa0\x80", "1:3", "isn't UTF-8");

@@ -126,7 +126,7 @@ TEST_CASE("YAML repeats what is marked, and merges it") {
 
 TEST_CASE("what TOML refuses comes with advice") {
   refused(file_format::toml, "a = yes", "1:5", "If the value is text, put it in quotes");
-  refused(file_format::toml, "\n a = 0x1F", "2:6", "write 31, or \"0x1F\"");
+  refused(file_format::toml, "\n a = 0x1F", "2:6", "write 31 for the number, or \"0x1F\" for the text");
   refused(file_format::toml, "a = 12345678901234567890", "1:25", "quotes around the value");
   refused(file_format::toml, "a = 1\na = 2", "2:5", "Remove one");
   refused(file_format::toml, "a = \"C:\\data\"", "1:9", "single quotes");

@@ -25,8 +25,8 @@ std::string see_help(const command_usage& command) {
 [[noreturn]] void refuse_command(const command_usage& parent, const std::string& typed) {
   if (typed == "restore")
     wrong_usage(
-        "the command line can't restore a backup. A member restores one when it starts: see "
-        "confman::restore(), or `confmand --restore`");
+        "the command line can't restore a backup. To start a member from a backup, call confman::restore() "
+        "in your program, or run `confmand --restore`");
   const std::string_view meant = meant_command(parent.name, typed);
   const std::string before = parent.name.empty() ? "" : std::string(parent.name) + ' ';
   wrong_usage(

@@ -177,10 +177,11 @@ child_end run_child(const std::vector<std::string>& command, const std::vector<s
     }
     waits = how && !lost ? waits + 1 : 0;
     if (waits == 50)
-      tell(fmt::format(
-          "confman: the command has ended; keeping the lock until the processes that it started end, too. {}",
-          spares_daemons ? "To leave a daemon running without the lock, start it with setsid"
-                         : "Further signals are forwarded to those processes"));
+      tell(
+          fmt::format("confman: the command has ended; keeping the lock until all the processes that it "
+                      "started have ended. {}",
+                      spares_daemons ? "To leave a daemon running without the lock, start it with setsid"
+                                     : "Further signals are forwarded to those processes"));
   }
   if (guard_was_killed()) throw interrupted{SIGKILL};
   return {how ? status_of(*how) : 128 + SIGKILL, lost};

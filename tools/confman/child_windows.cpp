@@ -220,7 +220,9 @@ child_end run_child(const std::vector<std::string>& command, const std::vector<s
     // count.
     if (interruption.exchange(false) && done) end_job(job.get());
     if (done && ++waits == 50)
-      tell("confman: the command has ended; keeping the lock until the processes that it started end, too");
+      tell(
+          "confman: the command has ended; keeping the lock until all the processes that it started have "
+          "ended");
     done = ::WaitForSingleObject(process.get(), 20) == WAIT_OBJECT_0;
     // Asked after the end, too: this process may have stood still while the command ran on.
     lost = may_run() == permission::gone;

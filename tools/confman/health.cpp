@@ -144,10 +144,10 @@ class examination {
       if (!r)
         problem(silence_of(*members_.find_member(id)));
       else if (r->node.refused_by)
-        problem(fmt::format(
-            "{1} rejects {0}, because the data directory of {0} was replaced: restore the original "
-            "directory, or remove the member and let it join again",
-            node(id), node(r->node.refused_by)));
+        problem(
+            fmt::format("{1} rejects {0}, because the data directory of {0} was replaced: restore the "
+                        "original directory, or remove {0} and let it join again",
+                        node(id), node(r->node.refused_by)));
       else if (seen && !seen->healthy && (!seen->lagging || !seen->connected))
         problem(
             fmt::format("{} runs, but the leader hasn't heard from it for {}: check the network between them",
@@ -214,8 +214,8 @@ class examination {
     if (holders.size() < 2) return skip("there is no second member to compare with");
     if (!same)
       return skip(
-          "could not compare the members: they were at different revisions on every attempt; set the option "
-          "history_bytes on the members, so that they can be compared at the same revision");
+          "could not compare the members: they were at different revisions on every attempt. Set the option "
+          "history_bytes on the members, so that they keep past revisions to compare");
     return fmt::format("{} members hold the same {}", holders.size(),
                        counted(holders[0]->figures.keys, "key"));
   }

@@ -83,10 +83,10 @@ void run_put(const invocation& asked) {
       asked.arguments.size() == 2 && (asked.arguments[1] != "-" || asked.dashes.value_or(2) < 2);
   if (asked.arguments.size() == 2 && asked.has("file")) wrong_usage("give a VALUE or --file, not both");
   if (asked.arguments.size() == 1 && !asked.has("file") && !asked.dashes && key.find('=') != key.npos)
-    wrong_usage(
-        fmt::format("separate the key and the value with a space: `confman put KEY VALUE`. If the key is "
-                    "{0}, write `confman put {0} -` to read its value from standard input",
-                    word(key)));
+    wrong_usage(fmt::format(
+        "separate the key and the value with a space, not with '=': `confman put KEY VALUE`. If the '=' is "
+        "part of the key, write `confman put {0} -` to read the value from standard input",
+        word(key)));
   cluster to(asked);
   const std::optional<std::string> value =
       given ? asked.arguments[1]

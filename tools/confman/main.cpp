@@ -79,7 +79,8 @@ int run(const invocation& asked) {
 std::string advice(std::error_code cause, const invocation& asked) {
   if (cause == errc::unreachable && !asked.has("address"))
     return fmt::format(
-        "{} is only the default address: specify your members' addresses with --address or CONFMAN_ADDRESS",
+        "{} is the default address, used because none was given: specify your members' addresses with "
+        "--address or CONFMAN_ADDRESS",
         default_address);
   if (cause == errc::bad_frame)
     return "Is that an HTTP port? confman needs the port on which the members talk to each other, such as "

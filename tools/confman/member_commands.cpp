@@ -81,12 +81,11 @@ void check_backup(const invocation& asked) {
 // Open connections go on after a mistyped address, so nothing would show it until one of them breaks.
 void check_move(cluster& in, const member& who, const std::string& address) {
   if (in.node_at(who.address) != who.id || in.node_at(address) == who.id) return;
-  throw command_error(
-      exit_code::no,
-      fmt::format(
-          "node {} still answers at {}, and not at the new address {}: correct the new address, or restart "
-          "the member at that address first. If only other members can reach the new address, add --force",
-          who.id.value(), word(who.address), word(address)));
+  throw command_error(exit_code::no,
+                      fmt::format("node {} still answers at {}, and not at the new address {}. Check the new "
+                                  "address, or first restart the member so that it listens there. If only "
+                                  "other members can reach the new address, add --force",
+                                  who.id.value(), word(who.address), word(address)));
 }
 
 // Nothing: the member is as wanted already.
@@ -101,10 +100,10 @@ std::optional<member_change> change_asked_for(cluster& in, const invocation& ask
     // The library would take this for a promotion or demotion, and keep the old address.
     const member* const there = members.find_member(who.id);
     if (there && (members.is_voter(who.id) || there->address != who.address || asked.has("learner")))
-      throw command_error(
-          exit_code::no,
-          fmt::format("{} is a member already; if it has lost its data directory, remove it first",
-                      name_of(*there)));
+      throw command_error(exit_code::no,
+                          fmt::format("{} is a member already; if it has lost its data directory, run "
+                                      "`confman members remove` first, then add the member again",
+                                      name_of(*there)));
     return member_change{asked.has("learner") ? action::add_learner : action::add_voter, who};
   }
   const member& now = member_of(members, who.id);

@@ -76,7 +76,8 @@ TEST_CASE("a member doesn't start with a certificate that isn't its own") {
     o.tls = ca.load(ca.files(stem));
     const failure refused = cluster.start(o);
     CHECK(refused.code == errc::bad_certificate);
-    CHECK_SAYS(refused.what, "but this is node " + std::to_string(id) + " of cluster 'test'");
+    CHECK_SAYS(refused.what,
+               "but this process is configured as node " + std::to_string(id) + " of cluster 'test'");
     CHECK(image_of(o.directory).empty());
   }
   options unnamed = cluster.options_of(3);

@@ -148,9 +148,11 @@ CONFMAN_DECL void stream::shake_hands(open_handler done) {
 }
 
 CONFMAN_DECL failure stream::ended_in_handshake(std::error_code error) const {
-  return {error,
-          "the peer ended the connection during the TLS handshake (" + socket_error_text(error) + ")" +
-              (heard_ ? "" : ": it is stopping, has too many connections, or runs a version without TLS")};
+  return {
+      error,
+      "the peer ended the connection during the TLS handshake (" + socket_error_text(error) + ")" +
+          (heard_ ? ""
+                  : ": the peer may be stopping, have too many connections, or run a version without TLS")};
 }
 
 // --- reading ---

@@ -58,7 +58,8 @@ CONFMAN_DECL failure tcp_engine::check_own_certificate() const {
   wanted.cluster = options.cluster_name.empty() ? named.cluster : options.cluster_name;
   if (named == wanted) return {};
   return {errc::bad_certificate,
-          "options.tls has the certificate of " + to_string(named) + ", but this is " + to_string(wanted) +
+          "options.tls has the certificate of " + to_string(named) + ", but this process is configured as " +
+              to_string(wanted) +
               ": install this member's own certificate, or correct options.self or options.cluster"};
 }
 

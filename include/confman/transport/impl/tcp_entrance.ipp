@@ -156,10 +156,10 @@ CONFMAN_DECL void tcp_entrance::sort(const arrival_ptr& a) {
   }
   if (a->wire->adopt(descriptor, a->first())) return drop(a);
   if (client)
-    return refuse(
-        a, {errc::not_allowed,
-            "the member serves no clients: connect to a member that has options.clients.enabled set, or set "
-            "tcp_options.on_client on this member. A partitioned_map serves neither clients nor readers"});
+    return refuse(a, {errc::not_allowed,
+                      "the member serves no clients: set options.clients.enabled on it "
+                      "(tcp_options.on_client if you create its transport yourself), or connect to another "
+                      "member. A partitioned_map serves neither clients nor readers"});
   if (begins_tls(a->first())) return options.tls ? wait_for_turn(a) : open(a);
   if (options.tls && options.tls->stage() == tls_stage::only) return open(a);  // which refuses it
   if (load_integer<std::uint32_t>(a->bytes.data()) <= max_greeting_bytes) return wait_for_turn(a);

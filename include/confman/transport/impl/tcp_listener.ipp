@@ -209,7 +209,7 @@ CONFMAN_DECL failure tcp_listener::unreached(const asio::ip::address& local, boo
     const bool also = !open_at({local, wanted_.port});
     return {
         errc::bad_address,
-        "no member has reached " + who + " yet: its own name '" + wanted_.host + "' resolves to " +
+        "no member has reached " + who + " yet: its own host name '" + wanted_.host + "' resolves to " +
             here->to_string() + " on this machine, and other machines can't reach that address. " +
             (also ? "This member now also listens at " + endpoint_text({local, wanted_.port}) + ". " : "") +
             "Correct the entry for the host name in " + remedy.hosts_file +

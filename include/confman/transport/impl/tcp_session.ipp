@@ -85,7 +85,7 @@ CONFMAN_DECL void tcp_session::on_hello(const frame& f) {
   if (guest_ && context_->guests.count(theirs->from) == 0 && !room_for_guest())
     return refuse({errc::busy, "node " + std::to_string(theirs->from.value()) + " at " + where_ +
                                    " wants to join, but " + std::to_string(context_->options.max_guests) +
-                                   " others are already joining: retry later"});
+                                   " others are already joining, which is the limit: retry later"});
   admit(*std::move(theirs));
 }
 
@@ -162,7 +162,7 @@ CONFMAN_DECL bool tcp_session::take_place(std::map<node_id, std::weak_ptr<tcp_se
     if (older->peer_.incarnation != peer_.incarnation)
       context_->report({errc::wrong_incarnation,
                         "two processes with different data directories claim to be node " +
-                            std::to_string(peer_.from.value()) + ", from " + older->peer_.address + " and " +
+                            std::to_string(peer_.from.value()) + ", at " + older->peer_.address + " and " +
                             peer_.address + ": stop one of them, or give it an id of its own"});
     again = older->peer_.incarnation == peer_.incarnation;
     older->close();
