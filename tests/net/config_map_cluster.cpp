@@ -237,11 +237,11 @@ TEST_CASE("watches end with an error when the map stops, and may destroy their h
 }
 
 TEST_CASE("watches come and go from many threads while changes arrive") {
+  std::atomic<int> delivered{0};  // a callback can outlast its handle, but not the map
   tcp_cluster c(1);
   REQUIRE_FALSE(c.start_all());
   c[1].put("/w/a", "0");
   std::atomic<bool> done{false};
-  std::atomic<int> delivered{0};
   std::vector<std::thread> watchers;
   for (int t = 0; t < 2; ++t)
     watchers.emplace_back([&] {
@@ -271,7 +271,7 @@ TEST_CASE("a slow watch is told that it lagged instead of holding memory without
   collector seen;
   std::promise<void> gate;
   const std::shared_future<void> opened = gate.get_future().share();
-  const watch_handle watch = map.watch("/w/", [&](const change_batch& b) {
+  const watch_handle watch = map.watch("/w/", [&seen, opened](const change_batch& b) {
     seen(b);
     opened.wait();
   });

@@ -448,7 +448,10 @@ TEST_CASE("a wiped data directory under an old id is not trusted, and says so") 
     });
   });
   std::string all;
-  for (const failure& f : events) all += f.code.message() + ": " + f.what + "\n";
+  {
+    const std::lock_guard lock(mutex);
+    for (const failure& f : events) all += f.code.message() + ": " + f.what + "\n";
+  }
   INFO(all);
   CHECK(told);
   CHECK(eventually([&] { return wiped.status().refused_by != node_id(0) || wiped.last_failure(); }));

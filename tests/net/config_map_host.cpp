@@ -76,9 +76,9 @@ bool blocks(const std::string& thread, int signal) {
 TEST_CASE("events come one by one, and may ask the map and throw") {
   temporary_directory directory;
   options o = options_of_two(directory);
-  std::unique_ptr<config_map> map;
   std::atomic<int> events{0}, inside{0}, overlapping{0};
   std::atomic<bool> made{false};
+  std::unique_ptr<config_map> map;  // it is destroyed first, because events can arrive until then
   o.on_event = [&](const failure& event) {
     if (inside++ != 0) ++overlapping;
     CHECK_FALSE(event.what.empty());

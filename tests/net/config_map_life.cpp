@@ -310,9 +310,9 @@ TEST_CASE("a blocking call on the map's own thread fails with would_deadlock ins
     (void)c[1].put("/b", "1", error);
     put.set_value(error);
     (void)c[1].get("/a", linearizable, error);
-    get.set_value(error);
     CHECK(c[1].wait().code == errc::would_deadlock);
     CHECK(c[1].get("/a")->value() == "1");  // local reads never block
+    get.set_value(error);
   });
   CHECK(put.get_future().get() == errc::would_deadlock);
   CHECK(get.get_future().get() == errc::would_deadlock);

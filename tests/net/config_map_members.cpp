@@ -342,7 +342,10 @@ TEST_CASE("two clusters can't share a node") {
 }
 
 TEST_CASE("leadership is handed over on request, to whom was asked for, without an election timeout") {
-  tcp_cluster c(3);
+  tcp_cluster c(3, [](options& o) {
+    o.heartbeat_interval = 200ms;
+    o.election_timeout = 2000ms;  // a busy machine must not cause an election, or look like one
+  });
   REQUIRE_FALSE(c.start_all());
   const std::uint64_t leader = c.leader(), target = c.follower();
   c[leader].put("/a", "1");
@@ -352,7 +355,7 @@ TEST_CASE("leadership is handed over on request, to whom was asked for, without 
   CHECK_FALSE(c[leader].transfer_leadership(leader));  // it does lead
   const auto before = std::chrono::steady_clock::now();
   CHECK_FALSE(c[leader].transfer_leadership(target));
-  CHECK(std::chrono::steady_clock::now() - before < 200ms);
+  CHECK(std::chrono::steady_clock::now() - before < c.options_of(leader).election_timeout);
   CHECK(eventually([&] { return c[target].status().role == role::leader; }));
   c[target].put("/b", "1");  // by then it has heard from the others
   CHECK_FALSE(c[target].transfer_leadership(0));
@@ -407,7 +410,7 @@ TEST_CASE("a follower stops at once") {
   c[1].put("/a", "1");
   const auto before = std::chrono::steady_clock::now();
   CHECK_FALSE(c.stop(c.follower()));
-  CHECK(std::chrono::steady_clock::now() - before < 500ms);
+  CHECK(std::chrono::steady_clock::now() - before < 1500ms);  // a needless wait lasts an election timeout
 }
 
 TEST_CASE("the voter of the highest priority leads in the end, and one of priority 0 gives way to others") {

@@ -38,19 +38,22 @@ void get_ready(Map& map) {
   REQUIRE(map.wait_until_ready(60s).what == "");
 }
 
-// Counts the warnings until the map is ready.
+// Counts the warnings in the life of a map. They arrive on its callback thread, so it waits for `expected`.
 template <class Map, class Options, class... More>
-int warnings_of(Options o, const More&... more) {
+int warnings_of(int expected, Options o, const More&... more) {
   std::atomic<int> count{0};
   o.on_log = [&count](const event& e) {
     if (e.severity == severity::warning && e.kind == event_kind::security &&
         e.what.find("without TLS") != std::string::npos)
       ++count;
   };
-  Map map(std::move(o), more...);
-  get_ready(map);
-  map.stop();
-  (void)map.wait();
+  {
+    Map map(std::move(o), more...);
+    get_ready(map);
+    (void)eventually([&] { return count >= expected; });
+    map.stop();
+    (void)map.wait();
+  }
   return count;
 }
 
@@ -68,11 +71,11 @@ TEST_CASE("members, relays and partition hosts warn once of a port without TLS b
     place p;
     options o = p.member("host");
     o.listen = host + p.port;
-    CHECK(warnings_of<partitioned_map>(o, two_partitions()) == expected);
+    CHECK(warnings_of<partitioned_map>(expected, o, two_partitions()) == expected);
     o.directory = p.directory / "member";
-    CHECK(warnings_of<config_map>(o) == expected);
+    CHECK(warnings_of<config_map>(expected, o) == expected);
     o.clients.enabled = false;
-    CHECK(warnings_of<config_map>(o) == 0);
+    CHECK(warnings_of<config_map>(0, o) == 0);
 
     config_map source(p.member("member"));
     get_ready(source);
@@ -80,7 +83,7 @@ TEST_CASE("members, relays and partition hosts warn once of a port without TLS b
     relay.addresses = {p.address};
     relay.listen = host + ":0";
     relay.advertise = "127.0.0.1:0";
-    CHECK(warnings_of<reader>(relay) == expected);
+    CHECK(warnings_of<reader>(expected, relay) == expected);
   }
 }
 

@@ -119,6 +119,7 @@ TEST_CASE("client: what one member has forgotten is asked of the others") {
   const std::uint64_t then = cluster[forgets].put("/k", "1").revision;
   cluster[forgets].put("/k", "2");
   restart_from_snapshot(cluster, forgets);
+  collected<std::string> told;  // a callback can outlast its handle, but not the client
   client c(patient({cluster.address(forgets)}));
   REQUIRE(*c.oldest_revision() > then);
 
@@ -126,7 +127,6 @@ TEST_CASE("client: what one member has forgotten is asked of the others") {
   CHECK(c.list({.revision = then}).entries.size() == 1);
   CHECK(c.diff(then, std::nullopt)->size() == 1);
   CHECK(c.revert("/k", then)->size() != 0);
-  collected<std::string> told;
   const client_watch watch = c.watch("/k", then, noting(told));
   REQUIRE(told.reaches(1));
   CHECK(told.all() == lines{"/k=2"});
@@ -146,8 +146,8 @@ TEST_CASE("client: watches, locks and lists for which a member has no room go to
       2, [](options& o) { o.clients.max_watches = o.clients.max_locks = o.clients.max_listings = 1; });
   client_options o = patient({cluster.address(1)});
   o.request_timeout = 10s;
-  client c(o);
   collected<std::string> told;
+  client c(o);
   const client_watch one = c.watch("/a", noting(told)), two = c.watch("/b", noting(told));
   c.put("/b", "1");
   REQUIRE(told.reaches(1));

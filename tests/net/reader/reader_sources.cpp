@@ -187,10 +187,13 @@ TEST_CASE("readers: while nobody answers one starts from its saved state, marked
   }
   std::ofstream(o.directory + "/reader.state", std::ios::in) << "damaged";
   o.start_timeout = 40s;
-  CHECK(value_of(ready_reader(o).get("/rate")) == "6");
-  const std::vector<failure> all = events->all();
-  CHECK(
-      std::any_of(all.begin(), all.end(), [](const failure& f) { return f.code == errc::snapshot_damaged; }));
+  const ready_reader anew(o);  // its destructor would drop an event that on_event has not received yet
+  CHECK(value_of(anew.get("/rate")) == "6");
+  CHECK(eventually([&] {
+    const std::vector<failure> all = events->all();
+    return std::any_of(all.begin(), all.end(),
+                       [](const failure& f) { return f.code == errc::snapshot_damaged; });
+  }));
 }
 
 }  // namespace
