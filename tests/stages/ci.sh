@@ -174,21 +174,27 @@ stage_releases() {
 
 # --- other compilers ---
 
-# g++ must compile all that is shipped without a warning. The stage `build_release` adds -O2 and the tests.
-stage_gcc() {
-  link_quickly
-  configure release -B "$build/gcc" -DCMAKE_CXX_COMPILER=g++ -DCMAKE_CXX_FLAGS_RELEASE=-O0 \
-    -DCONFMAN_LIBRARY_BATCHES=ON -DCONFMAN_BUILD_TESTS=OFF
-  build_targets gcc confman_{cli,simulator,checker} confmand
+# The compiler checks the targets' sources and generates no code, which takes a third of the time.
+check_sources() {  # folder target...
+  local commands
+  commands=$(ninja -C "$build/$1" -t commands "${@:2}" | sed -n 's/ -MD -MT .* -c / -fsyntax-only /p' | grep .)
+  (cd "$build/$1" && xargs -d '\n' -n 1 -P "$jobs" sh -c <<<"$commands")
+  echo "checked $(wc -l <<<"$commands") files"
 }
 
-# This only compiles the library. The stage `platforms` runs programs under Wine.
+# g++ must accept all that is shipped without a warning. The stage `build_release` builds it with -O2.
+stage_gcc() {
+  configure release -B "$build/gcc" -DCMAKE_CXX_COMPILER=g++ -DCONFMAN_LIBRARY_BATCHES=ON \
+    -DCONFMAN_BUILD_TESTS=OFF
+  check_sources gcc confman_{cli,simulator,checker} confmand
+}
+
+# mingw-w64 must accept the library. The stage `platforms` builds it, and runs programs under Wine.
 stage_windows() {
   source tests/lib/platforms.sh
   install_missing g++-mingw-w64-x86-64-posix=x86_64-w64-mingw32-g++-posix lld=ld.lld
   gather_headers
   configure library -B "$build/windows" --toolchain "$PWD/tests/platforms/toolchains/windows.cmake" \
-    -DCONFMAN_CROSS="$cross" -DCMAKE_CXX_FLAGS_RELEASE=-Og -DCONFMAN_LIBRARY_BATCHES=ON \
-    -DCONFMAN_WARNINGS_AS_ERRORS=ON
-  build_targets windows confman
+    -DCONFMAN_CROSS="$cross" -DCONFMAN_LIBRARY_BATCHES=ON -DCONFMAN_WARNINGS_AS_ERRORS=ON
+  check_sources windows confman
 }
