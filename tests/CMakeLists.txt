@@ -55,6 +55,10 @@ function(confman_batches name)  # batches: patterns of files, in quotes, separat
     return()
   endif()
   set_target_properties(${name} PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
+  if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 22)
+    # doctest 2.5 would name each test case after its line, and the files of a batch share line numbers.
+    target_compile_definitions(${name} PRIVATE DOCTEST_COUNTER=__COUNTER__)
+  endif()
   set(number 0)
   foreach(patterns IN LISTS ARGN)
     separate_arguments(patterns)
