@@ -177,7 +177,8 @@ stage_releases() {
 # The compiler checks the targets' sources and generates no code, which takes a third of the time.
 check_sources() {  # folder target...
   local commands
-  commands=$(ninja -C "$build/$1" -t commands "${@:2}" | sed -n 's/ -MD -MT .* -c / -fsyntax-only /p' | grep .)
+  commands=$(ninja -C "$build/$1" -t commands "${@:2}" | sed -n 's/ -MD -MT .* -c / -fsyntax-only /p')
+  [ -n "$commands" ]
   (cd "$build/$1" && xargs -d '\n' -n 1 -P "$jobs" sh -c <<<"$commands")
   echo "checked $(wc -l <<<"$commands") files"
 }
