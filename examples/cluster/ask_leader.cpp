@@ -56,7 +56,9 @@ class leader_asker::question : public std::enable_shared_from_this<question> {
     asio::async_read(socket_, asio::dynamic_buffer(bytes_, max_answer_bytes),
                      [self = shared_from_this()](std::error_code, auto) {
                        if (auto body = body_of_success(self->bytes_)) return self->finish(*std::move(body));
-                       self->fail("the leader refused the request, or runs an older version of confmand");
+                       self->fail(
+                           "it sent no valid response; check that --http-peers has the leader's HTTP port, "
+                           "and that both members run the same version of confmand");
                      });
   }
 

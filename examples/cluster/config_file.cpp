@@ -64,7 +64,9 @@ class flattener {
         refuse(node, "the file has more entries than confmand has flags: is this the right file?");
       const auto same = [&flag](const given_flag& other) { return other.flag == flag; };
       if (flag != "--role" && std::any_of(flags.begin(), flags.end(), same))
-        refuse(node, flag + " appears twice, under two equivalent names: remove one of the two entries");
+        refuse(node, flag +
+                         " appears twice: remove one entry (tls-ca, tls_ca, and ca under [tls], for example, "
+                         "all set the same flag)");
       if (node.is_table() && !by_id)
         add(*node.as_table(), flag + "-");
       else
@@ -85,12 +87,14 @@ class flattener {
       for (const auto& [id, item] : *table) {
         if (!std::all_of(id.str().begin(), id.str().end(), [](char c) { return c >= '0' && c <= '9'; }))
           refuse(item, "'" + std::string(id.str()) +
-                           "' is not a member id. TOML treats this line as part of the preceding [table]: "
-                           "move it above that heading");
+                           "' is not a member id (a number). If it is a separate setting, move it above the "
+                           "[table] headings: TOML assigns each line to the preceding heading");
         list += "," + std::string(id.str()) + "=" + text_of(item);
       }
     } else {
-      refuse(node, "write a whole number, true, false, or text in double quotes");
+      refuse(node,
+             "no flag accepts a floating-point number, date or time: write a whole number, true, false, or "
+             "text in double quotes");
     }
     return list.empty() ? list : list.substr(1);
   }

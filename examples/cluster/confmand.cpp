@@ -74,7 +74,8 @@ class service {
         io_.run();
         return;
       } catch (const std::exception& e) {
-        log_(severity::error, event_kind::host, std::string("a connection was dropped: ") + e.what());
+        log_(severity::error, event_kind::host,
+             std::string("a connection was dropped because of an internal error: ") + e.what());
       }
     }
   }

@@ -91,7 +91,7 @@ std::optional<std::string> get_string(std::ifstream& in) {
   if (!in.read(reinterpret_cast<char*>(&size), sizeof(size))) return std::nullopt;
   std::string text(size, '\0');
   if (!in.read(text.data(), static_cast<std::streamsize>(size)))
-    throw std::runtime_error("the corpus file is truncated");
+    throw std::runtime_error("the --corpus file is truncated: create it again with confman_load scan");
   return text;
 }
 
@@ -100,7 +100,10 @@ std::optional<std::string> get_string(std::ifstream& in) {
 scan_result scan(const std::string& root, std::size_t max_value_bytes, std::size_t max_key_bytes) {
   scan_result result;
   const fs::path top = fs::canonical(root);
-  if (!is_public_down_to(top)) throw std::runtime_error(root + " is not readable by everybody");
+  if (!is_public_down_to(top))
+    throw std::runtime_error(root +
+                             " or one of its parents is not a world-readable directory, and scan copies only "
+                             "public files: choose another --root");
   std::error_code error;
   fs::recursive_directory_iterator it(top, fs::directory_options::skip_permission_denied, error), end;
   for (; !error && it != end; it.increment(error)) {

@@ -202,13 +202,15 @@ void http_api::metrics(const call& c) const {
 // Caught up means: this node has applied all that the leader had committed when it was asked.
 void http_api::readyz(const call& c) {
   allow_parameters(c->req, {});
-  if (!leader_known()) throw not_ready("no leader is known");
+  if (!leader_known())
+    throw not_ready("no leader is known: a majority of the members must run and reach each other");
   // The first of the two answers; probes have less patience than --request-timeout-ms.
   const auto patience = std::make_shared<asio::steady_timer>(io_, std::chrono::seconds(1));
   patience->async_wait(guarded<std::error_code>(c, [this, patience](std::error_code) {
-    throw not_ready(map_.status().refused_by ? "the cluster refuses this data directory, because this "
-                                               "member's id is registered with a different data directory"
-                                             : "this member hasn't caught up with the leader yet");
+    throw not_ready(map_.status().refused_by
+                        ? "the cluster refuses this data directory, because this member's id is registered "
+                          "with a different one: this member's log output says what to do"
+                        : "this member hasn't caught up with the leader yet");
   }));
   map_.async_read_barrier(
       confman::linearizable, guarded<std::error_code>(c, [this, c, patience](std::error_code error) {
@@ -273,7 +275,10 @@ void http_api::transfer(const call& c) {
   allow_parameters(c->req, {"to"});
   const std::uint64_t to = number_parameter(c->req, "to").value_or(0);
   if (to != 0 && !map_.members().is_voter(confman::node_id(to)))
-    throw problem_of(errc::not_a_member, "node " + std::to_string(to) + " is not a voter");
+    throw problem_with_text(
+        {errc::not_a_member,
+         "node " + std::to_string(to) +
+             " is not a voter, so it can't become the leader: choose a voter from GET /v1/members"});
   const auto hand_over = [this, to]() -> confman::failure {
     if (to == settings_.map.self) return {};
     if (confman::failure error = map_.transfer_leadership(to)) return error;
@@ -315,7 +320,7 @@ void http_api::backup(const call& c) {
   const auto written = [c, name, path](std::error_code error, confman::version at) {
     std::error_code unknown;
     if (error == errc::bad_option && !std::filesystem::exists(path, unknown))
-      throw not_ready("this member has nothing to back up yet");
+      throw not_ready("this member has nothing to back up yet: retry when /readyz reports that it is ready");
     if (error == errc::bad_option)
       throw own_problem(409, "backup_exists", "The backup already exists",
                         "the file " + name + " already exists: choose another name");

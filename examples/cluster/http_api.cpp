@@ -219,8 +219,9 @@ void http_api::answer_by_worker(const call& c, std::function<void()> fill) {
     if (body.bytes.size() > small_answer) {
       const auto counted = std::make_shared<std::pair<share, piece>>(share(), body);
       if (!counted->first.resize(answers_, body.bytes.size()))
-        throw problem_of(confman::errc::busy,
-                         "too many large responses are waiting for clients to read them");
+        throw problem_with_text(
+            {confman::errc::busy,
+             "too many large responses are waiting for clients to read them: retry later"});
       body.owner = counted;
     }
     c->send();

@@ -123,8 +123,9 @@ piece http_api::lend(const confman::map_entry& entry) {
   for (const auto& [record, owner] : lent_)
     if (now.find(record->key()) != record) replaced += record->value().size();
   if (replaced >= replaced_values_at_once * std::max(settings_.map.max_value_bytes, page_bytes))
-    throw problem_of(confman::errc::busy,
-                     "too much memory is held by old values that slow clients are still downloading");
+    throw problem_with_text({confman::errc::busy,
+                             "this large value can't be sent now, because slow clients are still downloading "
+                             "old values that hold too much memory: retry later"});
   const auto owner = std::make_shared<const confman::map_entry>(entry);
   lent_[&*entry] = owner;
   return {entry.value(), owner};

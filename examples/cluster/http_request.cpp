@@ -111,7 +111,7 @@ std::optional<std::uint64_t> number_parameter(const request& req, const char* na
   const auto text = parameter(req, name);
   if (!text) return std::nullopt;
   const auto value = to_number(*text);
-  if (!value) throw bad_request(std::string(name) + "='" + *text + "' is not a number");
+  if (!value) throw bad_request(std::string(name) + "='" + *text + "' is not a number from 0 to 2^64-1");
   return value;
 }
 
@@ -232,7 +232,9 @@ using change_action = confman::member_change::action;
 
 std::uint64_t to_id(const std::string& name, std::string_view text) {
   const auto id = to_number(text);
-  if (!id || *id == 0) throw bad_request(name + "=" + std::string(text) + " does not begin with a member id");
+  if (!id || *id == 0)
+    throw bad_request(name + "=" + std::string(text) +
+                      " has no valid member id: an id is a positive integer");
   return *id;
 }
 
