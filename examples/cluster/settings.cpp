@@ -54,7 +54,7 @@ failure parse_members(std::string_view flag, std::string_view text,
     const auto id = number(item.substr(0, equals));
     if (equals == std::string_view::npos || !id) return bad(flag, item, wanted);
     if (!members.emplace(*id, item.substr(equals + 1)).second)
-      return bad(flag, item, "allowed: this id is already listed");
+      return bad(flag, item, "allowed, because its id is already listed: list each id once");
   }
   return {};
 }
@@ -234,7 +234,9 @@ failure check_security(const settings& s) {
   const int files = !s.tls_certificate.empty() + !s.tls_key.empty() + !s.tls_authority.empty();
   if (files == 3) return {};
   if (files != 0 || !s.tls_stage.empty())
-    return {errc::bad_option, "TLS needs all of --tls-certificate, --tls-key and --tls-ca"};
+    return {errc::bad_option,
+            "TLS needs all of --tls-certificate, --tls-key and --tls-ca: add the missing flags, or remove "
+            "every --tls- flag to use plain text"};
   if (!s.map.clients.roles.empty())
     return {
         errc::bad_option,

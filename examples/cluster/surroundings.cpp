@@ -71,10 +71,10 @@ failure make_directory(const settings& s, const logger& log) {
   }
   failure error = s.restore.empty() ? recover(s, log) : confman::restore(s.restore, s.map);
   if (error.code == confman::errc::directory_not_empty)
-    error.what += ". To start with the directory's current contents, remove " + flag +
-                  ". With that flag, the directory must be new, or already restored by confmand from the "
-                  "same source and with the same cluster name ('" +
-                  s.map.cluster + "')";
+    error.what +=
+        ". To start with the directory's current contents, remove " + flag + ". (" + flag +
+        " accepts a used directory only if confmand restored it from the same source, with --cluster '" +
+        s.map.cluster + "'.)";
   if (error) return error;
   log(severity::info, event_kind::life, "restored " + s.map.directory + " from " + source);
   if (!write_durably(s.map.directory, mark_path, mark))

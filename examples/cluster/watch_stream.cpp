@@ -94,8 +94,10 @@ class watch_streams::stream : public std::enable_shared_from_this<stream> {
   void begin() {
     all_.quiet_.add(wish_.prefix);
     if (const std::uint64_t now = all_.map_.read().revision(); wish_.after > now)
-      return end({errc::revision_in_future, "this member is only at revision " + std::to_string(now) +
-                                                ": wait until it has caught up, or use another member"});
+      return end(
+          {errc::revision_in_future, "the watch can't start after revision " + std::to_string(wish_.after) +
+                                         ", because this member is only at revision " + std::to_string(now) +
+                                         ": wait until it has caught up, or use another member"});
     reader_.emplace(all_.map_.watch(
         confman::watch_options{.prefixes = {wish_.prefix}, .after = wish_.after, .every_change = true}));
     ask();

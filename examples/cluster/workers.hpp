@@ -23,7 +23,9 @@ class workers {
   // Before a request begins something that it will run() here.
   void require_room() const {
     if (waiting_ >= max_waiting_)
-      throw problem_of(confman::errc::busy, "too many slow requests are in progress");
+      throw problem_of(confman::errc::busy,
+                       "too many slow requests (such as lists, histories or membership changes) are in "
+                       "progress: nothing was done; try again later");
   }
 
   // Runs `work` on one of the threads, and `then` back on the io_context. What either throws is the answer.

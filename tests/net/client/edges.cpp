@@ -313,7 +313,7 @@ TEST_CASE("client: it names a member that opens no session, or speaks a later pr
     return why;
   };
   const failure mute = put_at(protocol::pong{}, 1s);
-  CHECK_HAS(mute.what, "had not opened a session");
+  CHECK_HAS(mute.what, "could not open a session");
   CHECK_ENDS(put_at(protocol::welcome{.version = 9}, 40s), errc::protocol_mismatch);
 }
 

@@ -104,7 +104,8 @@ class line_reader {
       for (const json& row : rows->GetArray()) good = good && row.IsArray() && row.Size() == width;
     }
     if (good) return rows;
-    complain(fmt::format("\"{}\" must be a list of lists with {} elements each", name, width));
+    complain(fmt::format("\"{}\" must be a list of lists with {} elements each: see docs/format/history.md",
+                         name, width));
     return nullptr;
   }
 
@@ -316,8 +317,9 @@ CONFMAN_DECL result<history> read_history(std::istream& in, std::size_t first_li
     all.push_back(std::move(*op));
   }
   if (in.bad())
-    return failure(std::make_error_code(std::errc::io_error),
-                   "an I/O error occurred before the end of the history");
+    return failure(
+        std::make_error_code(std::errc::io_error),
+        "an I/O error occurred while reading the history: check that the input is a readable file");
   return all;
 }
 

@@ -36,7 +36,11 @@ CONFMAN_DECL void witness::check_log() {
                        b.term),
            {first, second});
     else if (a.term > b.term)
-      find("log", fmt::format("the term decreases after log index {}", a.index), {first, second});
+      find(
+          "log",
+          fmt::format("log index {} was reported with term {}, but the later index {} with the lower term {}",
+                      a.index, a.term, b.index, b.term),
+          {first, second});
   }
 }
 
@@ -269,7 +273,7 @@ CONFMAN_DECL void witness::replay_write(std::size_t at) {
   }
   if (op.kind == operation_kind::cas && op.previous_revision != op.expect)
     find("cas", "a compare-and-swap succeeded, although the key did not have the expected revision", {at});
-  if (op.revision == 0) return find("revision", "a write has revision 0", {at});
+  if (op.revision == 0) return find("revision", "a write has revision 0, but revisions start at 1", {at});
   expect_state(keys_[op.key], op.key, op.revision - 1, op.previous_revision, at);
 }
 

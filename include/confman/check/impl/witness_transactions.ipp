@@ -266,7 +266,7 @@ CONFMAN_DECL void witness::replay_transaction(std::size_t at) {
   const std::size_t passed_over = op.failed ? op.branches.size() : op.applied;
   if (op.branches.empty() || passed_over + (op.failed ? 0 : 1) > op.branches.size())
     return find("expectation", "a transaction reports that it applied a branch that doesn't exist", {at});
-  if (position(op) == 0) return find("revision", "a write has revision 0", {at});
+  if (position(op) == 0) return find("revision", "a write has revision 0, but revisions start at 1", {at});
   const std::uint64_t place = position(op) - 1;
   for (std::size_t b = 0; b < passed_over; ++b) {
     const auto& expected = op.branches[b].expected;
@@ -280,8 +280,9 @@ CONFMAN_DECL void witness::replay_transaction(std::size_t at) {
     const auto& expected = op.branches.front().expected;
     if (passed_over == 0 || op.unmet > expected.size())
       return find("expectation",
-                  "a transaction reports a failed expectation, but its first branch either was applied or "
-                  "has no such expectation",
+                  fmt::format("a transaction reports that expectation {} of its first branch failed, but "
+                              "that branch was applied or has fewer expectations",
+                              op.unmet),
                   {at});
     for (std::size_t i = 0; i + 1 < op.unmet; ++i) expect_held(expected[i], place, at);
     expect_unmet(expected[op.unmet - 1], place, at);

@@ -66,8 +66,8 @@ CONFMAN_DECL void client_engine::submit(std::uint64_t number, call_pointer call,
       wrong = client_has_ended();
     } else if (pending_ >= options_.max_pending_requests ||
                (pending_bytes_ != 0 && pending_bytes_ + call->bytes > options_.max_pending_bytes)) {
-      wrong = {errc::busy, call->what + ": " + std::to_string(pending_) + " calls totalling " +
-                               std::to_string(pending_bytes_) +
+      wrong = {errc::busy, call->what + ": not sent, because " + std::to_string(pending_) +
+                               " calls totalling " + std::to_string(pending_bytes_) +
                                " bytes are pending; wait for some to complete, or raise "
                                "client_options.max_pending_requests or max_pending_bytes"};
     } else if (wrong = start(); !wrong) {
@@ -104,7 +104,10 @@ CONFMAN_DECL void client_engine::hear_of(std::vector<std::string> members) {
 
 CONFMAN_DECL void client_engine::cancel(std::uint64_t number) noexcept {
   with(number, [this](client_call& call) {
-    if (!call.held) fail(call, {asio::error::operation_aborted, "the call was cancelled"});
+    if (!call.held)
+      fail(call,
+           {asio::error::operation_aborted,
+            "the call was cancelled; if it had already sent a change, that change may still be applied"});
   });
 }
 

@@ -327,10 +327,10 @@ CONFMAN_DECL void client_engine::time_is_up(client_call& call) {
                                     "; check that a majority of the members is running, or allow more time"});
   if (const auto opening = calls_.find(opening_); call.record.kind == call_kind::write && !call.session &&
                                                   opening != calls_.end() && opening->second->link)
-    return fail(
-        call, {errc::no_leader, opening->second->link->member.name() +
-                                    " had not opened a session for this client's writes" + after +
-                                    "; check that a majority of the members is running, or allow more time"});
+    return fail(call, {errc::no_leader,
+                       "the write was not applied: " + opening->second->link->member.name() +
+                           " could not open a session within " + std::to_string(taken.count()) + " ms" +
+                           "; check that a majority of the members is running, or allow more time"});
   const bool named = call.target.id || !call.target.address.empty();
   const client_time now = std::chrono::steady_clock::now();
   failure why = roster_.explain();

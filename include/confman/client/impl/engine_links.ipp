@@ -89,7 +89,11 @@ CONFMAN_DECL void client_engine::learn(const member_link& from, const configurat
 // False: the link is closed, since a new welcome now tells which cluster this is.
 CONFMAN_DECL bool client_engine::heard(member_link& from, bool fit, client_time now) {
   if (fit && from.unidentified) {
-    hang_up(from, {errc::unreachable, from.member.name() + " was still starting"}, now);
+    hang_up(
+        from,
+        {errc::unreachable, "the client disconnected from " + from.member.name() +
+                                ", which has just become ready, to check its cluster on a new connection"},
+        now);
     return false;
   }
   roster_.heard(from.member, fit, now);
@@ -142,7 +146,9 @@ CONFMAN_DECL void client_engine::on_answer(member_link& from, protocol::answer&&
   const call_pointer call = found == calls_.end() ? nullptr : found->second;
   const bool is_its_request = call && call->link == &from && call->id == answer.id;
   if (is_its_request && !answer.error && !(fits(call->request, answer) && gets_on(*call, answer)))
-    return on_lost(from, {errc::unreachable, "its response doesn't match the request"});
+    return on_lost(
+        from, {errc::unreachable,
+               "its response doesn't match the request: check that it runs a compatible confman version"});
   const bool keeps_id = std::holds_alternative<protocol::lock_answer>(answer.body) && !answer.error;
   if (answer.last && !keeps_id) from.forget(answer.id);
   if (is_its_request)
@@ -207,7 +213,9 @@ CONFMAN_DECL void client_engine::check_silence(member_link& link, outlook& look)
   if (who.state != known_member::link::silent && look.now < *since + limit)
     return look.wake_by(*since + limit);
   const std::vector<call_pointer> there = calls_at(link);
-  const failure why(errc::unreachable, "it has been silent for " + for_so_long(look.now - *since));
+  const failure why(errc::unreachable,
+                    "it has been silent for " + for_so_long(look.now - *since) +
+                        ": the process may be hung or overloaded, or the network may be down");
   if (std::none_of(there.begin(), there.end(), [](const call_pointer& call) { return call->held; }))
     return on_lost(link, why);
   // Its locks may outlast the silence.
