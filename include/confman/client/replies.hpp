@@ -3,6 +3,7 @@
 
 #include <future>
 #include <memory>
+#include <new>
 #include <utility>
 
 #include "confman/client/engine.hpp"
@@ -25,9 +26,16 @@ class shared_reply {
     owner(const owner&) = delete;
     owner& operator=(const owner&) = delete;
     ~owner() {
-      if (reply)
-        tell({errc::stopped, "the call was dropped before it completed"},
-             {});  // too short to need memory, which may be out
+      if (reply) tell(abandoned(), {});
+    }
+    static failure abandoned() {
+      try {
+        return {errc::stopped,
+                "the client abandoned the call, probably because the client was destroyed or ran out of "
+                "memory; if the call changes data, check whether it took effect before you retry"};
+      } catch (const std::bad_alloc&) {
+        return {errc::stopped, "out of memory"};  // This text is short enough to need no allocation.
+      }
     }
     void tell(failure error, Result result) {
       if (auto* const told = std::exchange(reply, nullptr))

@@ -121,7 +121,7 @@ CONFMAN_DECL void member_link::on_frame(const frame& f) {
   if (answer->id == 0 && answer->error) return broken(answer->error);
   const auto* const greeting = std::get_if<protocol::welcome>(&answer->body);
   if ((greeting != nullptr) == welcomed_ || (answer->id != 0) != welcomed_)
-    return broken({errc::bad_frame, "its responses arrived out of order"});
+    return broken({errc::bad_frame, "the server sent an unexpected response (check its confman version)"});
   if (greeting) {
     if (greeting->version < protocol::oldest_version || greeting->version > protocol::newest_version)
       return broken(

@@ -99,7 +99,7 @@ class reader {
     std::underlying_type_t<Enum> number = 0;
     plain_(number);
     value = static_cast<Enum>(number);
-    require(value >= first && value <= last, "an enumerator has an unknown value");
+    require(value >= first && value <= last, "a field has an unknown value");
     return *this;
   }
   reader& size(std::size_t& value) {
@@ -127,7 +127,7 @@ class reader {
   void one_of(std::variant<Kinds...>& body) {
     std::uint8_t kind = 0;
     plain_(kind);
-    require(kind < sizeof...(Kinds), "its kind is unknown");
+    require(kind < sizeof...(Kinds), "its type is unknown");
     std::size_t i = 0;
     ((i++ == kind ? take(body.template emplace<Kinds>()) : void()), ...);
   }
@@ -240,11 +240,13 @@ CONFMAN_DECL std::size_t answer_bytes(const answer& what) {
 CONFMAN_DECL result<request> decode_request(const frame& from) {
   codec::reader a(from.body);
   request asked;
-  a.require(from.kind == frame_kind::message, "its frame has the wrong type");
+  a.require(from.kind == frame_kind::message, "it is another type of message");
   a(asked.id).one_of(asked.body);
   // A later version's hello may go on. Any other request would be carried out without what it adds.
   const bool good = std::holds_alternative<hello>(asked.body) ? a.state().ok() : a.state().complete();
-  if (!good) return a.state().error(errc::bad_frame, "a client's request can't be read");
+  if (!good)
+    return a.state().error(errc::bad_frame,
+                           "the data is not a valid request (check the client's confman version)");
   return asked;
 }
 
@@ -257,10 +259,12 @@ CONFMAN_DECL result<answer> decode_answer(const frame& from) {
     return got;
   }
   codec::reader a(from.body);
-  a.require(from.kind == frame_kind::message, "its frame has the wrong type");
+  a.require(from.kind == frame_kind::message, "it is another type of message");
   a(got.id, got.last, got.error).one_of(got.body);
   // Bytes that follow are a later version's.
-  if (!a.state().ok()) return a.state().error(errc::bad_frame, "a member's answer can't be read");
+  if (!a.state().ok())
+    return a.state().error(errc::bad_frame,
+                           "the data is not a valid response (check the server's confman version)");
   if (auto* const written = std::get_if<write_answer>(&got.body)) written->result.code = got.error.code;
   if (auto* const committed = std::get_if<commit_answer>(&got.body)) committed->result.what = got.error.what;
   if (auto* const watched = std::get_if<watch_answer>(&got.body)) watched->batch.error = got.error;

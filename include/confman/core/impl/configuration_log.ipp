@@ -68,7 +68,8 @@ CONFMAN_DECL shared_bytes encode_configuration(const configuration& members) {
 
 CONFMAN_DECL result<configuration> decode_configuration(std::string_view bytes) {
   const failure bad(errc::bad_command,
-                    "a membership entry in the log is malformed, or in a format that this build can't read");
+                    "a member list in the log can't be read: it is corrupt, or another version of confman "
+                    "wrote it; check the disk and the members' versions");
   if (!bytes.empty() && static_cast<unsigned char>(bytes.front()) > detail::configuration_format)
     return failure(errc::format_unsupported,
                    "a membership entry in the log has a format unknown to this build; upgrade confman");

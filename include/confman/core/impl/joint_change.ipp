@@ -127,8 +127,9 @@ inline failure check_address(const configuration& current, const configuration& 
 }
 
 inline failure broken(int invariant, node_id id, const char* what) {
-  return {errc::bad_change, "configuration: invariant " + std::to_string(invariant) +
-                                " is broken: " + (id ? member_name(id) + " " : std::string()) + what};
+  return {errc::bad_change,
+          "the member list is invalid and must be corrected (see confman/core/configuration.hpp, invariant " +
+              std::to_string(invariant) + "): " + (id ? member_name(id) + " " : std::string()) + what};
 }
 
 // Invariant 1: order, and no id twice.
@@ -148,7 +149,8 @@ CONFMAN_DECL failure check_configuration(const configuration& c) {
   if (c.incoming.empty()) return detail::broken(1, {}, "there is no voter");
   for (const auto* list : {&c.incoming, &c.outgoing, &c.learners, &c.learners_next})
     if (failure bad = detail::check_list(*list)) return bad;
-  if (!c.joint() && c.auto_leave) return detail::broken(2, {}, "auto_leave is set outside joint consensus");
+  if (!c.joint() && c.auto_leave)
+    return detail::broken(2, {}, "auto_leave is set, but no joint membership change is in progress");
   for (const member& m : c.learners)
     if (c.is_voter(m.id)) return detail::broken(3, m.id, "is both a learner and a voter");
   for (const auto* list : {&c.outgoing, &c.learners_next})

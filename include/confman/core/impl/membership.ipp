@@ -116,7 +116,7 @@ CONFMAN_DECL failure raft_core::refuse_change(std::span<const member_change> cha
   // majorities that don't meet (Ongaro, "bug in single-server membership changes", raft-dev, 2015).
   if (!committed_in_term())
     return {errc::change_in_flight,
-            "membership change: this leader has not committed an entry of its term yet; retry later"};
+            "membership change: the newly elected leader has not committed a log entry yet; retry later"};
   if (change_under_way())
     return {errc::change_in_flight, "membership change: another change, begun at log entry " +
                                         std::to_string(members_at().value()) +

@@ -67,7 +67,8 @@ CONFMAN_DECL result<message> decode(std::string_view bytes) {
   m.kind = static_cast<message_kind>(kind);
   m.rumours.resize(in.take_count(detail::least_rumour_bytes));
   for (rumour& one : m.rumours) detail::read_rumour(in, one);
-  if (!in.complete()) return in.error(errc::bad_frame, "gossip");
+  if (!in.complete())
+    return in.error(errc::bad_frame, "a gossip message is malformed (check the sender's confman version)");
   return m;
 }
 

@@ -186,7 +186,11 @@ CONFMAN_DECL void group::submit(read_operation& operation) {
 }
 
 CONFMAN_DECL void group::submit(cluster_operation& operation) {
-  if (!running()) return operation.complete({errc::stopped, "the map is not running"}, {});
+  if (!running())
+    return operation.complete(
+        {errc::stopped,
+         "the map is not running: start it, or, if it has stopped, call its last_failure() for the cause"},
+        {});
   if (cluster_operations() >= options_.max_waiting) return operation.complete(failure(errc::busy), {});
   switch (operation.what) {
     case cluster_operation::action::change_members: {

@@ -32,7 +32,8 @@ CONFMAN_DECL void group_snapshots::request(cluster_operation& operation) {
   waiting_.push_back({&operation, core_.applied()});
   if (!core_.applied())
     return fail_waiting(
-        {errc::bad_option, "no snapshot was taken: this member has not applied any log entry yet"});
+        {errc::bad_option,
+         "no snapshot was taken: this member has not applied any log entry yet; retry when it is ready"});
   if (newest_ && newest_->at.index == core_.applied() && !taking_) return complete_waiting(newest_->at);
   take();
 }

@@ -85,7 +85,8 @@ CONFMAN_DECL std::optional<failure> member_changes::prepare(waiting& w) {
   for (const node_id id : w.voters)
     if (!core_.members().contains(id))
       return failure(errc::change_undone, "membership change: member " + std::to_string(id.value()) +
-                                              " was removed while it was still catching up");
+                                              " did not become a voter, because another change removed it "
+                                              "while it was catching up; add it again if you still need it");
   const std::vector<member_change> changes = left(w);
   if (changes.empty()) {
     w.at = {core_.log().term_at(core_.members_at()).value_or(core_.term()), core_.members_at()};
