@@ -42,8 +42,9 @@ class category_t final : public std::error_category {
       case errc::busy:
         return "a queue is full, so the request was not applied: retry later";
       case errc::stopped:
-        return "the map is not running, or the client was destroyed: call start() or async_run() to start "
-               "the map; if the map has stopped, call last_failure() for the cause";
+        return "the map is not running: if it was never started, call start() or async_run(); if it has "
+               "stopped, see last_failure() for the cause. For a client, this error means that the client "
+               "was destroyed";
       case errc::would_deadlock:
         return "this blocking call would deadlock, because it runs on the thread that must complete it: use "
                "the async form here, or call from another thread";
@@ -65,14 +66,17 @@ class category_t final : public std::error_category {
         return "the value is larger than options.max_value_bytes: raise that limit on every member, or split "
                "the value";
       case errc::bad_option:
-        return "an option or argument is invalid: correct it";
+        return "an option or argument is invalid: if the map failed to start, see last_failure() for "
+               "details; otherwise check the arguments of the call";
       case errc::bad_command:
-        return "a command could not be decoded: upgrade the members that run an older confman";
+        return "a request or replication message could not be decoded: it may be corrupt or come from a "
+               "newer confman; upgrade any members that run an older confman";
       case errc::compare_failed:
-        return "the key's revision is not the expected one: read it again and retry";
+        return "the write was not applied, because its condition (such as the key's expected revision) was "
+               "not met: read the key again, then retry";
       case errc::compacted:
-        return "that revision is no longer in the history: read the current values, then resume the watch "
-               "from their revision";
+        return "that revision is no longer in the history: read the current values instead. If a watch has "
+               "ended, resume the watch from the revision of those values";
       case errc::watch_lagged:
         return "the watch fell behind and its buffer overflowed: read the prefix again, then resume the "
                "watch";
@@ -113,7 +117,8 @@ class category_t final : public std::error_category {
         return "another membership change is in progress, or the leader was only just elected: wait, then "
                "retry";
       case errc::bad_change:
-        return "the membership change is invalid: specify each member only once, by its id";
+        return "the membership change or partition move is invalid, so nothing has changed: check its ids, "
+               "and that it names at least one member and no member twice";
       case errc::not_a_member:
         return "no member of the cluster has that id: members() lists the members";
       case errc::already_a_member:
@@ -128,8 +133,9 @@ class category_t final : public std::error_category {
         return "the leadership transfer timed out: check that the target member is running and reachable, "
                "then retry";
       case errc::snapshot_damaged:
-        return "a snapshot file is damaged or incomplete: check the disk; use another backup, or let the "
-               "member join again with an empty directory";
+        return "a snapshot file is damaged or incomplete: check the disk. If the file is a backup, use "
+               "another backup; if a member can't start, remove it and let it join again with an empty "
+               "directory";
       case errc::directory_not_empty:
         return "the data directory is not empty: restore into a new directory";
       case errc::session_expired:
@@ -158,8 +164,9 @@ class category_t final : public std::error_category {
         return "the data directory was removed or replaced while the member used it: restore the directory "
                "and restart the member, or remove the member and let it join with an empty directory";
       case errc::key_owned:
-        return "the key is a lock or an ephemeral key that belongs to a lease (live_session): use another "
-               "key, or have the lease's owner change it";
+        return "the write was not applied, because the key is a lock or an ephemeral key that belongs to a "
+               "lease (live_session): only the lease's owner can change it; use another key, or wait until "
+               "the lease ends";
       case errc::clock_ahead:
         return "a timestamp was rejected because it is further in the future than the allowed clock skew: "
                "correct "
@@ -186,7 +193,7 @@ class category_t final : public std::error_category {
                "two clusters with the same name were bootstrapped separately; see the members' logs";
       case errc::log_diverged:
         return "two copies of the same log entry differ: a data directory was reverted to an earlier state, "
-               "or the hardware is faulty";
+               "or the hardware is faulty. Do not delete any data directory; see last_failure() for details";
     }
     return "unknown confman error";
   }

@@ -194,7 +194,8 @@ struct elected::candidate {
       work(term_of_office(office, place));
     } catch (...) {
       desk->report({errc::bad_value, "the `work` function of the election " + detail::quoted(key) +
-                                         " threw: " + detail::what_was_thrown()});
+                                         " threw an exception, so this process gives up leadership: " +
+                                         detail::what_was_thrown()});
     }
     {
       const std::lock_guard guard(office->mutex);

@@ -213,7 +213,7 @@ CONFMAN_DECL failure partitioned_map::wait_until_ready(std::chrono::milliseconds
            ". If most of a partition's hosts are down, start them, or use move() to reassign this host's "
            "replica to another host";
   if (const std::string refusal = node_->last_refusal(); !refusal.empty())
-    why += ". The last rejection was: " + refusal;
+    why += ". The cause may be the last rejection of a connection or join request: " + refusal;
   return {none_yet, "host " + std::to_string(options_.self) + " is not ready after " +
                         std::to_string(limit.count()) + " ms: " + why};
 }

@@ -22,12 +22,12 @@ inline failure refuse_unused_options(const options& o) {
     const char *name, *instead;
   };
   const unused all[] = {
-      {!o.priorities.empty(), "priorities", "the shard map assigns the leaders; see prefer_leader()"},
-      {o.join_as_learner, "join_as_learner", "to keep partitions off a host, drain that host"},
+      {!o.priorities.empty(), "priorities", "call prefer_leader() to choose a partition's leader"},
+      {o.join_as_learner, "join_as_learner", "call drain() to keep partitions off a host"},
       {o.first_election_by_majority, "first_election_by_majority",
        "all initial hosts must be running to bootstrap the cluster"},
       {o.history_bytes != 0, "history_bytes", "a partitioned_map can't read past revisions"},
-      {o.snapshot_on_stop, "snapshot_on_stop", "each partition takes its snapshots by itself"},
+      {o.snapshot_on_stop, "snapshot_on_stop", "partitions take snapshots automatically"},
       {!o.clients.roles.empty() || o.clients.plain.has_value(), "clients",
        "hosts don't accept client connections"},
   };
