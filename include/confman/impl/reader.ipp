@@ -88,9 +88,10 @@ namespace detail {
 [[nodiscard]] inline std::string what_reader_waits_for(const reader_status& now) {
   if (now.problem) return now.problem.what;
   if (now.source.empty())
-    return "no source has answered yet; check that members are running at reader_options.addresses";
-  return "this reader gets its data from " + now.source + " (hops to a member: " + std::to_string(now.depth) +
-         "). A large map takes time to load, and each level of relays adds about 200 ms of delay";
+    return "no member or relay has answered yet; check that members are running at reader_options.addresses";
+  return "this reader is waiting for data from " + now.source + ", and is " + std::to_string(now.depth) +
+         " hop(s) away from a member. Allow more time: a large map takes time to load, and each hop adds "
+         "about 200 ms of delay";
 }
 
 CONFMAN_DECL void when_fresh(any_node& node, read_operation& who, std::chrono::milliseconds max_age) {

@@ -21,8 +21,9 @@
 namespace confman::detail {
 
 [[nodiscard]] inline failure only_for_members(const std::string& what) {
-  return {errc::not_a_member,
-          "a reader doesn't support " + what + ": use reader::client(), or a config_map; nothing was done"};
+  return {errc::not_a_member, "a reader doesn't support " + what +
+                                  "; nothing was done. Use a member (config_map) instead. Locks and cluster "
+                                  "operations also work through reader::client()"};
 }
 
 // A write learns its revision from a member, and then waits until the feed has brought the reader's own map

@@ -111,12 +111,15 @@ inline result<log_format::identity> read_identity(const std::string& directory) 
       return found;
     case log_format::decoded::other_version:
       return failure(errc::format_unsupported,
-                     fmt::format("{} has format version {}, but this build reads version {}", path, version,
-                                 log_format::version));
+                     fmt::format("{} has format version {}, but this build reads version {}: recover with "
+                                 "the confman version that wrote this directory",
+                                 path, version, log_format::version));
     case log_format::decoded::damaged:
       break;
   }
-  return failure(errc::log_damaged, path + " is damaged: this directory can't be used for recovery");
+  return failure(errc::log_damaged, path +
+                                        " is damaged: this directory can't be used for recovery. Use another "
+                                        "member's directory, or restore a backup");
 }
 
 // The name that a data directory remembers for its cluster, which may have got it later than its id.
@@ -143,9 +146,12 @@ inline result<log_place> replay(const recovered_log& found, const std::optional<
   if (from == found.entries.size()) return last;
   const bool reaches = found.base.index == log_index{} || snapshot;
   if (!reaches || found.entries[from].index != last.at.index + 1)
-    return failure(errc::log_damaged,
-                   fmt::format("the log begins at entry {}, but there is no snapshot of the earlier entries",
-                               found.entries[from].index.value()));
+    return failure(
+        errc::log_damaged,
+        fmt::format(
+            "recovery: the surviving member's data is incomplete: its log begins at entry {}, but there is "
+            "no snapshot of the earlier entries. Use another member's directory, or restore a backup",
+            found.entries[from].index.value()));
   const std::size_t count = found.entries.size() - from;
   const std::size_t applied = map.apply_all(
       count, [&](std::size_t i) -> const entry& { return found.entries[from + i]; },
@@ -168,9 +174,9 @@ inline void describe(recovery_report& report, const std::string& survivor, const
       "recovery from a lost majority: '{}' (node {}, in term {}) holds {} keys, up to entry {}:{} "
       "(term:index). Entries up to {} are known to be committed{}. Any write that the other members "
       "committed after entry {} will be LOST, even if its client was told that it succeeded. Compare the "
-      "directories of all surviving members and use the one with the highest term; if the terms are equal, "
-      "use the one with the highest log index. The other members of the old cluster must be stopped "
-      "permanently: their data can't be merged later",
+      "directories of all surviving members and use the one whose last entry has the highest term; if "
+      "those terms are equal, use the one with the highest log index. The other members of the old cluster "
+      "must be stopped permanently: their data can't be merged later",
       survivor, who.node.value(), state.term.value(), report.keys, report.last.term.value(), last, sure,
       last > sure ? fmt::format("; the {} later entries may be uncommitted, but will be kept", last - sure)
                   : "",

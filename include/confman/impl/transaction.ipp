@@ -241,8 +241,7 @@ CONFMAN_DECL result<transaction> make_revert(const map_view& then, const map_vie
 // Also names what in the transaction itself makes a retry useless.
 [[nodiscard]] inline std::string why_refused(std::string_view items, const transaction_item& expected,
                                              std::size_t number) {
-  std::string text =
-      "expectation " + std::to_string(number) + " of the transaction doesn't hold: " + what_differs(expected);
+  const std::string which = "expectation " + std::to_string(number) + " of the transaction doesn't hold: ";
   bool put_before = false;
   std::size_t expectations = 0;
   transaction_item item;
@@ -252,10 +251,13 @@ CONFMAN_DECL result<transaction> make_revert(const map_view& then, const map_vie
     put_before = put_before || (item.kind == item_kind::put && expectations <= number);
     if (item.kind == item_kind::expect_revision && expected.kind == item.kind &&
         item.revision != expected.revision)
-      return text + "; the transaction also expects revision " + std::to_string(item.revision) +
-             " of that key. A reused transaction keeps its earlier expectations, so create a new transaction "
+      return which + "it expects revision " + std::to_string(expected.revision) + " of " +
+             quoted(expected.key) + ", but the same transaction also expects revision " +
+             std::to_string(item.revision) +
+             ". A reused transaction keeps its earlier expectations, so create a new transaction "
              "for each retry";
   }
+  std::string text = which + what_differs(expected);
   if (!put_before || expected.kind == item_kind::expect_revision) return text;
   return text + "; expectations are checked before any change, so they don't see the transaction's own put()";
 }
@@ -304,9 +306,10 @@ CONFMAN_DECL commit_result explain_commit(std::string_view items, std::error_cod
         "the transaction's session or lease has ended: nothing was changed; open a new session or lease, and "
         "recreate any keys that the old one owned";
   if (code == errc::bad_option && why.empty())
-    why = "the transaction would change more than " + std::to_string(max_transaction_keys) +
-          " keys (the limit), or its lease would own more than that number: nothing was changed. Erase large "
-          "subtrees in several transactions, or spread the keys over more leases";
+    why = "the transaction has too many keys: nothing was changed. A transaction can't change more than " +
+          std::to_string(max_transaction_keys) +
+          " keys, and a lease can't own more than that. Erase large subtrees in several transactions, "
+          "or spread the keys over more leases";
   if (code) result.what = why.empty() ? code.message() : std::move(why);
   return result;
 }

@@ -143,7 +143,9 @@ CONFMAN_DECL client_plan<client_lock> plan_lock(std::string_view key, const lock
   return plan_by<client_lock>([key = std::string(key), how](client_engine& engine, std::uint64_t number,
                                                             const shared_reply<client_lock>& reply) {
     failure wrong = validate_key(key);
-    if (!wrong) wrong = validate_value(key, how.who.size(), protocol::request_overhead_bytes / 2);
+    if (constexpr std::size_t most = protocol::request_overhead_bytes / 2; !wrong && how.who.size() > most)
+      wrong = {errc::value_too_large, "lock_options::who has " + std::to_string(how.who.size()) +
+                                          " bytes: at most " + std::to_string(most) + " are allowed"};
     if (!wrong && how.time_to_live.count() < 0)
       wrong = {errc::bad_option,
                "lock_options.time_to_live is negative: use a positive value, or 0 for the default"};

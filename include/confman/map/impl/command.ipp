@@ -91,7 +91,8 @@ inline constexpr std::size_t piece_bytes = 16;
 }
 
 [[nodiscard]] inline failure bad_command(std::string why) {
-  return {errc::bad_command, "invalid map command: " + std::move(why)};
+  return {errc::bad_command, "can't decode a write command: " + std::move(why) +
+                                 ". The data is corrupt, or the program that encoded it has a bug"};
 }
 
 [[nodiscard]] inline const char* read_live(std::uint64_t argument, command_view& command) noexcept {
@@ -307,13 +308,17 @@ CONFMAN_DECL result<apply_result> decode_apply_result(const shared_bytes& bytes,
   const std::size_t least = codec::answer_bytes + (explained ? 1 : 0);
   const std::size_t most = codec::answer_bytes + (explained ? max_reason_bytes : 0);
   if (bytes.size() < least || bytes.size() > most)
-    return failure(errc::bad_command, "invalid map response: " + std::to_string(bytes.size()) +
-                                          " bytes instead of " + std::to_string(codec::answer_bytes));
+    return failure(errc::bad_command,
+                   "can't decode the response to a write: it has " + std::to_string(bytes.size()) +
+                       " bytes instead of " + std::to_string(codec::answer_bytes) +
+                       ". The data is corrupt, or comes from an incompatible confman version");
   const char* const at = bytes.data();
   if ((!explained && codec::load<std::uint8_t>(at) != codec::answer_format) ||
       codec::load<std::uint8_t>(at + 1) != 0)
     return failure(errc::bad_command,
-                   "invalid map response: unknown format " + std::to_string(codec::load<std::uint8_t>(at)));
+                   "can't decode the response to a write: it has the unknown format " +
+                       std::to_string(codec::load<std::uint8_t>(at)) +
+                       ". The data is corrupt, or comes from an incompatible confman version");
   if (why) *why = detail::one_line(std::string(bytes.view().substr(codec::answer_bytes)), max_reason_bytes);
   apply_result answer;
   if (const auto code = codec::load<std::uint16_t>(at + 2); code != 0)

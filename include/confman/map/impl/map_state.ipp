@@ -131,8 +131,9 @@ CONFMAN_DECL failure map_state::unreadable(const entry& e) const {
   const format_number written =
       e.payload.empty() ? format_number{0} : detail::command_codec::load<std::uint8_t>(e.payload.data());
   return {errc::format_unsupported,
-          "entry " + std::to_string(e.index.value()) + " of term " + std::to_string(e.term.value()) + ": " +
-              (command ? "this version of confman can't apply it" : command.error().what) +
+          "entry " + std::to_string(e.index.value()) + " of term " + std::to_string(e.term.value()) +
+              " in the log needs a newer confman version" +
+              (command ? std::string() : " (" + command.error().what + ")") +
               "; nothing is lost. To continue, start " +
               first_release(std::max<format_number>(written, static_cast<format_number>(reads_ + 1))) +
               " on this member, with the same data directory. Choose the confman version that the other "

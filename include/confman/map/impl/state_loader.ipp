@@ -15,8 +15,8 @@ CONFMAN_DECL state_loader::state_loader(format_number reads)
     : reads_(reads), state_(std::make_unique<detail::loaded_state>()) {}
 
 CONFMAN_DECL failure state_loader::fail(const char* why) {
-  failed_ = {errc::snapshot_damaged, "snapshot, block " + std::to_string(block_) + ": " + why +
-                                         "; use another member's snapshot or an older one"};
+  failed_ = {errc::snapshot_damaged, "the snapshot is corrupt at block " + std::to_string(block_) + ": " +
+                                         why + "; use another member's snapshot or an older one"};
   return failed_;
 }
 
