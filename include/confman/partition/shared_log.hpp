@@ -192,7 +192,9 @@ class shared_log {
   template <class Work>
   [[nodiscard]] failure guarded(Work&& work) {
     if (!failed_ && interrupted_)
-      failed_ = {errc::storage_failed, "the log has stopped: an earlier write was interrupted"};
+      failed_ = {errc::storage_failed,
+                 "the log accepts no more writes, because an earlier write threw an exception (usually for "
+                 "lack of memory); restart this host"};
     if (failed_) return failed_;
     interrupted_ = true;
     if (failure f = work()) failed_ = {errc::storage_failed, std::move(f.what)};

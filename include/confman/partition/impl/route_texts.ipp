@@ -26,7 +26,7 @@ namespace route_texts {
     case route_kind::list:
       return "the listing of " + quoted(request.key);
     case route_kind::barrier:
-      return "the wait for a version";
+      return "the call";
     default:
       return "the write of " + quoted(request.key);
   }
@@ -43,9 +43,9 @@ namespace route_texts {
     return what + " timed out waiting for a transaction that has locked a key in " + where + nothing +
            "retry, and if this persists, check for a partition without a leader";
   if (code == errc::no_leader || code == errc::timed_out)
-    return what + " found no leader of " + where + " in time" +
+    return what + " timed out waiting for a leader of " + where +
            (request.freshness == route_freshness::at_least
-                ? " (or no replica had reached the requested version)"
+                ? " (or for a replica to reach the requested version)"
                 : "") +
            nothing + "check that a majority of the partition's hosts are running and reachable";
   if (code == errc::compare_failed)

@@ -58,7 +58,7 @@ CONFMAN_DECL bool shard_keeper::follow_map() {
   if (next && !map_.shards.empty() && next->shards.size() != map_.shards.size())
     next = failure(errc::bad_command,
                    "the shard map is invalid: its number of partitions has changed, although that number is "
-                   "fixed at bootstrap");
+                   "fixed at bootstrap; keep the data directory, and report this as a bug");
   if (!next) return groups_.fail(next.error()), false;
   groups_.note_commit(*directory_);
   const bool first = revision_ == 0;
@@ -272,7 +272,9 @@ CONFMAN_DECL failure shard_keeper::unfinished(const request& r, errc unsent) {
             "the shard map was changed, but replicas are still moving; if they make no progress, check for "
             "hosts that are down"};
   if (r.sent || r.in_doubt)
-    return {errc::outcome_unknown, "the shard map may or may not have been changed; check it, or retry"};
+    return {errc::outcome_unknown,
+            "the change to the shard map was not confirmed, and may or may not be applied; check the shard "
+            "map in status(), or retry"};
   if (unsent != errc::no_leader) return failure(unsent);
   return {unsent,
           "the shard map wasn't changed: its Raft group has no leader; check that a majority of its hosts "

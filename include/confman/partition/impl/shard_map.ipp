@@ -133,7 +133,7 @@ class shard_planner {
 }
 
 [[nodiscard]] inline failure no_such_host(node_id id) {
-  return {errc::not_a_member, "there is no " + host_name(id) + " in this cluster; see the list of hosts"};
+  return {errc::not_a_member, "there is no " + host_name(id) + " in this cluster; status() lists the hosts"};
 }
 
 inline void rebalance_shards(shard_map& map) {
@@ -151,7 +151,7 @@ inline void rebalance_shards(shard_map& map) {
   if (!to) return no_such_host(change.to);
   if (!from)
     return {errc::not_a_member, host_name(change.host) + " has no replica of " + what +
-                                    "; see the shard map for the hosts that have one"};
+                                    "; the shard map in status() shows which hosts have one"};
   if (from->leaving && shard_planner::stays_on(s, change.to)) return {};
   if (shard_planner::stays_on(s, change.to))
     return {errc::already_a_member,
@@ -206,9 +206,9 @@ inline void rebalance_shards(shard_map& map) {
   if (host == map.hosts.end()) return no_such_host(change.host);
   if (change.what == shard_change::action::remove) return vacate_host(map, *host, host_state::leaving);
   if (host->state == host_state::leaving)
-    return {errc::bad_change,
-            host_name(host->id) +
-                " is being removed; after the removal has finished, it can rejoin with an empty directory"};
+    return {errc::bad_change, host_name(host->id) +
+                                  " is being removed, so it can't be drained or resumed; after the removal "
+                                  "has finished, it can rejoin with an empty directory"};
   if (change.what == shard_change::action::drain) return vacate_host(map, *host, host_state::draining);
   if (std::exchange(host->state, host_state::active) != host_state::active) rebalance_shards(map);
   return {};

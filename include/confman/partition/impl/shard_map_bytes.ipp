@@ -88,7 +88,9 @@ CONFMAN_DECL result<shard_map> decode_shard_map(std::string_view bytes) {
                             [&](shard_replica& r) { a(r.host, r.generation, r.leaving); });
     if (const char* fault = detail::fault_of_shard(map, s)) a.fail(fault);
   });
-  if (!a.complete()) return a.error(errc::bad_command, "the shard map");
+  if (!a.complete())
+    return failure(errc::bad_command, a.error(errc::bad_command, "the shard map is invalid").what +
+                                          "; keep the data directory, and report this as a bug");
   return map;
 }
 

@@ -80,12 +80,13 @@ void for_each_item(std::string_view items, Visit&& visit) {
     if (has_key(item) && !item.expects()) ++items;
   });
   if (items <= max_transaction_items && bytes <= max_transaction_bytes) return {};
-  return {errc::bad_option,
-          "the transaction is too large: it has " + std::to_string(items) + " changes and locks totalling " +
-              std::to_string(bytes) + " bytes in partition " + std::to_string(part.partition) +
-              ", but the limits are " + std::to_string(max_transaction_items) + " changes and locks, and " +
-              std::to_string(max_transaction_bytes) +
-              " bytes (each key needs one lock); split the transaction into several transactions"};
+  return {errc::bad_option, "the transaction is too large: it needs " + std::to_string(items) +
+                                " items and " + std::to_string(bytes) + " bytes in partition " +
+                                std::to_string(part.partition) + ", but the limits are " +
+                                std::to_string(max_transaction_items) + " items and " +
+                                std::to_string(max_transaction_bytes) +
+                                " bytes; split it up. In a transaction across partitions, each key needs one "
+                                "lock, and each lock or change counts as one item"};
 }
 
 // The partitions of an item are first to last, both included. A directory without a tag is in all.

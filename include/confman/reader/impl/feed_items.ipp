@@ -67,7 +67,7 @@ CONFMAN_DECL failure page_reader::read(std::string_view page, std::size_t& budge
   if (value_) go_on(in, into);
   while (in.ok() && in.remaining() != 0)
     if (!read_item(in, budget, into)) return too_many_keys();
-  return in.ok() ? failure() : in.error(errc::bad_frame, "a page of keys");
+  return in.ok() ? failure() : in.error(errc::bad_frame, "a page of keys is invalid");
 }
 
 // Returns false if the budget is used up.

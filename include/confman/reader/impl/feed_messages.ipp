@@ -28,17 +28,19 @@ template <class Message, class Check>
   std::uint8_t written = 0;
   in(written);
   if (written > feed_version)
-    return failure(errc::protocol_mismatch, what + " has version " + std::to_string(written) +
-                                                ", but this program supports versions up to " +
-                                                std::to_string(feed_version) +
-                                                ": rebuild this program with a newer confman");
+    return failure(errc::protocol_mismatch,
+                   what + " has version " + std::to_string(written) +
+                       ", but the process that received it supports versions up to " +
+                       std::to_string(feed_version) + ": upgrade that process to a newer confman");
   if (written == 0) in.fail("it has no version");
   if (bytes.size() > max_answer_bytes) in.fail("it is too large");
   Message m;
   in(m);
   if (m.cluster.name.size() > max_cluster_name) in.fail("the cluster's name is too long");
   if (const char* const reason = wrong(m)) in.fail(reason);
-  if (!in.ok()) return in.error(errc::bad_frame, what);  // later releases may add fields at the end
+  if (!in.ok())  // later releases may add fields at the end
+    return failure(errc::bad_frame, in.error(errc::bad_frame, what + " is malformed").what +
+                                        "; check that its sender runs a compatible version of confman");
   return m;
 }
 
