@@ -84,7 +84,8 @@ struct cluster_answer {
 };
 
 [[nodiscard]] inline failure map_was_destroyed() {
-  return {errc::stopped, "the map was destroyed"};
+  return {errc::stopped,
+          "the map was destroyed before the call finished; the call may still have taken effect"};
 }
 
 class blocking_cluster final : public blocking_operation<cluster_operation, cluster_answer> {

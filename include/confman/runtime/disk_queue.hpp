@@ -125,7 +125,7 @@ class disk_queue {
   // The same on this thread, for storage that doesn't block.
   [[nodiscard]] result<std::vector<entry>> read_now(const entry_fetch& what) {
     const std::lock_guard lock(mutex_);
-    if (closed_) return failure(errc::stopped, "the storage is closed");
+    if (closed_) return failure(errc::stopped, "the member is shutting down: its log is closed");
     return storage_->read(what.from, what.last, what.max_bytes);
   }
 

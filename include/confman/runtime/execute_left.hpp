@@ -41,7 +41,8 @@ template <class Storage, class Applied>
       return found.snapshot ? snapshot_of_another_log(*found.snapshot)
                             : failure(errc::log_damaged,
                                       "the log is corrupt: the first entry after the compacted part of the "
-                                      "log has the wrong checksum");
+                                      "log has the wrong checksum; check the disk, then replace this member "
+                                      "or restore a backup");
     const std::size_t known = map.apply_all(
         entries.size(), [&](std::size_t i) -> const entry& { return entries[i]; },
         [&](const entry& e, const apply_result& result) {

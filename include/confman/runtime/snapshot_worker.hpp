@@ -84,8 +84,11 @@ class snapshot_worker {
         auto opened = store_.read(what.file.at);
         if (!opened) return opened.error();
         if (opened->digest() != what.file.digest || opened->size() != what.file.bytes)
-          return failure(errc::snapshot_damaged,
-                         opened->path() + " no longer contains the expected snapshot");
+          return failure(
+              errc::snapshot_damaged,
+              opened->path() +
+                  " can't be sent to a follower, because the snapshot has changed on disk; the leader will "
+                  "send a newer one. Check the disk, and whether another program writes to the file");
         found = sending_.insert(sending_.end(), {what.file, *std::move(opened), {}});
       }
       if (failure f = verify_again(*found, what)) {
@@ -95,9 +98,11 @@ class snapshot_worker {
       shared_bytes::builder bytes(what.bytes);
       result<std::size_t> got = found->reader.read_raw(what.offset, {bytes.data(), bytes.size()});
       if (got && *got != what.bytes)
-        got =
-            failure(errc::snapshot_damaged, found->reader.path() + " ends at offset " +
-                                                std::to_string(what.offset + *got) + ", so it is truncated");
+        got = failure(errc::snapshot_damaged,
+                      found->reader.path() +
+                          " can't be sent to a follower, because the snapshot is truncated at offset " +
+                          std::to_string(what.offset + *got) +
+                          "; the leader will send a newer one. Check the disk");
       if (got) return std::move(bytes).freeze();
       sending_.erase(found);
       return got.error();
@@ -213,9 +218,10 @@ class snapshot_worker {
     result<loaded_map> map = loader.finish();
     if (!map) return failure(map.error().code, from.path() + ": " + map.error().what);
     if (map->at() != from.meta().at)
-      return failure(errc::snapshot_damaged, from.path() +
-                                                 ": the snapshot's header and its data disagree about the "
-                                                 "last log entry that the snapshot includes");
+      return failure(errc::snapshot_damaged,
+                     from.path() +
+                         ": the snapshot is corrupt and can't be loaded: its header and its data disagree "
+                         "about its last log entry; check the disk and memory of the member that wrote it");
     return map;
   }
 

@@ -27,7 +27,9 @@ CONFMAN_DECL loaded_map state_builder::finish(version at) {
 namespace refusals {
 
 [[nodiscard]] inline failure bad_page(const char* why) {
-  return {errc::bad_frame, std::string("a page of keys is invalid: ") + why};
+  return {errc::bad_frame,
+          std::string("the source sent an invalid page of keys (") + why +
+              "); the reader ignores it and retries. If this recurs, check the source's confman version"};
 }
 
 [[nodiscard]] inline failure other_past(std::uint64_t revision) {

@@ -218,10 +218,11 @@ CONFMAN_DECL void reader_core::take_source(link from, const feed_answer& answer,
   hear_source(answer, now);
   if (!source_) return;
   ever_fed_ = true;
-  owner_.report(reader_event::source_taken, severity::info,
-                {std::error_code(), "this reader gets its data from " + source_->address + ", a " +
-                                        (answer.path.empty() ? "member" : "relay") + ", at depth " +
-                                        std::to_string(answer.path.size() + 1)});
+  owner_.report(
+      reader_event::source_taken, severity::info,
+      {std::error_code(), "this reader gets its data from " + source_->address + ", a " +
+                              (answer.path.empty() ? "member" : "relay") + ", at depth " +
+                              std::to_string(answer.path.size() + 1) + " (the number of hops to a member)"});
 }
 
 }  // namespace confman::readers

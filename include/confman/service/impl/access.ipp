@@ -38,7 +38,10 @@ class judge {
     detail::transaction_reader reader(r.items);
     for (detail::transaction_item item; reader.next(item);)
       if (failure refused = of_item(item)) return refused;
-    if (reader.damaged()) return {errc::bad_command, "the transaction is truncated or corrupt"};
+    if (reader.damaged())
+      return {errc::bad_command,
+              "the transaction was not applied, because it is truncated or corrupt: check which program "
+              "sends it"};
     return {};
   }
   // A lock's queue is the keys below it.
@@ -120,7 +123,9 @@ class judge {
     if (item.kind == detail::item_kind::note || item.kind == detail::item_kind::otherwise) return {};
     return need(write, item.key, item.kind == detail::item_kind::erase_below ? prefix : one_key);
   }
-  [[nodiscard]] failure has_sessions() const { return writes_anywhere("use a session"); }
+  [[nodiscard]] failure has_sessions() const {
+    return writes_anywhere("use a session, which writes and locks need");
+  }
   [[nodiscard]] failure administers(const char* what) const {
     return who_.rights->administer ? failure() : refusal(what, "administer");
   }
