@@ -95,13 +95,13 @@ inline failure check_change(const configuration& current, const member_change& c
                                   std::to_string(change.who.address.size()) + " bytes, but the limit is " +
                                   std::to_string(max_address_bytes) + "; specify it as host:port"};
   if (change.what == action::add_voter && in_list(current.incoming, id))
-    return {errc::already_a_member, "add voter: " + member_name(id) +
-                                        " is a voter already; use another id. To change its address or "
-                                        "priority, update the existing member"};
+    return {errc::already_a_member,
+            "add voter: " + member_name(id) +
+                " is a voter already; use another id, or update this member's address or priority"};
   if (change.what == action::add_learner && in_list(current.learners, id))
-    return {errc::already_a_member, "add learner: " + member_name(id) +
-                                        " is a learner already; use another id. To change its address or "
-                                        "priority, update the existing member"};
+    return {errc::already_a_member,
+            "add learner: " + member_name(id) +
+                " is a learner already; use another id, or update this member's address or priority"};
   if (change.what == action::remove && !current.contains(id))
     return {errc::not_a_member, "remove: there is no " + member_name(id) + "; see the list of members"};
   if (change.what == action::update && !current.contains(id))
