@@ -343,7 +343,9 @@ template <class T>
   if constexpr (!std::same_as<T, std::string> && !std::is_arithmetic_v<T>) {
     if (binary_value::is(text)) {
       if constexpr (needs_unit<T>()) {
-        why = "it is a binary value, which has no unit: write it as text, with the unit";
+        why =
+            "it was stored in binary form, which does not record the unit: write it as text, with the unit "
+            "(such as 250ms or 64 MiB)";
         return false;
       } else {
         binary_value whole(text);

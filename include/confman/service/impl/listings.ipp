@@ -239,7 +239,9 @@ class backup_file {
     const result<std::size_t> got = files_.read(file_, offset_, {piece.bytes.data(), piece.bytes.size()});
     if (!got) return got.error();
     if (*got != piece.bytes.size())
-      return failure(errc::storage_failed, path() + " was truncated while it was being sent");
+      return failure(errc::storage_failed,
+                     "the member's temporary backup file " + path() +
+                         " was truncated while it was being sent: take the backup again");
     offset_ += *got;
     return page{std::move(piece), offset_ == total_};
   }

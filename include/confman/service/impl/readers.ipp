@@ -61,7 +61,11 @@ CONFMAN_DECL void reader_desk::dismiss(readers::link_id link) {
   const auto found = links_.find(link);
   if (found == links_.end()) return;
   const std::shared_ptr<connection> client = found->second->client();
-  client->guard([&] { client->dismiss({errc::timed_out, "the reader has stopped requesting changes"}); });
+  client->guard([&] {
+    client->dismiss({errc::timed_out,
+                     "the reader stopped requesting changes (it may be paused or overloaded), or a relay "
+                     "needed its connection slot; a running reader reconnects by itself"});
+  });
 }
 
 // Made for the first reader: a member without any has no watch and no timer for them.

@@ -57,8 +57,8 @@ class watch_task final : public task {
     } else if (in_difference_) {
       if (now - answered_at_ > client_.home.settings.clients.stall_timeout)
         end({errc::watch_lagged,
-             "the client did not fetch the rest of the watch's pending changes within "
-             "options.clients.stall_timeout: restart the watch"});
+             "the watch was ended because the client was too slow: it did not fetch the pending changes "
+             "within the member's options.clients.stall_timeout; restart the watch"});
     } else if (news_ && now - answered_at_ > std::chrono::seconds(1)) {
       detach();
     }

@@ -154,9 +154,11 @@ inline constexpr std::uint64_t forgotten_revision = ~std::uint64_t{0};
 inline void write_unnamed(const write_pointer& waiting, const protocol::write& r, errc why,
                           const char* because) {
   connection& client = waiting->client();
-  client.home.report(severity::warning, event_kind::security, why,
-                     client.name() + " writes " + detail::quoted(r.key) +
-                         ", but the client can't be recorded as the actor in the key's history: " + because);
+  client.home.report(
+      severity::warning, event_kind::security, why,
+      client.name() + " writes " + detail::quoted(r.key) +
+          ". The write proceeds, but the client can't be recorded as the actor in the key's history: " +
+          because);
   write_plainly(waiting, r);
 }
 

@@ -142,7 +142,10 @@ template <class Number, std::size_t Count>
       return why = "it is out of the range of its type", false;
     const auto parts = static_cast<Number>(down);
     if (number % parts != 0)
-      return why = "it is too precise for the setting's unit (whole seconds can't hold 1500ms)", false;
+      return why =
+                 "it is more precise than the setting's type: round it to that type's unit, such as whole "
+                 "seconds for std::chrono::seconds",
+             false;
     if (!multiply(number / parts, up, number)) return why = "it is out of the range of its type", false;
     value = number;
     return true;

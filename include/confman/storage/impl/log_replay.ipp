@@ -233,8 +233,7 @@ CONFMAN_DECL failure log_replay::entry_record(const std::string& path, std::uint
   if (e.hash != extend_chain(before.hash, e.term, type, payload))
     return damage(path, offset,
                   "entry " + std::to_string(e.index.value()) +
-                      " has a hash that does not match its contents, or the entry comes from a different log "
-                      "than the previous entry");
+                      " has the wrong hash: it is corrupt, or it comes from a different log");
   e.payload = keep(payload);
   if (!first_in_frame_) first_in_frame_ = e.index;
   entries_.push_back(std::move(e));
