@@ -75,7 +75,8 @@ confman::failure http_server::listen(const std::string& host, int port) {
     return {confman::errc::address_in_use,
             flag + ": the port is in use by another process; choose another port, or stop that process"};
   return {confman::errc::bad_address,
-          flag + ": can't listen there: " + error.message() + "; use an address of this machine"};
+          flag + ": can't listen there: " + error.message() +
+              "; use an address of this machine, and a port that this user may open"};
 }
 
 void http_server::accept() {
@@ -111,7 +112,7 @@ bool http_server::make_room(budget& in, std::size_t bytes) {
   for (connection* const c : regular_) {
     if (!c->room_.is_of(in) || !c->uploads_slowly(now)) continue;
     c->refuse(no_room(
-        "the body is arriving too slowly, and other uploads need its buffer"));  // it stays in the list
+        "the body is arriving too slowly, and other uploads need the memory"));  // it stays in the list
     if (in.has_room(bytes)) return true;
   }
   return false;
@@ -263,7 +264,7 @@ void connection::take(std::string_view bytes) {
   } catch (const problem& p) {
     refuse(p);
   } catch (const std::bad_alloc&) {
-    refuse(problem_of(confman::errc::busy, "no memory for the request"));
+    refuse(problem_of(confman::errc::busy, "the server ran out of memory for the request"));
   }
 }
 

@@ -109,7 +109,8 @@ void check_headers(const request& req) {
   // Beast takes an unknown coding for no body, and would read the body as the next request.
   const std::size_t codings = req.count_header("Transfer-Encoding");
   if (codings > 1 || (codings == 1 && lower_case(req.header("Transfer-Encoding")) != "chunked"))
-    throw bad_request("Transfer-Encoding: only 'chunked' is understood");
+    throw bad_request(
+        "Transfer-Encoding: only 'chunked' is supported; send it once, or use Content-Length instead");
   for (const char* const name : {"Host", "Content-Encoding", "Idempotency-Key"})
     if (req.count_header(name) > 1)
       throw bad_request(std::string(name) + " appears twice in the headers: send it only once");

@@ -44,7 +44,9 @@ void http_api::write(const route& r, const call& c) {
   const job w = std::make_shared<write_job>(
       write_job{c, r.key, wanted_condition(req), wanted_once(req), wanted_note(req)});
   if (w->noted && w->token)
-    throw bad_request("actor= can't be combined with an Idempotency-Key: use If-Match to make retries safe");
+    throw bad_request(
+        "actor= can't be combined with an Idempotency-Key: omit one of them. With actor=, use If-Match to "
+        "make retries safe");
   if (w->follows_key() && w->token)
     throw bad_request(
         "this condition can't be combined with an Idempotency-Key, because a retry might compare against a "
@@ -102,7 +104,8 @@ void http_api::submit_noted(const job& w, std::uint64_t expected) {
 void http_api::attempted(const job& w, std::error_code error, const write_result& result) {
   const bool differs = error == errc::compare_failed;
   if (differs && w->follows_key() && w->wanted.allows(result.previous_revision)) {
-    if (w->attempts == max_attempts) throw problem_of(errc::busy, "concurrent writes kept changing this key");
+    if (w->attempts == max_attempts)
+      throw problem_of(errc::busy, "the server gave up because concurrent writes kept changing this key");
     return attempt(w, result.previous_revision);
   }
   if (!w->token || (error && !differs)) return answer_write(w, error, result);

@@ -27,7 +27,7 @@ arguments::arguments(int argc, char** argv, int first) {
   for (int i = first; i < argc; i += 2) {
     const std::string name = argv[i];
     if (name.substr(0, 2) != "--" || i + 1 >= argc)
-      throw std::runtime_error("expected --name value at '" + name + "'");
+      throw std::runtime_error("'" + name + "' is not an option followed by a value: write --NAME VALUE");
     values_[name] = argv[i + 1];
   }
 }
@@ -94,7 +94,10 @@ written load_client::put(std::string_view key, const std::string& value) {
   if (answer->status == 200 || answer->status == 201) {
     if (const auto at = to_token(answer->get_header_value("X-Confman-Version")))
       return {outcome::acknowledged, *at, {}};
-    return {outcome::unknown, {}, "an answer without X-Confman-Version"};
+    return {outcome::unknown,
+            {},
+            "the server reported success, but sent no valid X-Confman-Version header: check that --http "
+            "names a confmand"};
   }
   // 5xx but 503 leaves it open.
   const bool open = answer->status >= 500 && answer->status != 503;

@@ -113,7 +113,9 @@ int run_ports(const arguments& args) {
     const unsigned port = first + (offset + i) % (end - first);
     if (is_free(static_cast<std::uint16_t>(port))) ports.push_back(port);
   }
-  if (ports.size() < args.number("--count", 1)) throw std::runtime_error("could not find enough free ports");
+  if (ports.size() < args.number("--count", 1))
+    throw std::runtime_error(
+        "could not find enough free ports: lower --count, or stop processes that use ports below 27000");
   for (const unsigned port : ports) std::cout << port << ' ';
   std::cout << "\n";
   return 0;

@@ -49,7 +49,7 @@ constexpr row rows[] = {
     {errc::upload_expired, 503, 1, "upload_expired", "The upload has expired"},
     {errc::snapshot_damaged, 500, 0, "snapshot_damaged", "The snapshot is corrupt"},
     {errc::bad_option, 400, 0, "bad_request", "The request is malformed"},
-    {errc::storage_failed, 500, 0, "storage_failed", "The member's disk failed"},
+    {errc::storage_failed, 500, 0, "storage_failed", "A disk operation failed on the member"},
     {errc::sync_failed, 500, 0, "sync_failed", "The member's disk failed"},
     {errc::state_full, 507, 0, "state_full", "The map is full"},
     {errc::format_unsupported, 500, 0, "format_unsupported", "A newer confman is needed"},

@@ -33,7 +33,9 @@ async function ask(url, {seconds = 8, read = response => response.json(), ...opt
     const problem = await response.json().catch(() => ({}));
     throw new Problem(
       problem.code ?? 'no_answer',
-      problem.code ? `${problem.title}: ${problem.detail}` : `The answer was HTTP ${response.status}.`,
+      problem.code
+        ? `${problem.title}: ${problem.detail}`
+        : `The server or a proxy returned HTTP ${response.status}.`,
     );
   } catch (error) {
     throw error instanceof Problem ? error : new Problem('no_answer', "The server doesn't answer.");

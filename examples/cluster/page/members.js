@@ -42,7 +42,8 @@ function verdictOf(status, lag, states) {
   if (status.refused_by)
     return [
       'bad',
-      `Node ${status.refused_by} refuses this member's data directory. See this member's log.`,
+      `Node ${status.refused_by} refuses this member, whose id belongs to another data directory. ` +
+        "See this member's log.",
     ];
   if (!status.leader)
     return [

@@ -15,7 +15,7 @@ function setReady(ready) {
 
 function wordsFor(error) {
   if (error.code === 'compare_failed')
-    return 'The key has changed since you opened it, so this request undid nothing. Cancel, and review it.';
+    return 'The key has changed since you opened it, so this request was not applied. Cancel and review it.';
   if (error.code === 'outcome_unknown' || error.code === 'no_answer')
     return 'No clear answer: the key may or may not have been rolled back. It is safe to try again.';
   return `Nothing was rolled back. ${error.message}`;
