@@ -242,7 +242,7 @@ class log {
     for (const entry& e : batch.entries) {
       if (e.index != ++before) return misplaced("entry", e.index);
       hash = extend_chain(hash, e.term, static_cast<std::uint8_t>(e.type), e.payload.view());
-      if (e.hash != hash) return misplaced("entry (with a mismatched chain hash)", e.index);
+      if (e.hash != hash) return misplaced("an entry with a wrong hash at index", e.index);
     }
     return {};
   }

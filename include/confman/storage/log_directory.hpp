@@ -205,7 +205,8 @@ class log_directory {
         return {errc::log_damaged, path_ + " holds the log segment " + n + " but no file '" +
                                        log_format::identity_name +
                                        "'. Nothing was changed. Restore that file from a copy of the "
-                                       "directory, or let the member join again as a new member"};
+                                       "directory, or remove the member and let it join again as a new "
+                                       "member with an empty directory"};
       if (options_.begin_at && n.rfind(log_format::snapshot_prefix, 0) == 0) continue;
       if (n != log_format::lock_name && n != log_format::new_identity_name && !detail::made_by_the_system(n))
         return {errc::bad_option, path_ + " is not a confman data directory and holds other files (" + n +

@@ -64,8 +64,8 @@ class snapshot_receiver {
   [[nodiscard]] result<snapshot_info> finish_with(Accept&& accept) {
     if (failed_) return failed_;
     if (next_ != key_.bytes)
-      return failure(errc::bad_frame, "the snapshot ends after " + std::to_string(next_) + " of " +
-                                          std::to_string(key_.bytes) + " bytes");
+      return failure(errc::bad_frame, "the snapshot is incomplete: received only " + std::to_string(next_) +
+                                          " of " + std::to_string(key_.bytes) + " bytes");
     snapshot_info info;
     if (failure f = examine(info, accept)) return f.code == make_error_code(errc::stopped) ? f : fail(f);
     if (failure f = store_->fs_->sync(*file_)) return fail(f);

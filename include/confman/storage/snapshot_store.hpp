@@ -224,8 +224,8 @@ class snapshot_store {
     if (f)
       unsynced_ = {errc::sync_failed, f.what + ". This member has to stop, because new files in " +
                                           directory_ +
-                                          ", including log files, may be lost in a crash. Retrying the sync "
-                                          "can't rule that out. Check the disk, then restart the member"};
+                                          ", including log files, may be lost in a crash, even if a later "
+                                          "sync succeeds. Check the disk, then restart the member"};
     return unsynced_;
   }
 
@@ -255,7 +255,8 @@ class snapshot_store {
       return failure(errc::wrong_cluster,
                      path + " is a snapshot of " + what + " " + std::to_string(theirs) +
                          ", but this member belongs to " + what + " " + std::to_string(ours) +
-                         ". To bootstrap a new cluster from it, restore it into a new directory");
+                         ". If you copied the file there, move it away. To bootstrap a new cluster from it, "
+                         "restore it into a new directory");
     };
     if (head.cluster != options_.cluster)
       return differs("cluster", head.cluster.value(), options_.cluster.value());

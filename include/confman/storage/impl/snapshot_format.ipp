@@ -59,11 +59,12 @@ CONFMAN_DECL void content_digest::add(std::string_view bytes) noexcept {
 }
 
 CONFMAN_DECL failure damage(const std::string& path, std::uint64_t offset, const std::string& why) {
-  return {errc::snapshot_damaged,
-          "snapshot damaged: " + path + " at offset " + std::to_string(offset) + ": " + why +
-              ". Check the disk (" + confman::detail::disk_tools +
-              "). If this file is in a member's data directory, remove the member from the cluster, move the "
-              "directory away, and let the member join again. If this file is a backup, use another copy"};
+  return {
+      errc::snapshot_damaged,
+      "snapshot damaged: " + path + " at offset " + std::to_string(offset) + ": " + why +
+          ". Check the disk (" + confman::detail::disk_tools +
+          "). If this file keeps a member from running, remove the member from the cluster, move the data "
+          "directory away, and let the member join again. If this file is a backup, use another copy"};
 }
 
 CONFMAN_DECL result<std::string> encode(const header& head) {
@@ -117,7 +118,8 @@ CONFMAN_DECL result<header> decode_header(std::string_view bytes, const std::str
   if (head.compressed == compression::zstd && !zstd_available())
     return unsupported(
         "is compressed with zstd, but this build has no zstd support: build confman with -DCONFMAN_ZSTD=ON "
-        "(Debian: libzstd-dev), or configure the other members to write uncompressed snapshots");
+        "(Debian: libzstd-dev), or, if another member sent this snapshot, turn off "
+        "options.compress_snapshots on the other members");
   if (length > bytes.size() - preamble_bytes - detail::header_fields - 4)
     return damage(path, 0, "the header has a valid checksum but invalid values");
   result<snapshot_meta> meta =

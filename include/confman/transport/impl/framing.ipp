@@ -139,7 +139,8 @@ CONFMAN_DECL bool frame_reader::parse_header(header& head) {
   if (head.length <= max_body_) return true;
   error_ = failure(errc::bad_frame, "frame of " + std::to_string(head.length) +
                                         " bytes is too large; at most " + std::to_string(max_body_) +
-                                        " bytes are accepted: give all members the same max_frame_bytes");
+                                        " bytes are accepted: check that the peer is a confman process "
+                                        "with the same tcp_options.max_frame_bytes");
   return false;
 }
 
@@ -148,7 +149,8 @@ CONFMAN_DECL void frame_reader::begin_large(const header& head) {
   try {
     large_.emplace(large_body{head, shared_bytes::builder(head.length), 0, head.seed});
   } catch (const std::bad_alloc&) {
-    error_ = failure(errc::bad_frame, "no memory for a frame of " + std::to_string(head.length) + " bytes");
+    error_ = failure(errc::bad_frame, "this process has no memory left to receive a message of " +
+                                          std::to_string(head.length) + " bytes");
     return;
   }
   begin_ += frame_header_bytes;

@@ -59,7 +59,7 @@ inline result<host_addresses> look_up_by(const host_lookup& look_up, const std::
   try {
     result<host_addresses> found = look_up(host);
     if (found ? !found->empty() : static_cast<bool>(found.error())) return found;
-    return failure(errc::bad_address, failed + "it has no address");
+    return failure(errc::bad_address, failed + "the lookup returned no address");
   } catch (const std::exception& e) {
     return failure(errc::bad_address, failed + e.what());
   } catch (...) {

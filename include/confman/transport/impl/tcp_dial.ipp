@@ -278,8 +278,8 @@ CONFMAN_DECL void tcp_dial::on_welcome(const connection_ptr& c, hello theirs) {
   if (failure wrong = context_->check(theirs, ours)) return fail(c, std::move(wrong));
   if (theirs.guest && !plan_.guest)
     return fail(c, {errc::bad_frame, name(c->address) +
-                                         " does not recognize this process as a member, and treats it as "
-                                         "asking to join: compare the member lists of the two processes"});
+                                         " answered as if this process had asked to join, which it had "
+                                         "not: compare the member lists of the two processes"});
   c->welcome = std::move(theirs);
   c->up_since = std::chrono::steady_clock::now();
   c->limit.cancel();
