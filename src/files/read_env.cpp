@@ -45,11 +45,13 @@ class env_reader {
     skip_blanks();
     if (name.empty() || is_digit(name.front()) || peek() != '=') {
       from_.refuse(name.empty() ? at_ : begin,
-                   "write NAME=value here (NAME may contain letters, digits and _), or start the line with # "
-                   "if it is a comment");
+                   "expected NAME=value, where NAME may contain ASCII letters, digits and _, but must not "
+                   "start with a digit: correct the line, or start it with # if it is a comment");
     }
     if (at_ != behind)
-      from_.refuse(behind, "a shell treats a name followed by a space as a command: remove the space");
+      from_.refuse(
+          behind,
+          "there is a space before the =, so a shell would run the name as a command: remove the space");
     ++at_;
     std::string value;
     if (peek() == '"' || peek() == '\'')

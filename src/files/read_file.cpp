@@ -60,11 +60,9 @@ namespace {
   std::error_code unknown;
   const fs::path here = fs::current_path(unknown);
   if (unknown || path_of(path).is_absolute()) refuse_code(path, why);
-  throw refusal(failure(
-      why,
-      fmt::format(
-          "{}: {}; the path is relative to the working directory, {}: correct it, or use an absolute path",
-          path, confman::detail::reason_of(why), from_path(here))));
+  throw refusal(failure(why, fmt::format("{}: {} (the path is relative to the working directory {}): correct "
+                                         "the path, or use an absolute one",
+                                         path, confman::detail::reason_of(why), from_path(here))));
 }
 
 // An empty one, perhaps of a variable that isn't set, must not let an import erase all of the map.

@@ -83,10 +83,9 @@ class ini_reader {
       const std::string_view other = keys_.path_at(each->second);
       if (other == path) return;  // The collector refuses it later.
       if (lower(other) != folded) continue;
-      from_.refuse(
-          at,
-          fmt::format("some programs treat {} as the same name as {} in line {}: rename one, or remove it",
-                      path, other, from_.line_of(keys_.place_at(each->second))));
+      from_.refuse(at, fmt::format("{} differs only in case from {} in line {}, and some programs ignore "
+                                   "case: rename or remove one of them",
+                                   path, other, from_.line_of(keys_.place_at(each->second))));
     }
     names_.emplace(hash, keys_.size() - 1);
   }

@@ -182,7 +182,7 @@ template <class T>
   } catch (const std::exception& e) {
     return failure(errc::bad_value, what + e.what() + "; was it written as another type?");
   } catch (...) {  // the user's own serialize() may throw anything
-    return failure(errc::bad_value, what + "an unknown exception was thrown");
+    return failure(errc::bad_value, what + "its type's serialization code threw an unknown exception");
   }
 }
 
@@ -214,8 +214,9 @@ template <class T>
 [[nodiscard]] result<T> decode_value(std::string_view bytes,
                                      std::size_t max_bytes = default_max_typed_value_bytes) {
   if (bytes.size() > max_bytes)
-    return failure(errc::value_too_large, "value of " + std::to_string(bytes.size()) + " bytes: at most " +
-                                              std::to_string(max_bytes) + " bytes can be decoded");
+    return failure(errc::value_too_large, "value of " + std::to_string(bytes.size()) +
+                                              " bytes is too large to decode: the limit is " +
+                                              std::to_string(max_bytes) + " bytes (the argument max_bytes)");
   if constexpr (std::is_same_v<T, std::string>) {
     return std::string(bytes);
   } else if constexpr (std::is_same_v<T, bool>) {

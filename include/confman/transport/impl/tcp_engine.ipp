@@ -142,7 +142,8 @@ CONFMAN_DECL void tcp_engine::send(message&& m) {
     }
     context_->report({errc::unknown_peer,
                       "a message to node " + std::to_string(m.to.value()) +
-                          " was dropped: this member has no address for that node; add the node as a peer"});
+                          " was dropped: this member has no address for that node. If you create the "
+                          "transport yourself, list the node in tcp_options.peers or call add_peer()"});
     return context_->unreachable(m.to);
   }
   it->second->send(m);
@@ -242,7 +243,8 @@ CONFMAN_DECL bool tcp_engine::make_room() {
   context_->count_refusal(errc::busy);
   context_->report(
       {errc::busy, "rejected a new connection: " + std::to_string(sessions_.size()) +
-                       " connections are already open; is something other than a member connecting?"});
+                       " connections are already open, which is the limit (tcp_options.max_incoming); is "
+                       "something other than a member connecting?"});
   for (const auto& weak : sessions_) {
     const auto session = weak.lock();
     if (session->admitted()) continue;

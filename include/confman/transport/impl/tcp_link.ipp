@@ -55,9 +55,10 @@ CONFMAN_DECL void tcp_link::send(const message& m) {
   if (format_of(m) > speaks_) return;  // the peer doesn't know such messages
   const std::size_t size = encoded_message_size(m, speaks_);
   if (size > options.max_frame_bytes) {
-    context_->report({errc::value_too_large, "a message of " + std::to_string(size) + " bytes to " + name() +
-                                                 " was dropped because it is too large: max_frame_bytes is " +
-                                                 std::to_string(options.max_frame_bytes)});
+    context_->report(
+        {errc::value_too_large, "a message of " + std::to_string(size) + " bytes to " + name() +
+                                    " was dropped because it is too large: tcp_options.max_frame_bytes is " +
+                                    std::to_string(options.max_frame_bytes) + "; raise it on all members"});
     return context_->unreachable(peer_);
   }
   const bool joining = std::holds_alternative<join_request>(m.body);
@@ -273,7 +274,8 @@ CONFMAN_DECL void tcp_link::on_answer(const connection_ptr& c, const frame& f) {
   if (!std::holds_alternative<join_response>(m->body) || m->from != peer_ ||
       m->to != context_->options.self || m->cluster != context_->cluster ||
       m->incarnation != c->welcome.incarnation)
-    return fail({errc::bad_frame, name() + " sent an unexpected message in reply to a join request"});
+    return fail({errc::bad_frame, name() + " sent an unexpected message in reply to a join request: check "
+                                           "that both members run the same version of confman"});
   m->reads = c->welcome.newest_version;
   context_->deliver(*std::move(m));
   context_->end_batch();

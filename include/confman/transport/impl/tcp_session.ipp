@@ -63,12 +63,14 @@ CONFMAN_DECL void tcp_session::on_read(std::error_code error, std::size_t size) 
 CONFMAN_DECL void tcp_session::on_frame(const frame& f) {
   if (!admitted_) return on_hello(f);
   if (f.kind == frame_kind::message) return on_message_frame(f);
-  fail({errc::bad_frame, "unexpected frame of kind " + std::to_string(static_cast<int>(f.kind))});
+  fail({errc::bad_frame, "it sent an unexpected frame of kind " + std::to_string(static_cast<int>(f.kind)) +
+                             "; check that both members run the same version of confman"});
 }
 
 CONFMAN_DECL void tcp_session::on_hello(const frame& f) {
   if (f.kind != frame_kind::hello)
-    return fail({errc::bad_frame, "the first frame was not a hello (handshake)"});
+    return fail({errc::bad_frame,
+                 "it did not begin with a hello (handshake); check that the other side is a confman member"});
   result<hello> theirs = decode_hello(f.body);
   if (!theirs) return refuse(theirs.error());
   if (failure other = check_certified(wire_->peer(), *theirs, where_)) return refuse(other);
@@ -214,16 +216,19 @@ CONFMAN_DECL void tcp_session::on_message_frame(const frame& f) {
   if (!m) return fail(m.error());
   if (m->from != peer_.from || m->to != context_->options.self || m->cluster != context_->cluster ||
       m->incarnation != peer_.incarnation) {
-    context_->report({errc::unknown_peer, "node " + std::to_string(peer_.from.value()) + " at " + where_ +
-                                              " sent a message with a wrong sender or recipient (from " +
-                                              std::to_string(m->from.value()) + " to " +
-                                              std::to_string(m->to.value()) + "): the message was dropped"});
+    context_->report(
+        {errc::unknown_peer,
+         "node " + std::to_string(peer_.from.value()) + " at " + where_ +
+             " sent a message with a wrong sender, recipient or cluster (from node " +
+             std::to_string(m->from.value()) + " to node " + std::to_string(m->to.value()) +
+             "): the message was dropped; check that the sender is a confman member of this cluster"});
     return;
   }
   if (guest_) {
     if (!std::holds_alternative<join_request>(m->body))
       return fail({errc::unknown_peer,
-                   "the sender is not a member, but it sent a message other than a join request"});
+                   "that node is not in this member's member list, so it may send only join requests, but it "
+                   "sent another message; add it as a member, or stop its process"});
     expect_question();
   }
   m->reads = peer_.newest_version;

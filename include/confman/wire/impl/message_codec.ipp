@@ -312,7 +312,9 @@ void read_body(bounded_reader& a, std::uint8_t tag, message_body& body, std::ind
   message m;
   a(tag, m.cluster, m.group, m.from, m.to, m.incarnation, m.term);
   if (a.ok()) read_body(a, tag, m.body, message_indices{});
-  if (!a.complete()) return a.error(errc::bad_frame, "message of type " + std::to_string(tag));
+  if (!a.complete())
+    return a.error(errc::bad_frame, "a message of type " + std::to_string(tag) +
+                                        " is corrupt, or its sender runs an incompatible version of confman");
   return m;
 }
 
