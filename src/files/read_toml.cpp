@@ -85,7 +85,9 @@ node read_toml(const source& from, const read_options& options) {
     from.refuse(from.offset_of(line, column),
                 fmt::format("not TOML: {}{}", error.description(), advice(error.description())));
   } catch (const broken_assertion&) {
-    from.refuse(0, "not TOML: somewhere in the file, a bracket or a name is out of place");
+    from.refuse(0,
+                "not TOML: a bracket or a name is misplaced, at an unknown line: check each [table] header "
+                "and array");
   }
 }
 

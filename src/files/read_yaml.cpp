@@ -86,8 +86,8 @@ constexpr std::array<std::string_view, 6> truths{"true", "True", "TRUE", "false"
   if (prefixed || (number.size() > 1 && number[0] == '0' && has_only(number, "0123456789_")) ||
       (has_only(number, "0123456789_.") && number.find('_') != std::string_view::npos)) {
     return fmt::format(
-        "programs interpret the number {0} differently: write it in plain decimal digits, or \"{0}\" if it "
-        "is text",
+        "{0} is ambiguous: YAML parsers disagree on its value; write it in plain decimal digits without a "
+        "leading zero, or \"{0}\" if it is text",
         text);
   }
   return {};
@@ -473,7 +473,9 @@ class yaml_builder {
     const bool whole = is_json_number(name) && name.find_first_of(".eE") == std::string::npos;
     if (is_one_of(name, nothing) || is_one_of(name, truths) || !ambiguity(name).empty() ||
         (!whole && is_json_number(name)) || is_other_number(name))
-      from_.refuse(at, fmt::format("some programs don't read the name {0} as text: write \"{0}\"", name));
+      from_.refuse(at, fmt::format("the name `{0}` is ambiguous: some YAML parsers read it as a boolean, a "
+                                   "number or null; write \"{0}\"",
+                                   name));
   }
 
   // Appends the members of the map at event `i`. Returns the event of the value of its "<<", if it has one.

@@ -119,7 +119,7 @@ void take_lists(const descriptor& file, const struct stat& /*like*/, const fs::p
   if (list) ::acl_free(list);
   if (error == 0 || (had_none && (error == ENOTSUP || error == EOPNOTSUPP))) return;
   errno = error;
-  refuse_errno(path, ": its access control list can't be kept");
+  refuse_errno(path, ": its access control list can't be copied to its replacement: specify a new path");
 }
 #else
 // With an access control list the group's bits of the mode are the most that anybody on the list may do
@@ -134,7 +134,7 @@ void take_list(const descriptor& file, const char* name, const fs::path& path) {
                           ? ::fremovexattr(file.get(), name)
                           : ::fsetxattr(file.get(), name, list.data(), static_cast<std::size_t>(size), 0);
   if (outcome != 0 && errno != ENODATA && (size >= 0 || errno != ENOTSUP))
-    refuse_errno(path, ": its access control list can't be kept");
+    refuse_errno(path, ": its access control list can't be copied to its replacement: specify a new path");
 }
 
 void take_lists(const descriptor& file, const struct stat& like, const fs::path& path) {

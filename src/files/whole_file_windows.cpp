@@ -83,7 +83,8 @@ class rights {
     calls::handle old;
     require(
         calls::open(old, place, READ_CONTROL, calls::share_all, OPEN_EXISTING, FILE_FLAG_BACKUP_SEMANTICS),
-        path, ": its access control list can't be preserved");
+        path,
+        ": its access control list can't be read, and its replacement needs a copy: specify a new path");
     constexpr SECURITY_INFORMATION list = DACL_SECURITY_INFORMATION;
     with_owner_ = read(old, list | OWNER_SECURITY_INFORMATION | GROUP_SECURITY_INFORMATION, path);
     without_owner_ = read(old, list, path);
@@ -110,7 +111,10 @@ class rights {
     PSECURITY_DESCRIPTOR found = nullptr;
     const DWORD error =
         ::GetSecurityInfo(old.get(), SE_FILE_OBJECT, parts, nullptr, nullptr, nullptr, nullptr, &found);
-    if (!calls::unsupported(error)) require(error, path, ": its access control list can't be preserved");
+    if (!calls::unsupported(error))
+      require(
+          error, path,
+          ": its access control list can't be read, and its replacement needs a copy: specify a new path");
     return calls::local_memory(found);
   }
 
@@ -157,7 +161,7 @@ void move_directory(const std::wstring& from, const std::wstring& to, const righ
             stays == ERROR_DIR_NOT_EMPTY
                 ? ": remove its hidden files, such as desktop.ini, or specify a new directory"
                 : ": it can't be replaced while it is the working directory of a program, or the root of a "
-                  "volume");
+                  "volume: specify a new directory");
   }
   // A virus scanner that looks at one of the new files makes it "access denied".
   const DWORD error = calls::outlast_denials(

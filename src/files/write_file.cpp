@@ -160,8 +160,9 @@ void write_directory(const fs::path& path, const written_tree& tree) {
   refuse_values_with_names(tree);
   refuse_unless_empty(path);
   if (tree.empty())
-    throw refusal(std::errc::not_supported,
-                  from_path(path) + ": a tree without keys can't be written as a directory");
+    throw refusal(
+        std::errc::not_supported,
+        from_path(path) + ": there are no keys to write, and the directory format needs at least one");
   for (const written_entry& entry : tree) {
     refuse_file_names(entry);
     if (!is_plain_text(entry.path)) refuse_key(*entry.from, "it has control characters");

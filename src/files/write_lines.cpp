@@ -13,14 +13,14 @@ std::string write_env(const written_tree& tree) {
   for (const written_entry& entry : tree) {
     const auto fits = [](char c) { return is_letter(c) || is_digit(c) || c == '_' || c == '.' || c == '-'; };
     if (is_digit(entry.path.front()) || !std::all_of(entry.path.begin(), entry.path.end(), fits)) {
-      refuse_key(
-          *entry.from,
-          "a name in this format may contain only letters, digits, '_', '.' and '-', and can't begin "
-          "with a digit. If the name contains '/', set the tree's `prefix` to the key's parent directory");
+      refuse_key(*entry.from,
+                 "a name in this format may contain only letters, digits, '_', '.' and '-', and can't begin "
+                 "with a digit. If the name contains '/', export the key's parent directory instead (in C++, "
+                 "set the tree's `prefix` to it)");
     }
     const std::string& value = entry.from->value;
     if (!is_plain_text(value) && value.find('\r') == std::string::npos)
-      refuse_key(*entry.from, "its value has bytes that aren't text");
+      refuse_key(*entry.from, "its value has control characters");
     const auto harmless = [&](char c) {
       return fits(c) || c == '/' || c == ':' || c == ',' || c == '+' || c == '@';
     };
@@ -99,7 +99,7 @@ std::string write_ini(const written_tree& tree) {
                    "with a space");
       const std::string& value = entry.from->value;
       if (!is_plain_text(value) || value.find('\n') != std::string::npos)
-        refuse_key(*entry.from, "its value has several lines, or bytes that aren't text");
+        refuse_key(*entry.from, "its value has several lines, or control characters");
       const bool plain = trimmed(value) == value && value.find_first_of(";#\"'") == std::string::npos &&
                          (value.empty() || (static_cast<signed char>(value.front()) > 0 &&
                                             static_cast<signed char>(value.back()) > 0));

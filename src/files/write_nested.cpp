@@ -68,7 +68,7 @@ void walk(const written_tree& tree, Open open, Close close, Value value) {
   for (const written_entry& entry : tree) {
     const std::vector<std::string_view> parts = parts_of(entry.path);
     if (parts.size() >= max_file_depth)
-      refuse_key(*entry.from, "its path is nested more deeply than a file allows");
+      refuse_key(*entry.from, "its path has 100 or more levels, and the limit is 99");
     const std::size_t most = std::min(inside.size(), parts.size() - 1);
     std::size_t same = 0;
     while (same < most && inside[same] == parts[same]) ++same;
