@@ -114,7 +114,9 @@ class channel final : public secure_channel {
     const int outcome = SSL_do_handshake(ssl_.get());
     if (outcome != 1) note(outcome);
     if (!broken_ && (ended_ || (outcome == 1 && trusted_until_ == 0)))
-      broken_ = {errc::bad_certificate, "the peer ended the TLS handshake without a certificate"};
+      broken_ = {errc::bad_certificate,
+                 "the peer ended the TLS handshake without a certificate: check that it is a confman member "
+                 "or client, and see its log"};
     if (broken_) return broken_;
     return outcome == 1;
   }
@@ -225,7 +227,9 @@ class channel final : public secure_channel {
     }
     end(to_send);
     broken_ = {errc::bad_certificate,
-               "the peer must reconnect, because its certificate " + found.error().what};
+               "the connection was closed, and the peer must reconnect with a valid certificate. Its current "
+               "certificate " +
+                   found.error().what};
     return false;
   }
 
