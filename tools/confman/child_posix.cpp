@@ -181,7 +181,7 @@ child_end run_child(const std::vector<std::string>& command, const std::vector<s
           fmt::format("confman: the command has ended; keeping the lock until all the processes that it "
                       "started have ended. {}",
                       spares_daemons ? "To leave a daemon running without the lock, start it with setsid"
-                                     : "Further signals are forwarded to those processes"));
+                                     : "To stop them, signal confman: it forwards the signal to them"));
   }
   if (guard_was_killed()) throw interrupted{SIGKILL};
   return {how ? status_of(*how) : 128 + SIGKILL, lost};

@@ -38,7 +38,7 @@ void require_process(BOOL done) {
 
 std::wstring wide(const std::string& text) {
   const std::optional<std::wstring> converted = detail::to_utf16(text);
-  if (!converted) wrong_usage(word(text) + " is not valid text, so Windows can't pass it to a process");
+  if (!converted) wrong_usage(word(text) + " is not valid UTF-8, so Windows can't pass it to a process");
   return *converted;
 }
 

@@ -17,7 +17,7 @@ namespace {
 std::string bytes_in(const rapidjson::Value& line, const std::string& name) {
   const auto plain = line.FindMember(name.c_str()), coded = line.FindMember((name + "_base64").c_str());
   if ((plain == line.MemberEnd()) == (coded == line.MemberEnd()))
-    wrong_usage(fmt::format("the line needs either \"{0}\" or \"{0}_base64\"", name));
+    wrong_usage(fmt::format("the line needs exactly one of the fields \"{0}\" and \"{0}_base64\"", name));
   const rapidjson::Value& value = (plain != line.MemberEnd() ? plain : coded)->value;
   if (!value.IsString()) wrong_usage(fmt::format("\"{}\" must be a string: put it in double quotes", name));
   std::string text(value.GetString(), value.GetStringLength());
@@ -54,13 +54,14 @@ class dump_reader {
     if (line.HasParseError())
       wrong_usage(fmt::format("not JSON at byte {}: {} A dump has one object on each line",
                               line.GetErrorOffset() + 1, rapidjson::GetParseError_En(line.GetParseError())));
-    if (!line.IsObject()) wrong_usage("a dump has one JSON object on each line");
+    if (!line.IsObject())
+      wrong_usage("the line is not a JSON object: a dump has one JSON object on each line");
     if (ended_) wrong_usage("more data follows the end of the dump: import one dump at a time");
     if (directory_.empty()) return read_head(line);
     ended_ = line.HasMember("end");
     if (ended_) return;
     std::string key = bytes_in(line, "key"), value = bytes_in(line, "value");
-    if (line.MemberCount() != 2) wrong_usage("the line has more than one key and one value");
+    if (line.MemberCount() != 2) wrong_usage("the line has extra fields: keep only one key and its value");
     require_success(validate_key(key));
     if (!key.starts_with(directory_))
       wrong_usage(fmt::format("{} isn't below {}, the directory that the dump's first line specifies",
@@ -90,7 +91,7 @@ class dump_reader {
       wrong_usage("a newer confman has written this dump: import it with that version");
     directory_ = bytes_in(line, "directory");
     if (!directory_.starts_with('/') || !directory_.ends_with('/'))
-      wrong_usage("the directory must begin and end with a /");
+      wrong_usage("the field \"directory\" must begin and end with a /, such as \"/app/\"");
     require_success(validate_key(directory_));
   }
 

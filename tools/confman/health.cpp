@@ -165,9 +165,9 @@ class examination {
       return problem(
           fmt::format("with {}, any failure stops all writes: use three voters to tolerate one failure",
                       counted(members_.incoming.size(), "voter")));
-    return problem(
-        fmt::format("{} of {} voters {}: {}", good, voters, good == 1 ? "works" : "work",
-                    to_spare() == 0 ? "one more failure loses the quorum" : "that is not a majority"));
+    return problem(fmt::format(
+        "{} of {} voters {}: {}", good, voters, good == 1 ? "works" : "work",
+        to_spare() == 0 ? "one more failure loses the quorum" : "that is not a majority, so writes fail"));
   }
 
   std::string members() {
@@ -175,7 +175,10 @@ class examination {
       problem("a membership change is in progress: if it doesn't finish, look for an unreachable member");
     for (const member_report& r : all_.reports) {
       if (r.silent.code == errc::wrong_cluster || (!r.silent && !same_cluster(r, all_.best())))
-        problem(fmt::format("a member of another cluster answers at {}", word(r.address)));
+        problem(
+            fmt::format("a member of another cluster answers at {}: check that address in --address and in "
+                        "`confman members`",
+                        word(r.address)));
       else if (!r.silent && !members_.contains(r.node.id))
         problem(fmt::format("{} is running at {} but is not a member: it was removed, or hasn't joined yet",
                             node(r.node.id), word(r.address)));
@@ -190,8 +193,9 @@ class examination {
       if (p.lag_entries == 0 || (!p.lagging && p.lag < long_lag)) continue;
       // A new leader counts the whole log for a follower that hasn't answered it yet.
       const std::string behind = p.match ? counted(p.lag_entries, "entry", "entries") + " behind" : "behind";
-      problem(fmt::format("{} is {}, and has been lagging for {}{}", node(p.id), behind, time_in_words(p.lag),
-                          p.needs_snapshot ? "; it needs a snapshot" : ""));
+      problem(
+          fmt::format("{} is {}, and has been lagging for {}{}", node(p.id), behind, time_in_words(p.lag),
+                      p.needs_snapshot ? "; it needs a snapshot, which the leader sends automatically" : ""));
     }
     return "no member is behind";
   }
@@ -246,10 +250,10 @@ class examination {
                           "max_state_bytes on every member",
                           node(r->node.id), size_in_words(q.used), size_in_words(q.bound)));
         else
-          problem(
-              fmt::format("the queue \"{}\" of {} holds {}, and its limit is {}: work arrives faster than "
-                          "the member can process it",
-                          to_string(kind), node(r->node.id), q.used, q.bound));
+          problem(fmt::format(
+              "the queue \"{}\" of {} holds {}, and its limit is {}: work arrives faster than "
+              "the member can process it. Reduce the load, or see \"Queues\" in the metrics reference",
+              to_string(kind), node(r->node.id), q.used, q.bound));
       }
     }
     return "no queue and no map is near its limit";

@@ -117,7 +117,8 @@ void run_erase(const invocation& asked) {
   if (found.empty()) throw command_error(exit_code::no, "there are no keys below " + word(key));
   if (const auto expected = asked.number("if-revision"); expected && *expected != found[0].written.revision)
     throw command_error(exit_code::no,
-                        fmt::format("{} is at revision {}", word(key), found[0].written.revision));
+                        fmt::format("{} is at revision {}, so the condition --if-revision would fail",
+                                    word(key), found[0].written.revision));
   const plan changes = plan_erase(found);
   if (changes.size() != found.size())
     tell(

@@ -210,7 +210,7 @@ void run_members(const invocation& asked) {
   const bool changes = asked.command->name != "members";
   if (changes) {
     const std::optional<member_change> change = change_asked_for(in, asked);
-    if (!change) tell("there is nothing to change");
+    if (!change) tell("there is nothing to change: the member already has the requested setting");
     try {
       if (change) in.change_members(*change, asked.has("force"));
     } catch (const command_error& error) {
