@@ -40,7 +40,7 @@ while [ $# -gt 0 ]; do
   shift
 done
 [ ${#words[@]} -ge 2 ] || { usage >&2 && exit 2; }
-[[ $days =~ ^[1-9][0-9]{0,4}$ ]] || die "--days needs a number from 1 up, not '$days'"
+[[ $days =~ ^[1-9][0-9]{0,4}$ ]] || die "--days needs a number from 1 to 99999, not '$days'"
 command -v openssl >/dev/null || die "the openssl command is missing (Debian: apt install openssl)" 1
 # LibreSSL and OpenSSL 1.1 can make the authority, but their `req` has no -CA to sign the other certificates.
 version=$(openssl version 2>/dev/null) || version=

@@ -62,7 +62,8 @@ std::string read_input(const std::string& path, std::size_t limit) {
   std::string bytes;
   const std::error_code error = read_all(path, limit, bytes);
   if (bytes.size() > limit)
-    wrong_usage(fmt::format("{} is larger than the limit of {}", input_name(path), size_in_words(limit)));
+    wrong_usage(fmt::format("{} is larger than {}, the limit for this command's input: split it into parts",
+                            input_name(path), size_in_words(limit)));
   if (error) wrong_usage(fmt::format("can't read {}: {}", input_name(path), detail::reason_of(error)));
   return bytes;
 }

@@ -44,7 +44,7 @@ std::string take_quoted(std::string_view& rest) {
   }
   rest.remove_prefix(1);
   if (!rest.empty() && blanks.find(rest[0]) == blanks.npos)
-    wrong_usage("text follows a closing quote: write \\\" for a quote within double quotes");
+    wrong_usage("a space is missing after a closing quote; to put a quote within double quotes, write \\\"");
   return bytes;
 }
 
@@ -78,23 +78,28 @@ void add_expectation(transaction& t, const std::vector<std::string>& w) {
   else if (kind == "absent" && w.size() == 3)
     t.expect(checked_key(w[1]), 0);
   else
-    wrong_usage("write `expect KEY` and then `revision NUMBER`, `value VALUE`, `present` or `absent`");
+    wrong_usage(
+        "invalid condition: write `expect KEY` and then `revision NUMBER`, `value VALUE`, `present` or "
+        "`absent`");
 }
 
 void add_line(transaction& t, const std::vector<std::string>& w) {
   if (w[0] == "expect") return add_expectation(t, w);
   if (w[0] == "put") {
     if (w.size() != 3)
-      wrong_usage("write `put KEY VALUE`, with quotes around a value that is empty or has spaces");
+      wrong_usage(
+          "wrong number of words: write `put KEY VALUE`, with quotes around a value that is empty or has "
+          "spaces");
     t.put(checked_key(w[1]), w[2]);
   } else if (w[0] == "erase") {
-    if (w.size() != 2) wrong_usage("write `erase KEY`, with quotes around a key that has spaces");
+    if (w.size() != 2)
+      wrong_usage("wrong number of words: write `erase KEY`, with quotes around a key that has spaces");
     t.erase(checked_key(w[1]));
     if (w[1].ends_with('/'))
       wrong_usage("a trailing / means a directory: use `erase-below DIRECTORY/` to erase its keys");
   } else if (w[0] == "erase-below") {
     if (w.size() != 2 || !w[1].ends_with('/'))
-      wrong_usage("write `erase-below DIRECTORY/`, with the final /");
+      wrong_usage("`erase-below` needs one directory: write `erase-below DIRECTORY/`, with the final /");
     t.erase_below(checked_key(w[1]));
   } else if (w[0] == "otherwise") {
     wrong_usage("`otherwise` must be on a line of its own");

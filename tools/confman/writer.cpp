@@ -20,12 +20,11 @@ constexpr std::size_t changes_shown = 30;  // before a question
   std::string text = why.what;
   if (why.code == errc::compare_failed) text = "a concurrent write conflicts with this command: " + text;
   if (done == 0 && exit_code_of(why.code) != exit_code::unknown)
-    throw command_error(failure(why.code, text + ". Nothing was changed"));
+    throw command_error(failure(why.code, text + ". Nothing was changed by this command"));
   throw command_error(
       exit_code::unknown,
-      fmt::format(
-          "{0}. At least the first {2} of {1} were applied; run the same command again to apply the rest",
-          text, counted(all, "change"), done));
+      fmt::format("{0}. The cluster confirmed {2} of {1}; run the same command again to apply the rest", text,
+                  counted(all, "change"), done));
 }
 
 }  // namespace
@@ -83,8 +82,8 @@ written writer::write(const std::string& key, const std::optional<std::string>& 
   const written plain = to_.write(key, value, if_revision);
   if (too_large && !plain.error)
     tell(
-        fmt::format("confman: {} is too large for a transaction, so it is written without actor and comment "
-                    "(only transactions can record them)",
+        fmt::format("confman: the value of {} is too large for a transaction, so it was written "
+                    "without actor and comment (only transactions can record them)",
                     word(key)));
   return plain;
 }

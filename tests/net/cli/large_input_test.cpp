@@ -29,7 +29,9 @@ TEST_CASE("cli: a transaction is refused at its first surplus branch or word") {
             .error()
             .what.starts_with("f:32: a transaction can have at most 16"));
   // The parser would report the open quote if it read that far.
-  CHECK(parse_txn("put /a 1 2 3 \"", "f").error().what.starts_with("f:1: write `put KEY VALUE`"));
+  CHECK(parse_txn("put /a 1 2 3 \"", "f")
+            .error()
+            .what.starts_with("f:1: wrong number of words: write `put KEY VALUE`"));
   CHECK_FALSE(parse_txn("expect /a value 1 2", "f"));
 }
 
