@@ -264,7 +264,8 @@ void connection::take(std::string_view bytes) {
   } catch (const problem& p) {
     refuse(p);
   } catch (const std::bad_alloc&) {
-    refuse(problem_of(confman::errc::busy, "the server ran out of memory for the request"));
+    refuse(problem_with_text(
+        {confman::errc::busy, "the server ran out of memory for the request; retry later"}));
   }
 }
 

@@ -105,7 +105,8 @@ void http_api::attempted(const job& w, std::error_code error, const write_result
   const bool differs = error == errc::compare_failed;
   if (differs && w->follows_key() && w->wanted.allows(result.previous_revision)) {
     if (w->attempts == max_attempts)
-      throw problem_of(errc::busy, "the server gave up because concurrent writes kept changing this key");
+      throw problem_with_text(
+          {errc::busy, "concurrent writes kept changing this key, so nothing was written; retry later"});
     return attempt(w, result.previous_revision);
   }
   if (!w->token || (error && !differs)) return answer_write(w, error, result);
