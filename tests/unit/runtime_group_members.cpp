@@ -144,6 +144,42 @@ TEST_CASE("changes that can't be are refused with their reason, and nothing chan
   CHECK(first.operation.ended_with({}));
 }
 
+TEST_CASE("members: a change that follows a leadership transfer waits for the new leader's first commit") {
+  driven_cluster c(3);
+  c.elect(1);
+  c.add(0);
+  c.tick(3);
+  c.lost = [](const message& m) {
+    return m.from == node_id(2) && std::holds_alternative<append_request>(m.body);
+  };
+  transfer to(2);
+  c[1]->submit(to.operation);
+  c.settle();
+  REQUIRE(c[2]->core().role() == role::leader);
+  REQUIRE_FALSE(c[2]->core().committed_in_term());
+
+  asked_change replace(change_action::remove, 1);
+  replace.then(change_action::add_voter, 4);
+  std::error_code expected;
+  SUBCASE("the leader commits in time") {}
+  SUBCASE("the change is invalid") {
+    replace.then(change_action::remove, 9);
+    expected = errc::not_a_member;
+  }
+  SUBCASE("the deadline passes first") {
+    replace.operation.deadline = c[2]->now() + 2;
+    expected = errc::change_in_flight;
+  }
+  c[2]->submit(replace.operation);
+  CHECK(replace.operation.waits());
+  c.tick(3);
+  c.lost = nullptr;
+  c.tick(60);
+  CHECK(replace.operation.ended_with(expected));
+  CHECK(is_member(c[2], 1) == bool(expected));
+  CHECK(is_member(c[2], 4) == !expected);
+}
+
 TEST_CASE("a stopped or failed group ends what waits for changes: what was begun is unknown") {
   driven_cluster c(3);
   c.elect(1);

@@ -57,6 +57,7 @@ class member_changes {
     cluster_operation* operation;
     version at;                   // where the change itself stands; 0:0: it is being prepared
     std::vector<node_id> voters;  // that it adds: members, by the time that it is proposed
+    bool admitted = false;        // the core has checked the change, and its newcomers are learners
     bool decided = false;
     bool undone = false;
   };
@@ -66,6 +67,8 @@ class member_changes {
     failure outcome;
   };
 
+  // Returns why the change is refused. If it neither refuses nor admits the change, call it again later.
+  [[nodiscard]] failure admit(waiting& w);
   [[nodiscard]] bool is_newcomer(const member_change& c) const;
   [[nodiscard]] static std::vector<node_id> new_voters(const std::vector<member_change>& changes);
   failure take_in(const std::vector<member_change>& changes);

@@ -5,14 +5,20 @@
 namespace confman {
 
 CONFMAN_DECL void member_changes::submit(cluster_operation& operation) {
-  // The call waits for an obstacle that passes by itself, but not for another change: that may take any
-  // time.
-  const failure why = core_.refuse_change(operation.changes);
-  if (why && why.code != errc::learner_behind) return operation.complete(why, {});
   waiting w{&operation, {}, new_voters(operation.changes)};
-  if (const failure refused = take_in(operation.changes)) return operation.complete(refused, {});
+  if (const failure refused = admit(w)) return operation.complete(refused, {});
   waiting_.push_back(std::move(w));
   proceed();
+}
+
+// The call waits for a new leader's first commit and for learners, because both soon happen by themselves. It
+// does not wait for another change, which can take any time.
+CONFMAN_DECL failure member_changes::admit(waiting& w) {
+  failure why = core_.refuse_change(w.operation->changes);
+  if (why.code == errc::change_in_flight && !core_.committed_in_term()) return {};
+  if (why && why.code != errc::learner_behind) return why;
+  w.admitted = true;
+  return take_in(w.operation->changes);
 }
 
 CONFMAN_DECL void member_changes::applied(version place) {
@@ -81,6 +87,8 @@ CONFMAN_DECL std::optional<failure> member_changes::prepare(waiting& w) {
   if (core_.role() != role::leader)
     return failure(errc::not_leader,
                    "membership change: the leader changed before the change began; retry on the new leader");
+  if (!w.admitted)
+    if (failure refused = admit(w)) return refused;
   if (core_.change_under_way() || !core_.committed_in_term()) return std::nullopt;
   for (const node_id id : w.voters)
     if (!core_.members().contains(id))
@@ -105,7 +113,7 @@ CONFMAN_DECL std::optional<failure> member_changes::settle(const waiting& w) con
 
 CONFMAN_DECL failure member_changes::what_lacks(const waiting& w) const {
   failure why = core_.refuse_change(left(w));
-  if (why && why.code != errc::change_in_flight) return why;
+  if (why && (!w.admitted || why.code != errc::change_in_flight)) return why;
   return {errc::outcome_unknown,
           "the outcome of the membership change is unknown: no majority confirmed it in time; check the "
           "member list before you retry"};
