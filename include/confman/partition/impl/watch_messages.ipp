@@ -72,7 +72,9 @@ CONFMAN_DECL result<watch_message> decode_watch_message(std::string_view bytes) 
     if (answer.fate > feed_fate::compacted) in.fail("a feed has an unknown status");
     read_watched_changes(in, answer.batch);
   }
-  if (!in.complete()) return in.error(errc::bad_frame, "message about a watch");
+  if (!in.complete())
+    return in.error(errc::bad_frame,
+                    "another host sent a malformed watch message; check its confman version");
   return found;
 }
 

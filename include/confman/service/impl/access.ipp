@@ -124,7 +124,7 @@ class judge {
     return need(write, item.key, item.kind == detail::item_kind::erase_below ? prefix : one_key);
   }
   [[nodiscard]] failure has_sessions() const {
-    return writes_anywhere("use a session, which writes and locks need");
+    return writes_anywhere("write, take locks or open sessions");
   }
   [[nodiscard]] failure administers(const char* what) const {
     return who_.rights->administer ? failure() : refusal(what, "administer");
