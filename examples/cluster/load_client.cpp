@@ -76,7 +76,13 @@ load_client::load_client(const std::string& address)
     : http_(std::make_unique<httplib::Client>("http://" + address)) {
   http_->set_keep_alive(true);
   http_->set_tcp_nodelay(true);
-  http_->set_url_encode(false);  // done here, by this API's rules
+  // This client encodes paths itself. Newer versions of cpp-httplib have another name for the option.
+  [](auto& http) {
+    if constexpr (requires { http.set_path_encode(false); })
+      http.set_path_encode(false);
+    else
+      http.set_url_encode(false);
+  }(*http_);
   http_->set_connection_timeout(1);
   http_->set_read_timeout(10);
   http_->set_write_timeout(10);

@@ -5,12 +5,12 @@
 #include <asio/bind_executor.hpp>
 #include <asio/cancellation_signal.hpp>
 #include <asio/co_spawn.hpp>
-#include <asio/experimental/deferred.hpp>
 #include <asio/strand.hpp>
 #include <asio/use_awaitable.hpp>
 #include <asio/use_future.hpp>
 
 #include "confman/lock.hpp"
+#include "lib/deferred.hpp"
 
 namespace confman::testing {
 namespace {
@@ -37,7 +37,7 @@ TEST_CASE("client: handlers run on their executors, never inline, and keep those
   CHECK(order == std::vector<std::string>{"refused", "on the strand"});
 
   std::string key = "/deferred";
-  auto later = c.async_put(key, "v", asio::experimental::deferred);
+  auto later = c.async_put(key, "v", confman_test::deferred);
   key = "/overwritten";
   CHECK(!c.get("/deferred"));
   client_watch watch;

@@ -2,11 +2,11 @@
 #include <asio/bind_cancellation_slot.hpp>
 #include <asio/bind_executor.hpp>
 #include <asio/cancellation_signal.hpp>
-#include <asio/experimental/deferred.hpp>
 #include <asio/use_future.hpp>
 #include <future>
 
 #include "hosts.hpp"
+#include "lib/deferred.hpp"
 
 using namespace confman;
 using namespace confman::testing;
@@ -187,7 +187,7 @@ TEST_CASE("any completion token will do, and handlers run on their executors, ne
   CHECK(*ready == std::error_code());
 
   CHECK(map.async_put("/a", "1", asio::use_future).get().versions.entries().size() == 1);
-  auto deferred = map.async_put(std::string("/b"), std::string("2"), asio::experimental::deferred);
+  auto deferred = map.async_put(std::string("/b"), std::string("2"), confman_test::deferred);
   CHECK_FALSE(map.get("/b"));
   std::move(deferred)(asio::use_future).get();
   CHECK(map.async_list("/", linearizable, asio::use_future).get().entries.size() == 2);
