@@ -123,9 +123,7 @@ class judge {
     if (item.kind == detail::item_kind::note || item.kind == detail::item_kind::otherwise) return {};
     return need(write, item.key, item.kind == detail::item_kind::erase_below ? prefix : one_key);
   }
-  [[nodiscard]] failure has_sessions() const {
-    return writes_anywhere("write, take locks or open sessions");
-  }
+  [[nodiscard]] failure has_sessions() const { return writes_anywhere("write, take locks or open sessions"); }
   [[nodiscard]] failure administers(const char* what) const {
     return who_.rights->administer ? failure() : refusal(what, "administer");
   }
