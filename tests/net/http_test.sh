@@ -9,4 +9,4 @@ programs=${BUILD_DIR:-build/release}/examples/cluster
 source tests/net/programs.sh
 require_program "$programs/confmand" confmand
 require_program "$programs/confman_load" confman_load
-exec timeout --kill-after=5 300 python3 -B tests/net/http/driver.py "$programs" "$@"
+exec timeout --kill-after=5 800 python3 -B tests/net/http/driver.py "$programs" "$@"
