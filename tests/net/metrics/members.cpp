@@ -82,6 +82,7 @@ std::error_code code_of(std::future<Answer> answer) {
 
 // A log whose syncs take as long as the test says.
 std::atomic<int> sync_milliseconds{0};
+std::atomic<bool> sync_blocked{false};
 struct slow_storage : memory_storage {
   static result<std::unique_ptr<slow_storage>> open(const std::string& directory, const log_options& o,
                                                     recovered_log& found) {
@@ -92,6 +93,7 @@ struct slow_storage : memory_storage {
   }
   [[nodiscard]] failure sync() {
     std::this_thread::sleep_for(std::chrono::milliseconds(sync_milliseconds.load()));
+    sync_blocked.wait(true);
     return {};
   }
 };
@@ -254,8 +256,12 @@ TEST_CASE("a slow disk and a full queue are told once, and when they are over") 
   basic_config_map<tcp_transport, slow_storage> map(o);
   start(map);
   sync_milliseconds = 400;
+  sync_blocked = true;  // a busy machine makes the member drop ticks, so 400 ms can seem short to it
   std::vector<std::future<write_result>> answers;
   for (int i = 0; i < 50; ++i) answers.push_back(map.async_put("/a", "1", asio::use_future));
+  CHECK(eventually([&] { return map.metrics().disk_is_slow; }));
+  sync_blocked = false;
+  sync_blocked.notify_all();
   std::uint64_t busy = 0;
   for (auto& answer : answers) busy += code_of(std::move(answer)) == errc::busy ? 1 : 0;
   sync_milliseconds = 0;
@@ -266,7 +272,6 @@ TEST_CASE("a slow disk and a full queue are told once, and when they are over") 
   CHECK(m.disk_sync_duration.quantile(1) >= 500ms);
   CHECK(m.write_duration.quantile(0.5) >= 500ms);
   CHECK(book.gets(severity::info, event_kind::disk, "fast again"));
-  CHECK(m.disk_is_slow);
   CHECK(eventually([&] { return !map.metrics().disk_is_slow; }));
   CHECK(book.gets(severity::info, event_kind::bound, "queue of pending writes has room again"));
   CHECK(book.count(severity::warning, event_kind::disk, "the disk is slow") == 1);

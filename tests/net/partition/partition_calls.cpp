@@ -154,7 +154,12 @@ TEST_CASE("a write doesn't pass a watch of which a replica hasn't heard yet") {
 
 TEST_CASE("a watch that a partition hasn't heard of stops only the writes that it would miss") {
   socket_hosts hosts(2, 1);
-  hosts.change = [](options& o) { o.request_timeout = 2s; };
+  hosts.change = [](options& o) {
+    o.request_timeout = 2s;
+    // On a busy machine a host drops short ticks, and the caller's own time limit would end the commit.
+    o.heartbeat_interval = 150ms;
+    o.election_timeout = 600ms;
+  };
   hosts.start_founders();
   const std::string here = key_not_on(hosts[2]), there = key_not_on(hosts[1]);
   hosts.destroy(2);
