@@ -30,17 +30,16 @@ namespace confman::detail {
 [[nodiscard]] inline failure watch_ended(const std::string& name, const failure& why, std::uint64_t through) {
   const std::string resume = "start a new watch after revision " + std::to_string(through);
   const std::string prevent =
-      ". To avoid this error, set watch_options::after and leave watch_options::every_change off; the watch "
-      "then ";
+      "; a watch resumes by itself if you set watch_options::after and leave watch_options::every_change off";
   std::string text = why.what + "; correct the cause and start a new watch";
   if (why.code == errc::watch_lagged)
     text = "the program consumed the changes too slowly, and the watch's buffer overflowed; " + resume +
-           ", or raise watch_buffer_changes and watch_buffer_bytes" + prevent + "resumes by itself";
+           ", or raise watch_buffer_changes and watch_buffer_bytes" + prevent;
   else if (why.code == errc::compacted)
     text =
         "the watch's next changes are no longer available; read the keys again, and start a new watch after "
         "the revision of that read" +
-        prevent + "resumes by itself";
+        prevent;
   else if (why.code == errc::revision_in_future)
     text =
         "the member has not reached the requested revision; wait until it has caught up, read the keys, and "
