@@ -108,7 +108,7 @@ test_clang() {
 
 for compiler in "${compilers[@]}"; do
   folder=$work/$compiler
-  export BUILD_DIR=$folder
+  export BUILD_DIR=$folder NO_BUILD=1
   check "$compiler: build" build
   if [ "$check_status" -ne 0 ]; then continue; fi
   check "$compiler: the build used the new versions" check_files_used
