@@ -187,6 +187,7 @@ check_sources() {  # folder target...
 stage_gcc() {
   configure release -B "$build/gcc" -DCMAKE_CXX_COMPILER=g++ -DCONFMAN_LIBRARY_BATCHES=ON \
     -DCONFMAN_BUILD_TESTS=OFF
+  build_targets gcc examples/cluster/page_files.cpp  # this source is generated
   check_sources gcc confman_{cli,simulator,checker} confmand
 }
 
