@@ -7,13 +7,14 @@ include(CheckCXXSourceCompiles)
 
 # The prefix of a dependency can also hold GNU libiconv, whose header then hides that of the C library.
 function(_confman_link_iconv)  # include directory...
-  set(CMAKE_REQUIRED_INCLUDES ${ARGN})
+  set(CMAKE_REQUIRED_INCLUDES ${ARGN} ${ASIO_INCLUDE_DIR} ${CEREAL_INCLUDE_DIR})
   check_cxx_source_compiles("#include <iconv.h>
     int main() { return iconv_close(iconv_open(\"UTF-8\", \"UTF-16\")); }" CONFMAN_ICONV_IN_LIBC)
   if(NOT CONFMAN_ICONV_IN_LIBC)
-    list(TRANSFORM ARGN APPEND /../lib OUTPUT_VARIABLE hints)
+    list(TRANSFORM CMAKE_REQUIRED_INCLUDES APPEND /../lib OUTPUT_VARIABLE hints)
     find_library(CONFMAN_ICONV_LIBRARY iconv HINTS ${hints} REQUIRED DOC "The library libiconv")
-    target_link_libraries(confman_files PRIVATE "${CONFMAN_ICONV_LIBRARY}")
+    target_link_libraries(confman_files PRIVATE $<BUILD_INTERFACE:${CONFMAN_ICONV_LIBRARY}>
+                                                $<INSTALL_INTERFACE:confman::libiconv>)
   endif()
 endfunction()
 

@@ -65,6 +65,13 @@ function(_confman_find_for_files)
   elseif(NOT TARGET confman::libyaml)
     add_library(confman::libyaml INTERFACE IMPORTED)
     target_link_libraries(confman::libyaml INTERFACE "${YAML_LIBRARY}")
+    # confman::files refers to this target only if it was built with GNU libiconv.
+    get_filename_component(beside_yaml "${YAML_LIBRARY}" DIRECTORY)
+    find_library(CONFMAN_ICONV_LIBRARY iconv HINTS "${beside_yaml}" DOC "The library libiconv")
+    if(CONFMAN_ICONV_LIBRARY)
+      add_library(confman::libiconv INTERFACE IMPORTED)
+      target_link_libraries(confman::libiconv INTERFACE "${CONFMAN_ICONV_LIBRARY}")
+    endif()
   endif()
 endfunction()
 
