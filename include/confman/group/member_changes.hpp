@@ -20,6 +20,7 @@ namespace confman {
 //   submit -> newcomers are learners -> they hold the log -> the change is proposed -> committed, not joint
 //                     `preparing`, until the deadline      |             `begun`
 //
+// A change that is submitted to a new leader first waits for that leader's first commit.
 // Another leader knows nothing of what is being prepared here: then the operation ends with not_leader, and
 // asking that one again goes on from where this one was.
 class member_changes {
