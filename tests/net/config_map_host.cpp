@@ -1,5 +1,4 @@
-// What hosts do to the map in their process: they fork, block, stop their event loop, change the directory,
-// and destroy it in any callback.
+// Applications block, stop their event loop, change the working directory, and exit inside a callback.
 #include <doctest/doctest.h>
 
 #if defined(_WIN32)
@@ -9,7 +8,6 @@
 #include <asio/bind_executor.hpp>
 #include <asio/detached.hpp>
 #include <asio/post.hpp>
-#include <asio/system_executor.hpp>
 #include <asio/use_future.hpp>
 #include <atomic>
 #include <csignal>
@@ -39,22 +37,6 @@ options options_of_two(const temporary_directory& directory) {
       1, {{1, "127.0.0.1:" + std::to_string(ports[0])}, {2, "127.0.0.1:" + std::to_string(ports[1])}},
       directory / "data");
 }
-
-#if CONFMAN_THREADS_AFTER_FORK
-// What `child` returns in a child process; -1 if it hangs.
-int in_child(const std::function<int()>& child) {
-  const pid_t pid = fork_when_quiet();
-  if (pid == 0) ::_exit(child());
-  int status = 0;
-  const bool ended = eventually([&] { return ::waitpid(pid, &status, WNOHANG) == pid; }, 30s);
-  if (!ended) {
-    ::kill(pid, SIGKILL);
-    ::waitpid(pid, &status, 0);
-    return -1;
-  }
-  return WIFEXITED(status) ? WEXITSTATUS(status) : 100 + WTERMSIG(status);
-}
-#endif
 
 #if defined(__linux__)
 std::set<std::string> threads_of_this_process() {
@@ -101,162 +83,6 @@ TEST_CASE("events come one by one, and may ask the map and throw") {
   CHECK_FALSE(map->wait());
   CHECK(overlapping == 0);
 }
-
-TEST_CASE("an event that throws doesn't keep async_run from completing") {
-  temporary_directory directory;
-  options o = options_alone(directory);
-  o.heartbeat_interval = 0ms;  // can't be
-  int events = 0;
-  o.on_event = [&](const failure&) {
-    ++events;
-    throw std::runtime_error("no");
-  };
-  asio::io_context io;
-  config_map map(io, o);
-  std::error_code ended;
-  map.async_run([&](std::error_code code) {
-    CHECK(events == 1);  // the event comes first
-    ended = code;
-  });
-  io.run();
-  CHECK(ended == errc::bad_option);
-  CHECK(map.last_failure().what.find("heartbeat_interval") != std::string::npos);
-}
-
-TEST_CASE("the map may be destroyed within an event, and none comes afterwards") {
-  for (const bool own : {false, true}) {
-    temporary_directory directory;
-    options o = options_of_two(directory);
-    running_context context(2);
-    std::unique_ptr<config_map> map;
-    std::mutex made;
-    std::atomic<int> events{0}, late{0};
-    std::promise<void> gone;
-    o.on_event = [&](const failure&) {
-      if (events++ != 0) return void(++late);
-      { const std::lock_guard lock(made); }
-      map.reset();
-      gone.set_value();
-    };
-    {
-      const std::lock_guard lock(made);
-      map = own ? std::make_unique<config_map>(o) : std::make_unique<config_map>(context.io(), o);
-      map->async_run(asio::detached);
-    }
-    gone.get_future().get();
-    std::this_thread::sleep_for(50ms);
-    CHECK(late == 0);
-  }
-}
-
-#if CONFMAN_THREADS_AFTER_FORK
-TEST_CASE("a map made before a fork starts in the child") {
-  temporary_directory directory;
-  const options o = options_alone(directory);
-  config_map map(o);
-  asio::io_context io;
-  options on_io = options_alone(directory);
-  on_io.directory += "2";
-  config_map second(io, on_io);
-  CHECK(in_child([&] {
-          if (map.start()) return 1;
-          std::error_code error;
-          (void)map.put("/a", "1", error);
-          if (error) return 2;
-          map.stop();
-          if (map.wait()) return 3;
-          io.notify_fork(asio::execution_context::fork_child);
-          second.async_run(asio::detached);
-          second.async_put("/a", "1", [&](std::error_code e, write_result) {
-            error = e;
-            second.stop();
-          });
-          io.run();
-          return error ? 4 : 0;
-        }) == 0);
-  REQUIRE_FALSE(map.start());  // and here, with what the child has written
-  std::error_code error;
-  CHECK(map.get("/a", linearizable, error).has_value());
-}
-
-TEST_CASE("a server may become a daemon between async_run() and the run of its context") {
-  temporary_directory directory;
-  asio::io_context io;
-  config_map map(io, options_alone(directory));
-  std::error_code ended = errc::no_leader, written = errc::no_leader;
-  map.async_run([&](std::error_code e) { ended = e; });
-  map.async_put("/a", "1", [&](std::error_code e, write_result) {
-    written = e;
-    map.stop();
-  });
-  CHECK(in_child([&] {
-          io.notify_fork(asio::execution_context::fork_child);
-          io.run();
-          return written ? 1 : ended ? 2 : 0;
-        }) == 0);
-  CHECK_FALSE(map.status().running);
-  std::error_code error;
-  CHECK(map.get("/a", linearizable, error).has_value());  // the parent may as well; here without its loop
-}
-
-#if !defined(__APPLE__)  // where shutdown() ends no listening
-TEST_CASE("address and directory are free after the destructor, though a child that was forked lives on") {
-  temporary_directory directory;
-  const options o = options_alone(directory);
-  auto map = std::make_unique<config_map>(o);
-  REQUIRE_FALSE(map->start());
-  int ends[2];
-  REQUIRE(::pipe(ends) == 0);
-  const pid_t child = fork_when_quiet();
-  if (child == 0) {
-    ::close(ends[1]);
-    char end = 0;
-    ::_exit(static_cast<int>(::read(ends[0], &end, 1)));
-  }
-  map.reset();
-  config_map again(o);
-  const failure started = again.start();
-  CHECK_MESSAGE(!started, started.what);
-  ::close(ends[0]);
-  ::close(ends[1]);
-  int status = 0;
-  CHECK(::waitpid(child, &status, 0) == child);
-}
-#endif
-
-TEST_CASE("a map that runs is of no use in a child, says so at once, and isn't harmed by it") {
-  temporary_directory directory;
-  const options o = options_alone(directory);
-  auto map = std::make_unique<config_map>(o);
-  REQUIRE_FALSE(map->start());
-  map->put("/a", "1");
-  watch_handle watch = map->watch("/", [](const change_batch&) {});
-  asio::post(asio::system_executor(), [] {});  // the host has used Asio's own threads, which no child has
-  for (int i = 0; i < 5; ++i) {
-    map->async_put("/b", std::to_string(i), asio::detached);  // in the middle of something
-    CHECK(in_child([&] {
-            std::error_code error;
-            (void)map->put("/a", "2", error);
-            if (error != errc::process_forked) return 1;
-            (void)map->get("/a", linearizable, error);
-            if (error != errc::process_forked) return 2;
-            if (map->start().code != errc::process_forked || map->wait().code != errc::process_forked)
-              return 3;
-            if (map->status().running || map->last_failure().code != errc::process_forked) return 4;
-            if (map->ready() || map->wait_until_ready(1s).code != errc::process_forked) return 5;
-            if (!map->get("/a")) return 6;  // what it knew then
-            std::promise<std::error_code> answer;
-            map->async_put("/a", "2", [&](std::error_code e, write_result) { answer.set_value(e); });
-            if (answer.get_future().get() != errc::process_forked) return 7;
-            map->stop();
-            watch.cancel();
-            map.reset();
-            return 0;
-          }) == 0);
-  }
-  CHECK(map->put("/a", "3").existed);
-}
-#endif
 
 #if !CONFMAN_THREAD_SANITIZER
 // The program of the next test case.

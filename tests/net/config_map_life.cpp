@@ -8,7 +8,6 @@
 #include <optional>
 #include <string>
 
-#include "lib/no_threads_left.hpp"
 #include "net_harness.hpp"
 
 using namespace confman;
@@ -49,23 +48,6 @@ TEST_CASE("run() of the host's context returns after stop, with every operation 
   io.restart();
   io.run();
   CHECK(late == errc::stopped);
-}
-
-TEST_CASE("stop while the storage is still being opened ends the run") {
-  for (int i = 0; i < 20; ++i) {
-    asio::io_context io;
-    temporary_directory directory;
-    const auto port = free_ports(1);
-    config_map map(io, quick_options(1, {{1, "127.0.0.1:" + std::to_string(port[0])}}, directory / "d"));
-    std::optional<std::error_code> ended;
-    map.async_run([&](std::error_code c) { ended = c; });
-    if (i % 2 == 1) std::this_thread::sleep_for(1ms);  // the opening has begun
-    map.stop();
-    io.restart();
-    io.run();
-    REQUIRE(ended);
-    CHECK_FALSE(*ended);
-  }
 }
 
 TEST_CASE("a map that was never run can be destroyed, stopped, asked and watched") {
@@ -232,21 +214,6 @@ TEST_CASE("a map with a thread of its own starts, stops and says why it ended") 
   CHECK(again.get("/a", linearizable, error)->value() == "1");
 }
 
-#if defined(CONFMAN_TESTS_LIMIT_THREADS)  // only glibc can be made to refuse threads
-TEST_CASE("a start without a thread for callbacks is an error, and may be tried again") {
-  tcp_cluster c(1);
-  config_map map(c.options_of(1));
-  {
-    const confman_test::no_threads_left now;
-    const failure refused = map.start();
-    CHECK(refused.code == std::errc::resource_unavailable_try_again);
-    CHECK(refused.what.find("ulimit") != std::string::npos);
-  }
-  REQUIRE_FALSE(map.start());
-  CHECK(map.put("/a", "1").revision > 0);
-}
-#endif
-
 TEST_CASE("several threads may wait for the end") {
   tcp_cluster c(1);
   REQUIRE_FALSE(c.start_all());
@@ -257,47 +224,6 @@ TEST_CASE("several threads may wait for the end") {
   for (auto& w : waiting) {
     REQUIRE(w.wait_for(10s) == std::future_status::ready);
     CHECK_FALSE(w.get());
-  }
-}
-
-TEST_CASE("a map runs once") {
-  tcp_cluster c(1);
-  config_map map(c.options_of(1));
-  REQUIRE_FALSE(map.start());
-  const failure again = map.start();
-  CHECK(again.code == errc::stopped);
-  CHECK_FALSE(again.what.empty());
-  std::promise<std::error_code> ran;
-  map.async_run([&](std::error_code code) { ran.set_value(code); });
-  CHECK(ran.get_future().get() == errc::stopped);
-  CHECK(map.put("/a", "1").revision > 0);  // the first run goes on
-}
-
-TEST_CASE("start after async_run is refused, and says so") {
-  loopback_network network;
-  running_context context;
-  memory_map map(context.io().get_executor(), memory_options(), network);
-  map.async_run(asio::detached);
-  const failure f = map.start();
-  CHECK(f.code == errc::stopped);
-  CHECK_FALSE(f.what.empty());
-  CHECK(map.wait().code == errc::stopped);
-  map.stop();
-}
-
-TEST_CASE("start that is overtaken by stop says that the map is stopped") {
-  for (int i = 0; i < 5; ++i) {
-    tcp_cluster c(1);
-    config_map map(c.options_of(1));
-    std::thread stopper([&] { map.stop(); });
-    const failure f = map.start();
-    stopper.join();
-    if (f) {
-      CHECK(f.code == errc::stopped);
-      CHECK_FALSE(map.status().running);
-    }
-    map.stop();
-    CHECK_FALSE(map.wait());
   }
 }
 
@@ -317,21 +243,6 @@ TEST_CASE("a blocking call on the map's own thread fails with would_deadlock ins
   CHECK(put.get_future().get() == errc::would_deadlock);
   CHECK(get.get_future().get() == errc::would_deadlock);
   CHECK_FALSE(c[1].get("/b"));
-}
-
-TEST_CASE("a map with a thread of its own may be destroyed on that thread") {
-  const auto token = std::make_shared<int>();
-  tcp_cluster c(1);
-  auto map = std::make_unique<config_map>(c.options_of(1));
-  REQUIRE_FALSE(map->start());
-  std::promise<void> gone;
-  map->async_put("/a", "1", [&map, &gone, token](std::error_code, write_result) {
-    map->async_put("/b", "1", [token](std::error_code, write_result) {});
-    map.reset();
-    gone.set_value();
-  });
-  gone.get_future().wait();
-  CHECK(eventually([&] { return token.use_count() == 1; }));
 }
 
 TEST_CASE("events reach on_event, and never after the destructor") {

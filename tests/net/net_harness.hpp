@@ -17,6 +17,7 @@
 #include <asio/ip/tcp.hpp>
 #include <atomic>
 #include <chrono>
+#include <csignal>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
@@ -358,6 +359,20 @@ inline pid_t fork_when_quiet() {
   (void)eventually([&] { return running_threads() == 1 && running_threads() == 1; }, 1s);
 #endif
   return ::fork();
+}
+
+// Runs `child` in a child process. Returns its result, or -1 if it hangs.
+inline int in_child(const std::function<int()>& child) {
+  const pid_t pid = fork_when_quiet();
+  if (pid == 0) ::_exit(child());
+  int status = 0;
+  const bool ended = eventually([&] { return ::waitpid(pid, &status, WNOHANG) == pid; }, 30s);
+  if (!ended) {
+    ::kill(pid, SIGKILL);
+    ::waitpid(pid, &status, 0);
+    return -1;
+  }
+  return WIFEXITED(status) ? WEXITSTATUS(status) : 100 + WTERMSIG(status);
 }
 #endif
 

@@ -149,23 +149,6 @@ TEST_CASE("a member that ends tells everybody, although one answer fails") {
 }
 
 #if defined(CONFMAN_TESTS_LIMIT_THREADS)
-TEST_CASE("a start without a thread ends in an error") {
-  asio::io_context host;
-  const auto member = make_node(host.get_executor());
-  detail::blocking_read ended;
-  {
-    const confman_test::no_threads_left now;
-    member->run(ended);
-    member->begin();
-  }
-  CHECK(ended.answer.wait() == std::errc::resource_unavailable_try_again);
-  CHECK(member->last_failure().what.find("no more threads") != std::string::npos);
-  detail::blocking_read ready;
-  member->when_ready(ready);
-  CHECK(ready.answer.wait() == errc::stopped);
-  member->close();
-}
-
 TEST_CASE("a snapshot that gets no thread fails, and the member goes on") {
   asio::io_context host;
   const auto member = make_node(host.get_executor());

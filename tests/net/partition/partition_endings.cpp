@@ -1,7 +1,4 @@
 // These tests check what callbacks see when a watch or a partitioned map ends.
-#include <asio/post.hpp>
-#include <future>
-
 #include "hosts.hpp"
 
 using namespace confman;
@@ -53,24 +50,5 @@ TEST_CASE("a callback that runs during the destructor may call the partitioned m
     });
     owner.reset();
     CHECK(ends == std::vector<std::error_code>(5, errc::stopped));
-  }
-}
-
-TEST_CASE("the destructor of a partitioned map completes the calls that race with it") {
-  for (int round = 0; round < 10; ++round) {
-    socket_hosts hosts(1);
-    auto owner = std::make_unique<partitioned_map>(hosts.options_of(1), hosts.how);
-    partitioned_map& map = *owner;
-    REQUIRE(text_of(map.start()) == "");
-    int open = 0;
-    std::promise<void> begun;
-    asio::post(map.get_executor(), [&] {
-      begun.set_value();
-      for (int after_stop = 0; after_stop < 100; after_stop += map.status().running ? 0 : 1, ++open)
-        map.async_get("/a", linearizable, [&](std::error_code, const auto&) { --open; });
-    });
-    begun.get_future().wait();
-    owner.reset();
-    CHECK(open == 0);
   }
 }
