@@ -151,9 +151,8 @@ CONFMAN_DECL failure partitioned_map::start() {
     return no_more_threads();
   }
   ended_ = std::make_shared<detail::blocking_read>();
-  ended_->keep(ended_);
   const auto started = std::make_shared<detail::blocking_read>();
-  node_->run(*ended_, started);
+  node_->run(*ended_, ended_, started);
   return reason(started->answer.wait());
 }
 

@@ -5,7 +5,6 @@
 #include "confman/config.hpp"
 
 #include <asio/any_io_executor.hpp>
-#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -92,43 +91,22 @@ class partitioned_watcher;
 class replica_table;
 class watch_service;
 
-// Thread safety: all functions may be called from any thread. Those that any_node has do the same.
-class any_host_node : public std::enable_shared_from_this<any_host_node> {
+// This interface hides the host and the router from a user's source file. Any thread may call it.
+class any_host_node : public node_base {
  public:
-  any_host_node() = default;
-  any_host_node(const any_host_node&) = delete;
-  any_host_node& operator=(const any_host_node&) = delete;
-  virtual ~any_host_node() = default;
-
-  [[nodiscard]] virtual asio::any_io_executor executor() const noexcept = 0;
-  [[nodiscard]] virtual bool on_queue() const noexcept = 0;
-  [[nodiscard]] virtual bool forked() const noexcept = 0;
-  [[nodiscard]] std::uint64_t next_operation() noexcept { return ++operations_; }
-
-  virtual void run(read_operation& finished, std::shared_ptr<read_operation> started = {}) = 0;
-  virtual void begin() = 0;
-  virtual void stop() = 0;
-  virtual void close() = 0;
-  [[nodiscard]] virtual bool closing() const noexcept = 0;
-
-  // Completes the call: on the queue, or at once if it is refused or can be answered from memory.
+  // Completes the call on the queue, or at once if it is refused or can be answered from memory.
   virtual void submit(partitioned_call& call, partitioned_request&& what) = 0;
   virtual void cancel(std::uint64_t operation) = 0;
 
-  [[nodiscard]] virtual bool ready() const noexcept = 0;
-  virtual void when_ready(read_operation& who) = 0;
-  virtual void stop_waiting(std::uint64_t operation, std::error_code why) = 0;
-
   [[nodiscard]] virtual partitioned_status status() const = 0;
-  [[nodiscard]] virtual failure last_failure() const = 0;
-  // The text of the last refusal between this host and another; empty: there was none.
+  // Returns the text of the last refusal between this host and another, or an empty string.
   [[nodiscard]] virtual std::string last_refusal() const = 0;
   [[nodiscard]] virtual hybrid_clock& clock() noexcept = 0;
   [[nodiscard]] virtual const replica_table& replicas() const noexcept = 0;
   [[nodiscard]] virtual std::shared_ptr<watch_service> watches() const noexcept = 0;
 
- private:
-  std::atomic<std::uint64_t> operations_{0};
+ protected:
+  using node_base::node_base;
 };
 
 // The result that a user gets of an answer.

@@ -1,4 +1,4 @@
-// Gives readers::reader_core a thread, time, sockets and a disk, and is a node to the map's public calls.
+// A reader's node connects readers::reader_core to time, sockets, the disk and its users' requests.
 #pragma once
 
 #include <asio/any_io_executor.hpp>
@@ -23,13 +23,10 @@
 #include "confman/runtime/any_node.hpp"
 #include "confman/runtime/background_thread.hpp"
 #include "confman/runtime/mailbox.hpp"
-#include "confman/runtime/node_reports.hpp"
-#include "confman/runtime/owned_context.hpp"
-#include "confman/runtime/readiness.hpp"
 
 namespace confman::detail {
 
-// A base of the node, so that the core's map is there before any_node is.
+// This base class constructs the core before any_node, which refers to the core's map.
 class reader_with_core : public readers::reader_owner {
  protected:
   CONFMAN_DECL explicit reader_with_core(const reader_options& o);
@@ -38,16 +35,15 @@ class reader_with_core : public readers::reader_owner {
   readers::reader_core core_;
 };
 
-// Thread safety: the public functions may be called from any thread; everything else happens on the queue, a
-// thread of the node's own. Lifetime: as of a member's node, runtime/node.hpp.
+// node_base describes the threads and the lifetime.
 class reader_node final : private reader_with_core,
                           public any_node,
                           private mail_receiver,
                           private reader_links::receiver {
  public:
-  // `of_map`: the same options as the map has them, with the functions for events. `invalid`: why the start
-  // has to fail.
-  CONFMAN_DECL reader_node(asio::any_io_executor host, bool own_callbacks, reader_options o,
+  // `of_map` holds the same options in the map's form, with the event handlers. If `invalid` is an error, the
+  // run fails with it.
+  CONFMAN_DECL reader_node(asio::any_io_executor callbacks, bool own_callbacks, reader_options o,
                            const options& of_map, failure invalid);
   CONFMAN_DECL ~reader_node() override;
 
@@ -59,46 +55,30 @@ class reader_node final : private reader_with_core,
   CONFMAN_DECL void when_fresh(read_operation& who, std::chrono::milliseconds max_age);
 
   // --- any_node
-
-  [[nodiscard]] CONFMAN_DECL asio::any_io_executor executor() const noexcept override;
-  [[nodiscard]] bool on_queue() const noexcept override { return queue_.running_in_this_thread(); }
-  [[nodiscard]] bool forked() const noexcept override { return queue_.forked(); }
-  CONFMAN_DECL void run(read_operation& finished, std::shared_ptr<void> owner,
-                        std::shared_ptr<read_operation> started) override;
-  CONFMAN_DECL void begin() override;
-  CONFMAN_DECL void stop() override;
-  CONFMAN_DECL void close() override;
-  [[nodiscard]] bool closing() const noexcept override { return closing_; }
-  [[nodiscard]] CONFMAN_DECL std::error_code send(mail& letter) override;
-  CONFMAN_DECL void send_always(mail& letter) override;
-  [[nodiscard]] bool ready() const noexcept override { return ready_.ready(); }
-  CONFMAN_DECL void when_ready(read_operation& who) override;
-  CONFMAN_DECL void when_run_and_ready(read_operation& who) override;
-  CONFMAN_DECL void stop_waiting(std::uint64_t operation, std::error_code why) override;
+  [[nodiscard]] CONFMAN_DECL std::error_code send(mail& request) override;
+  CONFMAN_DECL void send_always(mail& request) override;
   [[nodiscard]] CONFMAN_DECL node_status status() const override;
-  [[nodiscard]] CONFMAN_DECL failure last_failure() const override;
   [[nodiscard]] CONFMAN_DECL confman::metrics metrics() const override;
-  CONFMAN_DECL void report(event what) override;
 
  private:
-  enum class state { idle, opening, running, leaving, stopped };
   class fresh_letter;
   class relay;
 
-  // --- life
-  CONFMAN_DECL void begin_once(state with);
-  CONFMAN_DECL void live(asio::io_context& queue);
-  CONFMAN_DECL void open();
+  // --- the life cycle
+  CONFMAN_DECL void open() override;
   [[nodiscard]] CONFMAN_DECL result<std::optional<readers::saved_state>> open_directory();
   [[nodiscard]] CONFMAN_DECL failure open_port();
-  CONFMAN_DECL void leave();
-  CONFMAN_DECL void finish(const failure& why);
+  CONFMAN_DECL void leave() override;
+  CONFMAN_DECL bool release() override;
+  void on_stopped() override { map().watches().close(); }
+  CONFMAN_DECL void on_closed() override;
+  [[nodiscard]] CONFMAN_DECL failure explain_exception() const override;
 
-  // --- turns
+  // --- the event loop
   CONFMAN_DECL void wake(mailbox<mail>::pushed outcome);
   CONFMAN_DECL void drain();
-  CONFMAN_DECL void refuse_late_calls();
-  // After each input of the core.
+  CONFMAN_DECL std::size_t take_requests() override;
+  // Publishes the core's status, completes requests, and sets the timer. It follows each input of the core.
   CONFMAN_DECL void settle();
   // Makes the client refuse members of other clusters than the core's.
   CONFMAN_DECL void pin_client();
@@ -125,48 +105,33 @@ class reader_node final : private reader_with_core,
   CONFMAN_DECL void hang_up(readers::link_id reader) override;
   CONFMAN_DECL void save(readers::state_to_save&& what) override;
   CONFMAN_DECL void report(readers::reader_event what, severity level, const failure& why) override;
+  using node_base::report;
 
-  owned_context queue_{"confman reader"};  // before what uses its executor
-  const asio::any_io_executor host_;
-  const bool own_callbacks_;
   const reader_options options_;
-  const failure invalid_;
-  options of_relay_;  // it learns the cluster's name
-  node_reports reports_;
-  readiness ready_;
+  options of_relay_;  // The relay adds the cluster's name when the reader learns it.
   mailbox<mail> mail_;
   std::unique_ptr<client> client_;
 
-  std::atomic<state> state_{state::idle};
-  std::atomic<bool> prepared_{false}, wanted_{false}, asked_to_stop_{false}, closing_{false};
-  std::atomic<bool> closed_{false};  // the queue has ended
-  std::mutex late_mutex_;
-  std::once_flag begun_;
-  // In microseconds of boot_now().
   static constexpr std::int64_t never = INT64_MIN;
-  std::atomic<std::int64_t> fresh_as_of_{never};
-  mutable std::mutex mutex_;  // guards the next
-  reader_status shown_;       // without what own_status() finds elsewhere
+  std::atomic<std::int64_t> fresh_as_of_{never};  // It counts microseconds of boot_now().
+  mutable std::mutex mutex_;                      // It guards shown_.
+  reader_status shown_;                           // own_status() adds the age, the state and the readiness.
 
-  // The queue's.
-  read_operation* run_ = nullptr;
-  std::shared_ptr<void> run_owner_;
-  std::shared_ptr<read_operation> started_;
+  // Only the queue uses the fields below.
   reader_requests waiting_;
   std::shared_ptr<reader_links> links_;
   std::shared_ptr<relay> relay_;
   std::optional<relay_port> port_;
-  // Made by the thread: the first timer opens descriptors that a fork must not share.
+  // open() creates the timer, because a fork must not share its descriptors.
   std::optional<asio::steady_timer> timer_;
   readers::instant timer_due_ = readers::instant::max();
   readers::instant started_at_{0}, leaves_by_{0};
   std::shared_ptr<void> observes_certificate_;
   std::string last_refusal_;
   readers::cluster_identity cluster_of_client_;
-  bool broken_ = false;
   native_file_system files_;
   std::optional<native_file_system::file> lock_;
-  background_thread saver_{"confman save"};  // last: its work uses the rest
+  background_thread saver_{"confman save"};  // It is last, because its work uses the other fields.
 };
 
 }  // namespace confman::detail

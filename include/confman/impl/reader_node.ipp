@@ -1,7 +1,6 @@
 #pragma once
 
 #include <algorithm>
-#include <asio/post.hpp>
 #include <random>
 #include <utility>
 
@@ -9,8 +8,7 @@
 #include "confman/impl/reader_node.hpp"
 #include "confman/platform/remedies.hpp"
 #include "confman/runtime/caught.hpp"
-#include "confman/runtime/child_executor.hpp"
-#include "confman/runtime/host_post.hpp"
+#include "confman/runtime/event_kinds.hpp"
 #include "confman/runtime/longest_wait.hpp"
 #include "confman/service/reader_desk.hpp"
 #include "confman/storage/log_format.hpp"
@@ -27,7 +25,7 @@ namespace confman::detail {
   if (!o.directory.empty()) core.save_every = o.save_interval;
   core.history = {o.watch_history_changes, o.watch_history_bytes, o.history_bytes};
   core.max_state_bytes = o.max_state_bytes;
-  core.address = o.listen;  // until it listens
+  core.address = o.listen;  // open_port() replaces it with the actual address.
   core.relay = service::source_options_of(o.clients);
   return core;
 }
@@ -46,10 +44,10 @@ namespace confman::detail {
 CONFMAN_DECL reader_with_core::reader_with_core(const reader_options& o)
     : core_(core_options_of(o), *this, service::draw_seed()) {}
 
-// A relay, as the service at its port sees it.
+// The service at a relay's port uses the node through this class.
 class reader_node::relay final : public service::reader_desk, public service::served_source {
  public:
-  explicit relay(reader_node& of) : reader_desk(of.queue_.get_executor()), node_(of) {}
+  explicit relay(reader_node& of) : reader_desk(of.queue()), node_(of) {}
 
  private:
   void on_request(readers::link_id link, readers::feed_request&& request) override {
@@ -80,7 +78,7 @@ class reader_node::fresh_letter final : public mail {
   void deliver(mail_receiver& to) override {
     const std::unique_ptr<fresh_letter> own(this);
     reader_node& node = static_cast<reader_node&>(to);
-    node.state_ == state::running ? node.waiting_.accept(who_, max_age_) : who_.complete(errc::stopped);
+    node.running() ? node.waiting_.accept(who_, max_age_) : who_.complete(errc::stopped);
   }
   void discard() noexcept override { std::unique_ptr<fresh_letter>(this)->who_.abandon(); }
 
@@ -89,27 +87,24 @@ class reader_node::fresh_letter final : public mail {
   const std::chrono::milliseconds max_age_;
 };
 
-CONFMAN_DECL reader_node::reader_node(asio::any_io_executor host, bool own_callbacks, reader_options o,
+CONFMAN_DECL reader_node::reader_node(asio::any_io_executor callbacks, bool own_callbacks, reader_options o,
                                       const options& of_map, failure invalid)
     : reader_with_core(o),
-      any_node(core_.map(), {o.watch_buffer_changes, o.watch_buffer_bytes}),
-      host_(std::move(host)),
-      own_callbacks_(own_callbacks),
+      any_node({std::move(callbacks), own_callbacks, std::move(invalid), of_map.on_event, of_map.on_log,
+                "confman reader"},
+               core_.map(), {o.watch_buffer_changes, o.watch_buffer_bytes}),
       options_(std::move(o)),
-      invalid_(std::move(invalid)),
       of_relay_(of_map),
-      reports_({}, host_, of_map.on_event, of_map.on_log),
       mail_(options_.max_pending_requests),
-      client_(std::make_unique<client>(host_, client_options_of(options_, of_map))),
+      client_(std::make_unique<client>(executor(), client_options_of(options_, of_map))),
       waiting_(
-          queue_.get_executor(), *client_, map(), options_, [this] { settle(); },
+          queue(), *client_, map(), options_, [this] { settle(); },
           [this](const failure& why) {
-            if (std::exchange(last_refusal_, why.what) != why.what) reports_.failed(event_source::host, why);
+            if (std::exchange(last_refusal_, why.what) != why.what) report_failure(event_source::host, why);
           }) {}
 
 CONFMAN_DECL reader_node::~reader_node() {
-  mail_.take([](mail& letter) { letter.discard(); });
-  if (run_) run_->abandon();
+  mail_.take([](mail& request) { request.discard(); });
 }
 
 // --- any thread
@@ -125,11 +120,11 @@ CONFMAN_DECL reader_status reader_node::own_status() const {
   if (forked()) {
     now.problem = failure(errc::process_forked);
   } else {
-    // First: a state that is ready is marked already.
+    // This comes first, because settle() updates shown_ before it sets the readiness.
     const bool is_ready = ready();
     const std::lock_guard lock(mutex_);
     now = shown_;
-    now.running = state_ == state::running;
+    now.running = running();
     now.ready = is_ready;
   }
   now.age = age();
@@ -137,133 +132,35 @@ CONFMAN_DECL reader_status reader_node::own_status() const {
 }
 
 CONFMAN_DECL void reader_node::when_fresh(read_operation& who, std::chrono::milliseconds max_age) {
-  auto letter = std::make_unique<fresh_letter>(who, std::clamp(max_age, {}, longest_wait));
-  if (const std::error_code refused = send(*letter)) return who.complete(refused);
-  (void)letter.release();
+  auto request = std::make_unique<fresh_letter>(who, std::clamp(max_age, {}, longest_wait));
+  if (const std::error_code refused = send(*request)) return who.complete(refused);
+  (void)request.release();
 }
 
-CONFMAN_DECL asio::any_io_executor reader_node::executor() const noexcept {
-  return own_callbacks_ && forked() ? executor_of_child() : host_;
-}
-
-CONFMAN_DECL void reader_node::run(read_operation& finished, std::shared_ptr<void> owner,
-                                   std::shared_ptr<read_operation> started) {
-  state expected = state::idle;
-  if (!state_.compare_exchange_strong(expected, state::opening)) {
-    const std::error_code refused = forked() ? errc::process_forked : errc::stopped;
-    if (started) started->complete(refused);
-    return finished.complete(refused);
-  }
-  const bool blocks = started != nullptr;
-  run_ = &finished;
-  run_owner_ = std::move(owner);
-  started_ = std::move(started);
-  asio::post(queue_.get_executor(), [this] { open(); });
-  prepared_ = true;
-  const auto begin_later = [weak = weak_from_this()] {
-    if (const auto self = weak.lock()) self->begin();
-  };
-  if (blocks || own_callbacks_ || wanted_ || !post_to_host(host_, begin_later)) begin();
-}
-
-CONFMAN_DECL void reader_node::begin() {
-  if (state_ == state::idle) return;
-  wanted_ = true;  // run() may be under way on another thread
-  if (prepared_) begin_once(state::opening);
-}
-
-CONFMAN_DECL void reader_node::begin_once(state with) {
-  std::call_once(begun_, [&] {
-    state_ = with;
-    try {
-      queue_.start([self = std::static_pointer_cast<reader_node>(shared_from_this())](
-                       asio::io_context& queue) { self->live(queue); });
-    } catch (const std::system_error&) {
-      finish(no_more_threads());  // on this thread: there is no other
-    }
-  });
-}
-
-CONFMAN_DECL void reader_node::stop() {
-  if (state_ == state::idle || forked()) return;
-  asked_to_stop_ = true;
-  asio::post(queue_.get_executor(), [this] { leave(); });
-}
-
-CONFMAN_DECL void reader_node::close() {
-  reports_.begin_closing(own_callbacks_);
-  if (state idle = state::idle; state_.compare_exchange_strong(idle, state::stopped)) {
-    map().watches().close();
-    ready_.end(errc::stopped);
-  } else {
-    begin_once(state::leaving);  // what has never begun opens nothing any more
-    asio::post(queue_.get_executor(), [this] {
-      closing_ = true;
-      state_ == state::stopped ? queue_.stop() : leave();
-    });
-    queue_.join();
-  }
-  // The client object stays, because a callback that is still running may call reader::client().
-  client_->engine_->close();
-  // Handlers of the client that came too late, and those of closed sockets: each refers to this node.
-  if (const auto context = queue_.keep_alive(); state_ == state::stopped) {
-    do context->restart();
-    while (context->poll() != 0);
-    refuse_late_calls();
-  }
-  reports_.end_closing();
-}
-
-CONFMAN_DECL std::error_code reader_node::send(mail& letter) {
-  const state now = state_;
-  if (now == state::idle || now == state::stopped) return errc::stopped;
-  if (forked()) return errc::process_forked;
-  if (asked_to_stop_) return errc::stopped;
-  const auto outcome = mail_.push(letter);
+CONFMAN_DECL std::error_code reader_node::send(mail& request) {
+  if (const std::error_code refused = refusal()) return refused;
+  const auto outcome = mail_.push(request);
   if (outcome == mailbox<mail>::pushed::full) return errc::busy;
   wake(outcome);
-  if (closed_) refuse_late_calls();
+  after_enqueue();
   return {};
 }
 
-// A callback may send a call just as the queue ends. The reader's destructor waits for its handler.
-CONFMAN_DECL void reader_node::refuse_late_calls() {
-  const std::lock_guard lock(late_mutex_);
-  closed_ = true;
-  drain();
-}
-
-CONFMAN_DECL void reader_node::send_always(mail& letter) {
-  forked() ? letter.discard() : wake(mail_.push_always(letter));
+CONFMAN_DECL void reader_node::send_always(mail& request) {
+  forked() ? request.discard() : wake(mail_.push_always(request));
 }
 
 CONFMAN_DECL void reader_node::wake(mailbox<mail>::pushed outcome) {
-  if (outcome == mailbox<mail>::pushed::first) asio::post(queue_.get_executor(), [this] { drain(); });
-}
-
-CONFMAN_DECL void reader_node::when_ready(read_operation& who) {
-  state_ == state::idle ? who.complete(errc::stopped) : when_run_and_ready(who);
-}
-
-CONFMAN_DECL void reader_node::when_run_and_ready(read_operation& who) {
-  forked() ? who.complete(errc::process_forked) : ready_.wait(who);
-}
-
-CONFMAN_DECL void reader_node::stop_waiting(std::uint64_t operation, std::error_code why) {
-  if (!forked()) ready_.cancel(operation, why);
+  if (outcome == mailbox<mail>::pushed::first) post([this] { drain(); });
 }
 
 CONFMAN_DECL node_status reader_node::status() const {
   node_status now;
   if (forked()) return now;
   const std::lock_guard lock(mutex_);
-  now.running = state_ == state::running;
+  now.running = running();
   now.commit = now.applied = log_index(shown_.revision);
   return now;
-}
-
-CONFMAN_DECL failure reader_node::last_failure() const {
-  return forked() ? failure(errc::process_forked) : reports_.last_failure();
 }
 
 CONFMAN_DECL confman::metrics reader_node::metrics() const {
@@ -272,53 +169,31 @@ CONFMAN_DECL confman::metrics reader_node::metrics() const {
   const node_status now = status();
   m.running = now.running;
   m.applied_index = now.applied;
-  reports_.add_to(m);
+  count_events(m);
   return m;
 }
 
-CONFMAN_DECL void reader_node::report(event what) {
-  if (!forked()) reports_.log(std::move(what));
-}
-
-// --- life, on the queue
-
-CONFMAN_DECL void reader_node::live(asio::io_context& queue) {
-  for (;;) {
-    try {
-      queue.run();
-      return;
-    } catch (const std::exception& thrown) {
-      // In the middle of something: the reader can only end. If that throws, too, it ends the process.
-      if (std::exchange(broken_, true)) throw;
-      const auto* const of_system = dynamic_cast<const std::system_error*>(&thrown);
-      finish({of_system ? of_system->code() : std::make_error_code(std::errc::not_enough_memory),
-              std::string("this reader has stopped: ") + thrown.what() +
-                  "; raise the limits of the process (" + remedy.process_limits + "), and start it again"});
-    }
-  }
-}
+// --- the life cycle
 
 CONFMAN_DECL void reader_node::open() {
-  if (state_ != state::opening) return finish({});
-  if (invalid_) return finish(invalid_);
-  timer_.emplace(queue_.get_executor());
-  links_ = std::make_shared<reader_links>(queue_.get_executor(), options_, static_cast<receiver&>(*this));
-  if (const failure refused = options_.listen.empty() ? failure() : open_port()) return finish(refused);
+  timer_.emplace(queue());
+  links_ = std::make_shared<reader_links>(queue(), options_, static_cast<receiver&>(*this));
+  if (const failure refused = options_.listen.empty() ? failure() : open_port()) return begin_stop(refused);
   result<std::optional<readers::saved_state>> saved = open_directory();
-  if (!saved) return finish(saved.error());
+  if (!saved) return begin_stop(saved.error());
   if (options_.tls)
     observes_certificate_ = options_.tls->observe([this](const event& what) { report(what); });
   state_ = state::running;
   started_at_ = service::feed_time();
   core_.start(started_at_, *std::move(saved));
   settle();
-  if (const auto started = std::exchange(started_, nullptr)) started->complete({});
+  complete_start();
   drain();
 }
 
 CONFMAN_DECL failure reader_node::open_port() {
   relay_ = std::make_shared<relay>(*this);
-  port_.emplace(queue_.get_executor(), *relay_, relay_, of_relay_);
+  port_.emplace(queue(), *relay_, relay_, of_relay_);
   if (failure refused = port_->listen(options_.listen)) return refused;
   host_port told = *parse_address(options_.advertise.empty() ? options_.listen : options_.advertise);
   if (told.port == 0) told.port = port_->port();
@@ -332,7 +207,7 @@ CONFMAN_DECL result<std::optional<readers::saved_state>> reader_node::open_direc
   using nothing = std::optional<readers::saved_state>;
   if (options_.directory.empty()) return nothing();
   if (failure refused = files_.make_directory(options_.directory)) return refused;
-  // The name of a member's lock: the two must not share a directory either.
+  // A member locks the same file, so a reader and a member cannot share a directory either.
   result<native_file_system::file> lock =
       files_.lock(options_.directory + '/' + std::string(log_format::lock_name));
   if (!lock) return lock.error();
@@ -343,14 +218,13 @@ CONFMAN_DECL result<std::optional<readers::saved_state>> reader_node::open_direc
                                              "' holds the state of another cluster, not of '" +
                                              options_.cluster + "' (reader_options.cluster)");
   if (saved) return saved;
-  reports_.failed(event_source::disk,
-                  {saved.error().code, "this reader starts without its saved state: " + saved.error().what});
+  report_failure(event_source::disk,
+                 {saved.error().code, "this reader starts without its saved state: " + saved.error().what});
   return nothing();
 }
 
 CONFMAN_DECL void reader_node::leave() {
-  if (state_ == state::opening) return finish({});
-  if (state_ != state::running) return;
+  if (!running()) return;
   state_ = state::leaving;
   waiting_.end();
   if (port_) port_->close();
@@ -359,9 +233,7 @@ CONFMAN_DECL void reader_node::leave() {
   settle();
 }
 
-CONFMAN_DECL void reader_node::finish(const failure& why) {
-  if (state_.exchange(state::stopped) == state::stopped) return closing_ ? queue_.stop() : void();
-  if (why) reports_.ended(why);
+CONFMAN_DECL bool reader_node::release() {
   waiting_.end();
   if (port_) port_->close();
   if (links_) links_->stop();
@@ -369,36 +241,54 @@ CONFMAN_DECL void reader_node::finish(const failure& why) {
   observes_certificate_.reset();
   saver_.close();
   lock_.reset();
-  drain();
-  {
-    const std::lock_guard lock(mutex_);
-    shown_.source.clear();
-    shown_.depth = 0;
-    shown_.readers = 0;
-    shown_.problem = why ? why : failure(errc::stopped);
-  }
-  ready_.end(errc::stopped);
-  map().watches().close();
-  if (const auto started = std::exchange(started_, nullptr))
-    started->complete(why ? why.code : make_error_code(errc::stopped));
-  if (read_operation* const finished = std::exchange(run_, nullptr)) finished->complete(why.code);
-  // Until close() the queue goes on, and late letters are answered.
-  if (closing_) asio::post(queue_.get_executor(), [this] { queue_.stop(); });
+  const failure why = last_failure();
+  const std::lock_guard lock(mutex_);
+  shown_.source.clear();
+  shown_.depth = 0;
+  shown_.readers = 0;
+  shown_.problem = why ? why : failure(errc::stopped);
+  return true;
 }
 
-// --- turns
+CONFMAN_DECL void reader_node::on_closed() {
+  // The client object stays, because a callback that is still running may call reader::client().
+  client_->engine_->close();
+  if (state_ != state::stopped) return;
+  // Late handlers of the client and of closed sockets refer to this node, so they must run now.
+  const auto context = queue_.keep_alive();
+  do context->restart();
+  while (context->poll() != 0);
+}
+
+CONFMAN_DECL failure reader_node::explain_exception() const {
+  try {
+    throw;
+  } catch (const std::exception& thrown) {
+    const auto* const of_system = dynamic_cast<const std::system_error*>(&thrown);
+    if (of_system && of_system->code() == std::errc::resource_unavailable_try_again) return no_more_threads();
+    return {of_system ? of_system->code() : std::make_error_code(std::errc::not_enough_memory),
+            std::string("this reader has stopped: ") + thrown.what() + "; raise the limits of the process (" +
+                remedy.process_limits + "), and start it again"};
+  }
+}
+
+// --- the event loop
 
 CONFMAN_DECL void reader_node::drain() {
   if (state_ == state::opening) return;
-  mail_.take([this](mail& letter) { letter.deliver(*this); });
+  take_requests();
   settle();
+}
+
+CONFMAN_DECL std::size_t reader_node::take_requests() {
+  return mail_.take([this](mail& request) { request.deliver(*this); });
 }
 
 CONFMAN_DECL void reader_node::settle() {
   const readers::instant now = service::feed_time();
-  if (state_ == state::leaving && links_)
-    return links_->gossips() && now < leaves_by_ ? wake_by(leaves_by_, now) : finish({});
-  if (state_ != state::running) return;
+  if (state_ == state::leaving)
+    return links_->gossips() && now < leaves_by_ ? wake_by(leaves_by_, now) : begin_stop({});
+  if (!running()) return;
   pin_client();
   readers::core_status seen = core_.status();
   if (seen.fresh_as_of) fresh_as_of_.store(seen.fresh_as_of->count(), std::memory_order_release);
@@ -414,8 +304,7 @@ CONFMAN_DECL void reader_node::settle() {
   if (relay_ && of_relay_.cluster.empty() && seen.revision != 0) of_relay_.cluster = seen.cluster.name;
   const readers::instant anything_from = started_at_ + options_.start_timeout;
   const bool will_do = seen.fresh_as_of >= started_at_ || (now >= anything_from && seen.revision != 0);
-  if (read_operation* const catching_up = will_do ? ready_.next_read(0, true) : nullptr)
-    catching_up->complete({});
+  if (will_do && !ready()) ready_.set_ready();
   if (!ready() && now < anything_from) wake_by(anything_from, now);
   wake_by(waiting_.look(ready() ? seen.fresh_as_of : std::nullopt, now), now);
   wake_by(core_.next_time(), now);
@@ -427,7 +316,7 @@ CONFMAN_DECL void reader_node::pin_client() {
   client_->engine_->pin(cluster_of_client_.name, cluster_of_client_.id);
 }
 
-// The timer is only ever brought forward: most deadlines move on before they are reached.
+// The timer only moves to an earlier time, because most deadlines are extended before they expire.
 CONFMAN_DECL void reader_node::wake_by(readers::instant due, readers::instant now) {
   if (due >= timer_due_) return;
   timer_due_ = due;
@@ -435,25 +324,25 @@ CONFMAN_DECL void reader_node::wake_by(readers::instant due, readers::instant no
   timer_->async_wait([this](std::error_code replaced) {
     if (replaced || state_ == state::stopped) return;
     timer_due_ = readers::instant::max();
-    if (state_ == state::running) core_.on_time(service::feed_time());
+    if (running()) core_.on_time(service::feed_time());
     links_->tidy();
     settle();
   });
 }
 
-// --- what users ask for
+// --- users' requests
 
 CONFMAN_DECL void reader_node::copy(version, std::string, std::function<void(result<version>)> done) {
   done(only_for_members("snapshots"));
 }
 
 CONFMAN_DECL void reader_node::accept(write_operation& operation) {
-  if (state_ != state::running) return operation.complete(errc::stopped, {});
+  if (!running()) return operation.complete(errc::stopped, {});
   waiting_.accept(operation, numbers_.was_cancelled(operation.id), core_.status().problem);
 }
 
 CONFMAN_DECL void reader_node::accept(read_operation& operation) {
-  state_ == state::running ? waiting_.accept(operation) : operation.complete(errc::stopped);
+  running() ? waiting_.accept(operation) : operation.complete(errc::stopped);
 }
 
 CONFMAN_DECL void reader_node::accept(cluster_operation& operation) {
@@ -465,11 +354,11 @@ CONFMAN_DECL void reader_node::accept_cancel(std::uint64_t operation) {
   waiting_.cancel(operation);
 }
 
-// --- what sources say
+// --- sources' messages
 
 CONFMAN_DECL void reader_node::on_feed(readers::link_id source, const readers::feed_answer& answer) {
   core_.on_answer(source, answer, service::feed_time());
-  pin_client();  // before the client hears of any address
+  pin_client();  // This must happen before the client learns any address.
   // The first write may come when all members of reader_options.addresses have been replaced.
   if (!answer.others.empty()) client_->engine_->hear_of(core_.members());
   settle();
@@ -485,7 +374,7 @@ CONFMAN_DECL void reader_node::on_gossip_answer(const confman::gossip::message* 
   settle();
 }
 
-// --- what the core asks for
+// --- the core's output
 
 CONFMAN_DECL void reader_node::answer(readers::link_id reader, readers::feed_answer&& what) {
   relay_->deliver(reader, what);
@@ -500,8 +389,8 @@ CONFMAN_DECL void reader_node::save(readers::state_to_save&& what) {
     return caught("to save a reader's state",
                   [&] { return readers::save_state(files_, options_.directory, last); });
   };
-  (void)saver_.run(queue_.get_executor(), write, [this](const failure& outcome) {
-    if (state_ != state::running) return outcome ? reports_.failed(event_source::disk, outcome) : void();
+  (void)saver_.run(queue(), write, [this](const failure& outcome) {
+    if (!running()) return outcome ? report_failure(event_source::disk, outcome) : void();
     core_.on_saved(outcome, service::feed_time());
     settle();
   });
@@ -510,11 +399,11 @@ CONFMAN_DECL void reader_node::save(readers::state_to_save&& what) {
 CONFMAN_DECL void reader_node::report(readers::reader_event what, severity level, const failure& why) {
   using kind = readers::reader_event;
   const bool of_disk = what == kind::from_disk || what == kind::save_failed;
-  if (!why) return reports_.log({level, of_disk ? event_kind::disk : event_kind::peer, {}, why.what});
-  reports_.failed(level == severity::error ? event_source::end
-                  : of_disk                ? event_source::disk
-                                           : event_source::transport,
-                  why);
+  if (!why) return report({level, of_disk ? event_kind::disk : event_kind::peer, {}, why.what});
+  report_failure(level == severity::error ? event_source::end
+                 : of_disk                ? event_source::disk
+                                          : event_source::transport,
+                 why);
 }
 
 }  // namespace confman::detail

@@ -1,4 +1,4 @@
-// Whether this member has caught up since it started.
+// This class records whether a node has caught up since it started, and who waits for that.
 #pragma once
 
 #include <algorithm>
@@ -12,15 +12,15 @@
 
 namespace confman {
 
-// A member is ready once its state holds what was committed when it first heard of a leader in this run, and
-// stays so. The node finds out by a linearizable read of its own, again and again until one succeeds. Thread
-// safety: ready(), wait() and cancel() may be called from any thread, the rest on the node's queue. Waiting
-// operations are completed without a lock.
+// A node that has become ready stays ready. A member becomes ready when one of its own linearizable reads
+// succeeds, so its state then holds all that was committed when it first heard of a leader.
+// Thread safety: any thread may call ready(), wait() and cancel(). The rest runs on the node's queue. No lock
+// is held while an operation completes.
 class readiness final : private read_operation {
  public:
   [[nodiscard]] bool ready() const noexcept { return ready_.load(std::memory_order_acquire); }
 
-  // Completes `who`, which isn't owned, when this member is ready (at once if it is) or has ended.
+  // Completes `who` as soon as the node is ready or has stopped. The caller keeps ownership of `who`.
   void wait(read_operation& who) {
     std::error_code outcome;
     {
@@ -44,7 +44,7 @@ class readiness final : private read_operation {
     found->complete(why);
   }
 
-  // The read to submit now, if it is time for one: once a tick at most, while a leader is known.
+  // Returns the read that a member should submit now, if any. There is at most one in each tick.
   [[nodiscard]] read_operation* next_read(tick_count now, bool leader_known) noexcept {
     if (ready() || asking_ || !leader_known || now < again_at_) return nullptr;
     asking_ = true;
@@ -52,15 +52,17 @@ class readiness final : private read_operation {
     return this;
   }
 
-  // This member has ended: operations that wait are completed with `why`, and so are later ones.
+  void set_ready() {
+    ready_.store(true, std::memory_order_release);
+    tell({});
+  }
+  // Completes the waiting operations, and all later ones, with `why`. The node has stopped.
   void end(std::error_code why) { tell(why); }
 
  private:
   void complete(std::error_code code) override {
     asking_ = false;
-    if (code) return;
-    ready_.store(true, std::memory_order_release);
-    tell({});
+    if (!code) set_ready();
   }
   void abandon() noexcept override { asking_ = false; }
 
@@ -77,7 +79,7 @@ class readiness final : private read_operation {
   std::atomic<bool> ready_{false};
   bool asking_ = false;
   tick_count again_at_ = 0;
-  std::mutex mutex_;  // guards everything below
+  std::mutex mutex_;  // It guards the fields below.
   std::vector<read_operation*> waiting_;
   std::error_code ended_;
 };
