@@ -10,7 +10,6 @@
 
 #include <asio/any_io_executor.hpp>
 #include <asio/associated_executor.hpp>
-#include <asio/compose.hpp>
 #include <asio/execution_context.hpp>
 #include <chrono>
 #include <concepts>
@@ -148,15 +147,17 @@ class client {
   // errors: those of async_get() and async_put().
   template <class Change, class CompletionToken>
   auto async_update(std::string_view key, Change change, CompletionToken&& token) {
-    return asio::async_compose<CompletionToken, void(std::error_code, write_result)>(
-        detail::client_update<Change>{calling(), std::string(key), std::move(change), request_timeout()},
-        token, executor_);
+    const detail::initiate_call where = calling();
+    return detail::start_update(detail::client_update_store{where}, where.door, key, std::move(change),
+                                request_timeout(), executor_, std::forward<CompletionToken>(token));
   }
   // The same, blocking: `change` runs on this thread, and may throw.
   template <class Change>
   write_result update(std::string_view key, Change change, error_out error = {}) {
     return update_by(
-        key, [&](const std::optional<map_entry>& now) { return detail::plan_edit(key, now, change); }, error);
+        key,
+        [&](std::optional<std::string_view> now) -> edit { return std::invoke(change, std::optional(now)); },
+        error);
   }
 
   // --- reads: linearizable unless you say otherwise, and never older than seen() ---
@@ -185,6 +186,18 @@ class client {
     return start(detail::plan_entries(prefix), std::forward<CompletionToken>(token));
   }
   [[nodiscard]] CONFMAN_DECL std::vector<map_entry> list(key_prefix prefix, error_out error = {});
+  // Lists the entries as fresh as asked, and never older than seen(). Signature: void(std::error_code,
+  // std::vector<map_entry>). Further errors: key_*, value_too_large (max_result_bytes). Cancellation: any
+  // type.
+  template <class CompletionToken>
+  auto async_list(key_prefix prefix, consistency freshness, CompletionToken&& token) {
+    return start(detail::plan_entries(prefix, freshness), std::forward<CompletionToken>(token));
+  }
+  // Lists the entries as fresh as asked, and blocks. It is a template so that `{}` still means an error_out.
+  template <std::same_as<consistency> Consistency>
+  [[nodiscard]] std::vector<map_entry> list(key_prefix prefix, Consistency freshness, error_out error = {}) {
+    return list_entries(prefix, freshness, error);
+  }
   // A part of them, one level of the tree, or as they were: `client.list({.prefix = "/", .one_level =
   // true})`. Signature: void(std::error_code, listing). Further errors: as of get_at().
   template <class CompletionToken>
@@ -356,27 +369,27 @@ class client {
   friend class detail::reader_node;
   friend struct detail::command_line;
 
-  using edit_function =
-      std::function<std::optional<detail::client_plan<write_result>>(const std::optional<map_entry>&)>;
+  using edit_function = std::function<edit(std::optional<std::string_view>)>;
 
   template <class Result, class CompletionToken>
   auto start(detail::client_plan<Result> plan, CompletionToken&& token) {
-    return detail::start_call(calling(), std::move(plan), std::forward<CompletionToken>(token));
+    return asio::async_initiate<CompletionToken, detail::call_signature<Result>>(calling(), token,
+                                                                                 std::move(plan));
   }
   template <class Batch, class OnChange>
   // NOLINTNEXTLINE(performance-unnecessary-value-param): it is moved, in a call that the check can't resolve
   [[nodiscard]] client_watch watch_with(watch_options what, OnChange on_change, bool derives_erases = false) {
-    const executor_type executor = asio::get_associated_executor(on_change, executor_);
-    return begin_watch(std::move(what), executor,
-                       std::make_shared<detail::listening_function<Batch, OnChange>>(std::move(on_change)),
+    return begin_watch(std::move(what),
+                       detail::make_delivery<watch_batch, Batch>(std::move(on_change), executor_),
                        derives_erases);
   }
-  [[nodiscard]] CONFMAN_DECL client_watch begin_watch(watch_options what, const executor_type& executor,
-                                                      std::shared_ptr<detail::change_listener> listener,
-                                                      bool derives_erases);
+  [[nodiscard]] CONFMAN_DECL client_watch begin_watch(
+      watch_options what, std::unique_ptr<detail::watch_delivery<watch_batch>> delivery, bool derives_erases);
   [[nodiscard]] CONFMAN_DECL static watch_options below(std::string_view prefix,
                                                         std::optional<std::uint64_t> after,
                                                         bool every_change);
+  [[nodiscard]] CONFMAN_DECL std::vector<map_entry> list_entries(std::string_view prefix,
+                                                                 consistency freshness, error_out error);
   CONFMAN_DECL write_result update_by(std::string_view key, const edit_function& edit_of, error_out error);
   // For operations that end in a callback: starts the client's own thread for callbacks, if it has one.
   [[nodiscard]] CONFMAN_DECL detail::initiate_call calling() const;

@@ -204,13 +204,9 @@ class any_config_map : public past_reads<any_config_map>,
     return write(command_kind::compare_erase, key, {}, expected_revision, token_of_session,
                  std::forward<CompletionToken>(token));
   }
-  write_result put(std::string_view key, std::string_view value, const once& token_of_session,
-                   std::error_code& error) {
-    return write_blocking(command_kind::put, key, value, 0, error, token_of_session);
-  }
-  write_result erase(std::string_view key, const once& token_of_session, std::error_code& error) {
-    return write_blocking(command_kind::erase, key, {}, 0, error, token_of_session);
-  }
+  CONFMAN_DECL write_result put(std::string_view key, std::string_view value, const once& token_of_session,
+                                std::error_code& error);
+  CONFMAN_DECL write_result erase(std::string_view key, const once& token_of_session, std::error_code& error);
 
   // Opens a session: result.revision is its id, for a client_session. It ends when it has not been used for
   // `time_to_live` (1 ms to 7 days) of the cluster's time, or is closed, or 65,536 newer ones are in use.
@@ -238,23 +234,26 @@ class any_config_map : public past_reads<any_config_map>,
   // std::system_error whose what() is one sentence: the key, what is wrong and what to do. On a thread of the
   // map's own they fail with would_deadlock; a thread of the host's executor runs nothing else meanwhile: use
   // the asynchronous ones there.
-  write_result put(std::string_view key, std::string_view value, std::error_code& error) {
-    return write_blocking(command_kind::put, key, value, 0, error);
-  }
-  write_result put(std::string_view key, std::string_view value) {
-    return write_throwing(command_kind::put, key, value, 0);
-  }
-  write_result erase(std::string_view key, std::error_code& error) {
-    return write_blocking(command_kind::erase, key, {}, 0, error);
-  }
-  write_result erase(std::string_view key) { return write_throwing(command_kind::erase, key, {}, 0); }
-  write_result compare_exchange(std::string_view key, std::uint64_t expected_revision, std::string_view value,
-                                std::error_code& error) {
-    return write_blocking(command_kind::compare_exchange, key, value, expected_revision, error);
-  }
-  write_result compare_erase(std::string_view key, std::uint64_t expected_revision, std::error_code& error) {
-    return write_blocking(command_kind::compare_erase, key, {}, expected_revision, error);
-  }
+  CONFMAN_DECL write_result put(std::string_view key, std::string_view value, std::error_code& error);
+  CONFMAN_DECL write_result put(std::string_view key, std::string_view value);
+  CONFMAN_DECL write_result erase(std::string_view key, std::error_code& error);
+  CONFMAN_DECL write_result erase(std::string_view key);
+  CONFMAN_DECL write_result compare_exchange(std::string_view key, std::uint64_t expected_revision,
+                                             std::string_view value, std::error_code& error);
+  CONFMAN_DECL write_result compare_erase(std::string_view key, std::uint64_t expected_revision,
+                                          std::error_code& error);
+  // These conditional writes block as put() does, and throw failure_exception for every error, including
+  // compare_failed.
+  CONFMAN_DECL write_result compare_exchange(std::string_view key, std::uint64_t expected_revision,
+                                             std::string_view value);
+  CONFMAN_DECL write_result compare_erase(std::string_view key, std::uint64_t expected_revision);
+  // These writes block as put() does. They store the error's code and message in `error`, or clear it.
+  CONFMAN_DECL write_result put(std::string_view key, std::string_view value, failure& error);
+  CONFMAN_DECL write_result erase(std::string_view key, failure& error);
+  CONFMAN_DECL write_result compare_exchange(std::string_view key, std::uint64_t expected_revision,
+                                             std::string_view value, failure& error);
+  CONFMAN_DECL write_result compare_erase(std::string_view key, std::uint64_t expected_revision,
+                                          failure& error);
 
   // --- many keys at once, or one by its value ---
 
@@ -276,6 +275,8 @@ class any_config_map : public past_reads<any_config_map>,
   CONFMAN_DECL commit_result commit(const transaction& t, const once& token_of_session,
                                     std::error_code& error);
   CONFMAN_DECL commit_result commit(const transaction& t);
+  // Commits and blocks as put() does. It stores the error's code and result.what in `error`, or clears it.
+  CONFMAN_DECL commit_result commit(const transaction& t, failure& error);
 
   // Changes a key by what it holds: reads it, asks change(std::optional<std::string_view>), which returns an
   // edit, and writes that if nobody else has written meanwhile; else begins again. So `change` may be called
@@ -291,6 +292,9 @@ class any_config_map : public past_reads<any_config_map>,
   write_result update(std::string_view key, Change change, std::error_code& error);
   template <class Change>
   write_result update(std::string_view key, Change change);
+  // Updates the key and blocks. It stores the error's code and message in `error`, or clears it.
+  template <class Change>
+  write_result update(std::string_view key, Change change, failure& error);
 
   // --- coordination: what is there as long as this process is ---
 
@@ -301,6 +305,7 @@ class any_config_map : public past_reads<any_config_map>,
   template <class CompletionToken>
   auto async_lock(std::string_view key, CompletionToken&& token);
   [[nodiscard]] inline held_lock lock(std::string_view key, const lock_options& how, std::error_code& error);
+  [[nodiscard]] inline held_lock lock(std::string_view key, const lock_options& how, failure& error);
   [[nodiscard]] inline held_lock lock(std::string_view key, const lock_options& how);
   [[nodiscard]] inline held_lock lock(std::string_view key);
   [[nodiscard]] inline std::optional<map_entry> holder(std::string_view key) const;
@@ -363,6 +368,25 @@ class any_config_map : public past_reads<any_config_map>,
   [[nodiscard]] CONFMAN_DECL std::optional<map_entry> get(std::string_view key, consistency freshness,
                                                           std::error_code& error) const;
   CONFMAN_DECL void read_barrier(consistency freshness, std::error_code& error) const;
+  // These read a key and block as the form above does. The first stores the error's code and message in
+  // `error`, or clears it. The second throws failure_exception.
+  [[nodiscard]] CONFMAN_DECL std::optional<map_entry> get(std::string_view key, consistency freshness,
+                                                          failure& error) const;
+  [[nodiscard]] CONFMAN_DECL std::optional<map_entry> get(std::string_view key, consistency freshness) const;
+
+  // Lists the entries whose key begins with `prefix`, in key order, from one revision that is as fresh as
+  // asked. The list is built on the handler's executor, and may outlive the map. Signature:
+  // void(std::error_code, std::vector<map_entry>). Errors: those of async_read_barrier(); the list is then
+  // empty. Cancellation: any type.
+  template <class CompletionToken>
+  auto async_list(key_prefix prefix, consistency freshness, CompletionToken&& token);
+  // These list the entries and block as read_barrier() does. They report its errors in `error`, or without
+  // it as failure_exception.
+  [[nodiscard]] CONFMAN_DECL std::vector<map_entry> list(key_prefix prefix, consistency freshness,
+                                                         std::error_code& error) const;
+  [[nodiscard]] CONFMAN_DECL std::vector<map_entry> list(key_prefix prefix, consistency freshness,
+                                                         failure& error) const;
+  [[nodiscard]] CONFMAN_DECL std::vector<map_entry> list(key_prefix prefix, consistency freshness) const;
 
   // --- time ---
 
@@ -385,29 +409,19 @@ class any_config_map : public past_reads<any_config_map>,
   // change_undone; it may still happen, see members(): outcome_unknown. Cancelling ends the wait, not the
   // change; but one that still waited for newcomers doesn't happen any more, and they stay learners.
   template <class CompletionToken>
-  auto async_change_members(std::vector<member_change> changes, CompletionToken&& token) {
-    return cluster({cluster_operation::action::change_members, std::move(changes), {}}, detail::finish_at{},
-                   std::forward<CompletionToken>(token));
-  }
+  auto async_change_members(std::vector<member_change> changes, CompletionToken&& token);
   // The same although too few voters would answer after it, which is refused as majority_at_risk otherwise:
   // `async_change_members(changes, confman::forced, token)`. For a cluster that is being repaired, when the
   // silent members are known to come back.
   template <class CompletionToken>
-  auto async_change_members(std::vector<member_change> changes, forced_t, CompletionToken&& token) {
-    return cluster({cluster_operation::action::change_members, std::move(changes), {}, true},
-                   detail::finish_at{}, std::forward<CompletionToken>(token));
-  }
+  auto async_change_members(std::vector<member_change> changes, forced_t, CompletionToken&& token);
   // Hands leadership to `to` (0: to the best of the others). On the leader. Completes when it has taken over,
   // or after an election timeout. Writes wait meanwhile. Signature: void(std::error_code). Errors: busy,
   // not_leader, not_a_member (also of 0, when no other voter has been heard from yet), transfer_failed (this
   // node leads on), stopped; outcome_unknown (no leader was seen in time). Cancelling ends the wait, not the
   // transfer.
   template <class CompletionToken>
-  auto async_transfer_leadership(std::uint64_t to, CompletionToken&& token) {
-    return cluster<void(std::error_code)>({cluster_operation::action::transfer, {}, node_id(to)},
-                                          detail::finish_without_place{},
-                                          std::forward<CompletionToken>(token));
-  }
+  auto async_transfer_leadership(std::uint64_t to, CompletionToken&& token);
   // Takes a snapshot of this node's state now. Readers and writers go on. Completes when it is durable, with
   // what it contains; there is no deadline. Signature: void(std::error_code, version). Errors: bad_option
   // (nothing was ever applied here), busy, storage_failed (the node goes on), sync_failed (it ends), stopped.
@@ -422,12 +436,7 @@ class any_config_map : public past_reads<any_config_map>,
   // snapshot_damaged. Nothing is at `path` after an error. Cancelling ends the wait for the snapshot; a copy
   // that has begun goes on to its end.
   template <class CompletionToken>
-  auto async_backup(std::string path, CompletionToken&& token) {
-    path = detail::from_here(path);
-    return cluster({cluster_operation::action::snapshot, {}, {}},
-                   detail::finish_backup<any_node>{node_.get(), std::move(path)},
-                   std::forward<CompletionToken>(token));
-  }
+  auto async_backup(std::string path, CompletionToken&& token);
 
   // The same, blocking; the failure's text says more than its code. Further error: would_deadlock, on the
   // map's own queue or thread.
@@ -483,11 +492,14 @@ class any_config_map : public past_reads<any_config_map>,
     return asio::async_initiate<CompletionToken, Signature>(
         detail::initiate_cluster<any_node>(node_that_calls()), token, std::move(request), std::move(finish));
   }
-  CONFMAN_DECL detail::cluster_answer cluster_blocking(detail::cluster_request request);
-  CONFMAN_DECL write_result run_blocking(result<detail::prepared_write> write, std::error_code& error);
+  CONFMAN_DECL detail::call_outcome<version> cluster_blocking(detail::cluster_request request,
+                                                              std::optional<std::string> backup_path = {});
+  CONFMAN_DECL detail::call_outcome<write_result> run_blocking(result<detail::prepared_write> write);
   CONFMAN_DECL write_result write_blocking(command_kind kind, std::string_view key, std::string_view value,
                                            std::uint64_t expected, std::error_code& error,
                                            const once& token_of_session = {});
+  CONFMAN_DECL write_result write_explained(command_kind kind, std::string_view key, std::string_view value,
+                                            std::uint64_t expected, failure& error);
   CONFMAN_DECL write_result write_throwing(command_kind kind, std::string_view key, std::string_view value,
                                            std::uint64_t expected);
   [[nodiscard]] CONFMAN_DECL failure check_time_to_live(std::chrono::milliseconds time_to_live) const;

@@ -124,36 +124,6 @@ class held_lock {
 
 namespace detail {
 
-// Who waits for a lock. Owns itself until it is told.
-class lock_answer {
- public:
-  virtual void complete(const failure& error, held_lock&& lock) = 0;
-  // The thread that does nothing else until then; none for an asynchronous call.
-  [[nodiscard]] virtual std::thread::id blocked_thread() const noexcept { return {}; }
-
- protected:
-  ~lock_answer() = default;
-};
-
-template <class Handler>
-class handler_lock_answer final : public lock_answer {
-  using bound = bound_handler<Handler, asio::any_io_executor>;
-
- public:
-  handler_lock_answer(Handler&& handler, const asio::any_io_executor& host)
-      : bound_(std::move(handler), host) {}
-  void complete(const failure& error, held_lock&& lock) override {
-    const std::error_code code = error.code;
-    held_lock got = std::move(lock);
-    bound own = std::move(bound_);
-    destroy_operation(this, asio::get_associated_allocator(own.handler()));
-    bound::post(std::move(own), code, std::move(got));
-  }
-
- private:
-  bound bound_;
-};
-
 // What a map does for locks and announcements, on a thread of its own. Threads: any.
 class lock_desk : public part_of_map {
  public:
@@ -165,8 +135,9 @@ class lock_desk : public part_of_map {
   virtual void start_thread(std::function<void()> begin) = 0;
   [[nodiscard]] virtual asio::any_io_executor host() const = 0;
   [[nodiscard]] virtual std::uint64_t next_number() noexcept = 0;
+  // `blocked` names the thread that waits for the answer. It is empty for an asynchronous call.
   virtual void ask(std::uint64_t number, std::string key, lock_options how, lock_use use,
-                   lock_answer& answer) = 0;
+                   completion<held_lock>& answer, std::thread::id blocked) = 0;
   virtual void cancel(std::uint64_t number) = 0;
   // See live_claim::begin_work(); the work ends with the result.
   [[nodiscard]] virtual std::shared_ptr<void> begin_work(const lock_place& place) const = 0;
@@ -184,16 +155,11 @@ struct initiate_lock {
 
   template <class Handler>
   void operator()(Handler&& handler, const std::string& key, const lock_options& how) const {
-    using handler_type = std::decay_t<Handler>;
     desk->start_with_host();
-    handler_type own(std::forward<Handler>(handler));
     const std::uint64_t number = desk->next_number();
-    if (auto slot = asio::get_associated_cancellation_slot(own); slot.is_connected())
-      slot.assign([weak = std::weak_ptr(desk), number](asio::cancellation_type) {
-        if (const auto self = weak.lock()) self->cancel(number);
-      });
-    auto* const answer = make_operation<handler_lock_answer<handler_type>>(own, std::move(own), desk->host());
-    desk->ask(number, key, how, lock_use::plain, *answer);
+    auto& answer = make_cancellable<handler_completion<completion<held_lock>, std::decay_t<Handler>>>(
+        desk, without_effects, cancel_call{number}, std::forward<Handler>(handler), desk->host());
+    desk->ask(number, key, how, lock_use::plain, answer, {});
   }
 };
 
@@ -223,23 +189,28 @@ auto any_config_map::async_lock(std::string_view key, CompletionToken&& token) {
 // The same, blocking the calling thread, whatever the host's executor does. Without `error` they throw
 // failure_exception. Further error: would_deadlock, on a thread of the map's own.
 inline held_lock any_config_map::lock(std::string_view key, const lock_options& how, std::error_code& error) {
-  failure why(errc::would_deadlock);
-  held_lock got = may_block() ? detail::lock_blocking(*locks(), key, how, why) : held_lock();
+  failure why;
+  held_lock got = lock(key, how, why);
   error = why.code;
   return got;
 }
 inline held_lock any_config_map::lock(std::string_view key, const lock_options& how) {
-  if (!may_block())
-    detail::throw_failure({errc::would_deadlock, "lock(" + detail::quoted(key) +
-                                                     ") was called on one of the map's own threads, such as "
-                                                     "in a callback: use async_lock() instead"});
   failure why;
-  held_lock got = detail::lock_blocking(*locks(), key, how, why);
+  held_lock got = lock(key, how, why);
   if (why) detail::throw_failure(why);
   return got;
 }
 inline held_lock any_config_map::lock(std::string_view key) {
   return lock(key, lock_options{});
+}
+// Blocks until it has the lock. It stores the error's code and message in `error`, or clears it.
+inline held_lock any_config_map::lock(std::string_view key, const lock_options& how, failure& error) {
+  if (may_block()) return detail::lock_blocking(*locks(), key, how, error);
+  error = {
+      errc::would_deadlock,
+      "lock(" + detail::quoted(key) +
+          ") was called on one of the map's own threads, such as in a callback: use async_lock() instead"};
+  return {};
 }
 
 // Who has the lock, or the office, as this member knows: value() is its lock_options::who, author() its

@@ -20,6 +20,8 @@
 #include "confman/map/key_prefix.hpp"
 #include "confman/options.hpp"
 #include "confman/runtime/owned_context.hpp"
+#include "confman/runtime/update.hpp"
+#include "confman/runtime/watch_delivery.hpp"
 #include "confman/transaction.hpp"
 
 namespace confman {
@@ -209,6 +211,29 @@ class partitioned_map {
                                          std::error_code& error) {
     return block<write>(writing(route_kind::compare_erase, key, {}, expected_revision), &error);
   }
+  // These conditional writes block, and throw failure_exception for every error, including compare_failed.
+  partitioned_write_result compare_exchange(std::string_view key, std::uint64_t expected_revision,
+                                            std::string_view value) {
+    return block<write>(writing(route_kind::compare_exchange, key, value, expected_revision), nullptr);
+  }
+  partitioned_write_result compare_erase(std::string_view key, std::uint64_t expected_revision) {
+    return block<write>(writing(route_kind::compare_erase, key, {}, expected_revision), nullptr);
+  }
+  // These writes block. They store the error's code and message in `error`, or clear it.
+  partitioned_write_result put(std::string_view key, std::string_view value, failure& error) {
+    return block<write>(writing(route_kind::put, key, value), &error);
+  }
+  partitioned_write_result erase(std::string_view key, failure& error) {
+    return block<write>(writing(route_kind::erase, key), &error);
+  }
+  partitioned_write_result compare_exchange(std::string_view key, std::uint64_t expected_revision,
+                                            std::string_view value, failure& error) {
+    return block<write>(writing(route_kind::compare_exchange, key, value, expected_revision), &error);
+  }
+  partitioned_write_result compare_erase(std::string_view key, std::uint64_t expected_revision,
+                                         failure& error) {
+    return block<write>(writing(route_kind::compare_erase, key, {}, expected_revision), &error);
+  }
 
   // --- many keys at once ---
 
@@ -228,6 +253,53 @@ class partitioned_map {
   }
   partitioned_commit_result commit(const transaction& t) {
     return block<partitioned_commit_result>(committing(t), nullptr);
+  }
+  // Commits and blocks. It stores the error's code and message in `error`, or clears it.
+  partitioned_commit_result commit(const transaction& t, failure& error) {
+    return block<partitioned_commit_result>(committing(t), &error);
+  }
+
+  // Changes a key according to its current value. The function reads the key linearizably, calls
+  // change(std::optional<std::string_view>), and writes the edit that this returns if the key is still
+  // unchanged. Otherwise it retries, so `change` may run several times and must have no other effect. It runs
+  // on the handler's executor and must not throw. After edit::keep(), the result has only previous_revision
+  // and existed. Signature: void(std::error_code, partitioned_write_result). Errors: those of every read and
+  // write; compare_failed if every attempt within options.request_timeout met a conflict. The function does
+  // not retry after outcome_unknown. Cancellation (terminal, partial) ends the wait, and the write may still
+  // happen. The update may outlive the map, and then fails with stopped or outcome_unknown.
+  template <class Change, class CompletionToken>
+  auto async_update(std::string_view key, Change change, CompletionToken&& token) {
+    return detail::start_update(update_store{options_.max_value_bytes}, node_that_calls(), key,
+                                std::move(change), options_.request_timeout, get_executor(),
+                                std::forward<CompletionToken>(token));
+  }
+  // These block until the update has ended. `change` runs on the calling thread and may throw. They report
+  // the errors of async_update() in `error`, or without it as failure_exception.
+  template <class Change>
+  partitioned_write_result update(std::string_view key, Change change, failure& error) {
+    const auto done = detail::run_update<write>(
+        false, options_.request_timeout, change,
+        [&](bool) { return attempt<std::optional<map_entry>>(reading(route_kind::get, key, linearizable)); },
+        [&](const detail::planned_update& plan) {
+          return attempt<write>(editing(key, plan, options_.max_value_bytes));
+        });
+    error =
+        done.error.code == errc::compare_failed ? detail::explain_update(key, done.error.code) : done.error;
+    return done.value;
+  }
+  template <class Change>
+  partitioned_write_result update(std::string_view key, Change change, std::error_code& error) {
+    failure why;
+    write done = update(key, std::move(change), why);
+    error = why.code;
+    return done;
+  }
+  template <class Change>
+  partitioned_write_result update(std::string_view key, Change change) {
+    failure why;
+    write done = update(key, std::move(change), why);
+    if (why) detail::throw_for_value(why);
+    return done;
   }
 
   // --- reads ---
@@ -255,6 +327,15 @@ class partitioned_map {
   [[nodiscard]] std::optional<map_entry> get(std::string_view key, partitioned_consistency freshness,
                                              std::error_code& error) const {
     return block<std::optional<map_entry>>(reading(route_kind::get, key, std::move(freshness)), &error);
+  }
+  // These read a key and block. The first stores the error's code and message in `error`, or clears it. The
+  // second throws failure_exception.
+  [[nodiscard]] std::optional<map_entry> get(std::string_view key, partitioned_consistency freshness,
+                                             failure& error) const {
+    return block<std::optional<map_entry>>(reading(route_kind::get, key, std::move(freshness)), &error);
+  }
+  [[nodiscard]] std::optional<map_entry> get(std::string_view key, partitioned_consistency freshness) const {
+    return block<std::optional<map_entry>>(reading(route_kind::get, key, std::move(freshness)), nullptr);
   }
 
   // Reads up to 4,000 keys as they all were at one moment during the call. Signature: void(std::error_code,
@@ -292,13 +373,30 @@ class partitioned_map {
                                       partitioned_consistency freshness, std::error_code& error) const {
     return block<partitioned_list>(reading(route_kind::list, prefix, std::move(freshness), page), &error);
   }
+  // These list all entries or one page, and block. They report the errors of async_list() in `error`, or
+  // without it as failure_exception.
+  [[nodiscard]] partitioned_list list(key_prefix prefix, partitioned_consistency freshness,
+                                      std::error_code& error) const {
+    return list(prefix, {}, std::move(freshness), error);
+  }
+  [[nodiscard]] partitioned_list list(key_prefix prefix, partitioned_consistency freshness,
+                                      failure& error) const {
+    return list(prefix, {}, std::move(freshness), error);
+  }
+  [[nodiscard]] partitioned_list list(key_prefix prefix, const list_page& page,
+                                      partitioned_consistency freshness, failure& error) const {
+    return block<partitioned_list>(reading(route_kind::list, prefix, std::move(freshness), page), &error);
+  }
+  [[nodiscard]] partitioned_list list(key_prefix prefix, const list_page& page,
+                                      partitioned_consistency freshness) const {
+    return block<partitioned_list>(reading(route_kind::list, prefix, std::move(freshness), page), nullptr);
+  }
 
   // Completes when the replicas on this host are that fresh: then get(key) sees it where is_local(key).
   // Signature: void(std::error_code). Errors: those of every read, see the class.
   template <class CompletionToken>
   auto async_read_barrier(partitioned_consistency freshness, CompletionToken&& token) const {
-    return call<>(reading(route_kind::barrier, {}, std::move(freshness)),
-                  std::forward<CompletionToken>(token));
+    return call(reading(route_kind::barrier, {}, std::move(freshness)), std::forward<CompletionToken>(token));
   }
   // The same, blocking.
   void read_barrier(partitioned_consistency freshness, std::error_code& error) const {
@@ -331,8 +429,8 @@ class partitioned_map {
   // Several keys and prefixes: `map.watch({.keys = {"/a", "/b"}}, f)`.
   template <class OnChange, std::same_as<partitioned_watch_options> What = partitioned_watch_options>
   [[nodiscard]] partitioned_watch watch(What what, OnChange on_change) const {
-    return begin_watch(std::move(what), std::make_unique<detail::partitioned_function<OnChange>>(
-                                            std::move(on_change), node_->executor()));
+    return begin_watch(std::move(what),
+                       detail::make_delivery<partitioned_batch>(std::move(on_change), node_->executor()));
   }
 
   // --- the cluster: on any host, while all is served; a host joins by options.join ---
@@ -345,34 +443,34 @@ class partitioned_map {
   // The replica of `partition` on the host `from` goes to the host `to`.
   template <class CompletionToken>
   auto async_move(partition_id partition, std::uint64_t from, std::uint64_t to, CompletionToken&& token) {
-    return call<>(changing(action::move, from, partition, to), std::forward<CompletionToken>(token));
+    return call(changing(action::move, from, partition, to), std::forward<CompletionToken>(token));
   }
   // The host `to`, which has a replica of the partition, is to lead it whenever it can.
   template <class CompletionToken>
   auto async_prefer_leader(partition_id partition, std::uint64_t to, CompletionToken&& token) {
-    return call<>(changing(action::lead, to, partition), std::forward<CompletionToken>(token));
+    return call(changing(action::lead, to, partition), std::forward<CompletionToken>(token));
   }
   // The host gives all its replicas to others, and gets none until it is resumed. It still takes calls.
   template <class CompletionToken>
   auto async_drain(std::uint64_t host_id, CompletionToken&& token) {
-    return call<>(changing(action::drain, host_id), std::forward<CompletionToken>(token));
+    return call(changing(action::drain, host_id), std::forward<CompletionToken>(token));
   }
   // A host that was drained gets its share again.
   template <class CompletionToken>
   auto async_resume(std::uint64_t host_id, CompletionToken&& token) {
-    return call<>(changing(action::resume, host_id), std::forward<CompletionToken>(token));
+    return call(changing(action::resume, host_id), std::forward<CompletionToken>(token));
   }
   // Removes a running or dead host from the cluster, after other hosts have taken over its replicas. Any host
   // can make the call. A host that removes itself completes the call once it has no partition left; the
   // other hosts then finish the removal.
   template <class CompletionToken>
   auto async_remove_host(std::uint64_t host_id, CompletionToken&& token) {
-    return call<>(changing(action::remove, host_id), std::forward<CompletionToken>(token));
+    return call(changing(action::remove, host_id), std::forward<CompletionToken>(token));
   }
   // All hosts that aren't drained get about as many replicas and leaders as each other.
   template <class CompletionToken>
   auto async_rebalance(CompletionToken&& token) {
-    return call<>(changing(action::rebalance), std::forward<CompletionToken>(token));
+    return call(changing(action::rebalance), std::forward<CompletionToken>(token));
   }
 
   // The same, blocking for up to partitioning.change_timeout; the failure's text says more than its code.
@@ -401,8 +499,40 @@ class partitioned_map {
   CONFMAN_DECL partitioned_map(std::optional<executor_type> executor, options&& o, const partitioning& how,
                                std::nullptr_t);
 
-  [[nodiscard]] CONFMAN_DECL request writing(route_kind kind, std::string_view key,
-                                             std::string_view value = {}, std::uint64_t expected = 0) const;
+  // This is the store for detail::update_steps.
+  struct update_store {
+    using target_type = detail::any_host_node;
+    using result_type = partitioned_write_result;
+    static constexpr bool has_replica = false;
+
+    std::size_t max_value_bytes;
+
+    template <class Handler>
+    void read(const std::shared_ptr<target_type>& node, const std::string& key, Handler& handler) const {
+      detail::initiate_partitioned<std::optional<map_entry>>{node}(
+          std::move(handler), reading(route_kind::get, key, linearizable));
+    }
+    template <class Handler>
+    void write(const std::shared_ptr<target_type>& node, const std::string& key,
+               const detail::planned_update& plan, Handler& handler) const {
+      detail::initiate_partitioned<result_type>{node}(std::move(handler),
+                                                      editing(key, plan, max_value_bytes));
+    }
+  };
+
+  [[nodiscard]] CONFMAN_DECL static request writing(std::size_t max_value_bytes, route_kind kind,
+                                                    std::string_view key, std::string_view value,
+                                                    std::uint64_t expected);
+  [[nodiscard]] request writing(route_kind kind, std::string_view key, std::string_view value = {},
+                                std::uint64_t expected = 0) const {
+    return writing(options_.max_value_bytes, kind, key, value, expected);
+  }
+  [[nodiscard]] static request editing(std::string_view key, const detail::planned_update& plan,
+                                       std::size_t max_value_bytes) {
+    const bool puts = plan.wanted.what() == edit::action::put;
+    return writing(max_value_bytes, puts ? route_kind::compare_exchange : route_kind::compare_erase, key,
+                   plan.wanted.value(), plan.seen);
+  }
   [[nodiscard]] CONFMAN_DECL request committing(const transaction& t) const;
   [[nodiscard]] CONFMAN_DECL static request reading(route_kind kind, std::string_view key,
                                                     partitioned_consistency freshness,
@@ -413,26 +543,34 @@ class partitioned_map {
   [[nodiscard]] CONFMAN_DECL static partitioned_watch_options below(std::string_view prefix,
                                                                     std::optional<version_vector> after);
 
-  template <class... Result, class CompletionToken>
+  template <class Result = detail::no_result, class CompletionToken>
   auto call(request&& what, CompletionToken&& token) const {
-    return asio::async_initiate<CompletionToken, void(std::error_code, Result...)>(
-        detail::initiate_partitioned<Result...>(node_that_calls()), token, std::move(what));
+    return asio::async_initiate<CompletionToken, detail::call_signature<Result>>(
+        detail::initiate_partitioned<Result>(node_that_calls()), token, std::move(what));
   }
-  // Without `error` it throws.
   template <class Result>
-  Result block(request&& what, std::error_code* error) const {
+  detail::call_outcome<Result> attempt(request&& what) const {
     route_answer answer = wait_for(std::move(what));
-    if (error != nullptr)
-      *error = answer.error.code;
-    else if (answer.error)
-      detail::throw_for_value(answer.error);
-    Result out;
-    detail::make_result(std::move(answer), out);
-    return out;
+    detail::call_outcome<Result> done{answer.error};
+    detail::make_result(std::move(answer), done.value);
+    return done;
+  }
+  // `error` points to a std::error_code or a failure. With nullptr, the function throws.
+  template <class Result, class Error>
+  Result block(request&& what, [[maybe_unused]] Error error) const {
+    detail::call_outcome<Result> done = attempt<Result>(std::move(what));
+    if constexpr (std::same_as<Error, failure*>)
+      *error = std::move(done.error);
+    else if constexpr (std::same_as<Error, std::error_code*>)
+      *error = done.error.code;
+    else if (done.error)
+      detail::throw_for_value(done.error);
+    return std::move(done.value);
   }
   [[nodiscard]] CONFMAN_DECL route_answer wait_for(request&& what) const;
   [[nodiscard]] CONFMAN_DECL partitioned_watch
-  begin_watch(partitioned_watch_options what, std::unique_ptr<detail::partitioned_listener> listener) const;
+  begin_watch(partitioned_watch_options what,
+              std::unique_ptr<detail::watch_delivery<partitioned_batch>> delivery) const;
   // The node, for operations that end in a callback: starts the map's own thread for those, if it has one.
   [[nodiscard]] CONFMAN_DECL const std::shared_ptr<detail::any_host_node>& node_that_calls() const;
   // Why this thread can't wait for the map, if it can't.

@@ -139,6 +139,7 @@ class reader : private any_config_map {
   // shows that the map has all that came before the call: that takes about as long as age() says, and costs
   // the cluster nothing. client() is faster.
   using any_config_map::async_get;
+  using any_config_map::async_list;
   using any_config_map::async_read_barrier;
   using any_config_map::get;
   using any_config_map::list;

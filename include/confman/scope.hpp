@@ -111,6 +111,12 @@ struct seen_in_scope {
     if (!found) return std::nullopt;
     return scoped_entry(*std::move(found), hidden);
   }
+  [[nodiscard]] std::vector<scoped_entry> operator()(std::vector<map_entry> found) const {
+    std::vector<scoped_entry> all;
+    all.reserve(found.size());
+    for (map_entry& each : found) all.emplace_back(std::move(each), hidden);
+    return all;
+  }
   [[nodiscard]] scoped_batch operator()(const change_batch& whole) const {
     scoped_batch batch;
     batch.changes.reserve(whole.changes.size());
@@ -262,6 +268,14 @@ class map_scope {
                                                 std::error_code& error) const {
     return seen()(map_->get(whole_key(key), freshness, error));
   }
+  // These read a key and block. They report an error in `error`, or without it as failure_exception.
+  [[nodiscard]] std::optional<scoped_entry> get(std::string_view key, consistency freshness,
+                                                failure& error) const {
+    return seen()(map_->get(whole_key(key), freshness, error));
+  }
+  [[nodiscard]] std::optional<scoped_entry> get(std::string_view key, consistency freshness) const {
+    return seen()(map_->get(whole_key(key), freshness));
+  }
   // The key's entry, as fresh as asked. Signature: void(std::error_code, std::optional<scoped_entry>).
   // Errors: those of any_config_map::async_get().
   template <class CompletionToken>
@@ -271,10 +285,21 @@ class map_scope {
   }
   // The entries whose key begins with `prefix`; "" and "/": all that is in the scope.
   [[nodiscard]] std::vector<scoped_entry> list(key_prefix prefix) const {
-    std::vector<scoped_entry> all;
-    for (map_entry& each : map_->list(keys_.whole_prefix(prefix)))
-      all.emplace_back(std::move(each), keys_.hidden());
-    return all;
+    return seen()(map_->list(keys_.whole_prefix(prefix)));
+  }
+  // Lists the entries as fresh as asked, and blocks. `error` is a std::error_code or a failure. Without it,
+  // the function throws failure_exception.
+  template <class... Error>
+  [[nodiscard]] std::vector<scoped_entry> list(key_prefix prefix, consistency freshness,
+                                               Error&... error) const {
+    return seen()(map_->list(keys_.whole_prefix(prefix), freshness, error...));
+  }
+  // Lists the entries as fresh as asked. Signature: void(std::error_code, std::vector<scoped_entry>). Errors:
+  // those of any_config_map::async_list(). Cancellation: any type.
+  template <class CompletionToken>
+  auto async_list(key_prefix prefix, consistency freshness, CompletionToken&& token) const {
+    return map_->async_list(keys_.whole_prefix(prefix), freshness,
+                            detail::change_answer(std::forward<CompletionToken>(token), seen()));
   }
   // The blocking form of async_read_barrier().
   void read_barrier(consistency freshness, std::error_code& error) const {
@@ -287,11 +312,20 @@ class map_scope {
     return map_->async_read_barrier(freshness, std::forward<CompletionToken>(token));
   }
 
-  // Calls on_change(const scoped_batch&), or returns a reader. To begin after a revision, or to go on across
-  // snapshots: watch_options.
+  // Calls on_change(const scoped_batch&), or returns a reader. Each form starts and ends as the map's form
+  // with the same arguments does.
   template <class OnChange>
   [[nodiscard]] watch_handle watch(key_prefix prefix, OnChange on_change) const {
     return map_->watch(keys_.whole_prefix(prefix), changing(std::move(on_change)));
+  }
+  template <class OnChange>
+  [[nodiscard]] watch_handle watch(key_prefix prefix, std::uint64_t after_revision,
+                                   OnChange on_change) const {
+    return map_->watch(keys_.whole_prefix(prefix), after_revision, changing(std::move(on_change)));
+  }
+  template <class OnChange>
+  [[nodiscard]] watch_handle watch(key_prefix prefix, across_snapshots_t, OnChange on_change) const {
+    return map_->watch(keys_.whole_prefix(prefix), across_snapshots, changing(std::move(on_change)));
   }
   template <class OnChange, std::same_as<watch_options> What = watch_options>  // so that {} is still a prefix
   [[nodiscard]] watch_handle watch(What what, OnChange on_change) const {

@@ -45,7 +45,7 @@ TEST_CASE("a write takes memory from its handler's allocator once") {
   int count = 0;
   std::uint64_t revision = 0;
   counting_handler handler{&count, &revision};
-  using operation = detail::handler_write<counting_handler, asio::any_io_executor>;
+  using operation = detail::handler_write<counting_handler>;
   auto* const write = detail::make_operation<operation>(handler, counting_handler(handler),
                                                         asio::any_io_executor(io.get_executor()));
   apply_result done;

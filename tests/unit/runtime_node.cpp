@@ -62,7 +62,7 @@ std::error_code put_into(lone_node& member, std::string_view key) {
   write.command = encode(command);
   write.id = member.next_operation();
   if (const std::error_code refused = member.send(write)) return refused;
-  return write.answer.wait().code;
+  return write.wait().error.code;
 }
 
 // A pool of the host's own, as many programs have one: shut down, it refuses work by an exception.
@@ -163,7 +163,7 @@ TEST_CASE("a snapshot that gets no thread fails, and the member goes on") {
     detail::blocking_cluster snapshot;
     snapshot.id = member->next_operation();
     REQUIRE_FALSE(member->send(snapshot));
-    CHECK(snapshot.answer.wait().error.code == expected);
+    CHECK(snapshot.wait().error.code == expected);
     CHECK_FALSE(put_into(*member, "/b"));
   }
   member->close();

@@ -22,8 +22,8 @@
 
 // What the command line asks of a client beyond its public interface.
 struct confman::detail::command_line {
-  static std::pair<failure, full_status> status(client& through, const std::string& address,
-                                                std::optional<std::uint64_t> hash_at) {
+  static call_outcome<full_status> status(client& through, const std::string& address,
+                                          std::optional<std::uint64_t> hash_at) {
     return wait_for(through.engine_, plan_full_status(address, hash_at));
   }
 };

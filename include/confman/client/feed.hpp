@@ -63,8 +63,8 @@ class client_feed : public std::enable_shared_from_this<client_feed> {
 
 // `derives_erases`: the watch has one prefix and no revision, and its consumer never gets `anew`.
 [[nodiscard]] CONFMAN_DECL std::shared_ptr<client_feed> start_calling_feed(
-    std::shared_ptr<client_engine> engine, watch_options what, const asio::any_io_executor& executor,
-    std::shared_ptr<change_listener> listener, bool derives_erases);
+    std::shared_ptr<client_engine> engine, watch_options what,
+    std::unique_ptr<watch_delivery<watch_batch>> delivery, bool derives_erases);
 [[nodiscard]] CONFMAN_DECL std::shared_ptr<pulled_watch> start_pulled_feed(
     std::shared_ptr<client_engine> engine, watch_options what, const asio::any_io_executor& executor);
 

@@ -1,11 +1,8 @@
-// Each call of a client as a plan: its asynchronous and its blocking form both begin here.
+// These functions make the plan for each call of a client. The asynchronous and blocking forms share it.
 #pragma once
 
-#include <asio/compose.hpp>
-#include <asio/error.hpp>
-#include <chrono>
 #include <cstdint>
-#include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -17,10 +14,10 @@
 #include "confman/client/plan.hpp"
 #include "confman/config.hpp"
 #include "confman/core/joint_change.hpp"
-#include "confman/edit.hpp"
 #include "confman/map/change.hpp"
 #include "confman/map/difference.hpp"
 #include "confman/runtime/lock_options.hpp"
+#include "confman/runtime/update.hpp"
 #include "confman/transaction.hpp"
 
 namespace confman::detail {
@@ -34,7 +31,8 @@ using entry_plan = client_plan<std::optional<map_entry>>;
 [[nodiscard]] CONFMAN_DECL entry_plan plan_get(std::string_view key, consistency freshness,
                                                std::optional<std::uint64_t> revision = {});
 [[nodiscard]] CONFMAN_DECL client_plan<listing> plan_list(const list_options& what);
-[[nodiscard]] CONFMAN_DECL client_plan<std::vector<map_entry>> plan_entries(std::string_view prefix);
+[[nodiscard]] CONFMAN_DECL client_plan<std::vector<map_entry>> plan_entries(
+    std::string_view prefix, consistency freshness = linearizable);
 [[nodiscard]] CONFMAN_DECL client_plan<std::vector<change>> plan_history(std::string_view key);
 [[nodiscard]] CONFMAN_DECL client_plan<std::vector<difference>> plan_diff(std::uint64_t from,
                                                                           std::optional<std::uint64_t> to,
@@ -46,7 +44,7 @@ using entry_plan = client_plan<std::optional<map_entry>>;
                                                                   std::optional<std::uint64_t> hash_at);
 // The command line also needs what member_status has no field for.
 struct full_status : member_status {
-  std::optional<bool> plain_beyond_loopback;  // as in protocol::status_answer
+  std::optional<bool> plain_beyond_loopback;  // protocol::status_answer describes this field.
 };
 [[nodiscard]] CONFMAN_DECL client_plan<full_status> plan_full_status(which_member of,
                                                                      std::optional<std::uint64_t> hash_at);
@@ -55,64 +53,26 @@ struct full_status : member_status {
 [[nodiscard]] CONFMAN_DECL client_plan<version> plan_snapshot(which_member of);
 [[nodiscard]] CONFMAN_DECL client_plan<version> plan_backup(std::string path);
 
-// The write that a change makes of an entry. Nothing: the key is to stay as it is.
-template <class Change>
-[[nodiscard]] std::optional<client_plan<apply_result>> plan_edit(std::string_view key,
-                                                                 const std::optional<map_entry>& now,
-                                                                 Change& change) {
-  const edit wanted = std::invoke(change, now ? std::optional<std::string_view>(now->value()) : std::nullopt);
-  if (wanted.what() == edit::action::keep) return std::nullopt;
-  return plan_write(
-      wanted.what() == edit::action::put ? command_kind::compare_exchange : command_kind::compare_erase, key,
-      wanted.value(), now ? now->modify_revision() : 0);
+[[nodiscard]] inline client_plan<apply_result> plan_edit(std::string_view key, const planned_update& plan) {
+  return plan_write(plan.kind(), key, plan.wanted.value(), plan.seen);
 }
 
-[[nodiscard]] inline apply_result kept_as_it_is(const std::optional<map_entry>& now) noexcept {
-  apply_result result;
-  result.previous_revision = now ? now->modify_revision() : 0;
-  result.existed = now.has_value();
-  return result;
-}
+// This is a client's store for update_steps.
+struct client_update_store {
+  using target_type = client_door;
+  using result_type = apply_result;
+  static constexpr bool has_replica = false;
 
-// The steps of an asynchronous update, as asio::async_compose() takes them.
-template <class Change>
-struct client_update {
-  initiate_call where;
-  std::string key;
-  Change change;
-  std::chrono::milliseconds limit;
-  std::chrono::steady_clock::time_point deadline{};
+  initiate_call start;
 
-  template <class Self>
-  void operator()(Self& self) {
-    self.reset_cancellation_state(asio::enable_partial_cancellation());
-    deadline = std::chrono::steady_clock::now() + limit;
-    go_on(self, plan_get(key, linearizable));
+  template <class Handler>
+  void read(const std::shared_ptr<client_door>&, const std::string& key, Handler& handler) const {
+    initiate_call{start}(std::move(handler), plan_get(key, linearizable));
   }
-  template <class Self>
-  void operator()(Self& self, std::error_code code, const std::optional<map_entry>& now) {
-    if (!code && cancelled(self)) code = asio::error::operation_aborted;
-    if (code) return self.complete(code, {});
-    std::optional<client_plan<apply_result>> write = plan_edit(key, now, change);
-    if (!write) return self.complete({}, kept_as_it_is(now));
-    go_on(self, *std::move(write));
-  }
-  template <class Self>
-  void operator()(Self& self, std::error_code code, const apply_result& outcome) {
-    if (code != errc::compare_failed || std::chrono::steady_clock::now() > deadline)
-      return self.complete(code, outcome);
-    if (cancelled(self)) return self.complete(asio::error::operation_aborted, {});
-    go_on(self, plan_get(key, linearizable));
-  }
-
-  template <class Self>
-  static bool cancelled(Self& self) {
-    return self.get_cancellation_state().cancelled() != asio::cancellation_type::none;
-  }
-  template <class Self, class Result>
-  void go_on(Self& self, client_plan<Result> plan) {
-    const initiate_call next = where;  // this object moves with `self`
-    next(std::move(self), std::move(plan));
+  template <class Handler>
+  void write(const std::shared_ptr<client_door>&, const std::string& key, const planned_update& plan,
+             Handler& handler) const {
+    initiate_call{start}(std::move(handler), plan_edit(key, plan));
   }
 };
 

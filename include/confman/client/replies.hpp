@@ -1,28 +1,28 @@
-// How the compiled part of a client tells whoever waits for a call.
+// The client's compiled code builds its plans and completes its calls with these helpers.
 #pragma once
 
-#include <future>
 #include <memory>
 #include <new>
 #include <utility>
 
 #include "confman/client/engine.hpp"
 #include "confman/client/plan.hpp"
+#include "confman/runtime/blocking_operation.hpp"
 
 namespace confman::detail {
 
-// A reply that functions can copy. It is told once, with `stopped` if the last copy goes without that.
+// This copyable function finishes a completion once. If it is never called, the last copy reports `stopped`.
 template <class Result>
 class shared_reply {
  public:
-  explicit shared_reply(client_reply<Result>& reply) : owner_(std::make_shared<owner>(reply)) {}
+  explicit shared_reply(completion<Result>& reply) : owner_(std::make_shared<owner>(reply)) {}
   void operator()(failure error, Result result = {}) const {
     owner_->tell(std::move(error), std::move(result));
   }
 
  private:
   struct owner {
-    explicit owner(client_reply<Result>& r) noexcept : reply(&r) {}
+    explicit owner(completion<Result>& r) noexcept : reply(&r) {}
     owner(const owner&) = delete;
     owner& operator=(const owner&) = delete;
     ~owner() {
@@ -38,49 +38,40 @@ class shared_reply {
       }
     }
     void tell(failure error, Result result) {
-      if (auto* const told = std::exchange(reply, nullptr))
-        told->complete(std::move(error), std::move(result));
+      if (auto* const told = std::exchange(reply, nullptr)) told->finish(std::move(error), std::move(result));
     }
-    client_reply<Result>* reply;
+    completion<Result>* reply;
   };
   std::shared_ptr<owner> owner_;
 };
 
-// Runs a plan, and blocks until it has ended. The engine bounds the wait. It is taken by value, since the
-// client may be destroyed meanwhile.
+// Runs a plan and blocks until it completes, which the engine's deadline guarantees. The function shares
+// ownership of the engine, because another thread may destroy the client meanwhile.
 template <class Result>
 // NOLINTNEXTLINE(performance-unnecessary-value-param)
-[[nodiscard]] std::pair<failure, Result> wait_for(std::shared_ptr<client_engine> engine,
-                                                  const client_plan<Result>& plan) {
-  struct blocking final : client_reply<Result> {
-    void complete(failure error, Result result) override {
-      const std::unique_ptr<blocking> self(this);
-      answer.set_value({std::move(error), std::move(result)});
-    }
-    std::promise<std::pair<failure, Result>> answer;
-  };
-  auto reply = std::make_unique<blocking>();
-  auto told = reply->answer.get_future();
-  plan.start(*engine, engine->next_number(), *reply.release());
-  return told.get();
+[[nodiscard]] call_outcome<Result> wait_for(std::shared_ptr<client_engine> engine,
+                                            const client_plan<Result>& plan) {
+  const auto call = make_blocking<blocking_completion<completion<Result>>>();
+  plan.start(*engine, engine->next_number(), *call);
+  return call->wait();
 }
 
 // make(engine, number, shared_reply<Result>) begins the call.
 template <class Result, class Make>
 [[nodiscard]] client_plan<Result> plan_by(Make make, bool has_effect = false) {
   return {
-      [make = std::move(make)](client_door& door, std::uint64_t number, client_reply<Result>& reply) mutable {
+      [make = std::move(make)](client_door& door, std::uint64_t number, completion<Result>& reply) mutable {
         make(static_cast<client_engine&>(door), number, shared_reply<Result>(reply));
       },
       has_effect};
 }
 
-// What a call with one answer is made of.
+// This struct describes a call that has a single response.
 struct single_request {
   call_kind kind;
   protocol::request_body body;
   std::string name;
-  failure wrong{};  // it isn't sent
+  failure wrong{};  // With this error, the call fails without being sent.
   std::size_t bytes = 0;
   which_member target{};
 };

@@ -20,17 +20,17 @@ namespace detail {
 template <class Result>
 [[nodiscard]] Result blocking(const std::shared_ptr<client_engine>& engine, const client_plan<Result>& plan,
                               error_out error) {
-  std::pair<failure, Result> outcome = wait_for(engine, plan);
-  error.set(std::move(outcome.first));
-  return std::move(outcome.second);
+  call_outcome<Result> outcome = wait_for(engine, plan);
+  error.set(std::move(outcome.error));
+  return std::move(outcome.value);
 }
 
 template <class Result>
 [[nodiscard]] result<Result> blocking(const std::shared_ptr<client_engine>& engine,
                                       const client_plan<Result>& plan) {
-  std::pair<failure, Result> outcome = wait_for(engine, plan);
-  if (outcome.first) return std::move(outcome.first);
-  return std::move(outcome.second);
+  call_outcome<Result> outcome = wait_for(engine, plan);
+  if (outcome.error) return std::move(outcome.error);
+  return std::move(outcome.value);
 }
 
 inline void drain_and_stop(asio::io_context& context) {
@@ -39,7 +39,7 @@ inline void drain_and_stop(asio::io_context& context) {
       context.poll();
       return context.stop();
     } catch (...) {
-      continue;  // one callback's exception must not cost the others their calls
+      continue;  // The remaining callbacks must run even if one of them throws.
     }
   }
 }
@@ -71,10 +71,10 @@ CONFMAN_DECL client::~client() {
     detail::keep_for_ever(std::move(owned_));
     return;
   }
-  if (!engine_->closed()) engine_->close();  // a reader closes its client before it destroys it
+  if (!engine_->closed()) engine_->close();  // A reader closes its client before it destroys it.
   if (!owned_) return;
-  // Not until it has no work: an operation whose handler runs elsewhere, perhaps on this very thread, counts
-  // as that.
+  // The context must not wait until it runs out of work. An operation counts as work while its handler is
+  // pending on another executor, which may need this very thread.
   asio::post(owned_->get_executor(), [&context = *owned_->keep_alive()] { detail::drain_and_stop(context); });
   owned_->finish();
 }
@@ -125,21 +125,18 @@ CONFMAN_DECL commit_result client::commit(const transaction& t, error_out error)
 CONFMAN_DECL write_result client::update_by(std::string_view key, const edit_function& edit_of,
                                             error_out error) {
   const std::shared_ptr<detail::client_engine> engine = engine_;
-  const auto deadline = std::chrono::steady_clock::now() + request_timeout();
-  for (;;) {
-    const auto [unread, now] = detail::wait_for(engine, detail::plan_get(key, linearizable));
-    if (unread) return error.set(unread), write_result();
-    std::optional<detail::client_plan<write_result>> write = edit_of(now);
-    if (!write) return error.set({}), detail::kept_as_it_is(now);
-    auto [refused, done] = detail::wait_for(engine, *write);
-    if (refused.code == errc::compare_failed) {
-      if (std::chrono::steady_clock::now() <= deadline) continue;
-      refused.what = "update of " + detail::quoted(key) +
-                     ": every attempt conflicted with another write until client_options.request_timeout "
-                     "expired; retry, or reduce the number of concurrent writers";
-    }
-    return error.set(refused), done;
-  }
+  auto done = detail::run_update<write_result>(
+      false, request_timeout(), edit_of,
+      [&](bool) { return detail::wait_for(engine, detail::plan_get(key, linearizable)); },
+      [&](const detail::planned_update& plan) {
+        return detail::wait_for(engine, detail::plan_edit(key, plan));
+      });
+  if (done.error.code == errc::compare_failed)
+    done.error.what = "update of " + detail::quoted(key) +
+                      ": every attempt conflicted with another write until client_options.request_timeout "
+                      "expired; retry, or reduce the number of concurrent writers";
+  error.set(std::move(done.error));
+  return done.value;
 }
 
 // --- reads
@@ -150,7 +147,12 @@ CONFMAN_DECL std::optional<map_entry> client::get(std::string_view key, consiste
 }
 
 CONFMAN_DECL std::vector<map_entry> client::list(key_prefix prefix, error_out error) {
-  return detail::blocking(engine_, detail::plan_entries(prefix), error);
+  return list_entries(prefix, linearizable, error);
+}
+
+CONFMAN_DECL std::vector<map_entry> client::list_entries(std::string_view prefix, consistency freshness,
+                                                         error_out error) {
+  return detail::blocking(engine_, detail::plan_entries(prefix, freshness), error);
 }
 
 CONFMAN_DECL listing client::list(const list_options& what, error_out error) {
@@ -201,12 +203,12 @@ CONFMAN_DECL watch_options client::below(std::string_view prefix, std::optional<
   return {{}, {std::string(prefix.empty() ? "/" : prefix)}, after, every_change};
 }
 
-CONFMAN_DECL client_watch client::begin_watch(watch_options what, const executor_type& executor,
-                                              std::shared_ptr<detail::change_listener> listener,
+CONFMAN_DECL client_watch client::begin_watch(watch_options what,
+                                              std::unique_ptr<detail::watch_delivery<watch_batch>> delivery,
                                               bool derives_erases) {
   if (owned_) (void)owned_->start();
   return client_watch(
-      detail::start_calling_feed(engine_, std::move(what), executor, std::move(listener), derives_erases));
+      detail::start_calling_feed(engine_, std::move(what), std::move(delivery), derives_erases));
 }
 
 CONFMAN_DECL watch_reader client::watch(const watch_options& what) {
@@ -240,15 +242,15 @@ CONFMAN_DECL result<configuration> client::members() {
 }
 
 CONFMAN_DECL failure client::change_members(std::vector<member_change> changes) {
-  return detail::wait_for(engine_, detail::plan_change(std::move(changes), false)).first;
+  return detail::wait_for(engine_, detail::plan_change(std::move(changes), false)).error;
 }
 
 CONFMAN_DECL failure client::change_members(std::vector<member_change> changes, forced_t) {
-  return detail::wait_for(engine_, detail::plan_change(std::move(changes), true)).first;
+  return detail::wait_for(engine_, detail::plan_change(std::move(changes), true)).error;
 }
 
 CONFMAN_DECL failure client::transfer_leadership(std::uint64_t to) {
-  return detail::wait_for(engine_, detail::plan_transfer(to)).first;
+  return detail::wait_for(engine_, detail::plan_transfer(to)).error;
 }
 
 CONFMAN_DECL result<version> client::take_snapshot(which_member of) {

@@ -18,7 +18,7 @@ namespace confman {
 
 namespace detail {
 
-// Where the map's own thread calls functions of the user's: one that throws must not end a member.
+// Creates the map's callback thread. An exception from a callback becomes an event, and the member continues.
 [[nodiscard]] inline std::shared_ptr<owned_context> make_context_of_calls(
     std::shared_ptr<event_gate> events) {
   return std::make_shared<owned_context>("confman calls", [events = std::move(events)] {
@@ -55,6 +55,30 @@ CONFMAN_DECL watch_end_function report_watch_end(std::weak_ptr<any_node> node,
   };
 }
 
+CONFMAN_DECL std::vector<map_entry> list_entries(const map_view& view, std::string_view prefix) {
+  std::vector<map_entry> entries;
+  view.for_each_prefix(prefix, {}, [&](const record& r) {
+    entries.emplace_back(r);
+    return true;
+  });
+  return entries;
+}
+
+// Returns the code with a message that names the key or prefix, or no failure if there is no error.
+[[nodiscard]] inline failure failure_for(std::string_view noun, std::string_view key, std::error_code code) {
+  if (!code) return {};
+  return {code, std::string(noun) + " " + detail::quoted(key) + ": " + code.message()};
+}
+
+// Runs call(failure&), and throws the failure that it reports.
+template <class Call>
+auto or_throw(Call call) {
+  failure error;
+  auto value = call(error);
+  if (error) throw_failure(error);
+  return value;
+}
+
 }  // namespace detail
 
 CONFMAN_DECL any_config_map::any_config_map(options o, bool own_callbacks)
@@ -69,7 +93,7 @@ CONFMAN_DECL void any_config_map::live_in(std::shared_ptr<any_node> node) {
 }
 
 CONFMAN_DECL any_config_map::~any_config_map() {
-  if (!node_) return;  // the constructor has thrown
+  if (!node_) return;  // The constructor has thrown.
   if (node_->forked() || (owned_ && owned_->forked())) {
     settings_->leave_behind();
     detail::keep_for_ever(std::move(clients_));
@@ -78,10 +102,10 @@ CONFMAN_DECL any_config_map::~any_config_map() {
     detail::keep_for_ever(std::move(node_));
     detail::keep_for_ever(std::move(owned_));
   } else {
-    if (clients_) clients_->end();  // first: a client may be about to take the first lock
+    if (clients_) clients_->end();  // This comes first, because a client may be about to take a lock.
     // A callback that is still running must not start the first lock desk, because nothing would end it.
     std::call_once(locks_made_, [] {});
-    // A lock() before the map ran has started the desk's thread alone, and that may be in the parent.
+    // A lock() before the start may have created the lock thread in the parent process.
     if (locks_ && locks_->forked()) detail::keep_for_ever(std::exchange(locks_, nullptr));
     if (locks_) locks_->end();
     settings_->end();
@@ -89,7 +113,7 @@ CONFMAN_DECL any_config_map::~any_config_map() {
     if (locks_) locks_->finish();
     if (clients_) clients_->finish();
     events_->close();
-    if (owned_) owned_->finish();  // a callback that still runs may use the map
+    if (owned_) owned_->finish();  // A running callback may still use the map.
   }
 }
 
@@ -168,18 +192,29 @@ CONFMAN_DECL failure any_config_map::wait_until_ready(std::chrono::milliseconds 
 
 CONFMAN_DECL bool any_config_map::may_block() const {
   if (node_->on_queue() || (owned_ && owned_->running_in_this_thread())) return false;
-  node_->begin();  // this thread may be the one that is to run the host's executor
+  node_->begin();  // The start must not wait for the host's executor, which this thread may have to run.
   return true;
 }
 
 CONFMAN_DECL std::vector<map_entry> any_config_map::list(key_prefix prefix) const {
-  std::vector<map_entry> entries;
-  const map_snapshot view = map_->snapshot();
-  view.for_each_prefix(prefix, {}, [&](const record& r) {
-    entries.emplace_back(r);
-    return true;
-  });
+  return detail::list_entries(map_->snapshot(), prefix);
+}
+
+CONFMAN_DECL std::vector<map_entry> any_config_map::list(key_prefix prefix, consistency freshness,
+                                                         std::error_code& error) const {
+  read_barrier(freshness, error);
+  return error ? std::vector<map_entry>() : list(prefix);
+}
+
+CONFMAN_DECL std::vector<map_entry> any_config_map::list(key_prefix prefix, consistency freshness,
+                                                         failure& error) const {
+  std::vector<map_entry> entries = list(prefix, freshness, error.code);
+  error = detail::failure_for("prefix", prefix, error.code);
   return entries;
+}
+
+CONFMAN_DECL std::vector<map_entry> any_config_map::list(key_prefix prefix, consistency freshness) const {
+  return detail::or_throw([&](failure& error) { return list(prefix, freshness, error); });
 }
 
 CONFMAN_DECL void any_config_map::read_barrier(consistency freshness, std::error_code& error) const {
@@ -208,96 +243,162 @@ CONFMAN_DECL std::optional<map_entry> any_config_map::get(std::string_view key, 
   return get(key);
 }
 
-CONFMAN_DECL detail::cluster_answer any_config_map::cluster_blocking(detail::cluster_request request) {
-  if (!may_block()) return {failure(errc::would_deadlock), {}};
+CONFMAN_DECL std::optional<map_entry> any_config_map::get(std::string_view key, consistency freshness,
+                                                          failure& error) const {
+  error = validate_key(key);
+  if (error) return std::nullopt;
+  std::optional<map_entry> found = get(key, freshness, error.code);
+  error = detail::failure_for("key", key, error.code);
+  return found;
+}
+
+CONFMAN_DECL std::optional<map_entry> any_config_map::get(std::string_view key, consistency freshness) const {
+  return detail::or_throw([&](failure& error) { return get(key, freshness, error); });
+}
+
+CONFMAN_DECL detail::call_outcome<version> any_config_map::cluster_blocking(
+    detail::cluster_request request, std::optional<std::string> backup_path) {
+  if (!may_block()) return {failure(errc::would_deadlock)};
   const bool has_deadline = request.what != cluster_operation::action::snapshot;
-  const auto operation = std::make_shared<detail::blocking_cluster>();
+  const auto operation = detail::make_blocking<detail::blocking_cluster>();
   operation->id = node_->next_operation();
   std::move(request).fill(*operation);
-  operation->keep(operation);
-  if (const std::error_code refused = node_->send(*operation)) {
-    operation->release();
-    return {{refused, refused.message()}, {}};
+  if (backup_path) {
+    operation->backup_node = node_.get();
+    operation->backup_path = *std::move(backup_path);
   }
-  if (!has_deadline) return operation->answer.wait();
-  return operation->answer.wait_for(patience(), {failure(errc::outcome_unknown), {}});
+  if (const std::error_code refused = node_->send(*operation))
+    operation->finish({refused, refused.message()}, {});
+  auto done = has_deadline ? operation->wait_for(patience(), errc::outcome_unknown) : operation->wait();
+  if (done.error && done.error.what.empty())
+    done.error.what =
+        done.error.code == errc::stopped
+            ? "the map was destroyed before the call finished; the call may still have taken effect"
+            : done.error.code.message();
+  return done;
 }
 
 CONFMAN_DECL failure any_config_map::backup(std::string path) {
-  if (!may_block()) return failure(errc::would_deadlock);
   path = detail::from_here(path);
-  const auto operation = std::make_shared<detail::blocking_backup<any_node>>(*node_, std::move(path));
-  operation->id = node_->next_operation();
-  operation->keep(operation);
-  if (const std::error_code refused = node_->send(*operation)) {
-    operation->release();
-    return {refused, refused.message()};
-  }
-  return operation->answer.wait();
+  return cluster_blocking({cluster_operation::action::snapshot, {}, {}}, std::move(path)).error;
 }
 
-CONFMAN_DECL write_result any_config_map::run_blocking(result<detail::prepared_write> write,
-                                                       std::error_code& error) {
+CONFMAN_DECL detail::call_outcome<write_result> any_config_map::run_blocking(
+    result<detail::prepared_write> write) {
   if (!write || !may_block()) {
-    error = write ? make_error_code(errc::would_deadlock) : write.error().code;
-    node_->count_refused_write(error);
-    return {};
+    failure why = write ? failure(errc::would_deadlock) : write.error();
+    node_->count_refused_write(why.code);
+    return {std::move(why)};
   }
   const std::chrono::milliseconds limit = patience(write->value.size() / max_piece_bytes);
-  const auto operation = std::make_shared<detail::blocking_write>();
+  const auto operation = detail::make_blocking<detail::blocking_write>();
   operation->id = node_->next_operation();
-  operation->keep(operation);
-  error = detail::send_write(node_, *operation, *std::move(write));
-  if (error) return operation->release(), write_result{};
-  const detail::write_answer answer = operation->answer.wait_for(limit, {errc::outcome_unknown, {}});
-  error = answer.code;
-  return answer.outcome;
+  if (const std::error_code refused = detail::send_write(node_, *operation, *std::move(write)))
+    operation->finish({refused, {}}, {});
+  return operation->wait_for(limit, errc::outcome_unknown);
+}
+
+CONFMAN_DECL write_result any_config_map::put(std::string_view key, std::string_view value,
+                                              const once& token_of_session, std::error_code& error) {
+  return write_blocking(command_kind::put, key, value, 0, error, token_of_session);
+}
+
+CONFMAN_DECL write_result any_config_map::erase(std::string_view key, const once& token_of_session,
+                                                std::error_code& error) {
+  return write_blocking(command_kind::erase, key, {}, 0, error, token_of_session);
+}
+
+CONFMAN_DECL write_result any_config_map::put(std::string_view key, std::string_view value,
+                                              std::error_code& error) {
+  return write_blocking(command_kind::put, key, value, 0, error);
+}
+
+CONFMAN_DECL write_result any_config_map::put(std::string_view key, std::string_view value) {
+  return write_throwing(command_kind::put, key, value, 0);
+}
+
+CONFMAN_DECL write_result any_config_map::erase(std::string_view key, std::error_code& error) {
+  return write_blocking(command_kind::erase, key, {}, 0, error);
+}
+
+CONFMAN_DECL write_result any_config_map::erase(std::string_view key) {
+  return write_throwing(command_kind::erase, key, {}, 0);
+}
+
+CONFMAN_DECL write_result any_config_map::compare_exchange(std::string_view key,
+                                                           std::uint64_t expected_revision,
+                                                           std::string_view value, std::error_code& error) {
+  return write_blocking(command_kind::compare_exchange, key, value, expected_revision, error);
+}
+
+CONFMAN_DECL write_result any_config_map::compare_erase(std::string_view key, std::uint64_t expected_revision,
+                                                        std::error_code& error) {
+  return write_blocking(command_kind::compare_erase, key, {}, expected_revision, error);
+}
+
+CONFMAN_DECL write_result any_config_map::compare_exchange(std::string_view key,
+                                                           std::uint64_t expected_revision,
+                                                           std::string_view value) {
+  return write_throwing(command_kind::compare_exchange, key, value, expected_revision);
+}
+
+CONFMAN_DECL write_result any_config_map::compare_erase(std::string_view key,
+                                                        std::uint64_t expected_revision) {
+  return write_throwing(command_kind::compare_erase, key, {}, expected_revision);
+}
+
+CONFMAN_DECL write_result any_config_map::put(std::string_view key, std::string_view value, failure& error) {
+  return write_explained(command_kind::put, key, value, 0, error);
+}
+
+CONFMAN_DECL write_result any_config_map::erase(std::string_view key, failure& error) {
+  return write_explained(command_kind::erase, key, {}, 0, error);
+}
+
+CONFMAN_DECL write_result any_config_map::compare_exchange(std::string_view key,
+                                                           std::uint64_t expected_revision,
+                                                           std::string_view value, failure& error) {
+  return write_explained(command_kind::compare_exchange, key, value, expected_revision, error);
+}
+
+CONFMAN_DECL write_result any_config_map::compare_erase(std::string_view key, std::uint64_t expected_revision,
+                                                        failure& error) {
+  return write_explained(command_kind::compare_erase, key, {}, expected_revision, error);
+}
+
+CONFMAN_DECL write_result any_config_map::write_explained(command_kind kind, std::string_view key,
+                                                          std::string_view value, std::uint64_t expected,
+                                                          failure& error) {
+  result<detail::prepared_write> write = detail::prepare(options_, kind, key, value, expected, {});
+  const bool is_valid = static_cast<bool>(write);
+  auto done = run_blocking(std::move(write));
+  // The message for an invalid write already names the key.
+  error = is_valid ? detail::failure_for("key", key, done.error.code) : std::move(done.error);
+  return done.value;
 }
 
 CONFMAN_DECL write_result any_config_map::write_throwing(command_kind kind, std::string_view key,
                                                          std::string_view value, std::uint64_t expected) {
-  std::error_code error;
-  const write_result outcome = write_blocking(kind, key, value, expected, error);
-  if (error) {
-    // Refused before it was sent: then there is more to say than the code does.
-    const result<detail::prepared_write> write = detail::prepare(options_, kind, key, value, expected, {});
-    detail::throw_failure(write ? failure{error, "key " + detail::quoted(key) + ": " + error.message()}
-                                : write.error());
-  }
-  return outcome;
+  return detail::or_throw([&](failure& error) { return write_explained(kind, key, value, expected, error); });
 }
 
 CONFMAN_DECL commit_result any_config_map::commit(const transaction& t, const once& token_of_session,
                                                   std::error_code& error) {
-  const auto refuse = [&error](std::error_code code, std::string why = {}) {
-    error = code;
-    return detail::explain_commit({}, code, {}, std::move(why));
-  };
   result<detail::prepared_commit> commit = detail::prepare_commit(options_, t, token_of_session);
-  if (!commit || !may_block()) {
-    const failure why = commit ? failure(errc::would_deadlock) : commit.error();
-    node_->count_refused_write(why.code);
-    return refuse(why.code, why.what);
-  }
-  const std::chrono::milliseconds limit = patience(commit->write.value.size() / max_piece_bytes);
-  const auto operation = std::make_shared<detail::blocking_commit>();
-  operation->id = node_->next_operation();
-  operation->keep(operation);
-  if (const std::error_code refused = detail::send_write(node_, *operation, std::move(commit->write))) {
-    operation->release();
-    return refuse(refused);
-  }
-  detail::commit_answer answer = operation->answer.wait_for(limit, {errc::outcome_unknown, {}, {}});
-  error = answer.code;
-  return detail::explain_commit(commit->items.view(), answer.code, answer.outcome, std::move(answer.why),
-                                map_);
+  auto done = commit ? run_blocking(std::move(commit->write)) : run_blocking(commit.error());
+  error = done.error.code;
+  return detail::explain_commit(commit ? commit->items.view() : std::string_view(), error, done.value,
+                                std::move(done.error.what), map_);
+}
+
+CONFMAN_DECL commit_result any_config_map::commit(const transaction& t, failure& error) {
+  commit_result done = commit(t, error.code);
+  error = {error.code, done.what};
+  return done;
 }
 
 CONFMAN_DECL commit_result any_config_map::commit(const transaction& t) {
-  std::error_code error;
-  commit_result done = commit(t, error);
-  if (error) detail::throw_failure({error, done.what});
-  return done;
+  return detail::or_throw([&](failure& error) { return commit(t, error); });
 }
 
 CONFMAN_DECL failure any_config_map::change_members(std::vector<member_change> changes) {
@@ -313,22 +414,26 @@ CONFMAN_DECL failure any_config_map::transfer_leadership(std::uint64_t to) {
 }
 
 CONFMAN_DECL result<version> any_config_map::take_snapshot() {
-  const detail::cluster_answer answer = cluster_blocking({cluster_operation::action::snapshot, {}, {}});
+  const auto answer = cluster_blocking({cluster_operation::action::snapshot, {}, {}});
   if (answer.error) return answer.error;
-  return answer.at;
+  return answer.value;
 }
 
 CONFMAN_DECL std::uint64_t any_config_map::open_session(std::chrono::milliseconds time_to_live,
                                                         std::error_code& error) {
-  return run_blocking(detail::prepare_session(options_, command_kind::session_open, 0, time_to_live), error)
-      .revision;
+  const auto done =
+      run_blocking(detail::prepare_session(options_, command_kind::session_open, 0, time_to_live));
+  error = done.error.code;
+  return done.value.revision;
 }
 
 CONFMAN_DECL write_result any_config_map::write_blocking(command_kind kind, std::string_view key,
                                                          std::string_view value, std::uint64_t expected,
                                                          std::error_code& error,
                                                          const once& token_of_session) {
-  return run_blocking(detail::prepare(options_, kind, key, value, expected, token_of_session), error);
+  const auto done = run_blocking(detail::prepare(options_, kind, key, value, expected, token_of_session));
+  error = done.error.code;
+  return done.value;
 }
 
 CONFMAN_DECL std::chrono::milliseconds any_config_map::patience(std::size_t more_pieces) const {

@@ -18,13 +18,12 @@ namespace detail {
 [[nodiscard]] CONFMAN_DECL live_session opened_live(live_session session, live_claim& claim,
                                                     std::error_code code, const apply_result& answer);
 
-template <class Handler, class Executor>
-class handler_live final
-    : public handler_operation<handler_live<Handler, Executor>, write_operation, Handler, Executor> {
-  using base = handler_operation<handler_live, write_operation, Handler, Executor>;
+template <class Handler>
+class handler_live final : public handler_operation<handler_live<Handler>, write_operation, Handler> {
+  using base = handler_operation<handler_live, write_operation, Handler>;
 
  public:
-  handler_live(Handler&& handler, const Executor& executor, live_session session)
+  handler_live(Handler&& handler, const asio::any_io_executor& executor, live_session session)
       : base(std::move(handler), executor), session_(std::move(session)) {}
   void complete(std::error_code code, const apply_result& answer) override {
     this->count_write(code);
@@ -43,11 +42,10 @@ class initiate_live : public initiation<any_node> {
   template <class Handler>
   void operator()(Handler&& handler, std::chrono::milliseconds time_to_live, std::error_code refused,
                   lease_holder holder = lease_holder::host) const {
-    using operation_type = handler_live<std::decay_t<Handler>, asio::any_io_executor>;
     // A time that was refused may be too long to count in nanoseconds.
     auto claim = std::make_shared<live_claim>(refused ? std::chrono::milliseconds() : time_to_live, holder);
-    auto* operation = make<operation_type, cancel_wait>(with_effects, std::forward<Handler>(handler),
-                                                        hold_live(node_, claim));
+    auto* operation = make<handler_live<std::decay_t<Handler>>, cancel_wait>(
+        with_effects, std::forward<Handler>(handler), hold_live(node_, claim));
     operation->live = std::move(claim);
     if (refused) return refuse(*operation, refused);
     submit(operation);

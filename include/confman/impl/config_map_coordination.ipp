@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "confman/config_map.hpp"
+#include "confman/runtime/blocking_operation.hpp"
 
 namespace confman {
 
@@ -63,17 +64,18 @@ CONFMAN_DECL live_session any_config_map::open_live(std::chrono::milliseconds ti
   error = check_time_to_live(time_to_live).code;
   if (!error && !may_block()) error = errc::would_deadlock;
   if (error) return node_->count_refused_write(error), live_session();
-  const auto operation = std::make_shared<detail::blocking_write>();
   const auto claim = std::make_shared<detail::live_claim>(time_to_live);
   const live_session session = detail::hold_live(node_, claim);
+  const auto operation = detail::make_blocking<detail::blocking_write>();
   operation->id = node_->next_operation();
   operation->live = claim;
-  operation->keep(operation);
-  error = node_->send(*operation);
-  if (error) return node_->count_refused_write(error), operation->release(), live_session();
-  const detail::write_answer answer = operation->answer.wait_for(patience(), {errc::outcome_unknown, {}});
-  error = answer.code;
-  return detail::opened_live(session, *claim, answer.code, answer.outcome);
+  if (const std::error_code refused = node_->send(*operation)) {
+    node_->count_refused_write(refused);
+    operation->finish({refused, {}}, {});
+  }
+  const auto done = operation->wait_for(patience(), errc::outcome_unknown);
+  error = done.error.code;
+  return detail::opened_live(session, *claim, error, done.value);
 }
 
 }  // namespace confman

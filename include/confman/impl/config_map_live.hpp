@@ -1,7 +1,6 @@
 // The functions of a map that concern settings.
 #pragma once
 
-#include <asio/compose.hpp>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -11,6 +10,7 @@
 #include <type_traits>
 #include <utility>
 
+#include "confman/impl/config_map_parts.hpp"
 #include "confman/impl/config_map_settings.hpp"
 #include "confman/options.hpp"
 #include "confman/runtime/client_session.hpp"
@@ -25,11 +25,6 @@ namespace detail {
 
 template <class T>
 class setting_writer;
-
-// config_map.hpp describes it, and reads this header first.
-[[nodiscard]] CONFMAN_DECL result<prepared_write> prepare(const options& o, command_kind kind,
-                                                          std::string_view key, std::string_view value,
-                                                          std::uint64_t expected_revision, const once& token);
 
 // A write of a setting: its key, and change(std::optional<std::string_view>) -> result<edit>, which is never
 // called if the write is refused at once.
@@ -163,10 +158,6 @@ template <class Map>
 template <class Change, class CompletionToken>
 auto live_settings<Map>::begin_write(detail::setting_write<Change> write, CompletionToken&& token) {
   Map& map = self();
-  // All that is needed of the options, which may be gone before this ends.
-  options limits;
-  limits.self = map.options_.self;
-  limits.max_value_bytes = map.options_.max_value_bytes;
   struct early_refusal {
     failure why;
     bool is_certain;  // or it may be about what was replaced long ago, elsewhere: see edit::keep()
@@ -179,16 +170,11 @@ auto live_settings<Map>::begin_write(detail::setting_write<Change> write, Comple
     if (next) return *std::move(next);
     return std::exchange(refused->is_certain, true) ? edit::put({}) : edit::keep();
   };
-  auto prepare = [refused, limits = std::move(limits)](command_kind kind, std::string_view of,
-                                                       std::string_view value, std::uint64_t expected) {
-    if (refused->why) return result<detail::prepared_write>(refused->why);
-    return detail::prepare(limits, kind, of, value, expected, {});
-  };
+  const detail::map_update_store store{
+      map.options_.self, map.options_.max_value_bytes, {refused, &refused->why}};
   const std::shared_ptr<any_node>& node = map.node_that_calls();
-  return asio::async_compose<CompletionToken, void(std::error_code, apply_result)>(
-      detail::update_steps<any_node, decltype(change), decltype(prepare)>(
-          node, key, std::move(change), std::move(prepare), map.options_.request_timeout),
-      token, node->executor());
+  return detail::start_update(store, node, key, std::move(change), map.options_.request_timeout,
+                              node->executor(), std::forward<CompletionToken>(token));
 }
 
 template <class Map>

@@ -7,8 +7,10 @@
 #include <string_view>
 #include <system_error>
 #include <utility>
+#include <vector>
 
 #include "confman/config_map.hpp"
+#include "confman/runtime/changed_answer.hpp"
 
 namespace confman {
 
@@ -28,6 +30,23 @@ class initiate_run_of_map : public initiate_run<any_node> {
 
  private:
   std::shared_ptr<settings_of_map> followers_;
+};
+
+// The Raft thread only takes a snapshot for a list. list_below reads it on the handler's executor.
+struct finish_snapshot {
+  const map_reader* map;  // The map is alive, because its node completes the operation.
+
+  template <class Bound>
+  void operator()(Bound bound, std::error_code code) const {
+    Bound::post(std::move(bound), code, code ? std::nullopt : std::optional(map->snapshot()));
+  }
+};
+struct list_below {
+  std::string prefix;
+
+  [[nodiscard]] std::vector<map_entry> operator()(const std::optional<map_snapshot>& now) const {
+    return now ? list_entries(*now, prefix) : std::vector<map_entry>();
+  }
 };
 
 }  // namespace detail
@@ -54,10 +73,46 @@ auto any_config_map::async_get(std::string_view key, consistency freshness, Comp
 }
 
 template <class CompletionToken>
+auto any_config_map::async_list(key_prefix prefix, consistency freshness, CompletionToken&& token) {
+  auto lists =
+      detail::change_answer(std::forward<CompletionToken>(token), detail::list_below{std::string(prefix)});
+  return asio::async_initiate<decltype(lists), void(std::error_code, std::optional<map_snapshot>)>(
+      detail::initiate_read<any_node>(node_that_calls()), lists, freshness.wait_for, freshness.token,
+      detail::finish_snapshot{map_});
+}
+
+template <class CompletionToken>
 auto any_config_map::async_read_barrier(consistency freshness, CompletionToken&& token) {
   return asio::async_initiate<CompletionToken, void(std::error_code)>(
       detail::initiate_read<any_node>(node_that_calls()), token, freshness.wait_for, freshness.token,
       detail::finish_plain{});
+}
+
+template <class CompletionToken>
+auto any_config_map::async_change_members(std::vector<member_change> changes, CompletionToken&& token) {
+  return cluster({cluster_operation::action::change_members, std::move(changes), {}}, detail::finish_at{},
+                 std::forward<CompletionToken>(token));
+}
+
+template <class CompletionToken>
+auto any_config_map::async_change_members(std::vector<member_change> changes, forced_t,
+                                          CompletionToken&& token) {
+  return cluster({cluster_operation::action::change_members, std::move(changes), {}, true},
+                 detail::finish_at{}, std::forward<CompletionToken>(token));
+}
+
+template <class CompletionToken>
+auto any_config_map::async_transfer_leadership(std::uint64_t to, CompletionToken&& token) {
+  return cluster<void(std::error_code)>({cluster_operation::action::transfer, {}, node_id(to)},
+                                        detail::finish_without_place{}, std::forward<CompletionToken>(token));
+}
+
+template <class CompletionToken>
+auto any_config_map::async_backup(std::string path, CompletionToken&& token) {
+  path = detail::from_here(path);
+  return cluster({cluster_operation::action::snapshot, {}, {}},
+                 detail::finish_backup<any_node>{node_.get(), std::move(path)},
+                 std::forward<CompletionToken>(token));
 }
 
 template <class CompletionToken>

@@ -9,12 +9,15 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
 
 #include "confman/map/map_view.hpp"
 #include "confman/options.hpp"
 #include "confman/runtime/client_session.hpp"
 #include "confman/runtime/commit.hpp"
 #include "confman/runtime/large_write.hpp"
+#include "confman/runtime/update.hpp"
 #include "confman/transaction.hpp"
 
 namespace confman::service {
@@ -35,6 +38,35 @@ namespace confman::detail {
 [[nodiscard]] CONFMAN_DECL result<prepared_write> prepare_session(const options& o, command_kind kind,
                                                                   std::uint64_t session,
                                                                   std::chrono::milliseconds time_to_live);
+
+// This is a map's store for update_steps. It copies two options, because the update may outlive the map.
+struct map_update_store {
+  using target_type = any_node;
+  using result_type = apply_result;
+  static constexpr bool has_replica = true;
+
+  std::uint64_t self;
+  std::size_t max_value_bytes;
+  std::shared_ptr<const failure> veto{};  // If this holds an error, a write fails with it.
+
+  template <class Handler>
+  void read(const std::shared_ptr<any_node>& node, const std::string& key, Handler& handler) const {
+    initiate_read<any_node>{node}(std::move(handler), read_mode::read_index, {},
+                                  finish_get{&node->map(), key, {}});
+  }
+  template <class Handler>
+  void write(const std::shared_ptr<any_node>& node, const std::string& key, const planned_update& plan,
+             Handler& handler) const {
+    options limits;
+    limits.self = self;
+    limits.max_value_bytes = max_value_bytes;
+    initiate_write<any_node>{node}(
+        std::move(handler),
+        veto && *veto ? *veto : prepare(limits, plan.kind(), key, plan.wanted.value(), plan.seen, {}));
+  }
+};
+
+[[nodiscard]] CONFMAN_DECL std::vector<map_entry> list_entries(const map_view& view, std::string_view prefix);
 
 [[noreturn]] CONFMAN_DECL void throw_failure(const failure& error);
 
@@ -62,7 +94,6 @@ class client_service;
 class reader_access;
 class event_gate;
 class blocking_read;
-struct cluster_answer;
 
 // Throws std::system_error if there can be no thread for the desk.
 CONFMAN_DECL void lock_for_client(const std::shared_ptr<lock_desk>& desk,

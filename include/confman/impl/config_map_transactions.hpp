@@ -1,4 +1,4 @@
-// The members of any_config_map that change many keys at once, or one by its value.
+// This file defines the templates of any_config_map for transactions and updates.
 #pragma once
 
 #include <chrono>
@@ -21,19 +21,10 @@ auto any_config_map::async_commit(const transaction& t, const once& token_of_ses
 
 template <class Change, class CompletionToken>
 auto any_config_map::async_update(std::string_view key, Change change, CompletionToken&& token) {
-  // All that is needed of the options, which may be gone before this ends.
-  options limits;
-  limits.self = options_.self;
-  limits.max_value_bytes = options_.max_value_bytes;
-  auto prepare = [limits = std::move(limits)](command_kind kind, std::string_view of, std::string_view value,
-                                              std::uint64_t expected) {
-    return detail::prepare(limits, kind, of, value, expected, {});
-  };
   const std::shared_ptr<any_node>& node = node_that_calls();
-  return asio::async_compose<CompletionToken, void(std::error_code, write_result)>(
-      detail::update_steps<any_node, Change, decltype(prepare)>(node, key, std::move(change),
-                                                                std::move(prepare), options_.request_timeout),
-      token, node->executor());
+  return detail::start_update(detail::map_update_store{options_.self, options_.max_value_bytes}, node, key,
+                              std::move(change), options_.request_timeout, node->executor(),
+                              std::forward<CompletionToken>(token));
 }
 
 template <class Change>
@@ -42,29 +33,32 @@ write_result any_config_map::update(std::string_view key, Change change, std::er
     node_->count_refused_write(error);
     return {};
   }
-  const auto deadline = std::chrono::steady_clock::now() + options_.request_timeout;
-  for (bool confirmed = false;;) {
-    const auto plan = detail::planned_update::make(*map_, key, change);
-    if (plan.what.what() != edit::action::keep) {
-      const write_result done = write_blocking(plan.kind(), key, plan.what.value(), plan.seen, error);
-      if (error != errc::compare_failed || std::chrono::steady_clock::now() > deadline) return done;
-      confirmed = false;
-    } else if (confirmed) {
-      return plan.kept();
-    } else {
-      // It may have kept what was replaced long ago, elsewhere.
-      read_barrier(linearizable, error);
-      if (error) return {};
-      confirmed = true;
-    }
-  }
+  const auto done = detail::run_update<write_result>(
+      true, options_.request_timeout, change,
+      [&](bool confirmed) {
+        detail::call_outcome<std::optional<map_entry>> now;
+        now.value = get(key, confirmed ? linearizable : local, now.error.code);
+        return now;
+      },
+      [&](const detail::planned_update& plan) {
+        return run_blocking(detail::prepare(options_, plan.kind(), key, plan.wanted.value(), plan.seen, {}));
+      });
+  error = done.error.code;
+  return done.value;
+}
+
+template <class Change>
+write_result any_config_map::update(std::string_view key, Change change, failure& error) {
+  const write_result done = update(key, std::move(change), error.code);
+  error = error ? detail::explain_update(key, error.code) : failure();
+  return done;
 }
 
 template <class Change>
 write_result any_config_map::update(std::string_view key, Change change) {
-  std::error_code error;
+  failure error;
   const write_result done = update(key, std::move(change), error);
-  if (error) detail::throw_failure(detail::explain_update(key, error));
+  if (error) detail::throw_failure(error);
   return done;
 }
 

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <condition_variable>
-#include <future>
 #include <mutex>
 #include <new>
 #include <thread>
@@ -14,6 +13,7 @@
 #include "confman/impl/lock_desk.ipp"
 #include "confman/impl/lock_reasons.ipp"
 #include "confman/lock.hpp"
+#include "confman/runtime/blocking_operation.hpp"
 #include "confman/settings/setting_value.hpp"
 #include "confman/transport/detail/quiet_thread.hpp"
 
@@ -94,34 +94,16 @@ CONFMAN_DECL std::optional<map_entry> first_place(const map_view& now, std::stri
   return first;
 }
 
-// Tells a thread that blocks.
-class blocking_lock_answer final : public lock_answer {
- public:
-  struct outcome {
-    failure error;
-    held_lock lock;
-  };
-  [[nodiscard]] std::future<outcome> future() { return answer_.get_future(); }
-  void complete(const failure& error, held_lock&& lock) override {
-    const std::unique_ptr<blocking_lock_answer> self(this);
-    answer_.set_value({error, std::move(lock)});
-  }
-  [[nodiscard]] std::thread::id blocked_thread() const noexcept override { return thread_; }
-
- private:
-  const std::thread::id thread_ = std::this_thread::get_id();
-  std::promise<outcome> answer_;
-};
+using blocking_lock = blocking_completion<completion<held_lock>>;
 
 CONFMAN_DECL held_lock lock_blocking(lock_desk& desk, std::string_view key, const lock_options& how,
                                      failure& error) {
   desk.start();
-  auto* const answer = new blocking_lock_answer;
-  std::future<blocking_lock_answer::outcome> told = answer->future();
-  desk.ask(desk.next_number(), std::string(key), how, lock_use::plain, *answer);
-  blocking_lock_answer::outcome outcome = told.get();
+  const auto answer = make_blocking<blocking_lock>();
+  desk.ask(desk.next_number(), std::string(key), how, lock_use::plain, *answer, std::this_thread::get_id());
+  call_outcome<held_lock> outcome = answer->wait();
   error = std::move(outcome.error);
-  return std::move(outcome.lock);
+  return std::move(outcome.value);
 }
 
 }  // namespace detail
@@ -172,17 +154,16 @@ struct elected::candidate {
 
   // Waits until it is elected, or stands no more.
   held_lock win() {
-    auto* const answer = new detail::blocking_lock_answer;
-    std::future<detail::blocking_lock_answer::outcome> told = answer->future();
+    const auto answer = detail::make_blocking<detail::blocking_lock>();
     {
       const std::lock_guard lock(office->mutex);
       asked = desk->next_number();
     }
-    desk->ask(asked, key, how, detail::lock_use::election, *answer);
+    desk->ask(asked, key, how, detail::lock_use::election, *answer, std::this_thread::get_id());
     if (ends()) desk->cancel(asked);  // end() may have come before the question
-    detail::blocking_lock_answer::outcome outcome = told.get();
+    detail::call_outcome<held_lock> outcome = answer->wait();
     if (outcome.error && !ends() && outcome.error.code != errc::stopped) desk->report(outcome.error);
-    return std::move(outcome.lock);
+    return std::move(outcome.value);
   }
 
   void serve(const held_lock& lock) {

@@ -29,11 +29,11 @@ class lock_of_client final : public service::client_lock {
   std::shared_ptr<void> work_;
 };
 
-class client_lock_answer final : public lock_answer {
+class client_lock_answer final : public completion<held_lock> {
  public:
   client_lock_answer(std::shared_ptr<service::lock_order> order, const lock_desk& desk)
       : order_(std::move(order)), desk_(desk) {}
-  void complete(const failure& error, held_lock&& lock) override {
+  void finish(failure error, held_lock lock) override {
     const std::unique_ptr<client_lock_answer> self(this);
     order_->done(error, error ? nullptr : std::make_shared<lock_of_client>(std::move(lock), desk_));
   }
@@ -51,7 +51,7 @@ CONFMAN_DECL void lock_for_client(const std::shared_ptr<lock_desk>& desk,
   how.wait = order->wait;
   how.who = order->who;
   const std::uint64_t number = desk->next_number();
-  desk->ask(number, order->key, std::move(how), lock_use::client, *new client_lock_answer(order, *desk));
+  desk->ask(number, order->key, std::move(how), lock_use::client, *new client_lock_answer(order, *desk), {});
   order->on_cancel([weak = std::weak_ptr(desk), number] {
     if (const std::shared_ptr<lock_desk> there = weak.lock()) there->cancel(number);
   });

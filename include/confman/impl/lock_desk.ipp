@@ -123,8 +123,8 @@ class working_desk final : public lock_desk, public std::enable_shared_from_this
   }
 
   void ask(std::uint64_t number, std::string key, lock_options how, lock_use use,
-           lock_answer& answer) override {
-    const auto who = std::make_shared<waiter>(number, std::move(key), std::move(how), use, answer);
+           completion<held_lock>& answer, std::thread::id blocked) override {
+    const auto who = std::make_shared<waiter>(number, std::move(key), std::move(how), use, answer, blocked);
     if (forked()) return end_wait(*who, failure(errc::process_forked));
     if (!ended_) run([who](working_desk& self) { self.begin(who); });
   }
@@ -188,13 +188,9 @@ class working_desk final : public lock_desk, public std::enable_shared_from_this
 
   // Always answered, with `stopped` if nothing else comes of it.
   struct waiter {
-    waiter(std::uint64_t n, std::string lock, lock_options o, lock_use used_as, lock_answer& who)
-        : number(n),
-          key(std::move(lock)),
-          how(std::move(o)),
-          use(used_as),
-          thread(who.blocked_thread()),
-          answer(&who) {}
+    waiter(std::uint64_t n, std::string lock, lock_options o, lock_use used_as, completion<held_lock>& who,
+           std::thread::id blocked)
+        : number(n), key(std::move(lock)), how(std::move(o)), use(used_as), thread(blocked), answer(&who) {}
     waiter(const waiter&) = delete;
     waiter& operator=(const waiter&) = delete;
     ~waiter() { end_wait(*this, failure(errc::stopped)); }
@@ -204,7 +200,7 @@ class working_desk final : public lock_desk, public std::enable_shared_from_this
     lock_options how;
     const lock_use use;
     const std::thread::id thread;
-    lock_answer* answer;  // null: told
+    completion<held_lock>* answer;  // null: told
     live_session session{};
     std::string place{};
     std::uint64_t revision = 0;
@@ -280,8 +276,9 @@ class working_desk final : public lock_desk, public std::enable_shared_from_this
   }
 
   void end_here();
-  static void end_wait(waiter& who, const failure& why, held_lock&& got = {}) {
-    if (lock_answer* const answer = std::exchange(who.answer, nullptr)) answer->complete(why, std::move(got));
+  static void end_wait(waiter& who, failure why, held_lock&& got = {}) {
+    if (auto* const answer = std::exchange(who.answer, nullptr))
+      answer->finish(std::move(why), std::move(got));
   }
 
   // --- sessions ---

@@ -18,22 +18,6 @@ namespace confman {
 
 namespace detail {
 
-// A call whose caller blocks. It keeps itself until it is answered: the caller may give up before.
-class blocking_partitioned_call final : public partitioned_call {
- public:
-  void complete(route_answer&& with) override {
-    const std::shared_ptr<void> self = std::move(kept);  // this may be its last owner
-    answer = std::move(with);
-    answered.open();
-  }
-  void abandon() noexcept override { fail({make_error_code(unanswered), {}}); }
-
-  errc unanswered = errc::outcome_unknown;
-  std::shared_ptr<void> kept;
-  route_answer answer;
-  latch answered;
-};
-
 [[nodiscard]] inline failure check_partitioned_key(std::string_view key) {
   if (failure error = validate_key(key)) return error;
   return refuse_reserved(key);
@@ -227,17 +211,14 @@ CONFMAN_DECL route_answer partitioned_map::wait_for(request&& what) const {
     node_->begin();
   else if (!what.refused)
     what.refused = check_blocking();
-  const auto call = std::make_shared<detail::blocking_partitioned_call>();
+  const auto call =
+      detail::make_blocking<detail::blocking_completion<detail::partitioned_completion<route_answer>>>();
   call->id = node_->next_operation();
-  call->unanswered = changes ? errc::outcome_unknown : errc::timed_out;
-  call->kept = call;
   node_->submit(*call, std::move(what));
   // The queue ends the call before this limit, with an error that says more.
-  route_answer answer;
-  if (call->answered.wait_for(limit))
-    answer = std::move(call->answer);
-  else
-    answer.error.code = call->unanswered;
+  auto done = call->wait_for(limit, changes ? errc::outcome_unknown : errc::timed_out);
+  route_answer answer = std::move(done.value);
+  answer.error.code = done.error.code;
   if (answer.error && answer.error.what.empty()) answer.error.what = answer.error.code.message();
   return answer;
 }
@@ -262,12 +243,12 @@ CONFMAN_DECL std::optional<map_entry> partitioned_map::get(std::string_view key)
   return block<std::optional<map_entry>>(reading(route_kind::get, key, local), nullptr);
 }
 
-CONFMAN_DECL partitioned_map::request partitioned_map::writing(route_kind kind, std::string_view key,
-                                                               std::string_view value,
-                                                               std::uint64_t expected) const {
+CONFMAN_DECL partitioned_map::request partitioned_map::writing(std::size_t max_value_bytes, route_kind kind,
+                                                               std::string_view key, std::string_view value,
+                                                               std::uint64_t expected) {
   request r;
   r.refused = detail::check_partitioned_key(key);
-  if (!r.refused) r.refused = validate_value(key, value.size(), options_.max_value_bytes);
+  if (!r.refused) r.refused = validate_value(key, value.size(), max_value_bytes);
   if (!r.refused && value.size() > max_partitioned_value_bytes) {  // the router's refusal, before the copy
     route_request large;
     large.key = key;
@@ -339,8 +320,9 @@ CONFMAN_DECL partitioned_watch_options partitioned_map::below(std::string_view p
   return {{}, {std::string(prefix.empty() ? "/" : prefix)}, std::move(after)};
 }
 
-CONFMAN_DECL partitioned_watch partitioned_map::begin_watch(
-    partitioned_watch_options what, std::unique_ptr<detail::partitioned_listener> listener) const {
+CONFMAN_DECL partitioned_watch
+partitioned_map::begin_watch(partitioned_watch_options what,
+                             std::unique_ptr<detail::watch_delivery<partitioned_batch>> delivery) const {
   partitioned_batch refusal;
   refusal.error = node_that_calls()->forked() ? failure(errc::process_forked)
                                               : detail::watch_selection::check({what.keys, what.prefixes});
@@ -351,11 +333,11 @@ CONFMAN_DECL partitioned_watch partitioned_map::begin_watch(
         [events = events_, why = detail::ended_watch(refusal.error)] { events->report_mistake(why); });
   partitioned_watch handle;
   handle.watcher_ = std::make_shared<detail::partitioned_watcher>(owned_ ? owned_->keep_alive() : nullptr,
-                                                                  std::move(listener), service);
+                                                                  std::move(delivery), service);
   if (service)
     service->add(handle.watcher_, std::move(what));
   else
-    handle.watcher_->deliver(0, std::move(refusal));
+    handle.watcher_->deliver(std::move(refusal));
   return handle;
 }
 

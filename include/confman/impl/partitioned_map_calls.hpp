@@ -1,5 +1,5 @@
-// The calls of a partitioned_map on their way to its queue, and the node as they see it: a user's file
-// compiles nothing of the rest.
+// This file declares the calls of a partitioned_map and the node's interface. A user's source file compiles
+// nothing else of the node.
 #pragma once
 
 #include "confman/config.hpp"
@@ -18,21 +18,21 @@
 
 namespace confman::detail {
 
-// The request of a call, with its own copy of the arguments.
+// A request owns copies of the call's arguments.
 struct partitioned_request {
-  failure refused;      // it ends with this, and isn't sent
-  route_request route;  // without its views
-  std::string bytes;    // the key, then the value or the key to start after
+  failure refused;      // With this error, the call fails without being sent.
+  route_request route;  // Its views are still empty.
+  std::string bytes;    // The key comes first. The value or the key to start after follows.
   std::size_t key_bytes = 0;
-  std::optional<shard_change> change;  // instead of all that
+  std::optional<shard_change> change;  // If this is set, the other fields are unused.
 };
 
-// Owns itself until complete() or abandon().
+// A call owns itself until complete() or abandon() is called.
 class partitioned_call : public route_operation {
  public:
   enum class purpose : std::uint8_t { route, change, cancel };
 
-  partitioned_call* next_item = nullptr;  // the mailbox's
+  partitioned_call* next_item = nullptr;  // The mailbox uses this link.
   purpose is = purpose::route;
   shard_change change;
 
@@ -63,30 +63,6 @@ class partitioned_call : public route_operation {
   std::string bytes_;
 };
 
-// The function of a watch, whatever its type, and where it runs.
-class partitioned_listener {
- public:
-  explicit partitioned_listener(const asio::any_io_executor& where) : executor(where) {}
-  partitioned_listener(const partitioned_listener&) = delete;
-  partitioned_listener& operator=(const partitioned_listener&) = delete;
-  virtual ~partitioned_listener() = default;
-  virtual void call(const partitioned_batch& batch) = 0;
-
-  const asio::any_io_executor executor;
-};
-
-template <class OnChange>
-class partitioned_function final : public partitioned_listener {
- public:
-  partitioned_function(OnChange&& on_change, const asio::any_io_executor& otherwise)
-      : partitioned_listener(asio::get_associated_executor(on_change, otherwise)),
-        on_change_(std::move(on_change)) {}
-  void call(const partitioned_batch& batch) override { on_change_(batch); }
-
- private:
-  OnChange on_change_;
-};
-
 class partitioned_watcher;
 class replica_table;
 class watch_service;
@@ -109,62 +85,45 @@ class any_host_node : public node_base {
   using node_base::node_base;
 };
 
-// The result that a user gets of an answer.
+// These functions convert the router's answer to the result that the user receives.
 CONFMAN_DECL void make_result(route_answer&& answer, partitioned_write_result& out);
 CONFMAN_DECL void make_result(route_answer&& answer, partitioned_commit_result& out);
 CONFMAN_DECL void make_result(route_answer&& answer, std::optional<map_entry>& out);
 CONFMAN_DECL void make_result(route_answer&& answer, partitioned_values& out);
 CONFMAN_DECL void make_result(route_answer&& answer, partitioned_list& out);
+inline void make_result(route_answer&&, no_result&) {}
+inline void make_result(route_answer&& answer, route_answer& out) {
+  out = std::move(answer);
+}
 
-// `Result`: the handler's argument beside the error, if it has one.
-template <class Handler, class... Result>
-class partitioned_handler_call final : public partitioned_call {
-  using bound = bound_handler<Handler, asio::any_io_executor>;
-
+// A call and its completion are one object, so that they need one allocation.
+template <class Result>
+class partitioned_completion : public partitioned_call, public completion<Result> {
  public:
-  partitioned_handler_call(Handler&& handler, const asio::any_io_executor& executor)
-      : bound_(std::move(handler), executor) {}
-
   void complete(route_answer&& answer) override {
     const std::error_code code = answer.error.code;
-    bound::post(release(), code, made<Result>(std::move(answer))...);
-  }
-  void abandon() noexcept override { (void)release(); }
-
- private:
-  template <class One>
-  [[nodiscard]] static One made(route_answer&& answer) {
-    One out;
+    Result out;
     make_result(std::move(answer), out);
-    return out;
+    this->finish({code, {}}, std::move(out));
   }
-  // Gives the handler back and destroys this call.
-  bound release() {
-    bound handler = std::move(bound_);
-    destroy_operation(this, asio::get_associated_allocator(handler.handler()));
-    return handler;
+  void abandon() noexcept override {
+    this->drop(is == purpose::change || writes() ? errc::outcome_unknown : errc::timed_out);
   }
 
-  bound bound_;
+ protected:
+  ~partitioned_completion() = default;
 };
 
-struct cancel_partitioned_call {
-  std::uint64_t operation;
-  void operator()(any_host_node& node) const { node.cancel(operation); }
-};
-
-template <class... Result>
+template <class Result>
 class initiate_partitioned : public initiation<any_host_node> {
  public:
   using initiation<any_host_node>::initiation;
 
   template <class Handler>
   void operator()(Handler&& handler, partitioned_request what) const {
-    const bool changes = what.change || what.route.writes();
-    auto* const call =
-        make<partitioned_handler_call<std::decay_t<Handler>, Result...>, cancel_partitioned_call>(
-            changes ? with_effects : asio::cancellation_type::all, std::forward<Handler>(handler));
-    node_->submit(*call, std::move(what));
+    using operation = handler_completion<partitioned_completion<Result>, std::decay_t<Handler>>;
+    const auto supported = what.change || what.route.writes() ? with_effects : without_effects;
+    node_->submit(*make<operation, cancel_call>(supported, std::forward<Handler>(handler)), std::move(what));
   }
 };
 

@@ -1,10 +1,11 @@
-// The watches of a partitioned_map: a thread for their legs and feeds, and the way to the users' functions.
+// These classes run the watches of a partitioned_map on their own thread, and queue batches for the
+// callbacks.
 #pragma once
 
 #include <algorithm>
 #include <asio/steady_timer.hpp>
-#include <asio/strand.hpp>
 #include <atomic>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -19,6 +20,7 @@
 #include "confman/partition/watch_legs.hpp"
 #include "confman/runtime/host_post.hpp"
 #include "confman/runtime/owned_context.hpp"
+#include "confman/runtime/watch_delivery.hpp"
 
 namespace confman::detail {
 
@@ -27,44 +29,44 @@ namespace confman::detail {
   return {why.code, "a watch has ended and reports no more changes: " + why.what};
 }
 
-// One watch, as its handle owns it. Thread safety: any thread.
+// A handle owns this queue of batches for one callback. Any thread may call it.
 class partitioned_watcher : public std::enable_shared_from_this<partitioned_watcher> {
  public:
-  // `context`: of a map with a thread of its own for callbacks. `service`: null in a child process.
-  partitioned_watcher(std::shared_ptr<void> context, std::unique_ptr<partitioned_listener> listener,
+  // `context` keeps the map's own callback context alive. `service` is null if the watch was refused.
+  partitioned_watcher(std::shared_ptr<void> context,
+                      std::shared_ptr<watch_delivery<partitioned_batch>> delivery,
                       const std::shared_ptr<watch_service>& service)
-      : context_(std::move(context)),
-        strand_(asio::make_strand(listener->executor)),
-        listener_(std::move(listener)),
-        service_(service) {}
+      : context_(std::move(context)), delivery_(std::move(delivery)), service_(service) {}
 
-  // If the executor refuses the call, it is told nothing more of that partition.
-  inline void deliver(std::uint64_t id, partitioned_batch&& batch);
+  // Without memory for the batch, the watch receives nothing more from that partition.
+  inline void deliver(partitioned_batch&& batch) noexcept;
   void begun_as(std::uint64_t id) noexcept { id_ = id; }
   inline void end() noexcept;
 
  private:
+  [[nodiscard]] inline partitioned_batch take();
+
   const std::shared_ptr<void> context_;
-  asio::strand<asio::any_io_executor> strand_;
-  const std::unique_ptr<partitioned_listener> listener_;
+  const std::shared_ptr<watch_delivery<partitioned_batch>> delivery_;
   const std::weak_ptr<watch_service> service_;
-  std::uint64_t id_ = 0;  // the handle's
-  std::atomic<bool> ended_{false};
+  std::uint64_t id_ = 0;  // The service sets this before the first batch.
+  std::mutex mutex_;      // It guards the batches.
+  std::deque<partitioned_batch> batches_;
 };
 
-// Keeps all work for watches off the queue. Thread safety: the public functions may be called from any
-// thread, begin() and close() from one at a time. After close() the others do nothing, and it touches nothing
-// that it was given.
+// This class keeps all work for watches off the Raft thread. Any thread may call its public functions, but
+// begin() and close() must not overlap. After close(), the functions do nothing, and the object no longer
+// accesses its constructor's arguments.
 class watch_service {
  public:
   using time = std::chrono::milliseconds;
 
-  // Called on this object's thread.
+  // The service calls these functions on its own thread.
   struct hooks {
     std::function<void(node_id to, shared_bytes&&)> send;
-    std::function<void()> begun;               // oldest_beginning() has changed
-    std::function<void()> broke;               // within the catch block of an exception
-    std::function<void(const failure&)> warn;  // a watch has ended with an error, or may be missing changes
+    std::function<void()> begun;               // The value of oldest_beginning() has changed.
+    std::function<void()> broke;               // This runs in the catch block of an exception.
+    std::function<void(const failure&)> warn;  // A watch has failed, or may be missing changes.
   };
 
   watch_service(node_id self, const replica_table& replicas, watch_limits limits, std::uint64_t seed,
@@ -86,7 +88,7 @@ class watch_service {
                  note_unheard(id, std::move(left));
                }}) {}
 
-  // Starts the thread; what was asked before waits for it.
+  // Starts the thread, which then handles the earlier requests.
   void begin() { (void)thread_.start(); }
   // Ends all watches with errc::stopped, and then the thread.
   void close() {
@@ -101,7 +103,7 @@ class watch_service {
       check_timer_.cancel();
     });
     thread_.finish();
-    thread_.keep_alive()->poll();  // where the thread has never begun
+    thread_.keep_alive()->poll();  // This runs the pending work if the thread never started.
   }
   [[nodiscard]] bool forked() const noexcept { return thread_.forked(); }
 
@@ -112,7 +114,7 @@ class watch_service {
       partitioned_batch last;
       last.through = what.after.value_or(version_vector());
       last.error = stopped();
-      return watcher->deliver(0, std::move(last));
+      return watcher->deliver(std::move(last));
     }
     const std::uint64_t id = ++newest_;
     watcher->begun_as(id);
@@ -138,7 +140,7 @@ class watch_service {
     post([this, id, partition] { legs_.taken(id, partition, now()); });
   }
 
-  // Bytes that aren't a message are dropped: the asker's patience ends, and it asks elsewhere.
+  // Drops a malformed message. Its sender then times out and asks another replica.
   void receive(node_id from, shared_bytes bytes) {
     post([this, from, bytes = std::move(bytes)] {
       if (result<watch_message> m = decode_watch_message(bytes.view())) open(from, *std::move(m));
@@ -157,13 +159,13 @@ class watch_service {
     });
   }
 
-  // Watches are numbered as they are made. One from now on is beginning until a replica of each partition has
-  // heard of it: a write that didn't wait for that might pass it. 0: none is.
+  // Watches have increasing ids. A watch without a start revision is "beginning" until a replica of each
+  // partition has registered it, and could miss a write until then. This returns 0 if no watch is beginning.
   [[nodiscard]] std::uint64_t oldest_beginning() const noexcept { return oldest_beginning_; }
   [[nodiscard]] std::uint64_t newest() const noexcept { return newest_; }
-  // Whether some watch is still beginning, also after stop_waiting().
+  // Returns whether some watch is still beginning, also after stop_waiting().
   [[nodiscard]] bool any_unheard() const noexcept { return any_unheard_; }
-  // Whether a watch up to this one would miss a write to one of these partitions.
+  // Returns whether a watch up to this id would miss a write to one of these partitions.
   [[nodiscard]] bool would_miss(std::uint64_t newest, const std::vector<partition_id>& written) {
     const std::lock_guard lock(mutex_);
     return std::any_of(unheard_.begin(), unheard_.upper_bound(newest), [&](const auto& watch) {
@@ -180,7 +182,7 @@ class watch_service {
     oldest_beginning_ = beginning_.empty() ? 0 : *beginning_.begin();
   }
 
-  // Runs work() on this object's thread. False: it doesn't, after close().
+  // Runs work() on this object's thread. After close(), it only returns false.
   template <class Work>
   bool post(Work work) {
     const std::lock_guard lock(mutex_);
@@ -194,7 +196,7 @@ class watch_service {
   }
   [[nodiscard]] static failure stopped() { return {errc::stopped, "the map is stopped"}; }
 
-  // Under the mutex.
+  // The caller must hold the mutex.
   template <class Work>
   void post_open(Work work) {
     asio::post(thread_.get_executor(), [this, work = std::move(work)]() mutable {
@@ -225,7 +227,7 @@ class watch_service {
     });
   }
 
-  // True: all partitions are here.
+  // Returns true if this host has a replica of every partition.
   bool read_revisions(version_vector& here) const {
     const std::uint32_t count = replicas_.partitions();
     for (partition_id p = 0; p < count; ++p)
@@ -261,7 +263,7 @@ class watch_service {
     if (batch.error && batch.error.code != errc::stopped) to_.warn(ended_watch(batch.error));
     const auto at = watchers_.find(id);
     if (at == watchers_.end()) return;
-    if (auto watcher = at->second.lock()) watcher->deliver(id, std::move(batch));
+    if (auto watcher = at->second.lock()) watcher->deliver(std::move(batch));
   }
 
   const node_id self_;
@@ -271,12 +273,12 @@ class watch_service {
   std::atomic<std::uint64_t> newest_{0};
   std::atomic<std::uint64_t> oldest_beginning_{0};
   std::atomic<bool> any_unheard_{false};
-  std::mutex mutex_;  // guards the next three, and changes of the three before
+  std::mutex mutex_;  // It guards the next three members, and writes to the previous three.
   bool closed_ = false;
   std::set<std::uint64_t> beginning_;
   // Holds the sorted partitions that have not heard of a watch yet, or nothing before it has its legs.
   std::map<std::uint64_t, std::optional<std::vector<partition_id>>> unheard_;
-  owned_context thread_;  // all below is its own
+  owned_context thread_;  // Only this thread accesses the members below.
   asio::steady_timer timer_;
   asio::steady_timer check_timer_;
   bool ticking_ = false;
@@ -286,18 +288,29 @@ class watch_service {
   std::map<std::uint64_t, std::weak_ptr<partitioned_watcher>> watchers_;
 };
 
-inline void partitioned_watcher::deliver(std::uint64_t id, partitioned_batch&& batch) {
-  (void)post_to_host(strand_, [self = shared_from_this(), id, batch = std::move(batch)] {
-    if (self->ended_) return;
-    // Before the call, which may throw. The next batch of this partition waits behind it in the strand.
-    if (const auto service = self->service_.lock(); service && !service->forked())
-      service->taken(id, batch.partition);
-    self->listener_->call(batch);
-  });
+inline void partitioned_watcher::deliver(partitioned_batch&& batch) noexcept {
+  try {
+    const std::lock_guard lock(mutex_);
+    batches_.push_back(std::move(batch));
+  } catch (const std::bad_alloc&) {
+    return;
+  }
+  delivery_->notify([self = shared_from_this()] { return std::optional(self->take()); });
+}
+
+inline partitioned_batch partitioned_watcher::take() {
+  std::unique_lock lock(mutex_);
+  partitioned_batch batch = std::move(batches_.front());
+  batches_.pop_front();
+  lock.unlock();
+  // The partition may send its next batch now, even if the callback throws for this one.
+  if (const auto service = service_.lock(); service && !service->forked())
+    service->taken(id_, batch.partition);
+  return batch;
 }
 
 inline void partitioned_watcher::end() noexcept {
-  ended_ = true;
+  delivery_->end();
   try {
     if (const auto service = service_.lock(); service && !service->forked()) service->remove(id_);
   } catch (const std::bad_alloc&) {  // NOLINT(bugprone-empty-catch): its legs stop at their next batch

@@ -1,117 +1,114 @@
-// Operations whose caller blocks.
+// These classes let a thread block until its call has completed.
 #pragma once
 
+#include <chrono>
 #include <memory>
 #include <string>
+#include <type_traits>
 #include <utility>
 
+#include "confman/runtime/any_node.hpp"
+#include "confman/runtime/completion.hpp"
 #include "confman/runtime/latch.hpp"
 #include "confman/runtime/mail.hpp"
 
 namespace confman::detail {
 
-// An `Operation` whose caller blocks. The queue keeps it until it is answered: the caller may give up before.
-template <class Operation, class Answer>
-class blocking_operation : public Operation, public mail {
+// This completion wakes one blocked thread. `Call` is a completion<Result> or derives from one.
+template <class Call>
+class blocking_completion : public Call {
  public:
-  rendezvous<Answer> answer;
+  using outcome = call_outcome<typename Call::result_type>;
 
-  // Call keep() before the operation is handed to the queue, and release() if the queue didn't take it.
+  virtual ~blocking_completion() = default;
+
+  // The object owns itself from keep() until it is finished, because the caller may time out earlier.
+  void keep(std::shared_ptr<void> self) { self_ = std::move(self); }
+  void finish(failure error, typename Call::result_type value) final {
+    const std::shared_ptr<void> self = std::move(self_);
+    outcome_ = {std::move(error), std::move(value)};
+    finished_.open();
+  }
+
+  // These functions move the outcome out, so it can be taken once. After `limit`, the error is `late`.
+  [[nodiscard]] outcome wait() {
+    finished_.wait();
+    return std::move(outcome_);
+  }
+  [[nodiscard]] outcome wait_for(std::chrono::milliseconds limit, errc late) {
+    return finished_.wait_for(limit) ? std::move(outcome_) : outcome{{late, {}}};
+  }
+
+ private:
+  std::shared_ptr<void> self_;
+  outcome outcome_;
+  latch finished_;
+};
+
+// Creates a blocking call that owns itself. The caller must start it or finish it.
+template <class Blocking, class... Arguments>
+[[nodiscard]] std::shared_ptr<Blocking> make_blocking(Arguments&&... arguments) {
+  auto call = std::make_shared<Blocking>(std::forward<Arguments>(arguments)...);
+  call->keep(call);
+  return call;
+}
+
+// This base class makes a blocking completion an `Operation` of a map.
+template <class Operation, class Result>
+class blocking_operation : public Operation, public mail, public blocking_completion<completion<Result>> {
+ public:
+  [[nodiscard]] bool may_wait() const noexcept override { return is_small_write<Operation>(*this); }
+  void deliver(mail_receiver& to) override { to.accept(*this); }
+  void discard() noexcept override { this->drop(errc::stopped); }
+  void abandon() noexcept override {
+    this->drop(std::is_same_v<Operation, write_operation> ? errc::outcome_unknown : errc::stopped);
+  }
+};
+
+class blocking_write final : public blocking_operation<write_operation, apply_result> {
+ public:
+  void complete(std::error_code code, const apply_result& applied) override {
+    count_write(code);
+    failure error;
+    error.code = code;
+    error.what = std::move(why);
+    finish(std::move(error), applied);
+  }
+};
+
+// With a node and a path, this operation also copies its snapshot to that file.
+class blocking_cluster final : public blocking_operation<cluster_operation, version> {
+ public:
+  any_node* backup_node = nullptr;
+  std::string backup_path;
+
+  void complete(const failure& error, version at) override {
+    if (error || backup_node == nullptr) return finish(error, at);
+    backup_node->copy_snapshot(at, backup_path,
+                               [this, at](const result<version>& copied) { finish(copied.error(), at); });
+  }
+};
+
+// Any number of threads may wait for this operation, as they do for the end of a node.
+class blocking_read final : public read_operation, public mail {
+ public:
+  rendezvous<std::error_code> answer;
+
+  // Call keep() before you enqueue the operation, and release() if the node refuses it.
   void keep(std::shared_ptr<void> self) { self_ = std::move(self); }
   void release() { self_.reset(); }
 
-  [[nodiscard]] bool may_wait() const noexcept override { return is_small_write<Operation>(*this); }
-  void deliver(mail_receiver& to) override { to.accept(*this); }
-  void discard() noexcept override { finish(std::move(not_taken_)); }
-  void abandon() noexcept override { finish(std::move(given_up_)); }
-
- protected:
-  // The answers if the queue never takes it, and if the map ends first.
-  blocking_operation(Answer not_taken, Answer given_up)
-      : not_taken_(std::move(not_taken)), given_up_(std::move(given_up)) {}
-  ~blocking_operation() = default;
-  void finish(Answer with) {
-    const std::shared_ptr<void> self = std::move(self_);  // this may be its last owner
-    answer.set(std::move(with));
-  }
-
- private:
-  Answer not_taken_, given_up_;
-  std::shared_ptr<void> self_;
-};
-
-struct write_answer {
-  std::error_code code;
-  apply_result outcome;
-};
-
-class blocking_write final : public blocking_operation<write_operation, write_answer> {
- public:
-  blocking_write() : blocking_operation({errc::stopped, {}}, {errc::outcome_unknown, {}}) {}
-  void complete(std::error_code code, const apply_result& outcome) override {
-    count_write(code);
-    finish({code, outcome});
-  }
-};
-
-struct commit_answer {
-  std::error_code code;
-  apply_result outcome;
-  std::string why;
-};
-
-class blocking_commit final : public blocking_operation<write_operation, commit_answer> {
- public:
-  blocking_commit() : blocking_operation({errc::stopped, {}, {}}, {errc::outcome_unknown, {}, {}}) {}
-  void complete(std::error_code code, const apply_result& outcome) override {
-    count_write(code);
-    finish({code, outcome, std::move(why)});
-  }
-};
-
-class blocking_read final : public blocking_operation<read_operation, std::error_code> {
- public:
-  blocking_read() : blocking_operation(errc::stopped, errc::stopped) {}
   void complete(std::error_code code) override {
     count_read(*this, code);
-    finish(code);
+    const std::shared_ptr<void> self = std::move(self_);
+    answer.set(code);
   }
-};
-
-struct cluster_answer {
-  failure error;
-  version at;
-};
-
-[[nodiscard]] inline failure map_was_destroyed() {
-  return {errc::stopped,
-          "the map was destroyed before the call finished; the call may still have taken effect"};
-}
-
-class blocking_cluster final : public blocking_operation<cluster_operation, cluster_answer> {
- public:
-  blocking_cluster() : blocking_operation({map_was_destroyed(), {}}, {map_was_destroyed(), {}}) {}
-  void complete(const failure& error, version at) override { finish({error, at}); }
-};
-
-// Takes a snapshot, then copies it.
-template <class Node>
-class blocking_backup final : public blocking_operation<cluster_operation, failure> {
-  using base = blocking_operation<cluster_operation, failure>;
-
- public:
-  blocking_backup(Node& node, std::string path)
-      : base(map_was_destroyed(), map_was_destroyed()), node_(node), path_(std::move(path)) {}
-  void complete(const failure& error, version at) override {
-    if (error) return this->finish(error);
-    node_.copy_snapshot(at, path_, [this](const result<version>& copied) {
-      this->finish(copied ? failure() : copied.error());
-    });
-  }
+  void deliver(mail_receiver& to) override { to.accept(*this); }
+  void discard() noexcept override { complete(errc::stopped); }
+  void abandon() noexcept override { complete(errc::stopped); }
 
  private:
-  Node& node_;
-  std::string path_;
+  std::shared_ptr<void> self_;
 };
 
 }  // namespace confman::detail

@@ -1,4 +1,4 @@
-// Handlers of users, called on the executors that they ask for.
+// These classes store a user's handler, and call it on its associated executor.
 #pragma once
 
 #include <asio/any_io_executor.hpp>
@@ -19,23 +19,22 @@
 
 namespace confman::detail {
 
-// A handler and its arguments on their way to its executor. It owns itself until one of these is called.
+// This object holds a posted handler and its arguments. It owns itself until run() or drop() is called.
 class handler_call {
  public:
   // Calls the handler.
   virtual void run() = 0;
-  // The executor refuses it.
+  // Destroys the handler, because the executor has refused or discarded it.
   virtual void drop() noexcept = 0;
 
-  // For the executor's own record of this call, which then needs no allocation.
+  // The executor stores its record of this call here, and so needs no allocation.
   alignas(void*) unsigned char room[6 * sizeof(void*)];
 
  protected:
   ~handler_call() = default;
 };
 
-// What executors are given, for handlers of all kinds: Asio's part is compiled once for each type of
-// executor, and not for each call of the map.
+// Executors receive this type for every handler, so Asio's code is compiled once for each type of executor.
 class posted_call {
  public:
   explicit posted_call(handler_call& call) noexcept : call_(&call) {}
@@ -48,14 +47,14 @@ class posted_call {
   std::unique_ptr<handler_call, dropping> call_;
 };
 
-// The same executor, kept busy for as long as the copy lives.
+// Returns a copy of the executor that counts as outstanding work.
 template <class Executor>
 [[nodiscard]] auto busy(const Executor& executor) {
   return asio::prefer(executor, asio::execution::outstanding_work.tracked);
 }
 [[nodiscard]] CONFMAN_DECL asio::any_io_executor busy(const asio::any_io_executor& executor);
 
-// The same executor, which the copy doesn't keep busy.
+// Returns a copy of the executor that does not count as outstanding work.
 template <class Executor>
 [[nodiscard]] auto idle(const Executor& executor) {
   return asio::prefer(executor, asio::execution::outstanding_work.untracked);
@@ -68,7 +67,7 @@ void post_call(const Executor& executor, handler_call& call) noexcept {
 }
 CONFMAN_DECL void post_call(const asio::any_io_executor& executor, handler_call& call) noexcept;
 
-// Memory from the handler's own allocator, given back before the handler is called.
+// Allocates with the handler's allocator. handler_owner::take() frees the memory before the handler runs.
 template <class Operation, class Handler, class... Arguments>
 Operation* make_operation(Handler& handler, Arguments&&... arguments) {
   using allocator_type =
@@ -83,15 +82,36 @@ Operation* make_operation(Handler& handler, Arguments&&... arguments) {
   }
 }
 
-template <class Operation, class Allocator>
-void destroy_operation(Operation* operation, const Allocator& associated) noexcept {
-  using allocator_type = typename std::allocator_traits<Allocator>::template rebind_alloc<Operation>;
-  allocator_type allocator(associated);
-  operation->~Operation();
-  std::allocator_traits<allocator_type>::deallocate(allocator, operation, 1);
-}
+template <class Handler, class Executor>
+class bound_handler;
 
-// A handler with the executor that it asks for, which is kept busy until the handler is called there.
+// Every object that make_operation() creates derives from this class, as `Self`.
+template <class Self, class Handler, class Executor = asio::any_io_executor>
+class handler_owner {
+ public:
+  using bound = bound_handler<Handler, Executor>;
+
+  handler_owner(Handler&& handler, const Executor& executor) : bound_(std::move(handler), executor) {}
+  explicit handler_owner(bound&& handler) : bound_(std::move(handler)) {}
+
+ protected:
+  ~handler_owner() = default;
+  // Destroys this object and returns its handler.
+  bound take() {
+    bound own = std::move(bound_);
+    using allocator_type =
+        typename std::allocator_traits<asio::associated_allocator_t<Handler>>::template rebind_alloc<Self>;
+    allocator_type allocator(asio::get_associated_allocator(own.handler()));
+    Self* const self = static_cast<Self*>(this);
+    self->~Self();
+    std::allocator_traits<allocator_type>::deallocate(allocator, self, 1);
+    return own;
+  }
+
+  bound bound_;
+};
+
+// This class holds a handler, and keeps both its executor and the I/O executor busy until the handler runs.
 template <class Handler, class Executor>
 class bound_handler {
   using handler_executor = asio::associated_executor_t<Handler, Executor>;
@@ -105,13 +125,11 @@ class bound_handler {
         io_work_(std::in_place, busy(executor)) {}
 
   [[nodiscard]] Handler& handler() noexcept { return handler_; }
-  // Where the handler wants to be called.
   [[nodiscard]] auto executor() const { return idle(work_); }
 
-  // Never calls the handler inline: the caller may hold a lock, and its stack is not the handler's to use.
-  // Once the handler has run, its executor's context may be gone: so what counts as work there goes with the
-  // handler, and this thread keeps none of it. A handler that its executor refuses is destroyed, which its
-  // waiter notices: a future is broken, a coroutine ends.
+  // Posts the handler. It never runs inline, because the caller may hold a lock. The work guards move with
+  // it, because the executor's context may be destroyed as soon as it has run. If the executor refuses the
+  // handler, it is destroyed, which breaks a future and ends a coroutine.
   template <class... Arguments>
   static void post(bound_handler&& self, Arguments... arguments) {
     const auto executor = self.executor();
@@ -120,49 +138,42 @@ class bound_handler {
     try {
       made = make_operation<call_type>(self.handler_, std::move(self), std::move(arguments)...);
     } catch (const std::bad_alloc&) {
-      return;  // as if the executor had refused it
+      return;  // The handler is destroyed, as if the executor had refused it.
     }
     post_call(executor, *made);
   }
 
-  // Calls the handler, on its executor.
+  // Calls the handler. The caller must be running on the handler's executor.
   template <class... Arguments>
   static void run(bound_handler own, Arguments&&... arguments) {
-    // Here and not on the node's queue: a slot belongs to the handler's executor.
+    // Only the handler's executor may access the cancellation slot.
     if (auto slot = asio::get_associated_cancellation_slot(own.handler_); slot.is_connected()) slot.clear();
-    own.io_work_.reset();  // the handler may end the map, and its context
+    own.io_work_.reset();  // The handler may destroy the map and its context.
     Handler handler = std::move(own.handler_);
     std::move(handler)(std::forward<Arguments>(arguments)...);
   }
 
  private:
   template <class... Arguments>
-  class call final : public handler_call {
+  class call final : public handler_call, public handler_owner<call<Arguments...>, Handler, Executor> {
    public:
-    explicit call(bound_handler&& bound, Arguments&&... arguments)
-        : bound_(std::move(bound)), arguments_(std::move(arguments)...) {}
+    explicit call(bound_handler&& handler, Arguments&&... arguments)
+        : handler_owner<call, Handler, Executor>(std::move(handler)), arguments_(std::move(arguments)...) {}
 
     void run() override {
       std::tuple<Arguments...> arguments = std::move(arguments_);
 #if defined(__GNUC__) && !defined(__clang__)
-      // It costs nothing. Without it g++ 12 loses sight of what is in an optional argument, and warns in the
-      // user's program of what isn't.
+      // This barrier costs nothing. Without it, g++ 12 wrongly warns that an optional is uninitialized.
       asm("" : "+m"(arguments));
 #endif
-      std::apply([this](Arguments&... each) { bound_handler::run(take(), std::move(each)...); }, arguments);
+      std::apply([this](Arguments&... each) { bound_handler::run(this->take(), std::move(each)...); },
+                 arguments);
     }
     void drop() noexcept override {
-      (void)take();
+      (void)this->take();
     }
 
    private:
-    bound_handler take() {
-      bound_handler own = std::move(bound_);
-      destroy_operation(this, asio::get_associated_allocator(own.handler_));
-      return own;
-    }
-
-    bound_handler bound_;
     std::tuple<Arguments...> arguments_;
   };
 

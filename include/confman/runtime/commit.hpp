@@ -16,13 +16,13 @@ struct prepared_commit {
   shared_bytes items;  // to name the expectation that failed
 };
 
-template <class Handler, class Executor>
-class handler_commit final
-    : public handler_operation<handler_commit<Handler, Executor>, write_operation, Handler, Executor> {
-  using base = handler_operation<handler_commit, write_operation, Handler, Executor>;
+template <class Handler>
+class handler_commit final : public handler_operation<handler_commit<Handler>, write_operation, Handler> {
+  using base = handler_operation<handler_commit, write_operation, Handler>;
 
  public:
-  handler_commit(Handler&& handler, const Executor& executor, shared_bytes items, const map_reader* map)
+  handler_commit(Handler&& handler, const asio::any_io_executor& executor, shared_bytes items,
+                 const map_reader* map)
       : base(std::move(handler), executor), items_(std::move(items)), map_(map) {}
   void complete(std::error_code code, const apply_result& outcome) override {
     this->count_write(code);
@@ -42,8 +42,7 @@ class initiate_commit : public initiation<Node> {
 
   template <class Handler>
   void operator()(Handler&& handler, result<prepared_commit> commit) const {
-    using operation_type = handler_commit<std::decay_t<Handler>, asio::any_io_executor>;
-    auto* operation = this->template make<operation_type, cancel_wait>(
+    auto* operation = this->template make<handler_commit<std::decay_t<Handler>>, cancel_wait>(
         with_effects, std::forward<Handler>(handler), commit ? commit->items : shared_bytes(),
         &this->node_->map());
     if (!commit) {

@@ -1,46 +1,34 @@
-// Asynchronous operations of users on their way: the node knows nothing of the handler's type.
+// These classes are the map's asynchronous operations. They hide the handler's type from the node.
 #pragma once
 
 #include <memory>
 #include <utility>
 
-#include "confman/runtime/bound_handler.hpp"
+#include "confman/runtime/completion.hpp"
 #include "confman/runtime/mail.hpp"
 
 namespace confman::detail {
 
-// Base of the operations below. It owns the user's handler, and itself until it is completed.
-template <class Self, class Operation, class Handler, class Executor>
-class handler_operation : public Operation, public mail {
+// This base class owns the user's handler. An operation owns itself until it is completed.
+template <class Self, class Operation, class Handler>
+class handler_operation : public Operation, public mail, public handler_owner<Self, Handler> {
  public:
-  handler_operation(Handler&& handler, const Executor& executor) : bound_(std::move(handler), executor) {}
+  using handler_owner<Self, Handler>::handler_owner;
 
   [[nodiscard]] bool may_wait() const noexcept override { return is_small_write<Operation>(*this); }
   void deliver(mail_receiver& to) override { to.accept(*this); }
-  void discard() noexcept override { (void)take(); }
-  void abandon() noexcept override { (void)take(); }
+  void discard() noexcept override { (void)this->take(); }
+  void abandon() noexcept override { (void)this->take(); }
 
  protected:
-  using bound = bound_handler<Handler, Executor>;
   ~handler_operation() = default;
-  [[nodiscard]] auto executor() const { return bound_.executor(); }
-  // Gives the handler back and destroys this operation.
-  bound take() {
-    bound handler = std::move(bound_);
-    destroy_operation(static_cast<Self*>(this), asio::get_associated_allocator(handler.handler()));
-    return handler;
-  }
-
- private:
-  bound bound_;
 };
 
-// Takes its answer to the handler itself, so that a write needs no memory for that.
-template <class Handler, class Executor>
-class handler_write final
-    : public handler_operation<handler_write<Handler, Executor>, write_operation, Handler, Executor>,
-      private handler_call {
-  using base = handler_operation<handler_write, write_operation, Handler, Executor>;
+// A write posts itself to the handler's executor, so it needs only one allocation (ADR 22).
+template <class Handler>
+class handler_write final : public handler_operation<handler_write<Handler>, write_operation, Handler>,
+                            private handler_call {
+  using base = handler_operation<handler_write, write_operation, Handler>;
 
  public:
   using base::base;
@@ -48,7 +36,7 @@ class handler_write final
     this->count_write(code);
     code_ = code;
     outcome_ = outcome;
-    const auto executor = this->executor();  // this may be destroyed before the call below returns
+    const auto executor = this->bound_.executor();  // This object may be destroyed during post_call().
     post_call(executor, *this);
   }
 
@@ -64,14 +52,13 @@ class handler_write final
   apply_result outcome_;
 };
 
-// Finish: how an allowed read makes its answer; finish(bound handler, code).
-template <class Handler, class Executor, class Finish>
-class handler_read final
-    : public handler_operation<handler_read<Handler, Executor, Finish>, read_operation, Handler, Executor> {
-  using base = handler_operation<handler_read, read_operation, Handler, Executor>;
+// finish(bound handler, code) builds the read's result and posts the handler.
+template <class Handler, class Finish>
+class handler_read final : public handler_operation<handler_read<Handler, Finish>, read_operation, Handler> {
+  using base = handler_operation<handler_read, read_operation, Handler>;
 
  public:
-  handler_read(Handler&& handler, const Executor& executor, Finish&& finish)
+  handler_read(Handler&& handler, const asio::any_io_executor& executor, Finish&& finish)
       : base(std::move(handler), executor), finish_(std::move(finish)) {}
   void complete(std::error_code code) override {
     this->count_read(*this, code);
@@ -83,14 +70,14 @@ class handler_read final
   Finish finish_;
 };
 
-// Finish: as above; finish(bound handler, failure, version).
-template <class Handler, class Executor, class Finish>
-class handler_cluster final : public handler_operation<handler_cluster<Handler, Executor, Finish>,
-                                                       cluster_operation, Handler, Executor> {
-  using base = handler_operation<handler_cluster, cluster_operation, Handler, Executor>;
+// finish(bound handler, failure, version) builds the result and posts the handler.
+template <class Handler, class Finish>
+class handler_cluster final
+    : public handler_operation<handler_cluster<Handler, Finish>, cluster_operation, Handler> {
+  using base = handler_operation<handler_cluster, cluster_operation, Handler>;
 
  public:
-  handler_cluster(Handler&& handler, const Executor& executor, Finish&& finish)
+  handler_cluster(Handler&& handler, const asio::any_io_executor& executor, Finish&& finish)
       : base(std::move(handler), executor), finish_(std::move(finish)) {}
   void complete(const failure& error, version at) override {
     Finish finish = std::move(finish_);
@@ -103,14 +90,14 @@ class handler_cluster final : public handler_operation<handler_cluster<Handler, 
   Finish finish_;
 };
 
-// Has the queue look at what other threads have changed.
+// This request wakes the Raft thread, so that it sees what other threads have changed.
 class wake_letter final : public mail {
  public:
   void deliver(mail_receiver&) override { delete this; }
   void discard() noexcept override { delete this; }
 };
 
-// Asks the queue to end an operation that still waits.
+// This request cancels an operation that is still pending.
 class cancel_letter final : public mail {
  public:
   explicit cancel_letter(std::uint64_t operation) : operation_(operation) {}

@@ -1,5 +1,5 @@
-// What an asynchronous operation does when its token says go. Named objects, so that tokens find their
-// executor.
+// These function objects initiate the map's asynchronous operations. They are classes, not lambdas, because
+// some completion tokens ask them for their executor.
 #pragma once
 
 #include <asio/any_io_executor.hpp>
@@ -19,36 +19,7 @@
 
 namespace confman::detail {
 
-// An operation that may leave an effect behind can't be cancelled as if it had never been, which is what
-// asio::cancellation_type::total asks for.
-inline constexpr asio::cancellation_type with_effects =
-    asio::cancellation_type::terminal | asio::cancellation_type::partial;
-
-// Calls cancel(node) when a slot is told to cancel in one of the ways `supported`.
-template <class Node, class Cancel>
-class cancellation {
- public:
-  cancellation(std::weak_ptr<Node> node, asio::cancellation_type supported, Cancel cancel)
-      : node_(std::move(node)), supported_(supported), cancel_(cancel) {}
-  void operator()(asio::cancellation_type how) const {
-    if ((how & supported_) == asio::cancellation_type::none) return;
-    if (const std::shared_ptr<Node> node = node_.lock()) cancel_(*node);
-  }
-
- private:
-  std::weak_ptr<Node> node_;
-  asio::cancellation_type supported_;
-  Cancel cancel_;
-};
-
-template <class Node, class Handler, class Cancel>
-void connect_cancellation(const std::shared_ptr<Node>& node, Handler& handler,
-                          asio::cancellation_type supported, Cancel cancel) {
-  auto slot = asio::get_associated_cancellation_slot(handler);
-  if (slot.is_connected()) slot.assign(cancellation<Node, Cancel>(node, supported, cancel));
-}
-
-// Ends the wait of one operation.
+// This function object cancels a pending operation of a map.
 struct cancel_wait {
   std::uint64_t operation;
   template <class Node>
@@ -65,26 +36,23 @@ class initiation {
   [[nodiscard]] executor_type get_executor() const noexcept { return node_->executor(); }
 
  protected:
-  // A new operation; `Cancel`, made of its id, ends it when the handler's slot says so in one of the ways
-  // `supported`.
+  // Creates an operation with a new id. The handler's cancellation slot calls Cancel{id}.
   template <class Operation, class Cancel, class Handler, class... Arguments>
   [[nodiscard]] Operation* make(asio::cancellation_type supported, Handler&& handler,
                                 Arguments&&... arguments) const {
-    std::decay_t<Handler> own(std::forward<Handler>(handler));
     const std::uint64_t id = node_->next_operation();
-    connect_cancellation(node_, own, supported, Cancel{id});
-    auto* operation = make_operation<Operation>(own, std::move(own), node_->executor(),
-                                                std::forward<Arguments>(arguments)...);
-    operation->id = id;
-    return operation;
+    auto& operation =
+        make_cancellable<Operation>(node_, supported, Cancel{id}, std::forward<Handler>(handler),
+                                    node_->executor(), std::forward<Arguments>(arguments)...);
+    operation.id = id;
+    return &operation;
   }
   template <class Cancel, class Handler, class Finish>
   [[nodiscard]] auto* make_read(Handler&& handler, Finish&& finish) const {
-    using operation_type = handler_read<std::decay_t<Handler>, executor_type, Finish>;
-    return make<operation_type, Cancel>(asio::cancellation_type::all, std::forward<Handler>(handler),
-                                        std::forward<Finish>(finish));
+    return make<handler_read<std::decay_t<Handler>, Finish>, Cancel>(
+        without_effects, std::forward<Handler>(handler), std::forward<Finish>(finish));
   }
-  // Hands a new operation to the queue, or completes it at once (posted, as always) if it isn't taken.
+  // Enqueues the operation. If the node refuses it, the handler is posted with the error.
   template <class Operation>
   void submit(Operation* operation) const {
     if (const std::error_code refused = node_->send(*operation)) refuse(*operation, refused);
@@ -101,8 +69,8 @@ class initiation {
   std::shared_ptr<Node> node_;
 };
 
-// Hands a write to the queue, in one entry or in pieces. An error: it wasn't taken, which is counted, and
-// the operation is untouched. `letter`: the same operation.
+// Enqueues a write, as one entry or in pieces. `operation` and `letter` are the same object. If the node
+// refuses the write, this function counts the refusal and returns it, and does not complete the operation.
 [[nodiscard]] CONFMAN_DECL std::error_code send_write(const std::shared_ptr<any_node>& node,
                                                       write_operation& operation, mail& letter,
                                                       prepared_write&& write);
@@ -119,16 +87,15 @@ class initiate_write : public initiation<Node> {
 
   template <class Handler>
   void operator()(Handler&& handler, result<prepared_write> write) const {
-    using operation_type = handler_write<std::decay_t<Handler>, asio::any_io_executor>;
-    auto* operation =
-        this->template make<operation_type, cancel_wait>(with_effects, std::forward<Handler>(handler));
+    auto* operation = this->template make<handler_write<std::decay_t<Handler>>, cancel_wait>(
+        with_effects, std::forward<Handler>(handler));
     if (!write) return this->refuse(*operation, write.error().code);
     if (const std::error_code refused = send_write(this->node_, *operation, *std::move(write)))
       operation->complete(refused, {});
   }
 };
 
-// The handler takes the error and where in the log it happened.
+// The handler receives the error and the log position.
 struct finish_at {
   template <class Bound>
   void operator()(Bound bound, const failure& error, version at) const {
@@ -141,10 +108,10 @@ struct finish_without_place {
     Bound::post(std::move(bound), error.code);
   }
 };
-// After a snapshot, copies it to a file.
+// This step copies a finished snapshot to a file.
 template <class Node>
 struct finish_backup {
-  Node* node;  // completes the operation, so it is there
+  Node* node;  // The node is alive, because it completes the operation.
   std::string path;
 
   template <class Bound>
@@ -178,15 +145,14 @@ class initiate_cluster : public initiation<Node> {
 
   template <class Handler, class Finish>
   void operator()(Handler&& handler, cluster_request&& request, Finish finish) const {
-    using operation_type = handler_cluster<std::decay_t<Handler>, asio::any_io_executor, Finish>;
-    auto* operation = this->template make<operation_type, cancel_wait>(
+    auto* operation = this->template make<handler_cluster<std::decay_t<Handler>, Finish>, cancel_wait>(
         with_effects, std::forward<Handler>(handler), std::move(finish));
     std::move(request).fill(*operation);
     this->submit(operation);
   }
 };
 
-// What a read does once it is allowed: `Finish` is called with the bound handler and the error.
+// This initiation waits until the local state is fresh enough, and then calls finish(bound handler, code).
 template <class Node>
 class initiate_read : public initiation<Node> {
  public:
@@ -196,7 +162,7 @@ class initiate_read : public initiation<Node> {
   void operator()(Handler&& handler, std::optional<read_mode> mode, version token, Finish finish) const {
     auto* operation =
         this->template make_read<cancel_wait>(std::forward<Handler>(handler), std::move(finish));
-    if (!mode) return operation->complete({});  // local
+    if (!mode) return operation->complete({});  // A local read does not wait.
     operation->mode = *mode;
     operation->token = token;
     this->submit(operation);
@@ -211,7 +177,7 @@ struct cancel_ready {
   }
 };
 
-// Waits until this member is ready.
+// This initiation waits until the node is ready.
 template <class Node>
 class initiate_ready : public initiation<Node> {
  public:
@@ -238,16 +204,13 @@ class initiate_run : public initiation<Node> {
 
   template <class Handler, class Finish>
   void operator()(Handler&& handler, Finish finish) const {
-    using handler_type = std::decay_t<Handler>;
-    using operation_type = handler_read<handler_type, asio::any_io_executor, Finish>;
-    handler_type own(std::forward<Handler>(handler));
-    connect_cancellation(this->node_, own, with_effects, stop_node{});
-    this->node_->run(
-        *make_operation<operation_type>(own, std::move(own), this->node_->executor(), std::move(finish)));
+    this->node_->run(make_cancellable<handler_read<std::decay_t<Handler>, Finish>>(
+        this->node_, with_effects, stop_node{}, std::forward<Handler>(handler), this->node_->executor(),
+        std::move(finish)));
   }
 };
 
-// The handler takes the error alone.
+// The handler receives only the error.
 struct finish_plain {
   template <class Bound>
   void operator()(Bound bound, std::error_code code) const {
@@ -255,12 +218,12 @@ struct finish_plain {
   }
 };
 
-// The handler takes the error, `refused` before any other, and the entry as it is now. The node completes the
-// operation, so the map is there; owning the node from an operation that it owns would keep both for ever.
+// The handler receives the error and the current entry. The map is alive, because its node completes the
+// operation. A shared pointer to the node would form a cycle.
 struct finish_get {
   const map_reader* map;
   std::string key;
-  std::error_code refused;  // why there can't be such a key
+  std::error_code refused;  // The key is invalid. This error takes precedence.
 
   template <class Bound>
   void operator()(Bound bound, std::error_code code) const {

@@ -1,7 +1,9 @@
 // The functions of a map that look back: as it was, what differs, what happened to a key, and how to go back.
 #pragma once
 
+#include <concepts>
 #include <cstdint>
+#include <optional>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -48,6 +50,14 @@ class past_reads {
     const std::string_view text = prefix;
     if (failure wrong = text.empty() ? failure() : validate_key(text)) return wrong;
     return self().node_->map().diff(from, to, prefix);
+  }
+  // Returns the keys that were written after revision `from`, as the form above does. If `to` is
+  // std::nullopt or an empty optional, the range ends at the current revision of the local state.
+  template <class To>
+  requires std::same_as<To, std::nullopt_t> || std::same_as<To, std::optional<std::uint64_t>>
+  [[nodiscard]] result<std::vector<difference>> diff(std::uint64_t from, To to,
+                                                     key_prefix prefix = {}) const {
+    return diff(from, std::optional<std::uint64_t>(to).value_or(self().node_->map().revision()), prefix);
   }
 
   // A transaction that gives the keys below a directory, which ends in '/', or one key, the values that they

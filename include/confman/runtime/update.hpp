@@ -1,7 +1,12 @@
-// The loop around a compare-exchange: read, change, write, and again if somebody was faster.
+// These loops implement update() for maps, clients and partitioned maps. They read the key, ask the user's
+// function for an edit, write it with a compare-exchange, and retry if another writer was faster.
+//
+// A store with a replica reads that first, because the compare-exchange detects a stale value. Only an edit
+// that keeps the key writes nothing, so it needs a linearizable read to confirm what the function has seen.
 #pragma once
 
 #include <asio/compose.hpp>
+#include <asio/error.hpp>
 #include <asio/post.hpp>
 #include <chrono>
 #include <functional>
@@ -14,115 +19,141 @@
 
 #include "confman/config.hpp"
 #include "confman/edit.hpp"
-#include "confman/error.hpp"
-#include "confman/map/map_reader.hpp"
-#include "confman/runtime/initiate.hpp"
+#include "confman/map/command.hpp"
+#include "confman/map/limits.hpp"
+#include "confman/map/record.hpp"
+#include "confman/runtime/completion.hpp"
 
 namespace confman::detail {
 
-// What a blocking update that ended with `code` has to say of it.
+// Returns the error message for a blocking update that has failed with `code`.
 [[nodiscard]] CONFMAN_DECL failure explain_update(std::string_view key, std::error_code code);
 
-// What a change makes of the key, as this member's map has it.
+// This struct holds the user's edit, and the revision of the value that it was made for.
 struct planned_update {
-  std::uint64_t seen = 0;  // the key's modify revision; 0: there was none
-  edit what = edit::keep();
+  std::uint64_t seen = 0;  // It is 0 if the key did not exist.
+  edit wanted = edit::keep();
 
   template <class Change>
-  static planned_update make(const map_reader& map, std::string_view key, Change& change) {
-    const std::optional<map_entry> entry = map.get(key);
-    return {entry ? entry->modify_revision() : 0,
-            std::invoke(change, entry ? std::optional<std::string_view>(entry->value()) : std::nullopt)};
+  [[nodiscard]] static planned_update make(const std::optional<map_entry>& now, Change& change) {
+    return {now ? now->modify_revision() : 0,
+            std::invoke(change, now ? std::optional<std::string_view>(now->value()) : std::nullopt)};
   }
+  [[nodiscard]] bool keeps() const noexcept { return wanted.what() == edit::action::keep; }
   [[nodiscard]] command_kind kind() const noexcept {
-    return what.what() == edit::action::put ? command_kind::compare_exchange : command_kind::compare_erase;
+    return wanted.what() == edit::action::put ? command_kind::compare_exchange : command_kind::compare_erase;
   }
-  // Of an update that keeps the key.
-  [[nodiscard]] apply_result kept() const noexcept {
-    apply_result result;
+  // Returns the result of an update that keeps the key.
+  template <class Result>
+  [[nodiscard]] Result kept() const noexcept {
+    Result result;
     result.previous_revision = seen;
     result.existed = seen != 0;
     return result;
   }
 };
 
-// The steps of an asynchronous update, as asio::async_compose() takes them: each runs where the final handler
-// will. `Prepare`: prepare(kind, key, value, expected revision) gives a result<prepared_write>.
-template <class Node, class Change, class Prepare>
-class update_steps {
- public:
-  update_steps(const std::shared_ptr<Node>& node, std::string_view key, Change change, Prepare prepare,
-               std::chrono::milliseconds limit)
-      : first_(node),
-        node_(node),
-        key_(key),
-        change_(std::move(change)),
-        prepare_(std::move(prepare)),
-        limit_(limit) {}
+// read(bool linearizable) returns a call_outcome<std::optional<map_entry>>, and write(const planned_update&)
+// returns a call_outcome<Result>. After `limit`, a conflict ends the update with compare_failed.
+template <class Result, class Change, class Read, class Write>
+[[nodiscard]] call_outcome<Result> run_update(bool has_replica, std::chrono::milliseconds limit,
+                                              Change& change, Read read, Write write) {
+  const auto deadline = std::chrono::steady_clock::now() + limit;
+  for (bool confirmed = !has_replica;;) {
+    auto now = read(confirmed);
+    if (now.error) return {std::move(now.error)};
+    const auto plan = planned_update::make(std::exchange(now.value, std::nullopt), change);
+    if (!plan.keeps()) {
+      call_outcome<Result> done = write(plan);
+      if (done.error.code != errc::compare_failed || std::chrono::steady_clock::now() > deadline) return done;
+      confirmed = !has_replica;
+    } else if (std::exchange(confirmed, true)) {
+      return {{}, plan.template kept<Result>()};
+    }
+  }
+}
 
-  // Begins; and again, once it doesn't run inside of the caller any more.
+// asio::async_compose() runs these steps on the final handler's executor. A `Store` provides:
+// - target_type, the node or engine, and result_type;
+// - has_replica, which is true if the target is an any_node;
+// - read(target, key, handler), which starts a linearizable read;
+// - write(target, key, planned_update, handler), which starts the write.
+// The handler contains the store and the key, so both functions must be done with them before they move it.
+template <class Store, class Change>
+struct update_steps {
+  using target_pointer = std::shared_ptr<typename Store::target_type>;
+
+  Store store;
+  target_pointer first;  // It keeps the target alive until the start, which a token may defer.
+  std::string key;
+  Change change;
+  std::chrono::milliseconds limit;
+  std::weak_ptr<typename Store::target_type> target = first;  // The target owns the running operation.
+  std::chrono::steady_clock::time_point deadline{};
+
+  // The update starts. With a replica it first posts itself, so that `change` never runs inline.
   template <class Self>
   void operator()(Self& self) {
-    if (std::exchange(begun_, true)) return attempt(self);
+    const target_pointer to = std::exchange(first, nullptr);
+    if (!to) return attempt(self);
     self.reset_cancellation_state(asio::enable_partial_cancellation());
-    if (const failure wrong = validate_key(key_)) refused_ = wrong.code;
-    deadline_ = std::chrono::steady_clock::now() + limit_;
-    const std::shared_ptr<Node> node = std::exchange(first_, nullptr);
-    asio::post(node->executor(), std::move(self));
+    deadline = std::chrono::steady_clock::now() + limit;
+    if constexpr (Store::has_replica)
+      asio::post(to->executor(), std::move(self));
+    else
+      store.read(to, key, self);
   }
-
-  // A write has ended.
+  // The linearizable read has completed.
   template <class Self>
-  void operator()(Self& self, std::error_code code, const apply_result& outcome) {
-    if (code != errc::compare_failed || std::chrono::steady_clock::now() > deadline_)
-      return self.complete(code, outcome);
-    confirmed_ = false;
-    attempt(self);  // this member's map has what was faster
-  }
-
-  // The map is as fresh as this update.
-  template <class Self>
-  void operator()(Self& self, std::error_code code) {
+  void operator()(Self& self, std::error_code code, const std::optional<map_entry>& now) {
+    const target_pointer to = target.lock();
+    if (!code) code = interruption(self, to);
     if (code) return self.complete(code, {});
-    confirmed_ = true;
+    const auto plan = planned_update::make(now, change);
+    if (plan.keeps()) return self.complete({}, plan.template kept<typename Store::result_type>());
+    store.write(to, key, plan, self);
+  }
+  // The write has completed.
+  template <class Self>
+  void operator()(Self& self, std::error_code code, const typename Store::result_type& done) {
+    if (code != errc::compare_failed || std::chrono::steady_clock::now() > deadline)
+      return self.complete(code, done);
     attempt(self);
   }
 
- private:
   template <class Self>
   void attempt(Self& self) {
-    const std::shared_ptr<Node> node = node_.lock();
-    if (refused_ && node) node->count_refused_write(refused_);
-    if (refused_ || !node) return self.complete(refused_ ? refused_ : make_error_code(errc::stopped), {});
-    if (self.get_cancellation_state().cancelled() != asio::cancellation_type::none)
-      return self.complete(asio::error::operation_aborted, {});
-    const planned_update plan = planned_update::make(node->map(), key_, change_);
-    if (plan.what.what() != edit::action::keep)
-      return start<void(std::error_code, apply_result)>(
-          self, initiate_write<Node>(node), prepare_(plan.kind(), key_, plan.what.value(), plan.seen));
-    // It may have kept what was replaced long ago, elsewhere.
-    if (confirmed_) return self.complete({}, plan.kept());
-    start<void(std::error_code)>(self, initiate_read<Node>(node),
-                                 std::optional<read_mode>(read_mode::read_index), version{}, finish_plain{});
+    const target_pointer to = target.lock();
+    if constexpr (Store::has_replica) {
+      if (const std::error_code invalid = validate_key(key).code) {
+        if (to) to->count_refused_write(invalid);
+        return self.complete(invalid, {});
+      }
+    }
+    if (const std::error_code code = interruption(self, to)) return self.complete(code, {});
+    if constexpr (Store::has_replica) {
+      const auto plan = planned_update::make(to->map().get(key), change);
+      if (!plan.keeps()) return store.write(to, key, plan, self);
+    }
+    store.read(to, key, self);
   }
-  template <class Signature, class Self, class Initiation, class... Arguments>
-  static void start(Self& self, Initiation initiation, Arguments&&... arguments) {
-    Self handler(std::move(self));
-    asio::async_initiate<Self, Signature>(std::move(initiation), handler,
-                                          std::forward<Arguments>(arguments)...);
+  template <class Self>
+  [[nodiscard]] static std::error_code interruption(Self& self, const target_pointer& to) {
+    if (!to) return errc::stopped;
+    if (self.get_cancellation_state().cancelled() == asio::cancellation_type::none) return {};
+    return asio::error::operation_aborted;
   }
-
-  std::shared_ptr<Node> first_;  // until it begins, which may be after the map has gone
-  std::weak_ptr<Node> node_;     // an operation that it owns must not own it
-  std::string key_;
-  Change change_;
-  Prepare prepare_;
-  std::chrono::milliseconds limit_;
-  std::chrono::steady_clock::time_point deadline_{};
-  std::error_code refused_;
-  bool begun_ = false;
-  bool confirmed_ = false;  // by a majority, since the last write
 };
+
+template <class Store, class Change, class CompletionToken>
+auto start_update(Store store, std::shared_ptr<typename Store::target_type> target, std::string_view key,
+                  Change change, std::chrono::milliseconds limit, const asio::any_io_executor& executor,
+                  CompletionToken&& token) {
+  return asio::async_compose<CompletionToken, call_signature<typename Store::result_type>>(
+      update_steps<Store, Change>{std::move(store), std::move(target), std::string(key), std::move(change),
+                                  limit},
+      token, executor);
+}
 
 }  // namespace confman::detail
 

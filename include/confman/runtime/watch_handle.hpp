@@ -1,8 +1,6 @@
 // A watch as its owner holds it, and the function that it calls.
 #pragma once
 
-#include <asio/any_io_executor.hpp>
-#include <asio/associated_executor.hpp>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -14,6 +12,7 @@
 #include "confman/map/change.hpp"
 #include "confman/map/watch_options.hpp"
 #include "confman/runtime/any_node.hpp"
+#include "confman/runtime/watch_delivery.hpp"
 
 namespace confman {
 
@@ -29,27 +28,6 @@ class calling_watch;
 
 // Receives the last batch of a watch that has ended with an error, just before the consumer does.
 using watch_end_function = std::function<void(const change_batch& last)>;
-
-// The function of a watch, whatever its type.
-class change_listener {
- public:
-  change_listener() = default;
-  change_listener(const change_listener&) = delete;
-  change_listener& operator=(const change_listener&) = delete;
-  virtual ~change_listener() = default;
-  virtual void call(const watch_batch& batch) = 0;
-};
-
-// Batch: change_batch, or watch_batch for a watch of watch_options.
-template <class Batch, class OnChange>
-class listening_function final : public change_listener {
- public:
-  explicit listening_function(OnChange&& on_change) : on_change_(std::move(on_change)) {}
-  void call(const watch_batch& batch) override { on_change_(static_cast<const Batch&>(batch)); }
-
- private:
-  OnChange on_change_;
-};
 
 }  // namespace detail
 
@@ -83,23 +61,20 @@ class watch_handle {
 
 namespace detail {
 
-// Where a watch calls, and whom. `context`: see watch_handle.
+// This struct holds a watch's callback. watch_handle keeps `context` alive.
 struct watch_target {
-  asio::any_io_executor executor;
-  std::unique_ptr<change_listener> listener;
+  std::unique_ptr<watch_delivery<watch_batch>> delivery;
   std::shared_ptr<void> context;
   watch_end_function on_end{};
 
   template <class Batch, class OnChange>
   [[nodiscard]] static watch_target of(const any_node& node, OnChange on_change,
                                        std::shared_ptr<void> context) {
-    asio::any_io_executor executor = asio::get_associated_executor(on_change, node.executor());
-    return {std::move(executor), std::make_unique<listening_function<Batch, OnChange>>(std::move(on_change)),
-            std::move(context)};
+    return {make_delivery<watch_batch, Batch>(std::move(on_change), node.executor()), std::move(context)};
   }
 };
 
-// Without a revision: from now on.
+// Without `after`, the watch begins at the current revision.
 [[nodiscard]] CONFMAN_DECL watch_handle start_watch(std::shared_ptr<any_node> node, std::string_view prefix,
                                                     std::optional<std::uint64_t> after, watch_target target,
                                                     bool past_snapshots = false);

@@ -2,11 +2,6 @@
 #pragma once
 
 #include <asio/any_io_executor.hpp>
-#include <asio/associated_allocator.hpp>
-#include <asio/associated_cancellation_slot.hpp>
-#include <asio/associated_executor.hpp>
-#include <asio/async_result.hpp>
-#include <asio/cancellation_type.hpp>
 #include <cstdint>
 #include <memory>
 #include <system_error>
@@ -17,7 +12,7 @@
 #include "confman/map/change.hpp"
 #include "confman/map/watch_options.hpp"
 #include "confman/runtime/any_node.hpp"
-#include "confman/runtime/bound_handler.hpp"
+#include "confman/runtime/completion.hpp"
 #include "confman/runtime/host_post.hpp"
 #include "confman/runtime/owned_context.hpp"
 #include "confman/runtime/watch_handle.hpp"
@@ -97,38 +92,24 @@ inline void waiting_call::operator()() {
 }
 
 template <class Handler>
-class handler_wait final : public batch_wait {
-  using bound = bound_handler<Handler, asio::any_io_executor>;
-
+class handler_wait final : public batch_wait, public handler_owner<handler_wait<Handler>, Handler> {
  public:
   handler_wait(Handler&& handler, const asio::any_io_executor& host, std::uint64_t id)
-      : batch_wait(id),
-        executor_(asio::get_associated_executor(handler, host)),
-        bound_(std::move(handler), host) {}
+      : batch_wait(id), handler_owner<handler_wait, Handler>(std::move(handler), host) {}
 
   void post(waiting_call&& call) override {
-    const auto executor = executor_;  // the call may have been made, and this destroyed, before this returns
+    const auto executor = this->bound_.executor();  // This object may be destroyed during the post.
     (void)post_to_host(executor, std::move(call));
   }
   void complete(std::error_code code, watch_batch&& batch) override {
-    Handler handler = [this] {
-      bound taken = take();  // with what counts as work: the handler may end the map, and its context
-      return std::move(taken.handler());
-    }();
+    // The work guards end before the call, because the handler may destroy the map and its context.
+    Handler handler = std::move(this->take().handler());
     if (auto slot = asio::get_associated_cancellation_slot(handler); slot.is_connected()) slot.clear();
     std::move(handler)(code, std::move(batch));
   }
 
  private:
-  void discard() noexcept override { (void)take(); }
-  bound take() {
-    bound taken = std::move(bound_);
-    destroy_operation(this, asio::get_associated_allocator(taken.handler()));
-    return taken;
-  }
-
-  asio::associated_executor_t<Handler, asio::any_io_executor> executor_;
-  bound bound_;
+  void discard() noexcept override { (void)this->take(); }
 };
 
 struct initiate_next {
@@ -138,16 +119,11 @@ struct initiate_next {
 
   template <class Handler>
   void operator()(Handler&& handler) const {
-    using handler_type = std::decay_t<Handler>;
-    handler_type own(std::forward<Handler>(handler));
     const std::uint64_t number = watch->next_number();
-    if (auto slot = asio::get_associated_cancellation_slot(own); slot.is_connected())
-      slot.assign([weak = std::weak_ptr(watch), number](asio::cancellation_type) {
-        if (const auto self = weak.lock()) self->cancel(number);
-      });
-    auto* const who =
-        make_operation<handler_wait<handler_type>>(own, std::move(own), watch->executor(), number);
-    watch->wait(batch_wait::pointer(who));
+    auto& who = make_cancellable<handler_wait<std::decay_t<Handler>>>(
+        watch, without_effects, cancel_call{number}, std::forward<Handler>(handler), watch->executor(),
+        number);
+    watch->wait(batch_wait::pointer(&who));
   }
 };
 

@@ -1,4 +1,4 @@
-// A client's watches: the call that the engine sends, and the two ways to their consumers.
+// This file has the call that runs a client's watch, and the two feeds that pass its batches to a consumer.
 #pragma once
 
 #include <asio/error.hpp>
@@ -13,7 +13,6 @@
 #include "confman/client/watch_position.hpp"
 #include "confman/client/watched_keys.hpp"
 #include "confman/map/limits.hpp"
-#include "confman/runtime/host_post.hpp"
 
 namespace confman::detail {
 
@@ -55,7 +54,7 @@ class watch_call final : public client_call {
     std::vector<watch_batch> ready;
     const std::optional<std::uint64_t> before = position_.after();
     const bool goes_on = position_.take(std::move(batch), ready);
-    if (position_.after() != before) search = {};  // from here on any member may do again
+    if (position_.after() != before) search = {};  // After progress, every member is a candidate again.
     if (!answer.error) note_begun();
     if (!hand_over(engine, std::move(ready))) return;
     if (keys_ && position_.after() != before) keys_->passed(*position_.after());
@@ -125,9 +124,9 @@ class watch_call final : public client_call {
       paged = false;
       return engine.take_back(*this, now);
     }
-    note_begun();  // the client's writes must not wait for a long listing
+    note_begun();  // The client's writes must not wait for a long listing.
     if (std::get<protocol::list>(request).keys_only == keys_->keeps_values())
-      return engine.take_back(*this, now);  // the listing continues without values
+      return engine.take_back(*this, now);  // The listing continues without values.
     link->tell(id, protocol::more{});
   }
 
@@ -165,7 +164,7 @@ class watch_call final : public client_call {
   const std::shared_ptr<client_feed> feed_;
   watch_position position_{std::nullopt, 0};
   std::optional<watched_keys> keys_;
-  std::optional<client_time> warn_at_;  // empty while a member serves the watch
+  std::optional<client_time> warn_at_;  // This is empty while a member serves the watch.
   bool warned_ = false;
   bool owes_more_ = false;
 };
@@ -188,7 +187,7 @@ CONFMAN_DECL void client_feed::begin(watch_options what, bool derives_erases) {
 
 CONFMAN_DECL void client_feed::end() noexcept {
   guard held = hold();
-  ended_ = true;  // first, or the function could be told operation_aborted while its owner is in here
+  ended_ = true;  // This comes first, so that the callback never receives the cancellation's error.
   engine_->cancel(number_);
   notified(held);
 }
@@ -196,7 +195,7 @@ CONFMAN_DECL void client_feed::end() noexcept {
 CONFMAN_DECL result<std::uint64_t> client_feed::wait_until_begun() {
   if (engine_->forked()) return failure(errc::process_forked);
   guard held(mutex_);
-  has_begun_.wait(held, [this] { return beginning_.has_value(); });  // the call has a deadline until then
+  has_begun_.wait(held, [this] { return beginning_.has_value(); });  // The call's deadline limits this wait.
   return *beginning_;
 }
 
@@ -230,54 +229,37 @@ CONFMAN_DECL watch_batch client_feed::pop() {
   return batch;
 }
 
-// Calls back, one call at a time. The engine may keep this longer than the executor's context lives, so
-// executor and function go when the watch ends.
+// This feed passes its batches to a callback. The engine may keep the feed longer than the executor's context
+// lives, so the feed frees the callback and its executor when the owner ends the watch.
 class calling_feed final : public client_feed {
  public:
-  calling_feed(std::shared_ptr<client_engine> engine, const asio::any_io_executor& executor,
-               std::shared_ptr<change_listener> listener)
-      : client_feed(std::move(engine)), executor_(busy(executor)), listener_(std::move(listener)) {}
+  calling_feed(std::shared_ptr<client_engine> engine, std::shared_ptr<watch_delivery<watch_batch>> delivery)
+      : client_feed(std::move(engine)), delivery_(std::move(delivery)) {
+    delivery_->hold_executor();
+  }
 
  private:
   void notified(guard& held) override {
     if (ended_) {
-      const std::shared_ptr<change_listener> listener = std::move(listener_);
-      executor_ = {};
-      if (held) held.unlock();  // the function's destructor may do anything
+      const auto delivery = std::move(delivery_);
+      delivery->end();
+      delivery->release_executor();
+      if (held) held.unlock();  // The callback's destructor may call the client.
       return;
     }
-    if (delivering_ || batches_.empty() || !executor_) return;
-    delivering_ = post_to_host(idle(executor_), [self = shared_from_this(), this] { deliver(); });
-    // The last batch is on its way, or never will be.
-    if (!delivering_ || batches_.front().error) executor_ = {};
+    const bool is_last = static_cast<bool>(batches_.back().error);
+    delivery_->notify([self = shared_from_this(), this] {
+      const guard again = hold();
+      return std::optional(pop());
+    });
+    // The posted turns keep the executor busy until the last batch is delivered.
+    if (is_last) delivery_->release_executor();
   }
 
-  void deliver() {
-    guard held = hold();
-    if (ended_) return;
-    const watch_batch batch = pop();
-    std::shared_ptr<change_listener> listener = listener_;
-    if (held) held.unlock();
-    const auto go_on = [this] {
-      guard again = hold();
-      delivering_ = false;
-      notified(again);
-    };
-    try {
-      listener->call(batch);
-    } catch (...) {
-      go_on();
-      throw;
-    }
-    go_on();
-  }
-
-  asio::any_io_executor executor_;
-  std::shared_ptr<change_listener> listener_;
-  bool delivering_ = false;
+  std::shared_ptr<watch_delivery<watch_batch>> delivery_;
 };
 
-// Waits until it is asked.
+// This feed keeps its batches until a watch_reader asks for them.
 class pulled_feed final : public client_feed, public pulled_watch {
  public:
   pulled_feed(std::shared_ptr<client_engine> engine, asio::any_io_executor executor)
@@ -338,18 +320,16 @@ class pulled_feed final : public client_feed, public pulled_watch {
     waits.post({std::move(who), std::static_pointer_cast<pulled_feed>(shared_from_this())});
   }
 
-  asio::any_io_executor executor_;  // the owner's alone
+  asio::any_io_executor executor_;  // Only the owner accesses this.
   batch_wait::pointer waiting_;
-  std::uint64_t active_ = 0;  // the one who waits or is being served
-  bool cancelled_ = false;    // that one
+  std::uint64_t active_ = 0;  // This identifies the next() that is waiting or being served.
+  bool cancelled_ = false;    // The active next() was cancelled.
 };
 
-CONFMAN_DECL std::shared_ptr<client_feed> start_calling_feed(std::shared_ptr<client_engine> engine,
-                                                             watch_options what,
-                                                             const asio::any_io_executor& executor,
-                                                             std::shared_ptr<change_listener> listener,
-                                                             bool derives_erases) {
-  auto feed = std::make_shared<calling_feed>(std::move(engine), executor, std::move(listener));
+CONFMAN_DECL std::shared_ptr<client_feed> start_calling_feed(
+    std::shared_ptr<client_engine> engine, watch_options what,
+    std::unique_ptr<watch_delivery<watch_batch>> delivery, bool derives_erases) {
+  auto feed = std::make_shared<calling_feed>(std::move(engine), std::move(delivery));
   feed->begin(std::move(what), derives_erases);
   return feed;
 }

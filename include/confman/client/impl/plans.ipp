@@ -87,8 +87,9 @@ CONFMAN_DECL client_plan<listing> plan_list(const list_options& what) {
   return plan_collecting(list_request(what), add_page);
 }
 
-CONFMAN_DECL client_plan<std::vector<map_entry>> plan_entries(std::string_view prefix) {
-  return plan_collecting(list_request({.prefix = std::string(prefix)}), add_entries);
+CONFMAN_DECL client_plan<std::vector<map_entry>> plan_entries(std::string_view prefix,
+                                                              consistency freshness) {
+  return plan_collecting(list_request({.prefix = std::string(prefix), .freshness = freshness}), add_entries);
 }
 
 inline std::size_t add_changes(client_engine& engine, std::vector<change>& all,

@@ -16,7 +16,7 @@ CONFMAN_DECL asio::any_io_executor idle(const asio::any_io_executor& executor) {
   return asio::prefer(executor, asio::execution::outstanding_work.untracked);
 }
 
-// Hands out the room of one handler_call. Asio gives memory back before it calls or destroys a handler.
+// This allocator uses handler_call::room. That is safe because Asio deallocates before it calls a handler.
 template <class T>
 struct room_allocator {
   using value_type = T;

@@ -14,7 +14,7 @@ CONFMAN_DECL std::error_code send_write(const std::shared_ptr<any_node>& node, w
   if (!write.value.empty()) {
     auto pieces =
         std::make_unique<large_write<any_node>>(node, operation, std::move(write), node->next_upload());
-    letter.measure_by(&node->requests());  // the pieces count as one write, when they complete it
+    letter.measure_by(&node->requests());  // The metrics count all pieces as one write.
     refused = node->send(*pieces);
     if (!refused) (void)pieces.release();
   } else {

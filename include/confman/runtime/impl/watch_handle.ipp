@@ -1,10 +1,9 @@
 #pragma once
 
-#include <asio/strand.hpp>
 #include <memory>
+#include <optional>
 #include <utility>
 
-#include "confman/runtime/host_post.hpp"
 #include "confman/runtime/watch_handle.hpp"
 #include "confman/runtime/watch_source.hpp"
 
@@ -12,36 +11,28 @@ namespace confman {
 
 namespace detail {
 
-// Calls back, one call at a time.
+// This watch of a map passes its batches to a callback.
 class calling_watch : public watch_source {
  public:
   explicit calling_watch(watch_target&& target)
-      : watch_source(std::move(target.on_end)),
-        strand_(asio::make_strand(target.executor)),
-        listener_(std::move(target.listener)) {}
+      : watch_source(std::move(target.on_end)), delivery_(std::move(target.delivery)) {}
+
+  void cancel() noexcept {
+    delivery_->end();
+    end();
+  }
 
  private:
-  // If the executor refuses the call, it is told nothing more of this watch.
   void notified() final {
-    (void)post_to_host(
-        strand_, [self = std::static_pointer_cast<calling_watch>(shared_from_this())] { self->deliver(); });
+    delivery_->notify([self = shared_from_this(), this]() -> std::optional<watch_batch> {
+      watch_batch batch = take();
+      if (batch.changes.empty() && !batch.anew && !batch.error) return std::nullopt;
+      if (batch.more) notified();
+      return batch;
+    });
   }
 
-  void deliver() {
-    if (ended() || told_end_) return;
-    const watch_batch batch = take();
-    if (ended()) return;  // the owner ended it meanwhile: that is no news
-    if (batch.changes.empty() && !batch.anew && !batch.error) return;
-    if (batch.error) told_end_ = true;
-    // One batch per turn, so that others on this executor get theirs in between. Without more, the next
-    // change schedules again. This comes before the call, which may throw.
-    if (batch.more) notified();
-    listener_->call(batch);
-  }
-
-  asio::strand<asio::any_io_executor> strand_;
-  const std::unique_ptr<change_listener> listener_;
-  bool told_end_ = false;  // the strand's
+  const std::shared_ptr<watch_delivery<watch_batch>> delivery_;
 };
 
 CONFMAN_DECL watch_handle start_watch(std::shared_ptr<any_node> node, std::string_view prefix,
@@ -64,7 +55,7 @@ CONFMAN_DECL watch_handle start_watch(std::shared_ptr<any_node> node, const watc
 }  // namespace detail
 
 CONFMAN_DECL void watch_handle::cancel() noexcept {
-  if (watch_) watch_->end();
+  if (watch_) watch_->cancel();
   watch_.reset();
   context_.reset();
 }
