@@ -307,6 +307,7 @@ class raft_runtime {
   // This implements node_base::release(). Unless the node has failed, the result of last_write() is stored.
   template <class LastWrite>
   [[nodiscard]] bool release(LastWrite last_write) {
+    cancelled_.store(true, std::memory_order_relaxed);  // An exception can have prevented interrupt().
     const bool consistent = owner_.raft() && !base().broken_;
     if (consistent && owner_.raft()->write_in_flight()) return false;
     if (transport_) transport_->stop();
