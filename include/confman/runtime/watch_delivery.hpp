@@ -15,7 +15,7 @@
 namespace confman::detail {
 
 // This class calls the callback on its executor, one call at a time and one batch per handler. The watch owns
-// it through a shared_ptr. Posted handlers do not, so the watch can free the callback without running them.
+// it through a shared_ptr. A posted handler holds it weakly, but that handler's `take` may own the watch.
 // It takes no lock, so a forked child can use it. Any thread may call it, except where a function says more.
 template <class Batch>
 class watch_delivery : public std::enable_shared_from_this<watch_delivery<Batch>> {
