@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "confman/runtime/blocking_operation.hpp"
+#include "confman/runtime/event_line.hpp"
 #include "confman/runtime/initiate.hpp"
 #include "confman/runtime/node.hpp"
 #include "confman/runtime/watch_handle.hpp"
