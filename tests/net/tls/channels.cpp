@@ -112,7 +112,7 @@ TEST_CASE("each end learns who the other is, and no text travels in the clear") 
 TEST_CASE("a handshake that is changed anywhere on its way lets no wrong word through") {
   const authority ca("1 2");
   const auto one = ca.member(1), two = ca.member(2);
-  std::size_t failed = 0;
+  std::size_t changed = 0, failed = 0;
   for (std::size_t place = 0; place < 2200; place += 13) {
     channel_end caller{one->make_channel(security::side::dials)},
         called{two->make_channel(security::side::accepts)};
@@ -129,9 +129,12 @@ TEST_CASE("a handshake that is changed anywhere on its way lets no wrong word th
       carry(called, caller);
     }
     if (called.open) CHECK(called.channel->peer() == one->self());
+    changed += place < passed;
     failed += !called.open;
   }
-  CHECK(failed > 140);  // the others hit fields that TLS 1.3 ignores, or nothing
+  // A handshake's length varies with its random signatures, and TLS 1.3 ignores a few of its fields.
+  CHECK(changed > 130);
+  CHECK(failed + 10 > changed);
 }
 
 TEST_CASE("a long connection changes its keys on the way") {
