@@ -155,8 +155,8 @@ static void partitions() {
   job::expect(!map.start() && !map.wait_until_ready(60s), "the partitioned map does not start");
   common_calls(map, "partitioned");
 
-  std::vector<std::future<confman::partitioned_write_result>> updates;
-  for (int i = 0; i < 5; ++i) updates.push_back(map.async_update("/count", increment, asio::use_future));
+  std::vector<std::future<confman::partitioned_write_result>> updates(5);
+  for (auto& each : updates) each = map.async_update("/count", increment, asio::use_future);
   map.update("/count", increment);
   for (auto& each : updates) each.get();
   const auto count = map.get("/count", linearizable);
