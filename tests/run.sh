@@ -44,13 +44,13 @@ stage ci     promises           timed    install
 stage ci     surface            timed    install
 stage ci     find_package       timed    install
 stage ci     pkg_config         timed    install
-stage ci     guides             timed    install
 stage ci     build_releases     compute
 stage ci     releases           timed    install build_releases
 stage ci     gcc                compute
-stage ci     windows            compute
 stage ci     clang_tidy         compute
 
+stage all    guides             timed    install
+stage all    windows            compute
 stage all    build_release      compute
 stage all    release_processes  timed    build_release
 stage all    release_network    timed    build_release

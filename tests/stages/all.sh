@@ -24,6 +24,27 @@ stage_demo() { BUILD_DIR=$PWD/$build/demo examples/cluster/demo.sh; }
 
 # --- other ways to build ---
 
+# The programs of the README and the guides compile, and the tutorial runs.
+stage_guides() {
+  link_quickly
+  rm -rf "$build/readme"
+  python3 tests/readme.py "$build/readme"
+  cmake -S tests/consumer/readme -B "$build/consumer/readme" -G Ninja -DCMAKE_PREFIX_PATH="$prefix" \
+    -DSNIPPETS="$PWD/$build/readme"
+  cmake --build "$build/consumer/readme" --parallel "$jobs"
+  run_counted tutorial python3 tests/tutorial.py "$prefix" "$build/tutorial"
+}
+
+# mingw-w64 must accept the library. The stage `platforms` builds it, and runs programs under Wine.
+stage_windows() {
+  source tests/lib/platforms.sh
+  install_missing g++-mingw-w64-x86-64-posix=x86_64-w64-mingw32-g++-posix lld=ld.lld
+  gather_headers
+  configure library -B "$build/windows" --toolchain "$PWD/tests/platforms/toolchains/windows.cmake" \
+    -DCONFMAN_CROSS="$cross" -DCONFMAN_LIBRARY_BATCHES=ON -DCONFMAN_WARNINGS_AS_ERRORS=ON
+  check_sources windows confman
+}
+
 stage_headers() { build_release confman_headers confman_whole; }
 stage_benchmarks() { build_release benchmarks/all; }
 stage_subdirectory() { build_consumer add_subdirectory; }

@@ -133,17 +133,6 @@ stage_pkg_config() {
   "$build/consumer/pkg_config"
 }
 
-# The programs of the README and the guides compile, and the tutorial runs.
-stage_guides() {
-  link_quickly
-  rm -rf "$build/readme"
-  python3 tests/readme.py "$build/readme"
-  cmake -S tests/consumer/readme -B "$build/consumer/readme" -G Ninja -DCMAKE_PREFIX_PATH="$prefix" \
-    -DSNIPPETS="$PWD/$build/readme"
-  cmake --build "$build/consumer/readme" --parallel "$jobs"
-  run_counted tutorial python3 tests/tutorial.py "$prefix" "$build/tutorial"
-}
-
 # --- compatibility with the releases (tests/promises/README.md) ---
 
 stage_promises() {
@@ -174,10 +163,12 @@ stage_releases() {
 
 # --- other compilers ---
 
-# The compiler checks the targets' sources and generates no code, which takes a third of the time.
+# The compiler checks the targets' sources and generates no code, which takes a third of the time. It skips
+# the generated source of confmand's page, which exists only after a build.
 check_sources() {  # folder target...
   local commands
-  commands=$(ninja -C "$build/$1" -t commands "${@:2}" | sed -n 's/ -MD -MT .* -c / -fsyntax-only /p')
+  commands=$(ninja -C "$build/$1" -t commands "${@:2}" |
+    sed -n '/page_files\.cpp/d; s/ -MD -MT .* -c / -fsyntax-only /p')
   [ -n "$commands" ]
   (cd "$build/$1" && xargs -d '\n' -n 1 -P "$jobs" sh -c <<<"$commands")
   echo "checked $(wc -l <<<"$commands") files"
@@ -187,16 +178,5 @@ check_sources() {  # folder target...
 stage_gcc() {
   configure release -B "$build/gcc" -DCMAKE_CXX_COMPILER=g++ -DCONFMAN_LIBRARY_BATCHES=ON \
     -DCONFMAN_BUILD_TESTS=OFF
-  build_targets gcc examples/cluster/page_files.cpp  # this source is generated
   check_sources gcc confman_{cli,simulator,checker} confmand
-}
-
-# mingw-w64 must accept the library. The stage `platforms` builds it, and runs programs under Wine.
-stage_windows() {
-  source tests/lib/platforms.sh
-  install_missing g++-mingw-w64-x86-64-posix=x86_64-w64-mingw32-g++-posix lld=ld.lld
-  gather_headers
-  configure library -B "$build/windows" --toolchain "$PWD/tests/platforms/toolchains/windows.cmake" \
-    -DCONFMAN_CROSS="$cross" -DCONFMAN_LIBRARY_BATCHES=ON -DCONFMAN_WARNINGS_AS_ERRORS=ON
-  check_sources windows confman
 }
