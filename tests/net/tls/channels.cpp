@@ -134,7 +134,7 @@ TEST_CASE("a handshake that is changed anywhere on its way lets no wrong word th
   }
   // A handshake's length varies with its random signatures, and TLS 1.3 ignores a few of its fields.
   CHECK(changed > 130);
-  CHECK(failed + 10 > changed);
+  CHECK(failed + 3 >= changed);
 }
 
 TEST_CASE("a long connection changes its keys on the way") {
