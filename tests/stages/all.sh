@@ -35,14 +35,15 @@ stage_guides() {
   run_counted tutorial python3 tests/tutorial.py "$prefix" "$build/tutorial"
 }
 
-# mingw-w64 must accept the library. The stage `platforms` builds it, and runs programs under Wine.
+# This only compiles the library. The stage `platforms` runs programs under Wine.
 stage_windows() {
   source tests/lib/platforms.sh
   install_missing g++-mingw-w64-x86-64-posix=x86_64-w64-mingw32-g++-posix lld=ld.lld
   gather_headers
   configure library -B "$build/windows" --toolchain "$PWD/tests/platforms/toolchains/windows.cmake" \
-    -DCONFMAN_CROSS="$cross" -DCONFMAN_LIBRARY_BATCHES=ON -DCONFMAN_WARNINGS_AS_ERRORS=ON
-  check_sources windows confman
+    -DCONFMAN_CROSS="$cross" -DCMAKE_CXX_FLAGS_RELEASE=-Og -DCONFMAN_LIBRARY_BATCHES=ON \
+    -DCONFMAN_WARNINGS_AS_ERRORS=ON
+  build_targets windows confman
 }
 
 stage_headers() { build_release confman_headers confman_whole; }
