@@ -314,7 +314,7 @@ class raft_runtime {
     snapshot_thread_.close();  // It uses the data directory, which disk_.close() unlocks.
     disk_.close(consistent && !owner_.raft()->failed() ? last_write() : decltype(last_write()){});
     memory_thread_.close();
-    // One of the transport's handlers may have led to this call, so a later handler destroys the transport.
+    // This function can run inside a transport callback, so it posts the transport's destruction.
     if (transport_) base().post([stopped = std::move(transport_)] {});
     return true;
   }
@@ -368,8 +368,8 @@ class raft_runtime {
   const node_options& options_;
   paced_intake<Request, raft_runtime> intake_;
   std::atomic<bool> cancelled_{false};
-  std::optional<asio::steady_timer>
-      timer_;  // open() creates it, since a fork must not share its descriptors.
+  // open() creates the timer, because a forked child must not share its descriptors.
+  std::optional<asio::steady_timer> timer_;
   std::optional<tick_clock> clock_;
   std::unique_ptr<Transport> transport_;
   peer_book peers_;
