@@ -238,6 +238,19 @@ TEST_CASE_FIXTURE(replaced_member,
   CHECK(told.all() == lines{"/k=1", "/k=2"});  // in a new cluster the watch would have ended
 }
 
+TEST_CASE_FIXTURE(replaced_member, "client: it still knows its cluster after it has removed its own member") {
+  // This client asks for no status after the change, like one whose member stops at once.
+  client_options o = patient({cluster.address(1), cluster.address(2)});
+  o.learn_members = false;
+  o.breaker_failures = 1000;
+  client remover(o);
+  const std::uint64_t seen = remover.put("/other", "1").revision;
+  start_second();
+  REQUIRE_GOOD(c.status().error());
+  remove_first_and_write(remover);
+  CHECK(remover.put("/other", "2").revision > seen);
+}
+
 TEST_CASE("client: a learner serves it as a voter does") {
   served_cluster cluster(
       1, [](options& o) { o.election_timeout = 300ms; }, 1);

@@ -209,9 +209,11 @@ CONFMAN_DECL void client_engine::send(client_call& call, member_link& link, outl
         }
       },
       call.request);
-  // The status may lead the client to new members. The pong has their directories, by which it will know
-  // them.
-  if (std::holds_alternative<protocol::status>(call.request) && !link.silent_since()) link.ping(look.now);
+  // The pong has the incarnations by which the client recognizes the other members. A status may lead the
+  // client to them, and after a membership change this member may be gone before it can be asked.
+  const bool needs_incarnations = std::holds_alternative<protocol::status>(call.request) ||
+                                  std::holds_alternative<protocol::change_members>(call.request);
+  if (needs_incarnations && !link.silent_since()) link.ping(look.now);
   call.id = link.ask(call.request, {call.number, call.bytes, look.now, lasts(call), call.paged});
   call.link = &link;
   call.listed.clear();
