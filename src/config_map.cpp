@@ -9,8 +9,6 @@
 #include "confman/impl/config_map.ipp"
 #include "confman/impl/config_map_blocking.ipp"
 #include "confman/impl/config_map_clients.ipp"
-#include "confman/impl/config_map_coordination.ipp"
-#include "confman/impl/config_map_metrics.ipp"
 #include "confman/impl/config_map_settings.ipp"
 #include "confman/impl/live_session.ipp"
 #include "confman/impl/options.ipp"

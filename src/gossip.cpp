@@ -1,5 +1,4 @@
 // The compiled bodies of the gossip layer.
-#include "confman/gossip/lww_map.hpp"
 #include "confman/gossip/message.hpp"
 #include "confman/gossip/phi_accrual.hpp"
 #include "confman/gossip/source_table.hpp"

@@ -2,7 +2,5 @@
 #include "confman/lock.hpp"
 
 #include "confman/impl/lock.ipp"
-#include "confman/impl/lock_announcements.ipp"
 #include "confman/impl/lock_clients.ipp"
 #include "confman/impl/lock_desk.ipp"
-#include "confman/impl/lock_reasons.ipp"

@@ -12,5 +12,4 @@
 #include "confman/partition/impl/host_rest.ipp"
 #include "confman/partition/impl/shard_keeper.ipp"
 #include "confman/partition/impl/shard_map.ipp"
-#include "confman/partition/impl/shard_map_bytes.ipp"
 #include "confman/partition/impl/shard_steering.ipp"

@@ -2,4 +2,3 @@
 #include "confman/prometheus.hpp"
 
 #include "confman/impl/prometheus_families.ipp"
-#include "confman/impl/prometheus_text.ipp"

@@ -6,7 +6,6 @@
 #include "confman/service/impl/listings.ipp"
 #include "confman/service/impl/locks.ipp"
 #include "confman/service/impl/readers.ipp"
-#include "confman/service/impl/request_reader.ipp"
 #include "confman/service/impl/requests.ipp"
 #include "confman/service/impl/server.ipp"
 #include "confman/service/impl/watches.ipp"

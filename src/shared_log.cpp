@@ -1,5 +1,5 @@
 // The compiled bodies of the log that all groups of a process share.
-#include "confman/partition/host_disk_replay.hpp"
+#include "confman/partition/host_disk.hpp"
 #include "confman/partition/shared_log_format.hpp"
 #include "confman/partition/shared_log_index.hpp"
 

@@ -259,7 +259,7 @@ foreach(header IN LISTS confman_public_headers)
   # These have no bodies of their own, and read nearly all of the library's.
   # Those of config_map are its own last lines: the bodies behind them use their templates.
   # The bodies of the service's requests come with service.hpp.
-  if(header MATCHES "^confman/(sim/|service/requests|impl/config_map_(members|transactions|coordination))")
+  if(header MATCHES "^confman/(sim/|service/requests|impl/config_map_members)")
     set_source_files_properties("${source}" PROPERTIES COMPILE_DEFINITIONS CONFMAN_COMPILED)
   endif()
 endforeach()

@@ -578,10 +578,8 @@ using config_map = basic_config_map<tcp_transport, file_storage>;
 
 }  // namespace confman
 
-#include "confman/impl/config_map_coordination.hpp"
 #include "confman/impl/config_map_members.hpp"
 #include "confman/impl/config_map_node.hpp"
-#include "confman/impl/config_map_transactions.hpp"
 
 #if defined(CONFMAN_COMPILED)
 // Its constructors are compiled in the library, once.
@@ -592,7 +590,5 @@ extern template class basic_config_map<tcp_transport, file_storage>;
 #include "confman/impl/config_map.ipp"
 #include "confman/impl/config_map_blocking.ipp"
 #include "confman/impl/config_map_clients.ipp"
-#include "confman/impl/config_map_coordination.ipp"
-#include "confman/impl/config_map_metrics.ipp"
 #include "confman/impl/config_map_settings.ipp"
 #endif

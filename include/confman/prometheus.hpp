@@ -46,5 +46,4 @@ struct metric_family {
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/impl/prometheus_families.ipp"
-#include "confman/impl/prometheus_text.ipp"
 #endif

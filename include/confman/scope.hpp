@@ -22,7 +22,6 @@
 #include "confman/map/key_prefix.hpp"
 #include "confman/map/record.hpp"
 #include "confman/map/watch_options.hpp"
-#include "confman/runtime/changed_answer.hpp"
 #include "confman/runtime/client_session.hpp"
 #include "confman/runtime/consistency.hpp"
 #include "confman/runtime/watch_handle.hpp"

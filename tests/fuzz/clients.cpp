@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "confman/service/access.hpp"
-#include "confman/service/request_reader.hpp"
+#include "confman/service/connection.hpp"
 #include "confman/wire/archive.hpp"
 #include "confman/wire/crc32c.hpp"
 #include "fuzz/target.hpp"

@@ -7,7 +7,7 @@
 #include <future>
 
 #include "confman/platform/remedies.hpp"
-#include "confman/service/time_share.hpp"
+#include "confman/service/server.hpp"
 #include "confman/transport/detail/sign_of_life.hpp"
 #include "confman/transport/stream.hpp"
 #include "transport_harness.hpp"

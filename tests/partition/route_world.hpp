@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "confman/core/random.hpp"
-#include "confman/group/write_gate.hpp"
+#include "confman/group/group_writes.hpp"
 #include "confman/partition/route_host.hpp"
 #include "confman/partition/router.hpp"
 

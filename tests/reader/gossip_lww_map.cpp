@@ -3,7 +3,7 @@
 
 #include <vector>
 
-#include "confman/gossip/lww_map.hpp"
+#include "confman/gossip/source_table.hpp"
 #include "confman/sim/dice.hpp"
 
 namespace {

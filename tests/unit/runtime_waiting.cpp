@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "confman/group/forwarding.hpp"
-#include "confman/group/proposals.hpp"
+#include "confman/group/group_writes.hpp"
 #include "confman/group/read_waiters.hpp"
 
 using namespace confman;

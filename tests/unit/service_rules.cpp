@@ -7,8 +7,8 @@
 #include "confman/client/errno_numbers.hpp"
 #include "confman/options.hpp"
 #include "confman/service/access.hpp"
-#include "confman/service/request_reader.hpp"
-#include "confman/service/time_share.hpp"
+#include "confman/service/connection.hpp"
+#include "confman/service/server.hpp"
 
 using namespace confman;
 using namespace std::chrono_literals;

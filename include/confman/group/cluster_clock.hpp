@@ -15,7 +15,7 @@ namespace confman {
 
 // Members say what time it is whenever they answer a leader. It takes the lower median of the voters, so a
 // clock that is ahead moves nothing, and puts it into the log before the first write in each tenth of a
-// second: the entries behind it are stamped from there on (map/entry_stamps.hpp). A stamp in the log can't be
+// second: the entries behind it are stamped from there on (map/later_state.hpp). A stamp in the log can't be
 // taken back, so a leader that has never heard a majority of the clocks writes none. Free of I/O; belongs to
 // a group and follows its rules.
 class cluster_clock {

@@ -19,8 +19,6 @@
 #include "confman/group/live_sessions.hpp"
 #include "confman/group/member_changes.hpp"
 #include "confman/group/member_operations.hpp"
-#include "confman/group/missed_members.hpp"
-#include "confman/group/moved_members.hpp"
 #include "confman/group/read_waiters.hpp"
 #include "confman/map/map_state.hpp"
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <set>
 #include <system_error>
@@ -13,10 +14,70 @@
 #include "confman/group/group_owner.hpp"
 #include "confman/group/group_writes.hpp"
 #include "confman/group/keep_alive.hpp"
-#include "confman/group/live_times.hpp"
+#include "confman/group/operation.hpp"
 #include "confman/group/read_waiters.hpp"
+#include "confman/map/map_state.hpp"
 
 namespace confman {
+
+// The leader's side of live sessions: when those of a silent process end.
+
+// A session ends by an entry that the leader proposes, after its time to live, stretched by what two clocks
+// may be apart, has passed since its process was heard. A leader that has stood still has counted no ticks,
+// so it hears first what has arrived meanwhile. A new leader has heard nobody, and gives each the whole time
+// again. Free of I/O; belongs to a group and follows its rules.
+class live_times {
+ public:
+  live_times(raft_core& core, const group_owner& owner, const map_state& map, const live_options& options)
+      : core_(core), owner_(owner), map_(map), options_(options) {}
+
+  CONFMAN_DECL void lead();
+  CONFMAN_DECL void lose_leadership() noexcept;
+
+  // A process has spoken, and gives up some of its sessions.
+  CONFMAN_DECL void heard(incarnation_id directory, const std::vector<std::uint64_t>& given_up);
+  // Those of its sessions that are certainly there. Precondition: since it has spoken, a majority has
+  // confirmed that this node leads, and all of the log that was committed then is applied.
+  [[nodiscard]] CONFMAN_DECL std::vector<std::uint64_t> alive(incarnation_id directory) const;
+
+  // Proposes the end of those that are due. Call it after each input, and so at least at each heartbeat.
+  CONFMAN_DECL void end_due();
+  // In how many ticks some may be due, at least 1.
+  [[nodiscard]] CONFMAN_DECL tick_count next_in() const noexcept;
+
+  // How many ticks after the last word of its process a session ends.
+  [[nodiscard]] CONFMAN_DECL tick_count patience(std::uint64_t time_to_live_ms) const noexcept;
+
+ private:
+  static constexpr tick_count never = ~tick_count{0};
+
+  // The time in ticks, without that in which this process stood still. The group's ticks won't do: on a busy
+  // machine it counts less of them than pass.
+  [[nodiscard]] tick_count read_clock();
+  [[nodiscard]] tick_count time_at(detail::boot_time when) const noexcept {
+    return static_cast<tick_count>((when - stood_still_) / options_.tick);
+  }
+  // Catches up with the sessions that the log has opened, revoked and ended.
+  void follow(tick_count now);
+  [[nodiscard]] tick_count last_word(const detail::live_session_row& s) const;
+  [[nodiscard]] bool propose(const std::vector<std::uint64_t>& ids);
+
+  raft_core& core_;
+  const group_owner& owner_;
+  const map_state& map_;
+  const live_options options_;
+  detail::boot_time looked_at_{};    // when read_clock() ran last
+  detail::boot_time stood_still_{};  // the sum of all pauses of this process
+  bool leads_ = false;
+  tick_count leads_since_ = 0;
+  std::map<incarnation_id, tick_count> heard_;
+  std::map<std::uint64_t, tick_count> revoked_;  // since when, by id
+  std::set<std::uint64_t> given_up_;
+  std::set<std::uint64_t> ending_;  // their end is in the log
+  std::uint64_t newest_ = 0;        // the last session that was seen
+  std::uint64_t seen_ = 0;          // live_table::changes() when follow() ran last
+  tick_count next_ = never;
+};
 
 // A keep-alive is no entry of the log. The leader confirms it as it confirms a linearizable read: by a round
 // of heartbeats begun after it has arrived. So no leader that was deposed unawares makes a process believe in

@@ -1,21 +1,149 @@
 #pragma once
 
 #include <fmt/format.h>
-
+#include <algorithm>
 #include <condition_variable>
+#include <cstdint>
+#include <memory>
 #include <mutex>
 #include <new>
+#include <optional>
+#include <string>
+#include <system_error>
 #include <thread>
 #include <utility>
 
 #include "confman/impl/config_map_events.hpp"
-#include "confman/impl/lock_announcements.ipp"
 #include "confman/impl/lock_desk.ipp"
-#include "confman/impl/lock_reasons.ipp"
 #include "confman/lock.hpp"
 #include "confman/runtime/blocking_operation.hpp"
 #include "confman/settings/setting_value.hpp"
 #include "confman/transport/detail/quiet_thread.hpp"
+
+namespace confman::detail {
+
+// How the desk keeps the keys that this process has announced.
+
+// Takes the next step towards what the caller wants now. A key has one put under way at most, and each answer
+// leads back here: meanwhile the caller may have wanted something else, or the session may have been lost.
+CONFMAN_DECL void working_desk::advance(const std::string& key) {
+  const auto found = announcements_.find(key);
+  if (found == announcements_.end() || found->second.busy) return;
+  announcement& a = found->second;
+  if (a.session && (!a.value || a.session.time_to_live() != a.time_to_live || !a.session.alive())) {
+    // If a put got no answer, erase_strays() removes the key that it may have made.
+    if (a.revision != 0) leave(a.session, key, std::exchange(a.revision, 0));
+    a.former = std::exchange(a.session, {}).id();
+    a.sent = false;
+  }
+  if (!a.value) return (void)announcements_.erase(found);
+  if (a.sent) return;
+  a.busy = true;
+  with_session({a.time_to_live, std::nullopt, {}},
+               [this, key](const failure& why, const live_session& session) {
+                 if (why) return published(key, why, 0);
+                 publish(key, session);
+               });
+}
+
+CONFMAN_DECL void working_desk::publish(const std::string& key, const live_session& session) {
+  announcement& a = announcements_.at(key);
+  if (!a.value || session.time_to_live() != a.time_to_live) {  // changed while the session was opened
+    a.busy = false;
+    return advance(key);
+  }
+  a.session = session;
+  a.sent = true;
+  // Its own key is replaced, and no other.
+  const std::optional<map_entry> there = map_.get(key);
+  const bool ours = there && there->owner() == session.id();
+  transaction t;
+  t.owned_by(session.id()).expect(key, ours ? there->modify_revision() : 0).put(key, *a.value);
+  map_.async_commit(t,
+                    here([key, session](working_desk& self, std::error_code code, const commit_result& done) {
+                      if (code == errc::outcome_unknown) self.note_in_doubt(key, session);
+                      if (code == errc::session_expired) session.close();
+                      self.published(key, code ? failure(code, done.what) : failure(), done.revision);
+                    }));
+}
+
+CONFMAN_DECL void working_desk::published(const std::string& key, const failure& why,
+                                          std::uint64_t revision) {
+  announcement& a = announcements_.at(key);
+  a.busy = false;
+  if (!why) {
+    a.revision = revision;
+    a.told = false;
+  }
+  if (!why || !a.value) return advance(key);
+  a.sent = false;
+  const bool occupied = why.code == errc::compare_failed || why.code == errc::key_owned;
+  const std::optional<map_entry> there = map_.get(key);
+  // This member was behind, or an earlier key of this process is about to go.
+  const bool soon =
+      occupied &&
+      (!there || (there->owner() != 0 && (there->owner() == a.former || is_ours(there->owner()))));
+  if (!is_transient(why.code) && !soon && !std::exchange(a.told, true))
+    report({why.code, "announce(" + detail::quoted(key) + "): " +
+                          (occupied ? "the key already exists, either as another process's ephemeral key or "
+                                      "as an ordinary key; erase it, or wait until it is gone"
+                                    : why.what) +
+                          ". confman keeps trying to create the key"});
+  if (std::exchange(a.retries, true)) return;
+  later(soon ? pause : long_pause, [key](working_desk& self) {
+    if (const auto found = self.announcements_.find(key); found != self.announcements_.end())
+      found->second.retries = false;
+    self.advance(key);
+  });
+}
+
+CONFMAN_DECL bool working_desk::is_ours(std::uint64_t session) const {
+  return std::any_of(sessions_.begin(), sessions_.end(),
+                     [session](const auto& named) { return named.second.session.id() == session; });
+}
+
+// How the desk tells why somebody doesn't get a lock.
+
+inline constexpr const char* taken_twice =
+    "this thread already holds the lock, and locks aren't recursive: release it first, or use the existing "
+    "held_lock";
+
+CONFMAN_DECL failure working_desk::too_late(const waiter& who) {
+  const std::string time = who.how.wait->count() > 0 ? fmt::format(" in {} ms", who.how.wait->count()) : "";
+  const auto say = [&who](errc code, const std::string& what) { return of_lock(who.key, {code, what}); };
+  if (waits_for_itself(who)) return say(errc::lock_taken, taken_twice);
+  const std::optional<map_entry> holder = queues_.at(who.key).places.first(map_.snapshot());
+  if (holder && holder->key() != who.place) {
+    const std::string name = holder->value().empty() ? "somebody" : detail::quoted(holder->value());
+    return say(errc::lock_taken, fmt::format("the lock wasn't free{}: {} at node {} holds it or is next in "
+                                             "the queue; wait longer (lock_options.wait)",
+                                             time, name, holder->author().value()));
+  }
+  if (who.revision != 0)
+    return say(errc::lock_taken, "the lock wasn't free" + time + ": wait longer (lock_options.wait)");
+  if (!map_.status().leader) return say(errc::no_leader, failure(errc::no_leader).what);
+  return say(errc::timed_out, "nobody holds the lock, but the cluster didn't answer" + time +
+                                  ": wait longer (lock_options.wait). If this is the cluster's first lock, "
+                                  "all members must be running");
+}
+
+CONFMAN_DECL bool working_desk::waits_for_itself(const waiter& who) const {
+  const auto found = taken_.find(who.key);
+  const std::shared_ptr<lock_place> place = found == taken_.end() ? nullptr : found->second.lock();
+  return place && place->taker == who.thread && !place->released && place->session.alive();
+}
+
+// No error, and not at once: the thread may have passed its lock to another one, which will release it.
+CONFMAN_DECL void working_desk::tell_if_it_waits_for_itself(const waiter_ptr& who) {
+  if (!waits_for_itself(*who)) return;
+  later(who->how.time_to_live, [weak = std::weak_ptr(who)](working_desk& self) {
+    const waiter_ptr still = weak.lock();
+    if (still && still->answer && self.waits_for_itself(*still))
+      self.report(of_lock(still->key, {errc::would_deadlock, std::string("still waiting: ") + taken_twice}));
+  });
+}
+
+}  // namespace confman::detail
 
 namespace confman {
 

@@ -16,7 +16,7 @@
 namespace confman::detail {
 
 // A process that is alive until an entry of the log says otherwise. How long it may be silent is judged by
-// the leader alone (group/live_times.hpp): nothing here depends on a clock.
+// the leader alone (group/live_sessions.hpp): nothing here depends on a clock.
 struct live_session_row {
   std::uint64_t id = 0;  // index of the entry that opened it
   node_id member;

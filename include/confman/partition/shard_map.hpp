@@ -139,5 +139,4 @@ CONFMAN_DECL bool replenish(shard_map& map);
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/partition/impl/shard_map.ipp"
-#include "confman/partition/impl/shard_map_bytes.ipp"
 #endif

@@ -1,6 +1,8 @@
 // A member, a reader and a partition host share this life cycle (ADR 35).
 #pragma once
 
+#include <algorithm>
+#include <array>
 #include <asio/any_io_executor.hpp>
 #include <asio/post.hpp>
 #include <atomic>
@@ -16,9 +18,42 @@
 #include "confman/error.hpp"
 #include "confman/event.hpp"
 #include "confman/metrics.hpp"
-#include "confman/runtime/operation_numbers.hpp"
 #include "confman/runtime/owned_context.hpp"
 #include "confman/runtime/readiness.hpp"
+
+namespace confman {
+
+// Names for operations, and which of them were cancelled.
+
+// Thread safety: next() and next_upload() may be called from any thread, the rest on the node's queue.
+class operation_numbers {
+ public:
+  [[nodiscard]] std::uint64_t next() noexcept { return last_.fetch_add(1, std::memory_order_relaxed) + 1; }
+  // Never the same twice, also not after a restart (but for one chance in 2^64).
+  [[nodiscard]] std::uint64_t next_upload() noexcept {
+    return (upload_salt_ ^ next()) | std::uint64_t{1} << 63;
+  }
+
+  // A large write between two of its pieces is nowhere to be found when it is cancelled: it is stopped when
+  // it comes with the next one.
+  void cancelled(std::uint64_t operation) noexcept {
+    cancelled_lately_[next_cancelled_++ % cancelled_lately_.size()] = operation;
+  }
+  [[nodiscard]] bool was_cancelled(std::uint64_t operation) const noexcept {
+    return std::find(cancelled_lately_.begin(), cancelled_lately_.end(), operation) !=
+           cancelled_lately_.end();
+  }
+
+ private:
+  [[nodiscard]] CONFMAN_DECL static std::uint64_t random_salt();
+
+  std::atomic<std::uint64_t> last_{0};
+  const std::uint64_t upload_salt_ = random_salt();
+  std::array<std::uint64_t, 16> cancelled_lately_{};  // operations; 0 is none
+  std::size_t next_cancelled_ = 0;
+};
+
+}  // namespace confman
 
 namespace confman::detail {
 

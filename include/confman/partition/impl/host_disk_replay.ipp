@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "confman/core/raft_core.hpp"
-#include "confman/partition/host_disk_replay.hpp"
+#include "confman/partition/host_disk.hpp"
 
 namespace confman::detail {
 

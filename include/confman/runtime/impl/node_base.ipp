@@ -3,6 +3,7 @@
 #include <chrono>
 #include <exception>
 #include <new>
+#include <random>
 #include <utility>
 
 #include "confman/runtime/child_executor.hpp"
@@ -211,3 +212,12 @@ CONFMAN_DECL void node_base::count_events(metrics& m) const {
 }
 
 }  // namespace confman::detail
+
+namespace confman {
+
+CONFMAN_DECL std::uint64_t operation_numbers::random_salt() {
+  std::random_device device;
+  return std::uint64_t{device()} << 32 | device();
+}
+
+}  // namespace confman
