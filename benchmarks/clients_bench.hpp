@@ -15,8 +15,8 @@
 #include <string>
 #include <thread>
 
-#include "confman/client/protocol.hpp"
-#include "confman/transport/stream.hpp"
+#include "confman/detail/protocol/protocol.hpp"
+#include "confman/detail/transport/stream.hpp"
 
 namespace bench {
 

@@ -12,10 +12,10 @@
 #include <string>
 #include <vector>
 
-#include "confman/map/difference.hpp"
-#include "confman/map/map_state.hpp"
-#include "confman/map/state_encoder.hpp"
-#include "confman/map/state_loader.hpp"
+#include "confman/api/map/difference.hpp"
+#include "confman/detail/map/map_state.hpp"
+#include "confman/detail/map/state_encoder.hpp"
+#include "confman/detail/map/state_loader.hpp"
 #include "puts.hpp"
 #include "samples.hpp"
 

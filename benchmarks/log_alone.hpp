@@ -9,7 +9,7 @@
 #include <string>
 
 #include "confman/options.hpp"
-#include "confman/runtime/file_storage.hpp"
+#include "confman/storage/file_storage.hpp"
 #include "job.hpp"
 #include "puts.hpp"
 #include "samples.hpp"

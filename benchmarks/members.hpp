@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "child.hpp"
+#include "confman/api/monitor/node_status.hpp"
 #include "confman/options.hpp"
-#include "confman/runtime/node_status.hpp"
 
 namespace bench {
 

@@ -19,10 +19,10 @@
 #include <thread>
 #include <vector>
 
+#include "confman/api/core/chain.hpp"
 #include "confman/confman.hpp"
-#include "confman/core/chain.hpp"
-#include "confman/runtime/file_storage.hpp"
-#include "confman/runtime/intake.hpp"
+#include "confman/detail/node/intake.hpp"
+#include "confman/storage/file_storage.hpp"
 #include "goal.hpp"
 #include "puts.hpp"
 #include "raw_limits.hpp"

@@ -8,8 +8,8 @@
 #include <string_view>
 #include <vector>
 
-#include "confman/core/entry.hpp"
-#include "confman/map/command.hpp"
+#include "confman/api/core/entry.hpp"
+#include "confman/api/map/command.hpp"
 
 namespace bench {
 

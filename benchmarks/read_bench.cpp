@@ -21,8 +21,8 @@
 #include <unordered_map>
 #include <vector>
 
-#include "confman/map/map_state.hpp"
-#include "confman/map/state_encoder.hpp"
+#include "confman/detail/map/map_state.hpp"
+#include "confman/detail/map/state_encoder.hpp"
 #include "confman/options.hpp"
 #include "goal.hpp"
 #include "puts.hpp"

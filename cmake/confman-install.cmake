@@ -9,7 +9,7 @@ set(confman_package_dir "${CMAKE_INSTALL_LIBDIR}/cmake/confman")
 
 install(TARGETS confman confman_header_only EXPORT confmanTargets)
 install(EXPORT confmanTargets NAMESPACE confman:: DESTINATION "${confman_package_dir}")
-install(DIRECTORY include/confman DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}"
+install(DIRECTORY include/confman compat/confman DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}"
         FILES_MATCHING PATTERN "*.hpp" PATTERN "*.ipp"
         REGEX "/include/confman/(files|tls\\.hpp)$" EXCLUDE)
 

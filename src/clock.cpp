@@ -3,5 +3,5 @@
 #include "confman/clock/lamport_clock.hpp"
 #include "confman/clock/version_vector.hpp"
 
-#include "confman/clock/impl/hybrid_clock.ipp"
-#include "confman/clock/impl/version_vector.ipp"
+#include "confman/detail/clock/impl/hybrid_clock.ipp"
+#include "confman/detail/clock/impl/version_vector.ipp"

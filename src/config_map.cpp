@@ -1,20 +1,20 @@
 // The compiled bodies of the public face, and the constructors of config_map.
 #include "confman/config_map.hpp"
-#include "confman/impl/config_map_make_node.hpp"
+#include "confman/detail/features/config_map_make_node.hpp"
 #include "confman/live_session.hpp"
 #include "confman/options.hpp"
 #include "confman/restore.hpp"
 #include "confman/transaction.hpp"
 
-#include "confman/impl/config_map.ipp"
-#include "confman/impl/config_map_blocking.ipp"
-#include "confman/impl/config_map_clients.ipp"
-#include "confman/impl/config_map_settings.ipp"
-#include "confman/impl/live_session.ipp"
-#include "confman/impl/options.ipp"
-#include "confman/impl/restore.ipp"
-#include "confman/impl/scope_keys.ipp"
-#include "confman/impl/transaction.ipp"
+#include "confman/detail/features/impl/config_map.ipp"
+#include "confman/detail/features/impl/config_map_blocking.ipp"
+#include "confman/detail/features/impl/config_map_clients.ipp"
+#include "confman/detail/features/impl/config_map_settings.ipp"
+#include "confman/detail/features/impl/restore.ipp"
+#include "confman/detail/features/impl/scope_keys.ipp"
+#include "confman/detail/features/locks/impl/live_session.ipp"
+#include "confman/detail/map/impl/transaction.ipp"
+#include "confman/detail/node/impl/options.ipp"
 
 namespace confman {
 

@@ -1,6 +1,6 @@
 // The compiled bodies of locks, elections and announcements.
 #include "confman/lock.hpp"
 
-#include "confman/impl/lock.ipp"
-#include "confman/impl/lock_clients.ipp"
-#include "confman/impl/lock_desk.ipp"
+#include "confman/detail/features/locks/impl/lock.ipp"
+#include "confman/detail/features/locks/impl/lock_clients.ipp"
+#include "confman/detail/features/locks/impl/lock_desk.ipp"

@@ -1,5 +1,5 @@
 // The nodes behind maps that have a transport or a storage of another type than config_map.
-#include "confman/impl/config_map_make_node.hpp"
+#include "confman/detail/features/config_map_make_node.hpp"
 
 namespace confman::detail {
 

@@ -1,4 +1,4 @@
 // The compiled bodies of confman/prometheus.hpp.
 #include "confman/prometheus.hpp"
 
-#include "confman/impl/prometheus_families.ipp"
+#include "confman/detail/monitor/impl/prometheus.ipp"

@@ -1,8 +1,8 @@
 // The compiled bodies of confman::reader.
 #include "confman/reader.hpp"
 
-#include "confman/impl/reader.ipp"
-#include "confman/impl/reader_links.ipp"
-#include "confman/impl/reader_node.ipp"
-#include "confman/impl/reader_port.ipp"
-#include "confman/impl/reader_requests.ipp"
+#include "confman/detail/node/reader/impl/reader.ipp"
+#include "confman/detail/node/reader/impl/reader_links.ipp"
+#include "confman/detail/node/reader/impl/reader_node.ipp"
+#include "confman/detail/node/reader/impl/reader_port.ipp"
+#include "confman/detail/node/reader/impl/reader_requests.ipp"

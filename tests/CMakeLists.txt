@@ -102,7 +102,7 @@ if(CONFMAN_SIM)
   find_package(Python3 3.11 COMPONENTS Interpreter QUIET)
   set(marked "${CMAKE_CURRENT_BINARY_DIR}/marked")
   if(Python3_FOUND)
-    file(GLOB mark_sources CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/include/confman/core/impl/*.ipp")
+    file(GLOB mark_sources CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/include/confman/detail/core/impl/*.ipp")
     set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${mark_sources} sim/marks.toml
                  mutants/instrument.py mutants/tokens.py)
     execute_process(COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/mutants/instrument.py"
@@ -214,7 +214,7 @@ if(LINUX)
   add_test(NAME confman_exhaustive COMMAND confman_exhaustive --smoke)
 endif()
 
-# Upgrades to a later format: headers alone, with one format more than the library has (core/format.hpp).
+# Upgrades to a later format: headers alone, with one format more than the library has (api/core/format.hpp).
 confman_suite(confman_formats formats 300)
 confman_batches(confman_formats "formats/*.cpp")
 set_target_properties(confman_formats PROPERTIES LINK_LIBRARIES "confman::header_only;confman_test_main")
@@ -259,7 +259,7 @@ foreach(header IN LISTS confman_public_headers)
   # These have no bodies of their own, and read nearly all of the library's.
   # Those of config_map are its own last lines: the bodies behind them use their templates.
   # The bodies of the service's requests come with service.hpp.
-  if(header MATCHES "^confman/(sim/|service/requests|impl/config_map_members)")
+  if(header MATCHES "^confman/(sim/|detail/service/requests|detail/features/config_map_async)")
     set_source_files_properties("${source}" PROPERTIES COMPILE_DEFINITIONS CONFMAN_COMPILED)
   endif()
 endforeach()

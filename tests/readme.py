@@ -98,7 +98,7 @@ def errors_of(root):
     """(number, name, text) of every errc."""
     with open(os.path.join(root, 'include/confman/error.hpp'), encoding='utf-8') as file:
         enum = re.search(r'enum class errc \{(.*?)^\};', file.read(), re.MULTILINE | re.DOTALL).group(1)
-    with open(os.path.join(root, 'include/confman/impl/error.ipp'), encoding='utf-8') as file:
+    with open(os.path.join(root, 'include/confman/detail/base/impl/error.ipp'), encoding='utf-8') as file:
         source = file.read()
     text = r'((?:"(?:[^"\\]|\\.)*"\s*)+);'
     # A text that differs between systems is a constant NAME_text. Its last definition is that of Linux.

@@ -38,28 +38,30 @@ api/tokens.cpp api/typed_values.cpp api/watching.cpp tools/client.cpp tools/json
 tools/write_data.cpp
 '''.split()}
 
-# An include goes to the same layer or to one with a smaller number. Three stand apart: sim sees what it
-# drives, check sees nothing of confman, since it judges it, and files needs the map's public types alone.
-RANKS = {
-    'core': 0, 'clock': 0, 'platform': 0, 'wire': 1, 'storage': 2, 'transport': 3, 'map': 4, 'group': 5,
-    'runtime': 6, 'transaction.hpp': 5, 'edit.hpp': 5, 'options.hpp': 7, 'live_session.hpp': 7,
-    'conformance': 7, 'settings': 7, 'setting.hpp': 8, 'config_map.hpp': 8, 'restore.hpp': 9,
-    'scope.hpp': 9, 'lock.hpp': 9,
-    'confman.hpp': 10, 'metrics.hpp': 1, 'prometheus.hpp': 2, 'client_access.hpp': 1, 'tls': 4, 'tls.hpp': 5,
-    'client': 7, 'client.hpp': 8, 'service': 7.5, 'gossip': 3.5, 'reader': 6.5, 'reader.hpp': 9,
-    'partition': 6.5, 'partitioned_map.hpp': 9,
+# A file belongs to the layer that its folder names: map/, api/map/ and detail/map/ are all the layer `map`.
+# An include goes to the same layer or to one in an earlier group of this list.
+ORDER = ['core clock platform', 'wire', 'storage', 'transport', 'gossip', 'map', 'group settings',
+         'async conformance', 'monitor', 'disk', 'node', 'node/member watch reader partition', 'protocol',
+         'client service', 'features', 'node/reader node/host']
+RANKS = {layer: rank for rank, layers in enumerate(ORDER) for layer in layers.split()}
+# The top-level headers have no folder, so this table states their layers. Every layer may include `base`.
+FRONTS = {
+    'base': 'config error event', 'transport': 'tls', 'map': 'edit transaction', 'settings': 'setting',
+    'monitor': 'metrics prometheus', 'node': 'client_access options', 'client': 'client',
+    'features': 'config_map confman live_session lock restore scope', 'node/reader': 'reader',
+    'node/host': 'partitioned_map',
 }
-# Clients take locks, so in the header-only build every map needs the bodies at the end of lock.hpp.
-UPWARD = {('include/confman/impl/config_map_clients.ipp', 'lock.hpp')}
-EVERYWHERE = {'config.hpp', 'error.hpp', 'event.hpp'}
-SIM_SEES = {'core', 'clock', 'wire', 'storage', 'transport', 'map', 'group', 'runtime', 'options.hpp',
-            'settings', 'setting.hpp', 'transaction.hpp', 'gossip', 'reader', 'partition', 'platform',
-            'sim'}
-STANDING_APART = {'sim': SIM_SEES, 'check': {'check'},
-                  'files': {'platform', 'wire', 'map', 'files', 'transaction.hpp'}}
+FRONT_LAYERS = {name + '.hpp': layer for layer, names in FRONTS.items() for name in names.split()}
+TOP_FOLDERS = {'api', 'detail', 'check', 'clock', 'conformance', 'files', 'settings', 'sim', 'storage',
+               'transport', 'wire'}
+# Three parts stand apart: sim sees what it drives, check sees nothing of confman, since it judges it, and
+# files needs only the map.
+SIM_SEES = {'core', 'clock', 'platform', 'wire', 'storage', 'transport', 'gossip', 'map', 'group', 'settings',
+            'disk', 'node', 'reader', 'partition'}
+STANDING_APART = {'sim': SIM_SEES, 'check': set(), 'files': {'platform', 'wire', 'map'}}
 CHECK_LIBRARIES = {'fmt', 'rapidjson', 'cereal'}
-ASIO_LAYERS = {'transport', 'runtime', 'conformance', 'config_map.hpp', 'options.hpp', 'lock.hpp',
-               'client', 'client.hpp', 'service', 'reader.hpp', 'partitioned_map.hpp'}
+ASIO_LAYERS = {'transport', 'conformance', 'async', 'monitor', 'disk', 'node', 'node/member', 'watch',
+               'client', 'service', 'features', 'node/reader', 'node/host'}
 
 STANDARD_HEADERS = set('''
 algorithm any array atomic barrier bit bitset cassert cctype cerrno cfenv cfloat charconv chrono cinttypes
@@ -107,16 +109,13 @@ def source_files(root):
 
 
 def layer_of(path):
-    """The layer of a path below include/confman: a folder, a top-level header, or None for a shared one."""
-    parts = path.split('/')
-    if len(parts) == 1 or parts[0] == 'impl':
-        stem = os.path.splitext(parts[-1])[0]
-        # impl/config_map_members.hpp belongs to config_map.hpp.
-        heads = [head for head in [*RANKS, *EVERYWHERE]
-                 if head.endswith('.hpp') and stem.startswith(head[:-4])]
-        name = max(heads, key=len) if heads and parts[0] == 'impl' else stem + '.hpp'
-        return None if name in EVERYWHERE else name
-    return parts[0]
+    """Returns the layer of a path below include/confman, or None for `base`."""
+    folders = re.sub(r'^(api|detail)/', '', path).split('/')[:-1]
+    if not folders:
+        layer = FRONT_LAYERS.get(path, path)
+    else:
+        layer = '/'.join(folders[:2]) if '/'.join(folders[:2]) in RANKS else folders[0]
+    return None if layer == 'base' else layer
 
 
 def may_include(layer, target):
@@ -131,7 +130,7 @@ def may_include(layer, target):
 
 def check_confman_include(report, path, number, layer, target):
     target_layer = layer_of(target)
-    report.check(may_include(layer, target_layer) or (path, target) in UPWARD, path, number,
+    report.check(may_include(layer, target_layer), path, number,
                  f'{layer or "a shared header"} may not include {target}: includes go down the layers only')
 
 
@@ -159,6 +158,8 @@ def check_includes(report, path, lines):
     if not found:
         return
     inside = found.group(1) or found.group(2)
+    report.check('/' not in inside or inside.split('/')[0] in TOP_FOLDERS, path, 1,
+                 'only public headers have a top-level folder: put internal files below detail/')
     layer = layer_of(inside)
     if layer is not None:
         report.check(layer in RANKS or layer in STANDING_APART, path, 1,

@@ -17,18 +17,18 @@ STRUCTS = [
     ('client_access.hpp', 'client_access', 'Client access'),
     ('client_access.hpp', 'client_role', 'Role'),
     ('tls.hpp', 'tls_options', 'TLS'),
-    ('client/options.hpp', 'client_options', 'Client'),
-    ('reader/options.hpp', 'reader_options', 'Reader'),
-    ('partition/partitioned_results.hpp', 'partitioning', 'Partitions'),
-    ('runtime/lock_options.hpp', 'lock_options', 'Locks'),
-    ('map/watch_options.hpp', 'watch_options', 'Watches'),
-    ('partition/partitioned_batch.hpp', 'partitioned_watch_options', 'Watches'),
-    ('client/arguments.hpp', 'list_options', 'Lists'),
+    ('api/client/options.hpp', 'client_options', 'Client'),
+    ('api/reader/options.hpp', 'reader_options', 'Reader'),
+    ('api/partition/partitioned_results.hpp', 'partitioning', 'Partitions'),
+    ('api/node/lock_options.hpp', 'lock_options', 'Locks'),
+    ('api/map/watch_options.hpp', 'watch_options', 'Watches'),
+    ('api/partition/partitioned_batch.hpp', 'partitioned_watch_options', 'Watches'),
+    ('api/client/arguments.hpp', 'list_options', 'Lists'),
     ('files/read_file.hpp', 'read_options', 'Reading files'),
     ('files/write_file.hpp', 'write_options', 'Writing files'),
 ]
 # The headers whose constants a default or a limit may use.
-CONSTANTS = ['map/limits.hpp', 'map/transaction_items.hpp']
+CONSTANTS = ['api/map/limits.hpp', 'detail/map/transaction_items.hpp']
 
 # Sizes are compared in bytes, and durations in milliseconds.
 UNITS = {

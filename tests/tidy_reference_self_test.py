@@ -7,15 +7,15 @@ Files = dict[str, str]
 
 def lock_options(fields: str, rows: str) -> Files:
     return {
-        'include/confman/runtime/lock_options.hpp': f'struct lock_options {{\n{fields}\n}};\n',
+        'include/confman/api/node/lock_options.hpp': f'struct lock_options {{\n{fields}\n}};\n',
         tidy_reference.OPTIONS: f'## Locks\n{rows}\n',
     }
 
 
 def limit(cell: str) -> Files:
     return {
-        'include/confman/map/limits.hpp': 'inline constexpr std::size_t most = 3ull << 20;\n',
-        tidy_reference.LIMITS: f'| size | {cell} <!-- map/limits.hpp most --> |\n',
+        'include/confman/api/map/limits.hpp': 'inline constexpr std::size_t most = 3ull << 20;\n',
+        tidy_reference.LIMITS: f'| size | {cell} <!-- api/map/limits.hpp most --> |\n',
     }
 
 

@@ -4,7 +4,7 @@
 #include <charconv>
 
 #include "../http_host.hpp"
-#include "confman/map/limits.hpp"
+#include "confman/api/map/limits.hpp"
 #include "confman/transport/address.hpp"
 #include "percent.hpp"
 #include "problem.hpp"

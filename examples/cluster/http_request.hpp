@@ -10,10 +10,10 @@
 #include <utility>
 #include <vector>
 
-#include "confman/core/configuration.hpp"
-#include "confman/core/ids.hpp"
-#include "confman/core/joint_change.hpp"
-#include "confman/runtime/client_session.hpp"
+#include "confman/api/core/configuration.hpp"
+#include "confman/api/core/ids.hpp"
+#include "confman/api/core/joint_change.hpp"
+#include "confman/api/node/client_session.hpp"
 #include "http_message.hpp"
 
 namespace demo {

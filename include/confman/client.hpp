@@ -22,13 +22,13 @@
 #include <utility>
 #include <vector>
 
-#include "confman/client/arguments.hpp"
-#include "confman/client/handles.hpp"
-#include "confman/client/options.hpp"
-#include "confman/client/plans.hpp"
-#include "confman/map/key_prefix.hpp"
-#include "confman/runtime/watch_handle.hpp"
-#include "confman/runtime/watch_reader.hpp"
+#include "confman/api/client/arguments.hpp"
+#include "confman/api/client/handles.hpp"
+#include "confman/api/client/options.hpp"
+#include "confman/api/map/key_prefix.hpp"
+#include "confman/api/watch/watch_handle.hpp"
+#include "confman/api/watch/watch_reader.hpp"
+#include "confman/detail/client/plans.hpp"
 
 namespace confman {
 
@@ -211,7 +211,7 @@ class client {
   CONFMAN_DECL void list_pages(const list_options& what, const std::function<bool(const listing&)>& on_page,
                                error_out error = {});
 
-  // --- the past, as far as any member remembers it: see runtime/past_reads.hpp ---
+  // --- the past, as far as any member remembers it: see api/features/past_reads.hpp ---
 
   // Further errors of all: key_*, compacted, revision_in_future.
 
@@ -249,7 +249,7 @@ class client {
   // The smallest revision that the member that serves remembers.
   [[nodiscard]] CONFMAN_DECL result<std::uint64_t> oldest_revision();
 
-  // --- watches: they go on at another member, without gap or duplicate; see runtime/watching.hpp ---
+  // --- watches: they go on at another member, without gap or duplicate; see api/watch/watching.hpp ---
 
   // Calls on_change(const change_batch&), one call at a time; it must not throw. "From now on" includes each
   // write that this client begins afterwards, and nothing that it has seen; for those of others see
@@ -403,5 +403,5 @@ class client {
 }  // namespace confman
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/impl/client.ipp"
+#include "confman/detail/client/impl/client.ipp"
 #endif

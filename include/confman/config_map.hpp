@@ -21,22 +21,22 @@
 #include <utility>
 #include <vector>
 
+#include "confman/api/features/live_settings.hpp"
+#include "confman/api/features/past_reads.hpp"
+#include "confman/api/group/consistency.hpp"
+#include "confman/api/node/client_session.hpp"
+#include "confman/api/watch/watching.hpp"
+#include "confman/detail/async/owned_context.hpp"
+#include "confman/detail/features/commit.hpp"
+#include "confman/detail/features/config_map_parts.hpp"
+#include "confman/detail/features/update.hpp"
+#include "confman/detail/map/map_reader.hpp"
+#include "confman/detail/node/any_node.hpp"
+#include "confman/detail/node/initiate.hpp"
 #include "confman/edit.hpp"
-#include "confman/impl/config_map_live.hpp"
-#include "confman/impl/config_map_parts.hpp"
 #include "confman/live_session.hpp"
-#include "confman/map/map_reader.hpp"
 #include "confman/metrics.hpp"
 #include "confman/options.hpp"
-#include "confman/runtime/any_node.hpp"
-#include "confman/runtime/client_session.hpp"
-#include "confman/runtime/commit.hpp"
-#include "confman/runtime/consistency.hpp"
-#include "confman/runtime/initiate.hpp"
-#include "confman/runtime/owned_context.hpp"
-#include "confman/runtime/past_reads.hpp"
-#include "confman/runtime/update.hpp"
-#include "confman/runtime/watching.hpp"
 #include "confman/transaction.hpp"
 
 // Programs with custom policies rely on these, which this header included in 0.1.0.
@@ -345,7 +345,7 @@ class any_config_map : public past_reads<any_config_map>,
   [[nodiscard]] CONFMAN_DECL std::vector<map_entry> list(key_prefix prefix) const;
 
   // Of the past: at(revision), diff(from, to, prefix), history(key), oldest_revision(), see
-  // runtime/past_reads.hpp.
+  // api/features/past_reads.hpp.
 
   // --- reads as fresh as asked ---
 
@@ -446,12 +446,12 @@ class any_config_map : public past_reads<any_config_map>,
   [[nodiscard]] CONFMAN_DECL result<version> take_snapshot();
   [[nodiscard]] CONFMAN_DECL failure backup(std::string path);
 
-  // Settings: attach(settings, below); put and update of a setting; see impl/config_map_live.hpp.
+  // Settings: attach(settings, below); put and update of a setting; see api/features/live_settings.hpp.
   using live_settings<any_config_map>::put;
   using live_settings<any_config_map>::async_put;
   using live_settings<any_config_map>::update;
   using live_settings<any_config_map>::async_update;
-  // Watches: watch(prefix, f) and its other forms, see runtime/watching.hpp.
+  // Watches: watch(prefix, f) and its other forms, see api/watch/watching.hpp.
 
   // --- scopes ---
 
@@ -578,8 +578,8 @@ using config_map = basic_config_map<tcp_transport, file_storage>;
 
 }  // namespace confman
 
-#include "confman/impl/config_map_members.hpp"
-#include "confman/impl/config_map_node.hpp"
+#include "confman/detail/features/config_map_async.hpp"
+#include "confman/detail/features/config_map_node.hpp"
 
 #if defined(CONFMAN_COMPILED)
 // Its constructors are compiled in the library, once.
@@ -587,8 +587,8 @@ namespace confman {
 extern template class basic_config_map<tcp_transport, file_storage>;
 }  // namespace confman
 #else
-#include "confman/impl/config_map.ipp"
-#include "confman/impl/config_map_blocking.ipp"
-#include "confman/impl/config_map_clients.ipp"
-#include "confman/impl/config_map_settings.ipp"
+#include "confman/detail/features/impl/config_map.ipp"
+#include "confman/detail/features/impl/config_map_blocking.ipp"
+#include "confman/detail/features/impl/config_map_clients.ipp"
+#include "confman/detail/features/impl/config_map_settings.ipp"
 #endif

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "confman/config.hpp"
-#include "confman/impl/error_text.hpp"
+#include "confman/detail/base/error_text.hpp"
 
 namespace confman {
 
@@ -173,5 +173,5 @@ template <>
 struct std::is_error_code_enum<confman::errc> : std::true_type {};
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/impl/error.ipp"
+#include "confman/detail/base/impl/error.ipp"
 #endif

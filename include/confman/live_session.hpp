@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "confman/config.hpp"
-#include "confman/group/live_claim.hpp"
-#include "confman/runtime/fork_mark.hpp"
+#include "confman/detail/group/live_claim.hpp"
+#include "confman/detail/platform/fork_mark.hpp"
 
 namespace confman {
 
@@ -99,5 +99,5 @@ class live_session {
 }  // namespace confman
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/impl/live_session.ipp"
+#include "confman/detail/features/locks/impl/live_session.ipp"
 #endif

@@ -27,10 +27,10 @@
 #include <type_traits>
 #include <utility>
 
+#include "confman/api/node/lock_options.hpp"
 #include "confman/config_map.hpp"
+#include "confman/detail/map/lock_queue.hpp"
 #include "confman/live_session.hpp"
-#include "confman/map/lock_queue.hpp"
-#include "confman/runtime/lock_options.hpp"
 
 namespace confman {
 
@@ -336,6 +336,6 @@ class elected {
 }  // namespace confman
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/impl/lock.ipp"
-#include "confman/impl/lock_clients.ipp"
+#include "confman/detail/features/locks/impl/lock.ipp"
+#include "confman/detail/features/locks/impl/lock_clients.ipp"
 #endif

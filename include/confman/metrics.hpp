@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-#include "confman/core/ids.hpp"
+#include "confman/api/core/ids.hpp"
 #include "confman/event.hpp"
 
 namespace confman {

@@ -8,11 +8,11 @@
 #include <memory>
 #include <string>
 
+#include "confman/api/core/ids.hpp"
+#include "confman/api/map/limits.hpp"
 #include "confman/client_access.hpp"
-#include "confman/core/ids.hpp"
 #include "confman/error.hpp"
 #include "confman/event.hpp"
-#include "confman/map/limits.hpp"
 
 namespace confman {
 
@@ -60,7 +60,7 @@ struct options {
   // How long a write or a linearizable read may take; then outcome_unknown, no_leader or timed_out.
   std::chrono::milliseconds request_timeout{5000};
 
-  // Keys are paths of at most 512 bytes (map/limits.hpp).
+  // Keys are paths of at most 512 bytes (api/map/limits.hpp).
   std::size_t max_value_bytes =
       default_max_value_bytes;  // 128 MiB, the most there is; above 255 KiB it travels in pieces
   // So many writes, and as many reads, may wait at once; then errc::busy.
@@ -122,5 +122,5 @@ struct options {
 }  // namespace confman
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/impl/options.ipp"
+#include "confman/detail/node/impl/options.ipp"
 #endif

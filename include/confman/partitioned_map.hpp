@@ -16,12 +16,12 @@
 #include <utility>
 #include <vector>
 
-#include "confman/impl/partitioned_map_calls.hpp"
-#include "confman/map/key_prefix.hpp"
+#include "confman/api/map/key_prefix.hpp"
+#include "confman/detail/async/owned_context.hpp"
+#include "confman/detail/features/update.hpp"
+#include "confman/detail/node/host/host_calls.hpp"
+#include "confman/detail/watch/watch_delivery.hpp"
 #include "confman/options.hpp"
-#include "confman/runtime/owned_context.hpp"
-#include "confman/runtime/update.hpp"
-#include "confman/runtime/watch_delivery.hpp"
 #include "confman/transaction.hpp"
 
 namespace confman {
@@ -589,6 +589,6 @@ class partitioned_map {
 }  // namespace confman
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/impl/partitioned_map.ipp"
-#include "confman/impl/partitioned_map_options.ipp"
+#include "confman/detail/node/host/impl/host_node_options.ipp"
+#include "confman/detail/node/host/impl/partitioned_map.ipp"
 #endif

@@ -45,5 +45,5 @@ struct metric_family {
 }  // namespace confman
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/impl/prometheus_families.ipp"
+#include "confman/detail/monitor/impl/prometheus.ipp"
 #endif

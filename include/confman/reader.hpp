@@ -19,9 +19,9 @@
 #include <system_error>
 #include <utility>
 
+#include "confman/api/reader/options.hpp"
+#include "confman/api/reader/status.hpp"
 #include "confman/config_map.hpp"
-#include "confman/reader/options.hpp"
-#include "confman/reader/status.hpp"
 
 namespace confman {
 
@@ -204,9 +204,9 @@ class reader : private any_config_map {
 }  // namespace confman
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/impl/reader.ipp"
-#include "confman/impl/reader_links.ipp"
-#include "confman/impl/reader_node.ipp"
-#include "confman/impl/reader_port.ipp"
-#include "confman/impl/reader_requests.ipp"
+#include "confman/detail/node/reader/impl/reader.ipp"
+#include "confman/detail/node/reader/impl/reader_links.ipp"
+#include "confman/detail/node/reader/impl/reader_node.ipp"
+#include "confman/detail/node/reader/impl/reader_port.ipp"
+#include "confman/detail/node/reader/impl/reader_requests.ipp"
 #endif

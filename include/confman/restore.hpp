@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <string>
 
-#include "confman/core/ids.hpp"
+#include "confman/api/core/ids.hpp"
 #include "confman/error.hpp"
 #include "confman/options.hpp"
 
@@ -66,5 +66,5 @@ struct recovery_report {
 }  // namespace confman
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/impl/restore.ipp"
+#include "confman/detail/features/impl/restore.ipp"
 #endif

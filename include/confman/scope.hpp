@@ -15,17 +15,17 @@
 #include <utility>
 #include <vector>
 
+#include "confman/api/group/consistency.hpp"
+#include "confman/api/map/change.hpp"
+#include "confman/api/map/key_prefix.hpp"
+#include "confman/api/map/record.hpp"
+#include "confman/api/map/watch_options.hpp"
+#include "confman/api/node/client_session.hpp"
+#include "confman/api/watch/watch_handle.hpp"
+#include "confman/api/watch/watch_reader.hpp"
 #include "confman/config_map.hpp"
+#include "confman/detail/features/scope_keys.hpp"
 #include "confman/error.hpp"
-#include "confman/impl/scope_keys.hpp"
-#include "confman/map/change.hpp"
-#include "confman/map/key_prefix.hpp"
-#include "confman/map/record.hpp"
-#include "confman/map/watch_options.hpp"
-#include "confman/runtime/client_session.hpp"
-#include "confman/runtime/consistency.hpp"
-#include "confman/runtime/watch_handle.hpp"
-#include "confman/runtime/watch_reader.hpp"
 #include "confman/transaction.hpp"
 
 namespace confman {

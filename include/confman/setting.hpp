@@ -10,8 +10,8 @@
 #include <type_traits>
 #include <utility>
 
+#include "confman/detail/settings/setting_writer.hpp"
 #include "confman/settings/setting_key.hpp"
-#include "confman/settings/setting_writer.hpp"
 #include "confman/settings/settings.hpp"
 #include "confman/settings/subscription.hpp"
 #include "confman/settings/typed_value.hpp"

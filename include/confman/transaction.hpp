@@ -9,12 +9,12 @@
 #include <utility>
 #include <vector>
 
+#include "confman/api/core/ids.hpp"
+#include "confman/api/map/command.hpp"
+#include "confman/api/map/key_prefix.hpp"
 #include "confman/config.hpp"
-#include "confman/core/ids.hpp"
+#include "confman/detail/map/transaction_items.hpp"
 #include "confman/error.hpp"
-#include "confman/map/command.hpp"
-#include "confman/map/key_prefix.hpp"
-#include "confman/map/transaction_items.hpp"
 
 namespace confman {
 
@@ -146,5 +146,5 @@ namespace detail {
 }  // namespace confman
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/impl/transaction.ipp"
+#include "confman/detail/map/impl/transaction.ipp"
 #endif

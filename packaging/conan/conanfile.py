@@ -42,8 +42,8 @@ class ConfmanConan(ConanFile):
         self.version = re.search(r'#define CONFMAN_VERSION_STRING "(.*)"', config).group(1)
 
     def export_sources(self):
-        for pattern in ('CMakeLists.txt', 'LICENSE', 'cmake/*', 'include/*', 'src/*', 'tools/confman/*',
-                        'tools/make-certificates.sh'):
+        for pattern in ('CMakeLists.txt', 'LICENSE', 'cmake/*', 'compat/*', 'include/*', 'src/*',
+                        'tools/confman/*', 'tools/make-certificates.sh'):
             copy(self, pattern, self._root, self.export_sources_folder)
 
     def requirements(self):

@@ -1,3 +1,3 @@
 #include "confman/check/history_file.hpp"
 
-#include "confman/check/impl/history_file.ipp"
+#include "confman/check/detail/impl/history_file.ipp"

@@ -1,5 +1,5 @@
 #include "confman/check/linearizability.hpp"
 
-#include "confman/check/impl/linearizability.ipp"
-#include "confman/check/impl/map_model.ipp"
-#include "confman/check/impl/order_search.ipp"
+#include "confman/check/detail/impl/linearizability.ipp"
+#include "confman/check/detail/impl/map_model.ipp"
+#include "confman/check/detail/impl/order_search.ipp"

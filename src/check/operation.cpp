@@ -1,3 +1,3 @@
 #include "confman/check/operation.hpp"
 
-#include "confman/check/impl/operation.ipp"
+#include "confman/check/detail/impl/operation.ipp"

@@ -1,3 +1,3 @@
 #include "confman/check/writes.hpp"
 
-#include "confman/check/impl/writes.ipp"
+#include "confman/check/detail/impl/writes.ipp"

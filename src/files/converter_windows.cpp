@@ -4,8 +4,8 @@
 #include <charconv>
 #include <utility>
 
-#include "confman/platform/path.hpp"
-#include "confman/platform/windows.hpp"
+#include "confman/detail/platform/path.hpp"
+#include "confman/detail/platform/windows.hpp"
 #include "converter.hpp"
 #include "text.hpp"
 

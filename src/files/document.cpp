@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "confman/map/limits.hpp"
+#include "confman/api/map/limits.hpp"
 
 namespace confman::files::detail {
 

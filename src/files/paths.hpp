@@ -6,9 +6,9 @@
 #include <string>
 #include <string_view>
 
+#include "confman/detail/platform/path.hpp"
 #include "confman/files/file_tree.hpp"
 #include "confman/files/read_file.hpp"
-#include "confman/platform/path.hpp"
 
 namespace confman::files::detail {
 

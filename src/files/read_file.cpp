@@ -6,8 +6,8 @@
 #include <filesystem>
 #include <set>
 
-#include "confman/map/limits.hpp"
-#include "confman/platform/regular_file.hpp"
+#include "confman/api/map/limits.hpp"
+#include "confman/detail/platform/regular_file.hpp"
 #include "document.hpp"
 #include "paths.hpp"
 #include "whole_file.hpp"

@@ -12,8 +12,8 @@
 #include <utility>
 #include <vector>
 
+#include "confman/detail/wire/utf8.hpp"
 #include "confman/error.hpp"
-#include "confman/wire/utf8.hpp"
 
 namespace confman::files::detail {
 

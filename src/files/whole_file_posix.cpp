@@ -14,7 +14,7 @@
 #include <optional>
 #include <set>
 
-#include "confman/platform/posix_files.hpp"
+#include "confman/detail/platform/posix_files.hpp"
 #include "text.hpp"
 #include "whole_file.hpp"
 

@@ -6,8 +6,8 @@
 #include <set>
 #include <utility>
 
-#include "confman/platform/regular_file.hpp"
-#include "confman/platform/windows_files.hpp"
+#include "confman/detail/platform/regular_file.hpp"
+#include "confman/detail/platform/windows_files.hpp"
 #include "paths.hpp"
 #include "text.hpp"
 #include "whole_file.hpp"

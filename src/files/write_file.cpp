@@ -6,9 +6,9 @@
 #include <filesystem>
 #include <map>
 
+#include "confman/api/map/limits.hpp"
+#include "confman/detail/platform/regular_file.hpp"
 #include "confman/files/read_file.hpp"
-#include "confman/map/limits.hpp"
-#include "confman/platform/regular_file.hpp"
 #include "document.hpp"
 #include "paths.hpp"
 #include "whole_file.hpp"

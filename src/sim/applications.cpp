@@ -3,7 +3,7 @@
 #include <string>
 #include <utility>
 
-#include "confman/sim/applications.hpp"
+#include "confman/sim/detail/applications.hpp"
 
 namespace confman::sim {
 

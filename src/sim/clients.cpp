@@ -1,6 +1,6 @@
 #include "calls.hpp"
-#include "confman/map/limits.hpp"
-#include "confman/map/transaction_items.hpp"
+#include "confman/api/map/limits.hpp"
+#include "confman/detail/map/transaction_items.hpp"
 #include "confman/sim/world.hpp"
 
 namespace confman::sim {

@@ -1,6 +1,6 @@
 #include <algorithm>
 
-#include "confman/sim/history.hpp"
+#include "confman/sim/detail/history.hpp"
 
 namespace confman::sim {
 

@@ -3,7 +3,7 @@
 #include <cstdlib>
 #include <utility>
 
-#include "confman/sim/last_words.hpp"
+#include "confman/sim/detail/last_words.hpp"
 #include "confman/sim/world.hpp"
 #include "signals.hpp"
 

@@ -1,9 +1,9 @@
-#include "confman/sim/lock_users.hpp"
+#include "confman/sim/detail/lock_users.hpp"
 
 #include <algorithm>
 #include <utility>
 
-#include "confman/map/transaction_items.hpp"
+#include "confman/detail/map/transaction_items.hpp"
 #include "node_names.hpp"
 
 namespace confman::sim {

@@ -1,8 +1,8 @@
 #include <algorithm>
 #include <string>
 
-#include "confman/map/transaction_items.hpp"
-#include "confman/sim/memory_check.hpp"
+#include "confman/detail/map/transaction_items.hpp"
+#include "confman/sim/detail/memory_check.hpp"
 
 namespace confman::sim {
 

@@ -1,9 +1,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "confman/sim/network.hpp"
-#include "confman/sim/trace.hpp"
-#include "confman/transport/framing.hpp"
+#include "confman/detail/transport/framing.hpp"
+#include "confman/sim/detail/network.hpp"
+#include "confman/sim/detail/trace.hpp"
 #include "confman/wire/message_codec.hpp"
 
 namespace confman::sim {

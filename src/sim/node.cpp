@@ -1,6 +1,6 @@
 #include <algorithm>
 
-#include "confman/sim/node.hpp"
+#include "confman/sim/detail/node.hpp"
 #include "node_names.hpp"
 
 namespace confman::sim {

@@ -1,7 +1,7 @@
 #include <algorithm>
 #include <string>
 
-#include "confman/sim/node.hpp"
+#include "confman/sim/detail/node.hpp"
 #include "node_names.hpp"
 
 // What a node checks of itself, and what it knows of damage to its disk.

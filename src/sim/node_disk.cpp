@@ -3,7 +3,7 @@
 #include <utility>
 #include <variant>
 
-#include "confman/sim/node.hpp"
+#include "confman/sim/detail/node.hpp"
 
 namespace confman::sim {
 

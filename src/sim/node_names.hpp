@@ -1,7 +1,7 @@
 // What all simulated nodes have in common.
 #pragma once
 
-#include "confman/core/ids.hpp"
+#include "confman/api/core/ids.hpp"
 
 namespace confman::sim::detail {
 

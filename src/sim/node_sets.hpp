@@ -4,8 +4,8 @@
 #include <algorithm>
 #include <vector>
 
-#include "confman/core/configuration.hpp"
-#include "confman/sim/decision.hpp"
+#include "confman/api/core/configuration.hpp"
+#include "confman/sim/detail/decision.hpp"
 
 namespace confman::sim::detail {
 

@@ -1,6 +1,6 @@
 #include <algorithm>
 
-#include "confman/sim/oracle.hpp"
+#include "confman/sim/detail/oracle.hpp"
 #include "oracle_text.hpp"
 
 namespace confman::sim {

@@ -1,7 +1,7 @@
 #include <algorithm>
 #include <initializer_list>
 
-#include "confman/sim/oracle.hpp"
+#include "confman/sim/detail/oracle.hpp"
 #include "oracle_text.hpp"
 
 namespace confman::sim {

@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "confman/core/ids.hpp"
+#include "confman/api/core/ids.hpp"
 
 namespace confman::sim {
 

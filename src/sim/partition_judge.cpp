@@ -1,4 +1,4 @@
-#include "confman/sim/partition_judge.hpp"
+#include "confman/sim/detail/partition_judge.hpp"
 
 #include <fmt/format.h>
 

@@ -8,13 +8,13 @@
 #include <set>
 #include <vector>
 
-#include "confman/partition/host.hpp"
-#include "confman/partition/host_disk.hpp"
-#include "confman/partition/replica_table.hpp"
-#include "confman/partition/router.hpp"
-#include "confman/runtime/tick_clock.hpp"
+#include "confman/detail/node/tick_clock.hpp"
+#include "confman/detail/partition/host.hpp"
+#include "confman/detail/partition/host_disk.hpp"
+#include "confman/detail/partition/replica_table.hpp"
+#include "confman/detail/partition/router.hpp"
+#include "confman/sim/detail/partition_picture.hpp"
 #include "confman/sim/disk.hpp"
-#include "confman/sim/partition_picture.hpp"
 #include "partition_stage.hpp"
 
 namespace confman::sim::partitions {

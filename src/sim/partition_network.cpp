@@ -1,7 +1,7 @@
 #include <algorithm>
 
-#include "confman/partition/host.hpp"
-#include "confman/sim/trace.hpp"
+#include "confman/detail/partition/host.hpp"
+#include "confman/sim/detail/trace.hpp"
 #include "confman/wire/message_codec.hpp"
 #include "partition_stage.hpp"
 

@@ -1,4 +1,4 @@
-#include "confman/sim/partition_picture.hpp"
+#include "confman/sim/detail/partition_picture.hpp"
 
 #include <fmt/format.h>
 

@@ -11,10 +11,10 @@
 #include <utility>
 #include <vector>
 
-#include "confman/core/message.hpp"
-#include "confman/sim/dice.hpp"
-#include "confman/sim/partition_judge.hpp"
-#include "confman/sim/partition_world.hpp"
+#include "confman/api/core/message.hpp"
+#include "confman/sim/detail/dice.hpp"
+#include "confman/sim/detail/partition_judge.hpp"
+#include "confman/sim/detail/partition_world.hpp"
 
 namespace confman::sim::partitions {
 

@@ -1,4 +1,4 @@
-#include "confman/sim/partition_world.hpp"
+#include "confman/sim/detail/partition_world.hpp"
 
 #include <algorithm>
 

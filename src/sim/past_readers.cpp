@@ -1,4 +1,4 @@
-#include "confman/sim/past_readers.hpp"
+#include "confman/sim/detail/past_readers.hpp"
 
 #include <algorithm>
 #include <map>

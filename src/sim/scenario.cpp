@@ -1,6 +1,6 @@
 #include <algorithm>
 
-#include "confman/sim/dice.hpp"
+#include "confman/sim/detail/dice.hpp"
 #include "confman/sim/scenario.hpp"
 
 namespace confman::sim {

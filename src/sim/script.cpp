@@ -7,8 +7,8 @@
 #include <limits>
 #include <system_error>
 
-#include "confman/platform/path.hpp"
-#include "confman/sim/network.hpp"
+#include "confman/detail/platform/path.hpp"
+#include "confman/sim/detail/network.hpp"
 #include "confman/sim/script.hpp"
 
 namespace confman::sim {

@@ -5,10 +5,10 @@
 #include <optional>
 #include <utility>
 
-#include "confman/sim/last_words.hpp"
+#include "confman/sim/detail/last_words.hpp"
+#include "confman/sim/detail/shrink.hpp"
 #include "confman/sim/script.hpp"
 #include "confman/sim/seeds.hpp"
-#include "confman/sim/shrink.hpp"
 #include "confman/sim/world.hpp"
 
 namespace confman::sim {

@@ -1,12 +1,12 @@
-#include "confman/sim/setting_readers.hpp"
+#include "confman/sim/detail/setting_readers.hpp"
 
 #include <string>
 #include <string_view>
 #include <utility>
 
-#include "confman/map/limits.hpp"
+#include "confman/api/map/limits.hpp"
+#include "confman/detail/settings/settings_source.hpp"
 #include "confman/setting.hpp"
-#include "confman/settings/settings_source.hpp"
 
 namespace confman::sim {
 

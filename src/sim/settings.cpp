@@ -1,6 +1,6 @@
 #include <algorithm>
 
-#include "confman/sim/settings.hpp"
+#include "confman/sim/detail/settings.hpp"
 
 namespace confman::sim {
 

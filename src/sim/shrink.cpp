@@ -8,8 +8,8 @@
 #include <type_traits>
 #include <utility>
 
-#include "confman/platform/path.hpp"
-#include "confman/sim/shrink.hpp"
+#include "confman/detail/platform/path.hpp"
+#include "confman/sim/detail/shrink.hpp"
 #include "trial.hpp"
 
 namespace confman::sim::shrink {

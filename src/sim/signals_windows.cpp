@@ -7,7 +7,7 @@
 #include <map>
 #include <thread>
 
-#include "confman/platform/windows.hpp"
+#include "confman/detail/platform/windows.hpp"
 #include "signals.hpp"
 
 namespace confman::sim::detail {

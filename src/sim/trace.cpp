@@ -3,7 +3,7 @@
 #include <iterator>
 #include <string_view>
 
-#include "confman/sim/trace.hpp"
+#include "confman/sim/detail/trace.hpp"
 
 namespace confman::sim {
 

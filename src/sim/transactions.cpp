@@ -3,7 +3,7 @@
 #include <map>
 #include <string>
 
-#include "confman/map/transaction_plan.hpp"
+#include "confman/detail/map/transaction_plan.hpp"
 #include "confman/sim/world.hpp"
 
 namespace confman::sim {

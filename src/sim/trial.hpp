@@ -4,7 +4,7 @@
 #include <functional>
 #include <memory>
 
-#include "confman/sim/shrink.hpp"
+#include "confman/sim/detail/shrink.hpp"
 
 namespace confman::sim::shrink::detail {
 

@@ -2,7 +2,7 @@
 #include <optional>
 #include <utility>
 
-#include "confman/sim/watchers.hpp"
+#include "confman/sim/detail/watchers.hpp"
 
 namespace confman::sim {
 

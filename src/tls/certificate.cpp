@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "confman/platform/utc.hpp"
+#include "confman/detail/platform/utc.hpp"
 
 namespace confman::detail::tls {
 namespace {

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "channel.hpp"
-#include "confman/platform/regular_file.hpp"
+#include "confman/detail/platform/regular_file.hpp"
 
 namespace confman::detail::tls {
 namespace {

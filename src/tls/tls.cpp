@@ -11,9 +11,9 @@
 #include <utility>
 
 #include "channel.hpp"
-#include "confman/platform/path.hpp"
-#include "confman/runtime/fork_mark.hpp"
-#include "confman/transport/detail/quiet_thread.hpp"
+#include "confman/detail/platform/fork_mark.hpp"
+#include "confman/detail/platform/path.hpp"
+#include "confman/detail/transport/quiet_thread.hpp"
 #include "credentials.hpp"
 
 namespace confman {

@@ -7,7 +7,7 @@
 #include <system_error>
 #include <vector>
 
-#include "confman/core/raft_core.hpp"
+#include "confman/detail/core/raft_core.hpp"
 #include "exhaustive/scope.hpp"
 #include "lib/state_hash.hpp"
 

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "confman/core/joint_change.hpp"
+#include "confman/api/core/joint_change.hpp"
 
 namespace confman::exhaustive {
 

@@ -2,7 +2,7 @@
 #include <type_traits>
 #include <variant>
 
-#include "confman/core/message.hpp"
+#include "confman/api/core/message.hpp"
 #include "exhaustive/scope.hpp"
 
 namespace confman::exhaustive {

@@ -9,8 +9,8 @@
 #include <string>
 #include <string_view>
 
-#include "confman/platform/path.hpp"
-#include "confman/storage/file_paths.hpp"
+#include "confman/detail/platform/path.hpp"
+#include "confman/detail/storage/file_paths.hpp"
 
 namespace files_test {
 

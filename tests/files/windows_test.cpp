@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "confman/platform/windows_files.hpp"
+#include "confman/detail/platform/windows_files.hpp"
 #include "files/scratch.hpp"
 #include "files/shown.hpp"
 

@@ -3,10 +3,10 @@
 #include <string>
 #include <vector>
 
-#include "confman/service/access.hpp"
-#include "confman/service/connection.hpp"
-#include "confman/wire/archive.hpp"
-#include "confman/wire/crc32c.hpp"
+#include "confman/detail/service/access.hpp"
+#include "confman/detail/service/connection.hpp"
+#include "confman/detail/wire/archive.hpp"
+#include "confman/detail/wire/crc32c.hpp"
 #include "fuzz/target.hpp"
 
 namespace {

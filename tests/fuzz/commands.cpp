@@ -7,11 +7,11 @@
 #include <string>
 #include <vector>
 
-#include "confman/map/difference.hpp"
-#include "confman/map/map_state.hpp"
-#include "confman/map/state_encoder.hpp"
-#include "confman/map/state_loader.hpp"
-#include "confman/map/transaction_items.hpp"
+#include "confman/api/map/difference.hpp"
+#include "confman/detail/map/map_state.hpp"
+#include "confman/detail/map/state_encoder.hpp"
+#include "confman/detail/map/state_loader.hpp"
+#include "confman/detail/map/transaction_items.hpp"
 #include "fuzz/kinds.hpp"
 #include "fuzz/target.hpp"
 

@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "confman/transport/framing.hpp"
-#include "confman/wire/archive.hpp"
-#include "confman/wire/crc32c.hpp"
+#include "confman/detail/transport/framing.hpp"
+#include "confman/detail/wire/archive.hpp"
+#include "confman/detail/wire/crc32c.hpp"
 #include "confman/wire/message_codec.hpp"
 #include "fuzz/target.hpp"
 

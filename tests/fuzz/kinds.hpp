@@ -4,9 +4,9 @@
 #include <cstddef>
 #include <string>
 
-#include "confman/core/format.hpp"
-#include "confman/map/command.hpp"
-#include "confman/map/transaction_items.hpp"
+#include "confman/api/core/format.hpp"
+#include "confman/api/map/command.hpp"
+#include "confman/detail/map/transaction_items.hpp"
 
 namespace fuzz {
 

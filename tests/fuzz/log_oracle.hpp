@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-#include "confman/core/raft_core.hpp"
+#include "confman/detail/core/raft_core.hpp"
 #include "confman/storage/log.hpp"
 #include "fuzz/target.hpp"
 #include "lib/image_file_system.hpp"

@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
-#include "confman/map/map_state.hpp"
-#include "confman/map/state_encoder.hpp"
-#include "confman/map/state_loader.hpp"
+#include "confman/detail/map/map_state.hpp"
+#include "confman/detail/map/state_encoder.hpp"
+#include "confman/detail/map/state_loader.hpp"
 #include "fuzz/target.hpp"
 
 namespace {

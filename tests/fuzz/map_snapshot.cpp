@@ -5,11 +5,11 @@
 #include <string>
 #include <vector>
 
-#include "confman/map/map_state.hpp"
-#include "confman/map/state_encoder.hpp"
-#include "confman/map/state_loader.hpp"
-#include "confman/wire/archive.hpp"
-#include "confman/wire/crc32c.hpp"
+#include "confman/detail/map/map_state.hpp"
+#include "confman/detail/map/state_encoder.hpp"
+#include "confman/detail/map/state_loader.hpp"
+#include "confman/detail/wire/archive.hpp"
+#include "confman/detail/wire/crc32c.hpp"
 #include "fuzz/kinds.hpp"
 #include "fuzz/target.hpp"
 

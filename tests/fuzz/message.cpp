@@ -5,10 +5,10 @@
 #include <string>
 #include <vector>
 
-#include "confman/core/configuration_log.hpp"
-#include "confman/core/joint_change.hpp"
-#include "confman/map/command.hpp"
-#include "confman/transport/framing.hpp"
+#include "confman/api/core/joint_change.hpp"
+#include "confman/api/map/command.hpp"
+#include "confman/detail/core/configuration_log.hpp"
+#include "confman/detail/transport/framing.hpp"
 #include "confman/wire/message_codec.hpp"
 #include "confman/wire/value_codec.hpp"
 #include "fuzz/target.hpp"

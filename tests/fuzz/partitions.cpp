@@ -3,11 +3,11 @@
 #include <string>
 #include <vector>
 
-#include "confman/partition/host_beat.hpp"
-#include "confman/partition/route_host.hpp"
-#include "confman/partition/transaction_records.hpp"
-#include "confman/partition/watch_feeds.hpp"
-#include "confman/partition/watch_legs.hpp"
+#include "confman/detail/partition/host_beat.hpp"
+#include "confman/detail/partition/route_host.hpp"
+#include "confman/detail/partition/transaction_records.hpp"
+#include "confman/detail/partition/watch_feeds.hpp"
+#include "confman/detail/partition/watch_legs.hpp"
 #include "fuzz/lone_host.hpp"
 #include "fuzz/target.hpp"
 

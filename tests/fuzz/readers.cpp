@@ -3,10 +3,10 @@
 #include <string>
 #include <vector>
 
-#include "confman/gossip/swim.hpp"
-#include "confman/reader/mirror.hpp"
-#include "confman/reader/state_file.hpp"
-#include "confman/wire/crc32c.hpp"
+#include "confman/detail/gossip/swim.hpp"
+#include "confman/detail/reader/mirror.hpp"
+#include "confman/detail/reader/state_file.hpp"
+#include "confman/detail/wire/crc32c.hpp"
 #include "fuzz/target.hpp"
 
 namespace {

@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "confman/detail/storage/snapshot_store.hpp"
 #include "confman/storage/memory_file_system.hpp"
-#include "confman/storage/snapshot_store.hpp"
 #include "fuzz/target.hpp"
 
 namespace {

@@ -13,7 +13,7 @@
 #include <variant>
 #include <vector>
 
-#include "confman/core/raft_core.hpp"
+#include "confman/detail/core/raft_core.hpp"
 
 namespace confman::testing {
 

@@ -6,8 +6,8 @@
 #include <cstdint>
 #include <string_view>
 
-#include "confman/core/chain.hpp"
-#include "confman/core/state_visitor.hpp"
+#include "confman/api/core/chain.hpp"
+#include "confman/detail/core/state_visitor.hpp"
 #include "confman/wire/message_codec.hpp"
 
 namespace confman::testing {

@@ -32,6 +32,7 @@ UNIT_TIMEOUT_S = 3 * 3600
 
 # Every other selected file must compile in some unit.
 NOT_CHECKED = {
+    'compat/*': 'it only includes another header',
     '*_windows.?pp': 'it needs the headers of Windows',
     'include/*/windows*.?pp': 'it needs the headers of Windows',
     'tests/net/threads/exit*.cpp': 'it is part of a test of a Windows DLL',

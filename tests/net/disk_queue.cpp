@@ -1,5 +1,5 @@
 // The disk's threads beside a real directory: what they notice without being asked, and what they survive.
-#include "confman/runtime/disk_queue.hpp"
+#include "confman/detail/disk/disk_queue.hpp"
 
 #include <doctest/doctest.h>
 
@@ -10,7 +10,7 @@
 #include <new>
 #include <string>
 
-#include "confman/runtime/log_traits.hpp"
+#include "confman/detail/storage/log_traits.hpp"
 #include "temporary_directory.hpp"
 
 #if defined(__MINGW32__)

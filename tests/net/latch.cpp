@@ -1,5 +1,5 @@
 // Threads that block for an answer, and are woken together.
-#include "confman/runtime/latch.hpp"
+#include "confman/detail/async/latch.hpp"
 
 #include <doctest/doctest.h>
 

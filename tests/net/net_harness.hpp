@@ -32,9 +32,9 @@
 #include <vector>
 
 #include "confman/confman.hpp"
-#include "confman/platform/path.hpp"
+#include "confman/detail/platform/path.hpp"
+#include "confman/detail/transport/socket_kinds.hpp"
 #include "confman/storage/memory_storage.hpp"
-#include "confman/transport/detail/socket_kinds.hpp"
 #include "confman/transport/loopback_transport.hpp"
 #include "temporary_directory.hpp"
 

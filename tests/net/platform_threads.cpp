@@ -13,17 +13,17 @@
 #include <utility>
 #include <vector>
 
-#include "confman/group/live_claim.hpp"
-#include "confman/map/epoch.hpp"
-#include "confman/platform/detach_thread.hpp"
-#include "confman/platform/process_barrier.hpp"
-#include "confman/platform/this_thread.hpp"
-#include "confman/platform/thread_object.hpp"
-#include "confman/platform/time_since_boot.hpp"
-#include "confman/platform/windows.hpp"
-#include "confman/runtime/fork_mark.hpp"
-#include "confman/runtime/latch.hpp"
-#include "confman/settings/pins.hpp"
+#include "confman/detail/async/latch.hpp"
+#include "confman/detail/group/live_claim.hpp"
+#include "confman/detail/map/epoch.hpp"
+#include "confman/detail/platform/detach_thread.hpp"
+#include "confman/detail/platform/fork_mark.hpp"
+#include "confman/detail/platform/process_barrier.hpp"
+#include "confman/detail/platform/this_thread.hpp"
+#include "confman/detail/platform/thread_object.hpp"
+#include "confman/detail/platform/time_since_boot.hpp"
+#include "confman/detail/platform/windows.hpp"
+#include "confman/detail/settings/pins.hpp"
 
 #if !defined(_WIN32)
 #include <pthread.h>

@@ -11,7 +11,7 @@
 #include <fstream>
 #include <thread>
 
-#include "confman/platform/path.hpp"
+#include "confman/detail/platform/path.hpp"
 #endif
 
 namespace confman::testing {

@@ -1,5 +1,5 @@
 // A queue whose thread waits for a disk: another thread goes on with it.
-#include "confman/runtime/stand_in.hpp"
+#include "confman/detail/node/member/stand_in.hpp"
 
 #include <doctest/doctest.h>
 
@@ -10,7 +10,7 @@
 #include <memory>
 #include <thread>
 
-#include "confman/runtime/owned_context.hpp"
+#include "confman/detail/async/owned_context.hpp"
 
 namespace {
 

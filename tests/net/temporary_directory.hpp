@@ -7,7 +7,7 @@
 #include <string>
 #include <system_error>
 
-#include "confman/platform/path.hpp"
+#include "confman/detail/platform/path.hpp"
 
 namespace confman::testing {
 

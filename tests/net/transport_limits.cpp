@@ -16,8 +16,8 @@
 #include <set>
 #include <vector>
 
-#include "confman/transport/detail/name_lookup.hpp"
-#include "confman/transport/detail/socket_calls.hpp"
+#include "confman/detail/transport/name_lookup.hpp"
+#include "confman/detail/transport/socket_calls.hpp"
 #include "transport_harness.hpp"
 
 using namespace confman_test;

@@ -11,7 +11,7 @@
 #include <string>
 #include <thread>
 
-#include "confman/platform/remedies.hpp"
+#include "confman/detail/platform/remedies.hpp"
 #include "confman/transport/host_addresses.hpp"
 #include "transport_harness.hpp"
 

@@ -8,7 +8,7 @@
 #include <variant>
 #include <vector>
 
-#include "confman/transport/framing.hpp"
+#include "confman/detail/transport/framing.hpp"
 #include "transport_harness.hpp"
 
 using namespace confman_test;

@@ -20,9 +20,9 @@
 #include <utility>
 #include <vector>
 
-#include "confman/transport/detail/name_lookup.hpp"
-#include "confman/transport/detail/tcp_context.hpp"
-#include "confman/transport/detail/tcp_dial.hpp"
+#include "confman/detail/transport/name_lookup.hpp"
+#include "confman/detail/transport/tcp_context.hpp"
+#include "confman/detail/transport/tcp_dial.hpp"
 #include "transport_harness.hpp"
 
 using namespace confman_test;

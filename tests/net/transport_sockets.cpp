@@ -6,10 +6,10 @@
 #include <asio/write.hpp>
 #include <future>
 
-#include "confman/platform/remedies.hpp"
-#include "confman/service/server.hpp"
-#include "confman/transport/detail/sign_of_life.hpp"
-#include "confman/transport/stream.hpp"
+#include "confman/detail/platform/remedies.hpp"
+#include "confman/detail/service/server.hpp"
+#include "confman/detail/transport/sign_of_life.hpp"
+#include "confman/detail/transport/stream.hpp"
 #include "transport_harness.hpp"
 
 using namespace confman_test;

@@ -9,8 +9,8 @@
 #include <optional>
 #include <thread>
 
+#include "confman/detail/transport/framing.hpp"
 #include "confman/transport/address.hpp"
-#include "confman/transport/framing.hpp"
 #include "confman/transport/host_addresses.hpp"
 #include "transport_harness.hpp"
 

@@ -7,10 +7,10 @@
 #include <vector>
 
 #include "confman/client.hpp"
+#include "confman/detail/service/access.hpp"
+#include "confman/detail/wire/utf8.hpp"
 #include "confman/partitioned_map.hpp"
 #include "confman/reader.hpp"
-#include "confman/service/access.hpp"
-#include "confman/wire/utf8.hpp"
 #include "net_harness.hpp"
 
 using namespace confman;

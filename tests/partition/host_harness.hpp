@@ -15,10 +15,10 @@
 #include <utility>
 #include <vector>
 
-#include "confman/core/random.hpp"
-#include "confman/partition/host.hpp"
-#include "confman/partition/host_disk.hpp"
-#include "confman/partition/replica_table.hpp"
+#include "confman/detail/core/random.hpp"
+#include "confman/detail/partition/host.hpp"
+#include "confman/detail/partition/host_disk.hpp"
+#include "confman/detail/partition/replica_table.hpp"
 #include "confman/storage/memory_file_system.hpp"
 
 namespace confman::testing {

@@ -1,7 +1,7 @@
 // Replicas that move, and hosts that come and go.
 #include <doctest/doctest.h>
 
-#include "confman/partition/host_beat.hpp"
+#include "confman/detail/partition/host_beat.hpp"
 #include "partition/host_callers.hpp"
 
 using namespace confman;

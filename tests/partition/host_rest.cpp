@@ -1,7 +1,7 @@
 // Groups that rest and wake, and what they share: beats and writes.
 #include <doctest/doctest.h>
 
-#include "confman/partition/host_beat.hpp"
+#include "confman/detail/partition/host_beat.hpp"
 #include "partition/host_callers.hpp"
 
 using namespace confman;

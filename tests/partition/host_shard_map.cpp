@@ -4,8 +4,8 @@
 #include <algorithm>
 #include <map>
 
-#include "confman/core/random.hpp"
-#include "confman/partition/shard_map.hpp"
+#include "confman/api/partition/shard_map.hpp"
+#include "confman/detail/core/random.hpp"
 
 using namespace confman;
 

@@ -13,10 +13,10 @@
 #include <string>
 #include <vector>
 
-#include "confman/core/random.hpp"
-#include "confman/group/group_writes.hpp"
-#include "confman/partition/route_host.hpp"
-#include "confman/partition/router.hpp"
+#include "confman/detail/core/random.hpp"
+#include "confman/detail/group/group_writes.hpp"
+#include "confman/detail/partition/route_host.hpp"
+#include "confman/detail/partition/router.hpp"
 
 namespace route_test {
 

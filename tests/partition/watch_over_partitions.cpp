@@ -6,9 +6,9 @@
 #include <set>
 #include <thread>
 
-#include "confman/map/map_state.hpp"
-#include "confman/partition/watch_feeds.hpp"
-#include "confman/partition/watch_legs.hpp"
+#include "confman/detail/map/map_state.hpp"
+#include "confman/detail/partition/watch_feeds.hpp"
+#include "confman/detail/partition/watch_legs.hpp"
 
 using namespace confman;
 using namespace confman::detail;

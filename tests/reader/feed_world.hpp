@@ -13,8 +13,8 @@
 #include <utility>
 #include <vector>
 
-#include "confman/reader/member_feed.hpp"
-#include "confman/reader/reader_core.hpp"
+#include "confman/detail/reader/member_feed.hpp"
+#include "confman/detail/reader/reader_core.hpp"
 #include "confman/storage/memory_file_system.hpp"
 #include "confman/transaction.hpp"
 #include "unit/map_entries.hpp"

@@ -3,8 +3,8 @@
 
 #include <vector>
 
-#include "confman/gossip/source_table.hpp"
-#include "confman/sim/dice.hpp"
+#include "confman/detail/gossip/source_table.hpp"
+#include "confman/sim/detail/dice.hpp"
 
 namespace {
 

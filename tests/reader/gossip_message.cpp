@@ -1,8 +1,8 @@
 #include <doctest/doctest.h>
 
-#include "confman/gossip/message.hpp"
-#include "confman/gossip/swim.hpp"
-#include "confman/sim/dice.hpp"
+#include "confman/detail/gossip/message.hpp"
+#include "confman/detail/gossip/swim.hpp"
+#include "confman/sim/detail/dice.hpp"
 
 namespace gossip = confman::gossip;
 

@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "confman/gossip/swim.hpp"
-#include "confman/sim/dice.hpp"
+#include "confman/detail/gossip/swim.hpp"
+#include "confman/sim/detail/dice.hpp"
 #include "confman/sim/timeline.hpp"
 
 namespace gossip_test {

@@ -2,8 +2,8 @@
 
 #include <cmath>
 
-#include "confman/gossip/phi_accrual.hpp"
-#include "confman/sim/dice.hpp"
+#include "confman/detail/gossip/phi_accrual.hpp"
+#include "confman/sim/detail/dice.hpp"
 
 using namespace std::chrono_literals;
 using confman::gossip::instant;

@@ -5,8 +5,8 @@
 #include <map>
 #include <string>
 
-#include "confman/sim/partition_judge.hpp"
-#include "confman/sim/partition_picture.hpp"
+#include "confman/sim/detail/partition_judge.hpp"
+#include "confman/sim/detail/partition_picture.hpp"
 
 namespace judged_partitions {
 namespace {

@@ -8,7 +8,7 @@
 #include <string>
 
 #include "confman/check/linearizability.hpp"
-#include "confman/sim/partition_world.hpp"
+#include "confman/sim/detail/partition_world.hpp"
 #include "lib/effort.hpp"
 
 namespace {

@@ -1,5 +1,5 @@
 // Stands in for the adapters of member_feed and reader_core.
-#include "confman/map/state_encoder.hpp"
+#include "confman/detail/map/state_encoder.hpp"
 #include "scale/readers_world.hpp"
 
 namespace readers_sim {

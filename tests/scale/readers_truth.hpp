@@ -11,9 +11,9 @@
 #include <string>
 #include <vector>
 
-#include "confman/map/map_state.hpp"
-#include "confman/map/transaction_items.hpp"
-#include "confman/sim/dice.hpp"
+#include "confman/detail/map/map_state.hpp"
+#include "confman/detail/map/transaction_items.hpp"
+#include "confman/sim/detail/dice.hpp"
 #include "confman/sim/timeline.hpp"
 
 namespace readers_sim {

@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "confman/reader/member_feed.hpp"
-#include "confman/reader/reader_core.hpp"
+#include "confman/detail/reader/member_feed.hpp"
+#include "confman/detail/reader/reader_core.hpp"
 #include "scale/readers_truth.hpp"
 
 namespace readers_sim {

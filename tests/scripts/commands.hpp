@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "confman/core/joint_change.hpp"
+#include "confman/api/core/joint_change.hpp"
 #include "scripts/script.hpp"
 
 namespace confman::scripts {

@@ -3,7 +3,7 @@
 #include <limits>
 #include <vector>
 
-#include "confman/core/quorum.hpp"
+#include "confman/detail/core/quorum.hpp"
 #include "scripts/commands.hpp"
 
 namespace confman::scripts {

@@ -1,5 +1,5 @@
 // Who reaches whom when members move, and what becomes of a cluster in which some do.
-#include "confman/sim/address_book.hpp"
+#include "confman/sim/detail/address_book.hpp"
 
 #include <doctest/doctest.h>
 

@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "confman/sim/node.hpp"
+#include "confman/sim/detail/node.hpp"
 #include "confman/transaction.hpp"
 
 namespace {

@@ -4,8 +4,8 @@
 #include <cstdint>
 #include <string>
 
-#include "confman/map/map_state.hpp"
-#include "confman/sim/history.hpp"
+#include "confman/detail/map/map_state.hpp"
+#include "confman/sim/detail/history.hpp"
 
 namespace confman_test {
 

@@ -5,7 +5,7 @@
 #include <string_view>
 
 #include "confman/check/history_file.hpp"
-#include "confman/map/transaction_plan.hpp"
+#include "confman/detail/map/transaction_plan.hpp"
 
 namespace history_file {
 namespace {

@@ -4,9 +4,9 @@
 
 #include <string>
 
-#include "confman/map/map_state.hpp"
-#include "confman/map/transaction_items.hpp"
-#include "confman/sim/lock_users.hpp"
+#include "confman/detail/map/map_state.hpp"
+#include "confman/detail/map/transaction_items.hpp"
+#include "confman/sim/detail/lock_users.hpp"
 #include "confman/sim/world.hpp"
 #include "refuses.hpp"
 

@@ -12,10 +12,10 @@
 #define DOCTEST_CONFIG_IMPLEMENT
 #include <doctest/doctest.h>
 
-#include "confman/sim/last_words.hpp"
-#include "confman/sim/partition_world.hpp"
+#include "confman/sim/detail/last_words.hpp"
+#include "confman/sim/detail/partition_world.hpp"
+#include "confman/sim/detail/shrink.hpp"
 #include "confman/sim/script.hpp"
-#include "confman/sim/shrink.hpp"
 #include "confman/sim/world.hpp"
 #include "lib/effort.hpp"
 #include "marks.hpp"

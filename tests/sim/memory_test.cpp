@@ -1,5 +1,5 @@
 // The check of bounded memory (invariant 22) can fail: each limit refuses one more than it allows.
-#include "confman/sim/memory_check.hpp"
+#include "confman/sim/detail/memory_check.hpp"
 
 #include <doctest/doctest.h>
 

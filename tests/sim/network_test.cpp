@@ -1,12 +1,12 @@
 // The simulated network breaks connections as a real one does: nothing damaged arrives, and what was on its
 // way is lost.
-#include "confman/sim/network.hpp"
+#include "confman/sim/detail/network.hpp"
 
 #include <doctest/doctest.h>
 
 #include <string>
 
-#include "confman/transport/framing.hpp"
+#include "confman/detail/transport/framing.hpp"
 
 namespace {
 

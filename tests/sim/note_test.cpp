@@ -7,9 +7,9 @@
 #include <string_view>
 #include <vector>
 
-#include "confman/map/map_state.hpp"
-#include "confman/map/transaction_items.hpp"
-#include "confman/sim/past_readers.hpp"
+#include "confman/detail/map/map_state.hpp"
+#include "confman/detail/map/transaction_items.hpp"
+#include "confman/sim/detail/past_readers.hpp"
 #include "confman/sim/violation.hpp"
 
 namespace {

@@ -2,7 +2,7 @@
 // that are broken by hand are refused. Leaders, members and disks: oracle_leader_test.cpp,
 // oracle_members_test.cpp, oracle_disk_test.cpp; sessions, watches and limits: session_test.cpp,
 // watch_test.cpp, memory_test.cpp.
-#include "confman/sim/oracle.hpp"
+#include "confman/sim/detail/oracle.hpp"
 
 #include <doctest/doctest.h>
 

@@ -6,10 +6,10 @@
 #include <string>
 #include <vector>
 
-#include "confman/map/map_state.hpp"
-#include "confman/sim/past_readers.hpp"
-#include "confman/sim/setting_readers.hpp"
-#include "confman/sim/watchers.hpp"
+#include "confman/detail/map/map_state.hpp"
+#include "confman/sim/detail/past_readers.hpp"
+#include "confman/sim/detail/setting_readers.hpp"
+#include "confman/sim/detail/watchers.hpp"
 #include "confman/sim/world.hpp"
 #include "four_writes.hpp"
 #include "refuses.hpp"

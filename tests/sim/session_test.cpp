@@ -3,8 +3,8 @@
 
 #include <string>
 
-#include "confman/map/map_state.hpp"
-#include "confman/sim/history.hpp"
+#include "confman/detail/map/map_state.hpp"
+#include "confman/sim/detail/history.hpp"
 #include "confman/sim/violation.hpp"
 
 namespace {

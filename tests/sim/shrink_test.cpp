@@ -1,5 +1,5 @@
 // Shrinking, tried on failures that are none of the product's.
-#include "confman/sim/shrink.hpp"
+#include "confman/sim/detail/shrink.hpp"
 
 #include <doctest/doctest.h>
 

@@ -2,7 +2,7 @@
 // allowed, are found.
 #include <doctest/doctest.h>
 
-#include "confman/sim/transfer_check.hpp"
+#include "confman/sim/detail/transfer_check.hpp"
 #include "confman/sim/violation.hpp"
 
 namespace {

@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "confman/sim/upload_model.hpp"
+#include "confman/sim/detail/upload_model.hpp"
 
 namespace {
 

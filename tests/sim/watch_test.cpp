@@ -6,8 +6,8 @@
 #include <string>
 #include <utility>
 
-#include "confman/map/map_state.hpp"
-#include "confman/sim/watchers.hpp"
+#include "confman/detail/map/map_state.hpp"
+#include "confman/sim/detail/watchers.hpp"
 #include "confman/sim/world.hpp"
 #include "four_writes.hpp"
 

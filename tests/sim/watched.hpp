@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "confman/sim/oracle.hpp"
+#include "confman/sim/detail/oracle.hpp"
 #include "confman/sim/violation.hpp"
 #include "lib/core_harness.hpp"
 

@@ -77,7 +77,7 @@ prefix=$PWD/$build/prefix
 link_quickly() { export LDFLAGS=-fuse-ld=mold; }
 
 install_build() {  # preset
-  # What is shipped must not have the format that only tests have (include/confman/core/format.hpp).
+  # What is shipped must not have the format that only tests have (include/confman/api/core/format.hpp).
   if grep -aF "the next confman" "$build/$1/libconfman.a"; then
     echo "error: the library contains a test's format"
     return 1

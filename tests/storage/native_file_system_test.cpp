@@ -9,8 +9,8 @@
 #include <thread>
 #include <vector>
 
+#include "confman/detail/storage/snapshot_backup.hpp"
 #include "confman/storage/file_system.hpp"
-#include "confman/storage/snapshot_backup.hpp"
 #include "log_model.hpp"
 #include "scratch.hpp"
 #include "snapshot_samples.hpp"

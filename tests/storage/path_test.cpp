@@ -1,10 +1,10 @@
-#include "confman/platform/path.hpp"
+#include "confman/detail/platform/path.hpp"
 
 #include <doctest/doctest.h>
 
 #include <string>
 
-#include "confman/storage/file_paths.hpp"
+#include "confman/detail/storage/file_paths.hpp"
 
 TEST_CASE("every character goes from UTF-8 to UTF-16 and back") {
   using confman::detail::from_utf16;

@@ -15,9 +15,9 @@
 #include <string>
 #include <vector>
 
-#include "confman/platform/posix_files.hpp"
+#include "confman/detail/platform/posix_files.hpp"
+#include "confman/detail/storage/snapshot_backup.hpp"
 #include "confman/storage/file_system.hpp"
-#include "confman/storage/snapshot_backup.hpp"
 #include "log_model.hpp"
 #include "scratch.hpp"
 #include "snapshot_samples.hpp"

@@ -7,7 +7,7 @@
 #include <random>
 #include <string>
 
-#include "confman/platform/path.hpp"
+#include "confman/detail/platform/path.hpp"
 #include "confman/storage/file_system.hpp"
 
 #if defined(_WIN32)

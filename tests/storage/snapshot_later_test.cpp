@@ -4,9 +4,9 @@
 #include <string>
 #include <string_view>
 
-#include "confman/storage/snapshot_format.hpp"
-#include "confman/wire/archive.hpp"
-#include "confman/wire/crc32c.hpp"
+#include "confman/detail/storage/snapshot_format.hpp"
+#include "confman/detail/wire/archive.hpp"
+#include "confman/detail/wire/crc32c.hpp"
 
 TEST_CASE("a description of a later format is no damage: nobody is told to remove the file") {
   using namespace confman;

@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "confman/storage/snapshot_backup.hpp"
+#include "confman/detail/storage/snapshot_backup.hpp"
 #include "crash_file_system.hpp"
 
 namespace confman_test {

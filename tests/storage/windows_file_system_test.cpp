@@ -7,9 +7,9 @@
 #include <thread>
 #include <vector>
 
-#include "confman/platform/windows_files.hpp"
+#include "confman/detail/platform/windows_files.hpp"
+#include "confman/detail/storage/snapshot_backup.hpp"
 #include "confman/storage/file_system.hpp"
-#include "confman/storage/snapshot_backup.hpp"
 #include "log_model.hpp"
 #include "scratch.hpp"
 #include "snapshot_samples.hpp"

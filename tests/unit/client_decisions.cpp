@@ -6,9 +6,9 @@
 #include <string>
 #include <vector>
 
-#include "confman/client/member_roster.hpp"
-#include "confman/client/retry_rules.hpp"
-#include "confman/client/watch_position.hpp"
+#include "confman/detail/client/member_roster.hpp"
+#include "confman/detail/client/retry_rules.hpp"
+#include "confman/detail/client/watch_position.hpp"
 
 namespace confman::detail {
 namespace {

@@ -7,8 +7,8 @@
 #include <utility>
 #include <vector>
 
-#include "confman/client/watched_keys.hpp"
-#include "confman/runtime/watch_events.hpp"
+#include "confman/detail/client/watched_keys.hpp"
+#include "confman/detail/watch/watch_events.hpp"
 
 using namespace confman;
 

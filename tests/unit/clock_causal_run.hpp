@@ -6,7 +6,7 @@
 #include <optional>
 #include <vector>
 
-#include "confman/core/random.hpp"
+#include "confman/detail/core/random.hpp"
 
 namespace clock_test {
 

@@ -12,8 +12,8 @@
 #include <vector>
 
 #include "confman/clock/hybrid_clock.hpp"
-#include "confman/core/random.hpp"
-#include "confman/wire/archive.hpp"
+#include "confman/detail/core/random.hpp"
+#include "confman/detail/wire/archive.hpp"
 #include "lib/effort.hpp"
 #include "unit/clock_causal_run.hpp"
 #include "unit/clock_threads.hpp"

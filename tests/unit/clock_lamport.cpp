@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "confman/clock/lamport_clock.hpp"
-#include "confman/core/random.hpp"
+#include "confman/detail/core/random.hpp"
 #include "lib/effort.hpp"
 #include "unit/clock_causal_run.hpp"
 #include "unit/clock_threads.hpp"

@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "confman/clock/version_vector.hpp"
-#include "confman/core/random.hpp"
-#include "confman/wire/archive.hpp"
+#include "confman/detail/core/random.hpp"
+#include "confman/detail/wire/archive.hpp"
 #include "confman/wire/value_codec.hpp"
 #include "lib/effort.hpp"
 #include "unit/clock_causal_run.hpp"

@@ -1,7 +1,7 @@
 // A log that forgets its beginning: what a leader does for those who need it, what a follower answers.
 #include <doctest/doctest.h>
 
-#include "confman/core/random.hpp"
+#include "confman/detail/core/random.hpp"
 #include "lib/core_harness.hpp"
 
 using namespace confman;

@@ -7,8 +7,8 @@
 #include <string_view>
 #include <utility>
 
-#include "confman/core/configuration_log.hpp"
-#include "confman/core/joint_change.hpp"
+#include "confman/api/core/joint_change.hpp"
+#include "confman/detail/core/configuration_log.hpp"
 
 using namespace confman;
 

@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
-#include "confman/core/joint_change.hpp"
-#include "confman/core/quorum.hpp"
+#include "confman/api/core/joint_change.hpp"
+#include "confman/detail/core/quorum.hpp"
 #include "lib/effort.hpp"
 
 using namespace confman;

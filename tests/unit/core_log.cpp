@@ -1,8 +1,8 @@
 #include <doctest/doctest.h>
 
-#include "confman/core/log_view.hpp"
-#include "confman/core/random.hpp"
-#include "confman/core/write_window.hpp"
+#include "confman/detail/core/log_view.hpp"
+#include "confman/detail/core/random.hpp"
+#include "confman/detail/core/write_window.hpp"
 #include "lib/core_harness.hpp"
 
 using namespace confman;

@@ -1,8 +1,8 @@
 #include <doctest/doctest.h>
 
-#include "confman/core/follower_reads.hpp"
-#include "confman/core/progress.hpp"
-#include "confman/core/read_rounds.hpp"
+#include "confman/detail/core/follower_reads.hpp"
+#include "confman/detail/core/progress.hpp"
+#include "confman/detail/core/read_rounds.hpp"
 #include "lib/core_harness.hpp"
 
 using namespace confman;

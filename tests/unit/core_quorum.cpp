@@ -1,7 +1,7 @@
 #include <doctest/doctest.h>
 
-#include "confman/core/quorum.hpp"
-#include "confman/core/votes.hpp"
+#include "confman/detail/core/quorum.hpp"
+#include "confman/detail/core/votes.hpp"
 #include "lib/core_harness.hpp"
 
 using namespace confman;

@@ -7,7 +7,7 @@
 #include <optional>
 #include <vector>
 
-#include "confman/core/quorum.hpp"
+#include "confman/detail/core/quorum.hpp"
 #include "lib/effort.hpp"
 
 using namespace confman;

@@ -5,7 +5,7 @@
 
 #include <map>
 
-#include "confman/core/random.hpp"
+#include "confman/detail/core/random.hpp"
 #include "lib/core_harness.hpp"
 #include "lib/effort.hpp"
 

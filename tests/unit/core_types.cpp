@@ -3,8 +3,8 @@
 #include <thread>
 #include <unordered_set>
 
-#include "confman/core/joint_change.hpp"
-#include "confman/core/random.hpp"
+#include "confman/api/core/joint_change.hpp"
+#include "confman/detail/core/random.hpp"
 #include "lib/core_harness.hpp"
 
 using namespace confman;

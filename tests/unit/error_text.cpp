@@ -4,8 +4,8 @@
 #include <cstdint>
 #include <string>
 
+#include "confman/detail/wire/utf8.hpp"
 #include "confman/error.hpp"
-#include "confman/wire/utf8.hpp"
 
 TEST_CASE("a failure escapes what could forge a log line or control a terminal") {
   const auto text_of = [](const std::string& text) {

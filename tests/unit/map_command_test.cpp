@@ -5,8 +5,8 @@
 #include <random>
 #include <string>
 
-#include "confman/map/command.hpp"
-#include "confman/map/limits.hpp"
+#include "confman/api/map/command.hpp"
+#include "confman/api/map/limits.hpp"
 
 namespace {
 

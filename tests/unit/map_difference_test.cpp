@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "confman/map/difference.hpp"
+#include "confman/api/map/difference.hpp"
 #include "lib/effort.hpp"
 #include "unit/map_random_keys.hpp"
 #include "unit/map_replicas.hpp"

@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "confman/map/map_state.hpp"
+#include "confman/detail/map/map_state.hpp"
 
 namespace map_test {
 

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "confman/map/difference.hpp"
+#include "confman/api/map/difference.hpp"
 #include "lib/effort.hpp"
 #include "unit/map_random_keys.hpp"
 #include "unit/map_replicas.hpp"

@@ -6,7 +6,7 @@
 #include <string>
 #include <thread>
 
-#include "confman/map/index_keeper.hpp"
+#include "confman/detail/map/index_keeper.hpp"
 #include "unit/map_replicas.hpp"
 
 using namespace confman;

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "confman/map/lock_queue.hpp"
+#include "confman/detail/map/lock_queue.hpp"
 #include "confman/transaction.hpp"
 #include "unit/map_replicas.hpp"
 

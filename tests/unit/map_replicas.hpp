@@ -10,9 +10,9 @@
 #include <utility>
 #include <vector>
 
-#include "confman/map/map_state.hpp"
-#include "confman/map/state_encoder.hpp"
-#include "confman/map/state_loader.hpp"
+#include "confman/detail/map/map_state.hpp"
+#include "confman/detail/map/state_encoder.hpp"
+#include "confman/detail/map/state_loader.hpp"
 #include "unit/map_entries.hpp"
 
 namespace map_test {

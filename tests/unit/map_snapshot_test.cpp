@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "confman/wire/crc32c.hpp"
+#include "confman/detail/wire/crc32c.hpp"
 #include "lib/effort.hpp"
 #include "unit/map_replicas.hpp"
 

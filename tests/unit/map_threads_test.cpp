@@ -8,7 +8,7 @@
 #include <thread>
 #include <vector>
 
-#include "confman/platform/thread_object.hpp"
+#include "confman/detail/platform/thread_object.hpp"
 #include "map_entries.hpp"
 
 using namespace map_test;

@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
-#include "confman/map/node_pool.hpp"
-#include "confman/map/trie.hpp"
-#include "confman/map/trie_editor.hpp"
+#include "confman/detail/map/node_pool.hpp"
+#include "confman/detail/map/trie.hpp"
+#include "confman/detail/map/trie_editor.hpp"
 #include "lib/effort.hpp"
 
 namespace {

@@ -9,10 +9,10 @@
 #include <string>
 #include <vector>
 
-#include "confman/impl/config_map_events.hpp"
-#include "confman/runtime/event_line.hpp"
-#include "confman/runtime/node_monitor.hpp"
-#include "confman/runtime/request_meter.hpp"
+#include "confman/detail/features/config_map_events.hpp"
+#include "confman/detail/monitor/event_line.hpp"
+#include "confman/detail/monitor/node_monitor.hpp"
+#include "confman/detail/monitor/request_meter.hpp"
 #include "unit/runtime_group.hpp"
 
 using namespace confman;

@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "confman/runtime/intake.hpp"
+#include "confman/detail/node/intake.hpp"
 
 namespace pace_test {
 

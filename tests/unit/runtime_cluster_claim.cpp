@@ -6,8 +6,8 @@
 #include <memory>
 #include <string>
 
+#include "confman/detail/node/cluster_claim.hpp"
 #include "confman/options.hpp"
-#include "confman/runtime/cluster_claim.hpp"
 #include "confman/storage/memory_file_system.hpp"
 
 using namespace confman;

@@ -7,8 +7,8 @@
 #include <stdexcept>
 #include <vector>
 
+#include "confman/detail/watch/watch_delivery.hpp"
 #include "confman/error.hpp"
-#include "confman/runtime/watch_delivery.hpp"
 
 using namespace confman;
 

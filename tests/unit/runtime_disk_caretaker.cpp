@@ -8,7 +8,7 @@
 #include <thread>
 #include <vector>
 
-#include "confman/runtime/disk_queue.hpp"
+#include "confman/detail/disk/disk_queue.hpp"
 
 namespace {
 

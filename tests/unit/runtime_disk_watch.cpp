@@ -1,7 +1,7 @@
 // A stalled disk is noticed after an election timeout; a large write is given the time that it needs.
 #include <doctest/doctest.h>
 
-#include "confman/group/disk_watch.hpp"
+#include "confman/detail/group/disk_watch.hpp"
 
 namespace {
 

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "confman/runtime/execute_left.hpp"
+#include "confman/detail/disk/execute_left.hpp"
 #include "map_entries.hpp"
 
 using namespace map_test;

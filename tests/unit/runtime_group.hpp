@@ -13,8 +13,8 @@
 #include <variant>
 #include <vector>
 
-#include "confman/group/group.hpp"
-#include "confman/runtime/snapshot_worker.hpp"
+#include "confman/detail/disk/snapshot_worker.hpp"
+#include "confman/detail/group/group.hpp"
 #include "confman/storage/memory_file_system.hpp"
 #include "confman/storage/memory_storage.hpp"
 

@@ -7,7 +7,7 @@
 #include <memory>
 #include <system_error>
 
-#include "confman/runtime/handler_operation.hpp"
+#include "confman/detail/node/handler_operation.hpp"
 
 using namespace confman;
 

@@ -7,7 +7,7 @@
 #include <thread>
 #include <vector>
 
-#include "confman/runtime/mailbox.hpp"
+#include "confman/detail/async/mailbox.hpp"
 
 namespace {
 

@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
-#include "confman/transport/detail/peer_formats.hpp"
-#include "confman/transport/framing.hpp"
+#include "confman/detail/transport/framing.hpp"
+#include "confman/detail/transport/peer_formats.hpp"
 #include "unit/runtime_group.hpp"
 
 namespace confman::testing {

@@ -17,11 +17,11 @@
 #include <utility>
 #include <vector>
 
-#include "confman/runtime/blocking_operation.hpp"
-#include "confman/runtime/event_line.hpp"
-#include "confman/runtime/initiate.hpp"
-#include "confman/runtime/node.hpp"
-#include "confman/runtime/watch_handle.hpp"
+#include "confman/api/watch/watch_handle.hpp"
+#include "confman/detail/monitor/event_line.hpp"
+#include "confman/detail/node/blocking_operation.hpp"
+#include "confman/detail/node/initiate.hpp"
+#include "confman/detail/node/member/node.hpp"
 #include "confman/storage/memory_file_system.hpp"
 #include "confman/storage/memory_storage.hpp"
 #include "lib/in_child.hpp"

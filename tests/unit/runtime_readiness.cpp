@@ -3,7 +3,7 @@
 
 #include <optional>
 
-#include "confman/runtime/readiness.hpp"
+#include "confman/detail/node/readiness.hpp"
 
 using namespace confman;
 

@@ -6,8 +6,8 @@
 #include <memory>
 #include <string>
 
-#include "confman/runtime/client_session.hpp"
-#include "confman/runtime/large_write.hpp"
+#include "confman/api/node/client_session.hpp"
+#include "confman/detail/node/large_write.hpp"
 #include "runtime_group.hpp"
 
 using namespace confman;

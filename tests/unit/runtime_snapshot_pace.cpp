@@ -1,7 +1,7 @@
 // Snapshots are written in proportion to the state, and the log between two of them stays bounded.
 #include <doctest/doctest.h>
 
-#include "confman/group/snapshot_pace.hpp"
+#include "confman/detail/group/snapshot_pace.hpp"
 
 namespace {
 

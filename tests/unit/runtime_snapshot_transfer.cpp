@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
-#include "confman/core/random.hpp"
-#include "confman/group/snapshot_transfer.hpp"
+#include "confman/detail/core/random.hpp"
+#include "confman/detail/group/snapshot_transfer.hpp"
 
 using namespace confman;
 

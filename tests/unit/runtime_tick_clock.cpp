@@ -1,7 +1,7 @@
 // Time as a node counts it that sleeps while nothing is due.
 #include <doctest/doctest.h>
 
-#include "confman/runtime/tick_clock.hpp"
+#include "confman/detail/node/tick_clock.hpp"
 
 using namespace confman;
 using namespace std::chrono_literals;

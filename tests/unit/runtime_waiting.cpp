@@ -7,9 +7,9 @@
 #include <utility>
 #include <vector>
 
-#include "confman/group/forwarding.hpp"
-#include "confman/group/group_writes.hpp"
-#include "confman/group/read_waiters.hpp"
+#include "confman/detail/group/forwarding.hpp"
+#include "confman/detail/group/group_writes.hpp"
+#include "confman/detail/group/read_waiters.hpp"
 
 using namespace confman;
 

@@ -9,8 +9,8 @@
 #include <system_error>
 #include <vector>
 
-#include "confman/map/map_state.hpp"
-#include "confman/runtime/watch_source.hpp"
+#include "confman/detail/map/map_state.hpp"
+#include "confman/detail/watch/watch_source.hpp"
 
 using namespace confman;
 

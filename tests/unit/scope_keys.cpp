@@ -3,8 +3,8 @@
 
 #include <string>
 
-#include "confman/impl/scope_keys.hpp"
-#include "confman/map/limits.hpp"
+#include "confman/api/map/limits.hpp"
+#include "confman/detail/features/scope_keys.hpp"
 
 using namespace confman;
 using detail::scope_keys;

@@ -4,11 +4,11 @@
 #include <string>
 #include <vector>
 
-#include "confman/client/errno_numbers.hpp"
+#include "confman/detail/protocol/errno_numbers.hpp"
+#include "confman/detail/service/access.hpp"
+#include "confman/detail/service/connection.hpp"
+#include "confman/detail/service/server.hpp"
 #include "confman/options.hpp"
-#include "confman/service/access.hpp"
-#include "confman/service/connection.hpp"
-#include "confman/service/server.hpp"
 
 using namespace confman;
 using namespace std::chrono_literals;

@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
+#include "confman/detail/settings/json_update.hpp"
 #include "confman/setting.hpp"
-#include "confman/settings/json_update.hpp"
 
 namespace {
 

@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
+#include "confman/detail/settings/setting_writer.hpp"
 #include "confman/setting.hpp"
-#include "confman/settings/setting_writer.hpp"
 
 namespace {
 

@@ -9,9 +9,9 @@
 #include <utility>
 #include <vector>
 
-#include "confman/map/change.hpp"
-#include "confman/map/limits.hpp"
-#include "confman/settings/settings_source.hpp"
+#include "confman/api/map/change.hpp"
+#include "confman/api/map/limits.hpp"
+#include "confman/detail/settings/settings_source.hpp"
 
 struct test_source final : confman::detail::settings_source {
   std::map<std::string, std::pair<std::string, std::uint64_t>, std::less<>> keys;

@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "confman/settings/json_value.hpp"
+#include "confman/detail/settings/json_value.hpp"
 #include "confman/settings/value_text.hpp"
 
 namespace {

@@ -12,7 +12,7 @@
 #include <type_traits>
 #include <vector>
 
-#include "confman/platform/process_barrier.hpp"
+#include "confman/detail/platform/process_barrier.hpp"
 #include "confman/setting.hpp"
 #include "lib/in_child.hpp"
 #include "setting_source.hpp"

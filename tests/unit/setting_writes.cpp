@@ -11,9 +11,9 @@
 #include <utility>
 #include <vector>
 
+#include "confman/detail/settings/json_update.hpp"
+#include "confman/detail/settings/setting_writer.hpp"
 #include "confman/setting.hpp"
-#include "confman/settings/json_update.hpp"
-#include "confman/settings/setting_writer.hpp"
 
 namespace {
 

@@ -3,7 +3,7 @@
 
 #include <vector>
 
-#include "confman/transport/detail/tcp_link.hpp"
+#include "confman/detail/transport/tcp_link.hpp"
 
 using namespace confman;
 using confman::detail::peer_addresses;

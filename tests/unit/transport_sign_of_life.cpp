@@ -1,7 +1,7 @@
 // When a connection that was idle is taken for dead, by the kernel's numbers.
 #include <doctest/doctest.h>
 
-#include "confman/transport/detail/sign_of_life.hpp"
+#include "confman/detail/transport/sign_of_life.hpp"
 
 #if defined(__linux__)
 

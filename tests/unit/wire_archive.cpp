@@ -14,9 +14,9 @@
 #include <string>
 #include <vector>
 
-#include "confman/core/ids.hpp"
-#include "confman/wire/archive.hpp"
-#include "confman/wire/crc32c.hpp"
+#include "confman/api/core/ids.hpp"
+#include "confman/detail/wire/archive.hpp"
+#include "confman/detail/wire/crc32c.hpp"
 #include "confman/wire/value_codec.hpp"
 
 namespace {

@@ -6,8 +6,8 @@
 #include <string_view>
 #include <vector>
 
-#include "confman/transport/framing.hpp"
-#include "confman/wire/archive.hpp"
+#include "confman/detail/transport/framing.hpp"
+#include "confman/detail/wire/archive.hpp"
 
 using namespace confman;
 

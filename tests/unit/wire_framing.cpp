@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
+#include "confman/detail/transport/framing.hpp"
+#include "confman/detail/wire/crc32c.hpp"
 #include "confman/transport/address.hpp"
-#include "confman/transport/framing.hpp"
-#include "confman/wire/crc32c.hpp"
 #include "confman/wire/message_codec.hpp"
 
 namespace {

@@ -7,9 +7,9 @@
 #include <variant>
 #include <vector>
 
-#include "confman/transport/detail/outbox.hpp"
-#include "confman/transport/framing.hpp"
-#include "confman/wire/archive.hpp"
+#include "confman/detail/transport/framing.hpp"
+#include "confman/detail/transport/outbox.hpp"
+#include "confman/detail/wire/archive.hpp"
 #include "confman/wire/message_codec.hpp"
 
 namespace {

@@ -8,8 +8,8 @@
 #include <variant>
 #include <vector>
 
-#include "confman/core/message.hpp"
-#include "confman/transport/framing.hpp"
+#include "confman/api/core/message.hpp"
+#include "confman/detail/transport/framing.hpp"
 #include "confman/wire/message_codec.hpp"
 
 namespace {

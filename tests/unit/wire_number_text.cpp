@@ -8,8 +8,8 @@
 #include <string>
 #include <string_view>
 
-#include "confman/core/random.hpp"
-#include "confman/wire/number_text.hpp"
+#include "confman/detail/core/random.hpp"
+#include "confman/detail/wire/number_text.hpp"
 
 namespace {
 

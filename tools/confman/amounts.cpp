@@ -7,8 +7,8 @@
 #include <cmath>
 #include <utility>
 
-#include "confman/platform/utc.hpp"
-#include "confman/wire/number_text.hpp"
+#include "confman/detail/platform/utc.hpp"
+#include "confman/detail/wire/number_text.hpp"
 
 namespace confman::cli {
 

@@ -2,9 +2,9 @@
 
 #include <fmt/format.h>
 
-#include "confman/map/state_loader.hpp"
-#include "confman/platform/regular_file.hpp"
-#include "confman/storage/snapshot_reader.hpp"
+#include "confman/detail/map/state_loader.hpp"
+#include "confman/detail/platform/regular_file.hpp"
+#include "confman/detail/storage/snapshot_reader.hpp"
 
 namespace confman::cli {
 

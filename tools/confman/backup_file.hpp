@@ -5,7 +5,7 @@
 #include <functional>
 #include <string>
 
-#include "confman/core/snapshot_meta.hpp"
+#include "confman/api/core/snapshot_meta.hpp"
 #include "confman/error.hpp"
 
 namespace confman::cli {

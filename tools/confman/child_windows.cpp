@@ -7,7 +7,7 @@
 
 #include "child.hpp"
 #include "command_text.hpp"
-#include "confman/platform/windows_files.hpp"
+#include "confman/detail/platform/windows_files.hpp"
 #include "exit_code.hpp"
 #include "system.hpp"
 #include "terminal.hpp"

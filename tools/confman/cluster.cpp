@@ -8,10 +8,10 @@
 #include <thread>
 
 #include "confman/client.hpp"
-#include "confman/client/replies.hpp"
+#include "confman/detail/client/replies.hpp"
+#include "confman/detail/transport/name_lookup.hpp"
+#include "confman/detail/transport/tcp_context.hpp"
 #include "confman/transport/address.hpp"
-#include "confman/transport/detail/name_lookup.hpp"
-#include "confman/transport/detail/tcp_context.hpp"
 #include "exit_code.hpp"
 #include "terminal.hpp"
 #include "text.hpp"

@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
-#include "confman/core/joint_change.hpp"
-#include "confman/map/watch_options.hpp"
+#include "confman/api/core/joint_change.hpp"
+#include "confman/api/map/watch_options.hpp"
 #include "confman/transaction.hpp"
 #include "health.hpp"
 #include "invocation.hpp"

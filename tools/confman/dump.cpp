@@ -6,7 +6,7 @@
 
 #include <map>
 
-#include "confman/map/limits.hpp"
+#include "confman/api/map/limits.hpp"
 #include "exit_code.hpp"
 #include "json.hpp"
 #include "text.hpp"

@@ -8,9 +8,9 @@
 #include <string_view>
 #include <vector>
 
+#include "confman/api/monitor/node_status.hpp"
 #include "confman/error.hpp"
 #include "confman/metrics.hpp"
-#include "confman/runtime/node_status.hpp"
 
 namespace confman::cli {
 

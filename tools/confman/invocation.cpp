@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 
 #include "amounts.hpp"
-#include "confman/map/limits.hpp"
+#include "confman/api/map/limits.hpp"
 #include "exit_code.hpp"
 #include "text.hpp"
 

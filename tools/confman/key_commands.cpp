@@ -3,7 +3,7 @@
 
 #include "amounts.hpp"
 #include "commands.hpp"
-#include "confman/map/limits.hpp"
+#include "confman/api/map/limits.hpp"
 #include "exit_code.hpp"
 #include "json.hpp"
 #include "terminal.hpp"

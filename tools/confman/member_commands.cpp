@@ -9,7 +9,7 @@
 #include "backup_file.hpp"
 #include "cluster.hpp"
 #include "commands.hpp"
-#include "confman/platform/path.hpp"
+#include "confman/detail/platform/path.hpp"
 #include "dump.hpp"
 #include "exit_code.hpp"
 #include "json.hpp"

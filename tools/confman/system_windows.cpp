@@ -4,8 +4,8 @@
 #include <map>
 #include <thread>
 
-#include "confman/platform/regular_file.hpp"
-#include "confman/platform/windows_files.hpp"
+#include "confman/detail/platform/regular_file.hpp"
+#include "confman/detail/platform/windows_files.hpp"
 #include "exit_code.hpp"
 #include "system.hpp"
 

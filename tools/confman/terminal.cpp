@@ -6,7 +6,7 @@
 #include <cctype>
 
 #include "amounts.hpp"
-#include "confman/platform/regular_file.hpp"
+#include "confman/detail/platform/regular_file.hpp"
 #include "exit_code.hpp"
 #include "system.hpp"
 #include "text.hpp"

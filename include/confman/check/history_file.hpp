@@ -26,5 +26,5 @@ namespace confman::check {
 }  // namespace confman::check
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/check/impl/history_file.ipp"
+#include "confman/check/detail/impl/history_file.ipp"
 #endif

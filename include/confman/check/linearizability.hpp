@@ -40,7 +40,7 @@ struct search_limits {
 }  // namespace confman::check
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/check/impl/linearizability.ipp"
-#include "confman/check/impl/map_model.ipp"
-#include "confman/check/impl/order_search.ipp"
+#include "confman/check/detail/impl/linearizability.ipp"
+#include "confman/check/detail/impl/map_model.ipp"
+#include "confman/check/detail/impl/order_search.ipp"
 #endif

@@ -142,5 +142,5 @@ struct report {
 }  // namespace confman::check
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/check/impl/operation.ipp"
+#include "confman/check/detail/impl/operation.ipp"
 #endif

@@ -51,8 +51,8 @@ struct witness_options {
 }  // namespace confman::check
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/check/impl/witness.ipp"
-#include "confman/check/impl/witness_class.ipp"
-#include "confman/check/impl/witness_transactions.ipp"
-#include "confman/check/impl/witness_unknown.ipp"
+#include "confman/check/detail/impl/witness.ipp"
+#include "confman/check/detail/impl/witness_class.ipp"
+#include "confman/check/detail/impl/witness_transactions.ipp"
+#include "confman/check/detail/impl/witness_unknown.ipp"
 #endif

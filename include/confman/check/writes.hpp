@@ -28,5 +28,5 @@ struct logical_write {
 }  // namespace confman::check
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/check/impl/writes.ipp"
+#include "confman/check/detail/impl/writes.ipp"
 #endif

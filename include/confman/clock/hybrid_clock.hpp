@@ -133,5 +133,5 @@ class hybrid_clock {
 }  // namespace confman
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/clock/impl/hybrid_clock.ipp"
+#include "confman/detail/clock/impl/hybrid_clock.ipp"
 #endif

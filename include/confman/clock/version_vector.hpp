@@ -78,5 +78,5 @@ class version_vector {
 }  // namespace confman
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/clock/impl/version_vector.ipp"
+#include "confman/detail/clock/impl/version_vector.ipp"
 #endif

@@ -10,11 +10,11 @@
 #include <system_error>
 #include <vector>
 
+#include "confman/conformance/detail/storage_checks.hpp"
 #include "confman/conformance/finding.hpp"
-#include "confman/conformance/impl/storage_checks.hpp"
-#include "confman/platform/path.hpp"
-#include "confman/runtime/storage_traits.hpp"
+#include "confman/detail/platform/path.hpp"
 #include "confman/storage/concepts.hpp"
+#include "confman/storage/storage_traits.hpp"
 
 namespace confman::conformance {
 

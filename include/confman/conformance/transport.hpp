@@ -11,9 +11,9 @@
 #include <memory>
 #include <vector>
 
+#include "confman/api/core/ids.hpp"
+#include "confman/conformance/detail/transport_checks.hpp"
 #include "confman/conformance/finding.hpp"
-#include "confman/conformance/impl/transport_checks.hpp"
-#include "confman/core/ids.hpp"
 #include "confman/transport/concepts.hpp"
 
 namespace confman::conformance {

@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "confman/api/map/map_view.hpp"
 #include "confman/files/file_tree.hpp"
-#include "confman/map/map_view.hpp"
 
 namespace confman::files {
 

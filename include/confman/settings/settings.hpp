@@ -8,8 +8,8 @@
 #include <utility>
 #include <vector>
 
+#include "confman/detail/settings/shared.hpp"
 #include "confman/error.hpp"
-#include "confman/settings/shared.hpp"
 
 namespace confman {
 
@@ -75,5 +75,5 @@ class settings {
 }  // namespace confman
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/settings/impl/settings.ipp"
+#include "confman/detail/settings/impl/settings.ipp"
 #endif

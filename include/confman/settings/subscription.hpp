@@ -60,5 +60,5 @@ namespace detail {
 }  // namespace confman
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/settings/impl/settings.ipp"
+#include "confman/detail/settings/impl/settings.ipp"
 #endif

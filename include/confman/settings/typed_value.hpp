@@ -12,8 +12,8 @@
 #include <type_traits>
 #include <utility>
 
-#include "confman/settings/pins.hpp"
-#include "confman/settings/setting_value.hpp"
+#include "confman/detail/settings/pins.hpp"
+#include "confman/detail/settings/setting_value.hpp"
 #include "confman/settings/value_text.hpp"
 
 namespace confman {

@@ -25,8 +25,8 @@
 #include <vector>
 
 #include "confman/config.hpp"
-#include "confman/settings/binary_value.hpp"
-#include "confman/settings/json_value.hpp"
+#include "confman/detail/settings/binary_value.hpp"
+#include "confman/detail/settings/json_value.hpp"
 
 namespace confman {
 
@@ -384,5 +384,5 @@ template <class T>
 }  // namespace confman
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/settings/impl/value_text.ipp"
+#include "confman/detail/settings/impl/value_text.ipp"
 #endif

@@ -11,10 +11,10 @@
 #include <system_error>
 #include <vector>
 
-#include "confman/core/ids.hpp"
-#include "confman/map/map_view.hpp"
-#include "confman/map/record.hpp"
-#include "confman/map/watch.hpp"
+#include "confman/api/core/ids.hpp"
+#include "confman/api/map/map_view.hpp"
+#include "confman/api/map/record.hpp"
+#include "confman/detail/map/watch.hpp"
 
 namespace confman::sim {
 

@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "confman/sim/dice.hpp"
+#include "confman/sim/detail/dice.hpp"
 #include "confman/sim/effect_fuse.hpp"
 #include "confman/storage/file_system.hpp"
 

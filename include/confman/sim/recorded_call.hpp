@@ -5,8 +5,8 @@
 #include <string>
 #include <system_error>
 
-#include "confman/core/ids.hpp"
-#include "confman/map/command.hpp"
+#include "confman/api/core/ids.hpp"
+#include "confman/api/map/command.hpp"
 #include "confman/sim/timeline.hpp"
 
 namespace confman::sim {

@@ -7,7 +7,7 @@
 
 #include "confman/config.hpp"
 #include "confman/error.hpp"
-#include "confman/sim/decision.hpp"
+#include "confman/sim/detail/decision.hpp"
 #include "confman/sim/scenario.hpp"
 
 namespace confman::sim {

@@ -11,14 +11,14 @@
 #include <utility>
 #include <vector>
 
-#include "confman/sim/applications.hpp"
-#include "confman/sim/decision.hpp"
-#include "confman/sim/fault_atlas.hpp"
-#include "confman/sim/lock_users.hpp"
-#include "confman/sim/node.hpp"
-#include "confman/sim/past_readers.hpp"
-#include "confman/sim/setting_readers.hpp"
-#include "confman/sim/watchers.hpp"
+#include "confman/sim/detail/applications.hpp"
+#include "confman/sim/detail/decision.hpp"
+#include "confman/sim/detail/fault_atlas.hpp"
+#include "confman/sim/detail/lock_users.hpp"
+#include "confman/sim/detail/node.hpp"
+#include "confman/sim/detail/past_readers.hpp"
+#include "confman/sim/detail/setting_readers.hpp"
+#include "confman/sim/detail/watchers.hpp"
 
 namespace confman::sim {
 

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "confman/core/hard_state.hpp"
+#include "confman/api/core/hard_state.hpp"
 #include "confman/error.hpp"
 #include "confman/storage/log_options.hpp"
 

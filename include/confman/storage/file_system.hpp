@@ -15,8 +15,8 @@
 #include <utility>
 #include <vector>
 
+#include "confman/detail/storage/locked_directories.hpp"
 #include "confman/error.hpp"
-#include "confman/storage/locked_directories.hpp"
 
 namespace confman {
 
@@ -263,6 +263,6 @@ static_assert(file_system<native_file_system>);
 }  // namespace confman
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/storage/impl/posix_file_system.ipp"
-#include "confman/storage/impl/windows_file_system.ipp"
+#include "confman/detail/storage/impl/posix_file_system.ipp"
+#include "confman/detail/storage/impl/windows_file_system.ipp"
 #endif

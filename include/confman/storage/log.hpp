@@ -10,13 +10,13 @@
 #include <utility>
 #include <vector>
 
-#include "confman/core/hard_state.hpp"
+#include "confman/api/core/hard_state.hpp"
+#include "confman/detail/storage/frame_index.hpp"
+#include "confman/detail/storage/log_directory.hpp"
+#include "confman/detail/storage/log_reader.hpp"
+#include "confman/detail/storage/log_replay.hpp"
+#include "confman/detail/storage/term_runs.hpp"
 #include "confman/storage/concepts.hpp"
-#include "confman/storage/frame_index.hpp"
-#include "confman/storage/log_directory.hpp"
-#include "confman/storage/log_reader.hpp"
-#include "confman/storage/log_replay.hpp"
-#include "confman/storage/term_runs.hpp"
 
 namespace confman {
 
@@ -509,4 +509,4 @@ static_assert(storage<log<native_file_system>>);
 
 }  // namespace confman
 
-#include "confman/storage/impl/log_recovery.hpp"
+#include "confman/detail/storage/log_recovery.hpp"

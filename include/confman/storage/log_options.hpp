@@ -5,8 +5,8 @@
 #include <cstdint>
 #include <optional>
 
-#include "confman/core/hard_state.hpp"
-#include "confman/core/ids.hpp"
+#include "confman/api/core/hard_state.hpp"
+#include "confman/api/core/ids.hpp"
 
 namespace confman {
 

@@ -9,8 +9,8 @@
 #include <string>
 #include <utility>
 
-#include "confman/core/ids.hpp"
-#include "confman/core/message.hpp"
+#include "confman/api/core/ids.hpp"
+#include "confman/api/core/message.hpp"
 #include "confman/error.hpp"
 #include "confman/event.hpp"
 

@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <variant>
 
-#include "confman/core/message.hpp"
+#include "confman/api/core/message.hpp"
 
 namespace confman {
 

@@ -10,8 +10,8 @@
 #include <utility>
 #include <vector>
 
-#include "confman/core/ids.hpp"
-#include "confman/core/message.hpp"
+#include "confman/api/core/ids.hpp"
+#include "confman/api/core/message.hpp"
 #include "confman/transport/concepts.hpp"
 #include "confman/transport/lane.hpp"
 
@@ -107,5 +107,5 @@ class loopback_transport {
 }  // namespace confman
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/transport/impl/loopback_transport.ipp"
+#include "confman/detail/transport/impl/loopback_transport.ipp"
 #endif

@@ -9,7 +9,7 @@
 #include <string>
 #include <string_view>
 
-#include "confman/core/ids.hpp"
+#include "confman/api/core/ids.hpp"
 #include "confman/error.hpp"
 #include "confman/event.hpp"
 

@@ -9,11 +9,11 @@
 #include <memory>
 #include <string>
 
-#include "confman/core/ids.hpp"
+#include "confman/api/core/ids.hpp"
+#include "confman/detail/transport/connection_counters.hpp"
+#include "confman/detail/transport/native_socket.hpp"
 #include "confman/error.hpp"
-#include "confman/transport/connection_counters.hpp"
 #include "confman/transport/lane.hpp"
-#include "confman/transport/native_socket.hpp"
 
 namespace confman {
 

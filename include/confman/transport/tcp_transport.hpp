@@ -8,9 +8,9 @@
 #include <memory>
 #include <string>
 
-#include "confman/core/format.hpp"
-#include "confman/core/ids.hpp"
-#include "confman/core/message.hpp"
+#include "confman/api/core/format.hpp"
+#include "confman/api/core/ids.hpp"
+#include "confman/api/core/message.hpp"
 #include "confman/error.hpp"
 #include "confman/transport/concepts.hpp"
 #include "confman/transport/tcp_options.hpp"
@@ -103,5 +103,5 @@ static_assert(flushable_transport<tcp_transport> && paced_transport<tcp_transpor
 }  // namespace confman
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/transport/impl/tcp_transport.ipp"
+#include "confman/detail/transport/impl/tcp_transport.ipp"
 #endif

@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "confman/core/shared_bytes.hpp"
+#include "confman/api/core/shared_bytes.hpp"
 
 // <windows.h> defines `small` as char.
 #pragma push_macro("small")

@@ -5,9 +5,9 @@
 #include <cstdint>
 #include <string_view>
 
-#include "confman/core/configuration.hpp"
-#include "confman/core/message.hpp"
-#include "confman/core/shared_bytes.hpp"
+#include "confman/api/core/configuration.hpp"
+#include "confman/api/core/message.hpp"
+#include "confman/api/core/shared_bytes.hpp"
 #include "confman/error.hpp"
 #include "confman/wire/gather_buffer.hpp"
 
@@ -69,5 +69,5 @@ CONFMAN_DECL void encode_message(const message& m, gather_buffer& out,
 }  // namespace confman
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/wire/impl/message_codec.ipp"
+#include "confman/detail/wire/impl/message_codec.ipp"
 #endif

@@ -22,8 +22,8 @@
 #include <system_error>
 #include <type_traits>
 
+#include "confman/detail/wire/number_text.hpp"
 #include "confman/error.hpp"
-#include "confman/wire/number_text.hpp"
 
 namespace confman {
 

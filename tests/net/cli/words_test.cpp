@@ -7,7 +7,7 @@
 #include "amounts.hpp"
 #include "command_text.hpp"
 #include "completion.hpp"
-#include "confman/runtime/watch_events.hpp"
+#include "confman/detail/watch/watch_events.hpp"
 #include "dump.hpp"
 #include "exit_code.hpp"
 #include "json.hpp"

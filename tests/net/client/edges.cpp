@@ -11,10 +11,10 @@
 #include <cstdlib>
 #include <new>
 
-#include "confman/client/protocol.hpp"
+#include "confman/detail/protocol/protocol.hpp"
+#include "confman/detail/transport/stream.hpp"
 #include "confman/lock.hpp"
 #include "confman/setting.hpp"
-#include "confman/transport/stream.hpp"
 
 // The sanitizers have an operator new of their own. Linux tells the name of a thread without memory.
 #if !CONFMAN_SLOWED_DOWN && defined(__linux__)

@@ -1,7 +1,7 @@
 // A member's address passes to a member of another cluster, and clients must not follow it there.
 #include "net/reader/harness.hpp"
 
-#include "confman/client/protocol.hpp"
+#include "confman/detail/protocol/protocol.hpp"
 
 namespace confman::testing {
 namespace {

@@ -10,8 +10,8 @@
 #include <array>
 #include <optional>
 
-#include "confman/client/protocol.hpp"
-#include "confman/transport/stream.hpp"
+#include "confman/detail/protocol/protocol.hpp"
+#include "confman/detail/transport/stream.hpp"
 #include "net/net_harness.hpp"
 
 namespace confman::testing {

@@ -5,8 +5,8 @@
 #include <asio/write.hpp>
 #include <optional>
 
-#include "confman/transport/framing.hpp"
-#include "confman/transport/stream.hpp"
+#include "confman/detail/transport/framing.hpp"
+#include "confman/detail/transport/stream.hpp"
 #include "net/transport_harness.hpp"
 
 using namespace confman;

@@ -1,0 +1,4 @@
+// This header keeps an include path of release 0.2.0 working.
+#pragma once
+
+#include "confman/api/core/chain.hpp"

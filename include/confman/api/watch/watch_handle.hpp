@@ -1,0 +1,89 @@
+// A watch as its owner holds it, and the function that it calls.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string_view>
+#include <utility>
+
+#include "confman/api/map/change.hpp"
+#include "confman/api/map/watch_options.hpp"
+#include "confman/config.hpp"
+#include "confman/detail/node/any_node.hpp"
+#include "confman/detail/watch/watch_delivery.hpp"
+
+namespace confman {
+
+// Names a watch that goes on when this member is sent a snapshot: `map.watch(prefix, across_snapshots, f)`.
+struct across_snapshots_t {
+  explicit across_snapshots_t() = default;
+};
+inline constexpr across_snapshots_t across_snapshots{};
+
+namespace detail {
+
+class calling_watch;
+
+// Receives the last batch of a watch that has ended with an error, just before the consumer does.
+using watch_end_function = std::function<void(const change_batch& last)>;
+
+}  // namespace detail
+
+// Keeps a watch going: destroying it ends the watch. After that no call begins; one that is running on
+// another thread may still end: what the callback refers to must outlive that. Threads: one at a time.
+// Lifetime: it must be destroyed before the context of the callback's executor; may outlive the map.
+class watch_handle {
+ public:
+  watch_handle() noexcept = default;
+  watch_handle(std::shared_ptr<detail::calling_watch> watch, std::shared_ptr<void> context) noexcept
+      : context_(std::move(context)), watch_(std::move(watch)) {}
+  watch_handle(watch_handle&&) noexcept = default;
+  watch_handle& operator=(watch_handle&& other) noexcept {
+    cancel();
+    watch_ = std::move(other.watch_);
+    context_ = std::move(other.context_);
+    return *this;
+  }
+  ~watch_handle() { cancel(); }
+
+  // Ends the watch as the destructor does; does nothing without one. May be called from within on_change. Not
+  // from two threads at once.
+  CONFMAN_DECL void cancel() noexcept;
+  // Whether there is a watch to end; it may have ended by itself, with an error in its last batch.
+  [[nodiscard]] explicit operator bool() const noexcept { return watch_ != nullptr; }
+
+ private:
+  std::shared_ptr<void> context_;  // of a map with a thread of its own; must outlive the watch
+  std::shared_ptr<detail::calling_watch> watch_;
+};
+
+namespace detail {
+
+// This struct holds a watch's callback. watch_handle keeps `context` alive.
+struct watch_target {
+  std::unique_ptr<watch_delivery<watch_batch>> delivery;
+  std::shared_ptr<void> context;
+  watch_end_function on_end{};
+
+  template <class Batch, class OnChange>
+  [[nodiscard]] static watch_target of(const any_node& node, OnChange on_change,
+                                       std::shared_ptr<void> context) {
+    return {make_delivery<watch_batch, Batch>(std::move(on_change), node.executor()), std::move(context)};
+  }
+};
+
+// Without `after`, the watch begins at the current revision.
+[[nodiscard]] CONFMAN_DECL watch_handle start_watch(std::shared_ptr<any_node> node, std::string_view prefix,
+                                                    std::optional<std::uint64_t> after, watch_target target,
+                                                    bool past_snapshots = false);
+[[nodiscard]] CONFMAN_DECL watch_handle start_watch(std::shared_ptr<any_node> node, const watch_options& what,
+                                                    watch_target target);
+
+}  // namespace detail
+}  // namespace confman
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/detail/watch/impl/watch_handle.ipp"
+#endif

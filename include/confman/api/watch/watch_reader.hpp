@@ -1,0 +1,187 @@
+// A watch whose owner asks for each batch, instead of being called.
+#pragma once
+
+#include <asio/any_io_executor.hpp>
+#include <cstdint>
+#include <memory>
+#include <system_error>
+#include <type_traits>
+#include <utility>
+
+#include "confman/api/map/change.hpp"
+#include "confman/api/map/watch_options.hpp"
+#include "confman/api/watch/watch_handle.hpp"
+#include "confman/config.hpp"
+#include "confman/detail/async/completion.hpp"
+#include "confman/detail/async/host_post.hpp"
+#include "confman/detail/async/owned_context.hpp"
+#include "confman/detail/node/any_node.hpp"
+
+namespace confman {
+
+namespace detail {
+
+class waiting_call;
+class pulled_watch;
+
+// Somebody who waits for the next batch.
+class batch_wait {
+ public:
+  struct discarder {
+    void operator()(batch_wait* who) const noexcept { who->discard(); }
+  };
+  using pointer = std::unique_ptr<batch_wait, discarder>;
+
+  explicit batch_wait(std::uint64_t id) noexcept : number(id) {}
+  batch_wait(const batch_wait&) = delete;
+  batch_wait& operator=(const batch_wait&) = delete;
+
+  const std::uint64_t number;
+  std::error_code refused;  // it gets this, and no batch
+
+  // Has the call, which owns this, made on the handler's executor.
+  virtual void post(waiting_call&& call) = 0;
+  // Destroys this, then calls the handler. On its executor.
+  virtual void complete(std::error_code code, watch_batch&& batch) = 0;
+
+ protected:
+  ~batch_wait() = default;
+
+ private:
+  virtual void discard() noexcept = 0;
+};
+
+// On its way to the executor of the handler that waits. If that drops it, the handler is destroyed.
+class waiting_call {
+ public:
+  waiting_call(batch_wait::pointer who, std::shared_ptr<pulled_watch> watch) noexcept
+      : watch_(std::move(watch)), who_(std::move(who)) {}
+  waiting_call(waiting_call&&) noexcept = default;
+  inline ~waiting_call();
+  inline void operator()();
+
+ private:
+  std::shared_ptr<pulled_watch> watch_;
+  batch_wait::pointer who_;
+};
+
+// At most one waits. A batch is taken from the map at the moment at which the handler is called: what is
+// cancelled before has taken nothing, so nothing is lost.
+class pulled_watch {
+ public:
+  [[nodiscard]] virtual asio::any_io_executor executor() const noexcept = 0;
+  [[nodiscard]] virtual std::uint64_t next_number() noexcept = 0;
+  virtual void wait(batch_wait::pointer who) = 0;
+  virtual void cancel(std::uint64_t number) = 0;
+  // The one who waited with this number isn't served any more.
+  virtual void forget(std::uint64_t number) noexcept = 0;
+  // Ends the watch, and whoever waits for it.
+  virtual void close() noexcept = 0;
+  // On the handler's executor.
+  virtual void serve(batch_wait::pointer who) = 0;
+
+ protected:
+  ~pulled_watch() = default;
+};
+
+inline waiting_call::~waiting_call() {
+  if (who_) watch_->forget(who_->number);
+}
+inline void waiting_call::operator()() {
+  watch_->serve(std::move(who_));
+}
+
+template <class Handler>
+class handler_wait final : public batch_wait, public handler_owner<handler_wait<Handler>, Handler> {
+ public:
+  handler_wait(Handler&& handler, const asio::any_io_executor& host, std::uint64_t id)
+      : batch_wait(id), handler_owner<handler_wait, Handler>(std::move(handler), host) {}
+
+  void post(waiting_call&& call) override {
+    const auto executor = this->bound_.executor();  // This object may be destroyed during the post.
+    (void)post_to_host(executor, std::move(call));
+  }
+  void complete(std::error_code code, watch_batch&& batch) override {
+    // The work guards end before the call, because the handler may destroy the map and its context.
+    Handler handler = std::move(this->take().handler());
+    if (auto slot = asio::get_associated_cancellation_slot(handler); slot.is_connected()) slot.clear();
+    std::move(handler)(code, std::move(batch));
+  }
+
+ private:
+  void discard() noexcept override { (void)this->take(); }
+};
+
+struct initiate_next {
+  using executor_type = asio::any_io_executor;
+  std::shared_ptr<pulled_watch> watch;
+  [[nodiscard]] executor_type get_executor() const noexcept { return watch->executor(); }
+
+  template <class Handler>
+  void operator()(Handler&& handler) const {
+    const std::uint64_t number = watch->next_number();
+    auto& who = make_cancellable<handler_wait<std::decay_t<Handler>>>(
+        watch, without_effects, cancel_call{number}, std::forward<Handler>(handler), watch->executor(),
+        number);
+    watch->wait(batch_wait::pointer(&who));
+  }
+};
+
+}  // namespace detail
+
+// What `map.watch(watch_options)` returns. Destroying it ends the watch, and next() with operation_aborted.
+// Threads: next() and the destructor from one at a time. Lifetime: as watch_handle.
+class watch_reader {
+ public:
+  using executor_type = asio::any_io_executor;
+
+  watch_reader(std::shared_ptr<detail::pulled_watch> watch,
+               std::shared_ptr<detail::owned_context> own) noexcept
+      : own_(std::move(own)), watch_(std::move(watch)) {}
+  watch_reader(watch_reader&&) noexcept = default;
+  watch_reader& operator=(watch_reader&& other) noexcept {
+    if (watch_) watch_->close();
+    watch_ = std::move(other.watch_);
+    own_ = std::move(other.own_);
+    return *this;
+  }
+  ~watch_reader() {
+    if (watch_) watch_->close();
+  }
+
+  // The map's: handlers without an executor of their own are called there. Where that is a thread of the
+  // map's own, they aren't called any more once the map is destroyed, but destroyed with this.
+  [[nodiscard]] executor_type get_executor() const noexcept { return watch_->executor(); }
+
+  // Waits for the next changes: all that there are, up to about a thousand. Precondition: this wasn't moved
+  // from. Signature: void(std::error_code, watch_batch). What nobody asks for waits within the bounds of
+  // options.watch_buffer_*; beyond them the watch ends, unless it resumes (see watch_options::after). Errors:
+  // those with which a watch ends (watch_lagged, compacted, revision_in_future, stopped, process_forked,
+  // bad_option, key_*): after the last changes, each time, and also as batch.error, which says more; busy:
+  // another next() waits; operation_aborted. Cancellation: any type; the changes are there for the next call.
+  template <class CompletionToken = asio::default_completion_token_t<executor_type>>
+  auto next(CompletionToken&& token = CompletionToken()) {
+    if (own_) (void)own_->start();
+    return asio::async_initiate<CompletionToken, void(std::error_code, watch_batch)>(
+        detail::initiate_next{watch_}, token);
+  }
+
+ private:
+  std::shared_ptr<detail::owned_context> own_;  // of a map with a thread of its own; must outlive the watch
+  std::shared_ptr<detail::pulled_watch> watch_;
+};
+
+namespace detail {
+
+// `own`: of a map with a thread of its own for callbacks, which begins with the first next().
+[[nodiscard]] CONFMAN_DECL watch_reader start_reader(std::shared_ptr<any_node> node,
+                                                     const watch_options& what,
+                                                     std::shared_ptr<owned_context> own,
+                                                     watch_end_function on_end);
+
+}  // namespace detail
+}  // namespace confman
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/detail/watch/impl/watch_reader.ipp"
+#endif

@@ -1,0 +1,65 @@
+#pragma once
+
+#include <utility>
+
+#include "confman/detail/async/latch.hpp"
+
+namespace confman::detail {
+
+CONFMAN_DECL latch::latch() noexcept {
+  // With more than 32,768 latches in between, two share a bit: a thread then wakes in vain and sleeps again.
+  static std::atomic<std::uint32_t> made{0};
+  const std::uint32_t number = made.fetch_add(1, std::memory_order_relaxed);
+  futex_ = &futex::numbered(number / 32 % futex::count);
+  bit_ = std::uint32_t{1} << number % 32;
+}
+
+CONFMAN_DECL void latch::open() noexcept {
+  futex& place = *futex_;
+  const std::uint32_t bit = bit_;
+  open_.store(true, std::memory_order_release);  // the waiter may destroy this now
+  if (wake_batch* const batch = wake_batch::current()) return batch->add(place, bit);
+  wake_batch().add(place, bit);
+}
+
+CONFMAN_DECL bool latch::wait_for(std::chrono::milliseconds limit) const noexcept {
+  if (limit.count() <= 0) return open_.load(std::memory_order_acquire);
+  constexpr std::chrono::milliseconds century =
+      std::chrono::hours(24 * 36'525);  // the clock overflows after three centuries
+  const auto end = std::chrono::steady_clock::now() + (limit < century ? limit : century);
+  for (;;) {
+    // In this order: if the latch opens after the look, the futex has changed and the thread doesn't sleep.
+    const std::uint32_t seen = futex_->look(bit_);
+    if (open_.load(std::memory_order_acquire)) return true;
+    if (!futex_->sleep(bit_, seen, end)) return open_.load(std::memory_order_acquire);
+  }
+}
+
+CONFMAN_DECL void latch::wait() const noexcept {
+  while (!wait_for(std::chrono::hours(24))) {
+  }
+}
+
+CONFMAN_DECL wake_batch::wake_batch() noexcept : outer_(std::exchange(current(), this)) {}
+
+CONFMAN_DECL wake_batch::~wake_batch() {
+  current() = outer_;
+  wake();
+}
+
+CONFMAN_DECL wake_batch*& wake_batch::current() noexcept {
+  thread_local wake_batch* innermost = nullptr;
+  return innermost;
+}
+
+CONFMAN_DECL void wake_batch::add(futex& place, std::uint32_t bit) noexcept {
+  if (futex_ != &place) wake();
+  futex_ = &place;
+  bits_ |= bit;
+}
+
+CONFMAN_DECL void wake_batch::wake() noexcept {
+  if (bits_ != 0) futex_->wake(std::exchange(bits_, 0));
+}
+
+}  // namespace confman::detail

@@ -1,0 +1,303 @@
+// What a client does on its own thread: it gives each call to a member, and to the next one if that fails.
+#pragma once
+
+#include <algorithm>
+#include <asio/any_io_executor.hpp>
+#include <asio/steady_timer.hpp>
+#include <atomic>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <list>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "confman/api/client/arguments.hpp"
+#include "confman/api/client/options.hpp"
+#include "confman/config.hpp"
+#include "confman/detail/async/owned_context.hpp"
+#include "confman/detail/client/circuit_breaker.hpp"
+#include "confman/detail/client/member_link.hpp"
+#include "confman/detail/client/member_roster.hpp"
+#include "confman/detail/client/plan.hpp"
+#include "confman/detail/client/retry_rules.hpp"
+#include "confman/detail/protocol/protocol.hpp"
+#include "confman/detail/watch/watch_events.hpp"
+
+namespace confman::detail {
+
+// One call of a client, from its first try to its end.
+
+class client_engine;
+class member_link;
+
+struct write_session {
+  protocol::session_name name{};
+  write_sequence numbers{};
+  client_time used_at{};
+};
+
+// The members that could not serve one call, though they serve others: it asks each of the rest once.
+struct member_search {
+  std::vector<node_id> passed{};
+  client_time since{};  // a member that has failed since then isn't waited for
+  // What the call ends with if no member is left. Nothing: it asks them all again after a pause.
+  std::optional<protocol::answer> last_word{};
+};
+
+// The engine sends it, sends it again and bounds its time; what its answers mean is up to the derived class.
+// It ends by one call of fail(), or of client_engine::finish(). Used on the engine's thread once it is there.
+class client_call {
+ public:
+  client_call(call_kind kind, protocol::request_body body, std::string name)
+      : record{kind}, request(std::move(body)), what(std::move(name)) {}
+  client_call(const client_call&) = delete;
+  client_call& operator=(const client_call&) = delete;
+  virtual ~client_call() = default;
+
+  // Once, when the engine has set the deadline.
+  virtual void admitted(client_engine&) {}
+  // Before each try.
+  virtual void prepare(client_time) {}
+  // An answer that is no reason for another try.
+  virtual void take(client_engine& engine, protocol::answer&& answer, client_time now) = 0;
+  virtual void fail(client_engine& engine, failure why) = 0;
+  // Now and then while it is sent; returns when it has to be called again at the latest.
+  virtual client_time look_after(client_engine&, client_time) { return client_time::max(); }
+  // The engine calls this instead while the call waits for a member.
+  virtual client_time look_while_waiting(client_engine&, client_time) { return client_time::max(); }
+
+  // The cluster was founded anew, and the call is at no member: what it has learned of the old one is void.
+  virtual void cluster_replaced(client_engine&) {}
+
+  // The client is about to fail all its calls, because it ends.
+  virtual void client_ends() {}
+
+  // --- set by the derived class ---
+  call_record record;
+  protocol::request_body request;
+  std::string what;  // how its sentences begin: put "/a"
+  which_member target{};
+  std::size_t bytes = 0;   // of its value
+  bool paged = false;      // the member keeps a state for it until the last answer
+  bool repeatable = true;  // another member could take over
+  bool held = false;       // a lock that is granted: it stays with its connection, and can't be cancelled
+  bool left_to_expire = false;  // a lock whose holder may rely on it: the member gets no cancellation
+  bool holds_writes = false;    // a watch "from now on" that doesn't know its revision yet
+  bool prefers_leader = false;  // a member without a leader serves it only if no other does
+  client_time deadline{};
+  client_time patient_until{};  // it waits although all breakers are open
+
+  // --- the engine's ---
+  std::uint64_t number = 0;
+  bool counted = false;  // against max_pending_requests: it is a user's
+  client_time began{};
+  client_time target_since{};
+  client_time not_before{};
+  client_time::duration time_left{};  // of a snapshot that is sent
+  unsigned tries = 0;                 // that have failed
+  failure last{};                     // why the last one did
+  member_link* link = nullptr;        // null: it waits
+  std::uint64_t id = 0;               // there
+  std::string listed{};               // the greatest key of a list's pages from there
+  member_search search{};
+  std::optional<protocol::freshness> fresh{};  // as the user has asked for it
+  std::shared_ptr<write_session> session{};
+  std::uint64_t sequence = 0;
+};
+
+using call_pointer = std::shared_ptr<client_call>;
+
+// Whatever happens only changes the state and asks for a turn(), which looks at all links and calls, and does
+// what is due. Functions of the user's never run on its thread.
+class client_engine final : public client_door,
+                            public member_link::listener,
+                            public std::enable_shared_from_this<client_engine> {
+ public:
+  // `calls`: the context of `host`, if that is the client's own.
+  CONFMAN_DECL client_engine(client_options o, asio::any_io_executor host,
+                             std::shared_ptr<owned_context> calls);
+
+  // --- any thread ---
+  [[nodiscard]] std::uint64_t next_number() noexcept override { return ++last_number_; }
+  CONFMAN_DECL void cancel(std::uint64_t number) noexcept override;
+  // Takes the call, or fails it on this thread: with `wrong` if that is an error.
+  CONFMAN_DECL void submit(std::uint64_t number, call_pointer call, failure wrong = {});
+  // Runs work(call) on the engine's thread, unless the call has ended by then.
+  CONFMAN_DECL void with(std::uint64_t number, std::function<void(client_call&)> work) noexcept;
+  // Runs work() on a thread of its own, for which close() waits. Errors: stopped, no_more_threads().
+  [[nodiscard]] CONFMAN_DECL failure run_aside(std::function<void()> work);
+  // Members that a reader's sources have named. The client may dial them when it has no connection.
+  CONFMAN_DECL void hear_of(std::vector<std::string> members);
+  // Sets the cluster of the reader that owns this client. New connections to any other one are refused.
+  CONFMAN_DECL void pin(std::string name, cluster_id id);
+  // Ends all calls. When it returns the thread has ended, unless it is called there. Once.
+  CONFMAN_DECL void close();
+
+  [[nodiscard]] bool forked() const noexcept { return context_.forked(); }
+  [[nodiscard]] const client_options& options() const noexcept { return options_; }
+  // Whether close() was called.
+  [[nodiscard]] CONFMAN_DECL bool closed() const;
+  [[nodiscard]] CONFMAN_DECL version seen() const;
+  [[nodiscard]] CONFMAN_DECL failure last_failure() const;
+  // Keeps it for last_failure(), and returns it.
+  CONFMAN_DECL failure noted(failure error);
+
+  // --- for calls, on the engine's thread ---
+  // The call has had its last answer, or wants no further one. Before it tells its user.
+  CONFMAN_DECL void finish(client_call& call);
+  CONFMAN_DECL void fail(client_call& call, const failure& why);
+  // The call begins anew, on whichever member.
+  CONFMAN_DECL void take_back(client_call& call, client_time now);
+  CONFMAN_DECL void saw(version at);
+  // Runs where the client's callbacks run.
+  CONFMAN_DECL void call_host(std::function<void()> work) noexcept;
+  // Tells client_options.on_log.
+  CONFMAN_DECL void log(severity how, const failure& what, event_kind kind = event_kind::client);
+
+  // These limit the events about watches that have ended, and about those that wait for a member.
+  event_quota ended_watches, waiting_watches;
+
+ private:
+  using link_pointer = std::shared_ptr<member_link>;
+  struct log_gate;
+  struct helper {
+    std::thread thread;
+    std::shared_ptr<std::atomic<bool>> done;
+  };
+  // What one turn has found out so far.
+  struct outlook {
+    client_time now;
+    client_time wake = client_time::max();
+    bool wants_member = false;   // one that has a leader
+    bool hurries = false;        // a call with a deadline waits
+    bool wants_members = false;  // as the cluster has them now
+    bool writes_wait = false;
+    const member_link* full = nullptr;  // later calls must not pass the one that didn't fit
+    std::optional<failure> given_up{};  // of the roster, once it was asked
+
+    void wake_by(client_time when) noexcept { wake = std::min(wake, when); }
+  };
+
+  // --- impl/engine.ipp: life ---
+  [[nodiscard]] CONFMAN_DECL failure start();
+  CONFMAN_DECL void admit(const call_pointer& call);
+  CONFMAN_DECL static void run(asio::io_context& context, const std::weak_ptr<client_engine>& engine);
+  CONFMAN_DECL void ask_for_turn();
+  CONFMAN_DECL void turn();
+  CONFMAN_DECL void recover();
+  CONFMAN_DECL void begin_closing();
+  CONFMAN_DECL void shut_down();
+
+  // --- impl/engine_calls.ipp ---
+  CONFMAN_DECL void look_at_sent(client_call& call, outlook& look);
+  CONFMAN_DECL void look_at_waiting(client_call& call, outlook& look);
+  [[nodiscard]] CONFMAN_DECL known_member* any_member(client_call& call, outlook& look);
+  [[nodiscard]] CONFMAN_DECL known_member* other_member(client_call& call, outlook& look);
+  [[nodiscard]] CONFMAN_DECL known_member* named_member(client_call& call, outlook& look);
+  [[nodiscard]] CONFMAN_DECL bool one_cluster(client_call& call, outlook& look);
+  CONFMAN_DECL void send(client_call& call, member_link& link, outlook& look);
+  CONFMAN_DECL void answered(client_call& call, protocol::answer&& answer, client_time now);
+  CONFMAN_DECL void deliver(client_call& call, protocol::answer&& answer, client_time now);
+  CONFMAN_DECL void pass_over(client_call& call, const known_member& whom, protocol::answer&& answer,
+                              client_time now);
+  CONFMAN_DECL void try_again(client_call& call, failure why, client_time now);
+  CONFMAN_DECL void interrupted(client_call& call, const failure& why, client_time now);
+  CONFMAN_DECL void time_is_up(client_call& call);
+  CONFMAN_DECL void withdraw(client_call& call);
+  [[nodiscard]] CONFMAN_DECL bool join_session(client_call& call, client_time now);
+  CONFMAN_DECL void leave_session(client_call& call) noexcept;
+  CONFMAN_DECL void session_opened(protocol::answer&& answer);
+  CONFMAN_DECL void close_session();
+  CONFMAN_DECL std::uint64_t add_own(call_kind kind, protocol::request_body request, which_member target,
+                                     std::function<void(protocol::answer&&)> done);
+
+  // --- impl/engine_links.ipp ---
+  CONFMAN_DECL void on_answer(member_link& from, protocol::answer&& answer) override;
+  CONFMAN_DECL void on_lost(member_link& which, failure why) override;
+  CONFMAN_DECL void welcomed(member_link& from, const protocol::welcome& welcome, client_time now);
+  [[nodiscard]] CONFMAN_DECL bool is_of_other_cluster(const known_member& who,
+                                                      const protocol::welcome& welcome) const;
+  [[nodiscard]] CONFMAN_DECL bool heard(member_link& from, bool fit, client_time now);
+  CONFMAN_DECL void learn(const member_link& from, const configuration& members, client_time now);
+  CONFMAN_DECL void begin_afresh(const member_link& at, client_time now);
+  CONFMAN_DECL void hang_up(member_link& link, const failure& why, client_time now);
+  CONFMAN_DECL void dial(known_member& whom, client_time now);
+  CONFMAN_DECL void check_silence(member_link& link, outlook& look);
+  CONFMAN_DECL void keep_up(member_link& link, outlook& look);
+  CONFMAN_DECL void blame(known_member& whom, failure why, client_time now);
+  CONFMAN_DECL void drop(member_link& link);
+  CONFMAN_DECL void learn_anew();
+  [[nodiscard]] CONFMAN_DECL std::vector<call_pointer> calls_at(const member_link& link) const;
+
+  owned_context context_{"confman client"};  // first: all that follows may refer to it
+  const std::shared_ptr<owned_context> calls_context_;
+  const std::shared_ptr<log_gate> log_;
+  const client_options options_;
+  const failure bad_options_;
+  std::atomic<std::uint64_t> last_number_{0};
+
+  mutable std::mutex mutex_;  // guards this group
+  bool started_ = false;
+  bool closed_ = false;  // nothing is posted any more
+  std::size_t pending_ = 0;
+  std::size_t pending_bytes_ = 0;
+  version seen_;
+  failure last_failure_;
+  std::list<helper> helpers_;
+  std::vector<std::string> heard_of_;
+  std::string pinned_name_;
+  cluster_id pinned_id_;
+
+  // The thread's.
+  asio::any_io_executor host_;
+  std::string cluster_;
+  cluster_id cluster_id_;
+  member_roster roster_;
+  // These two are made by the thread: the first timer opens descriptors that a fork must not share.
+  std::optional<asio::steady_timer> timer_;
+  std::shared_ptr<name_lookup> names_;
+  std::optional<client_time> timer_due_;
+  std::map<const known_member*, link_pointer> links_;
+  std::map<std::uint64_t, call_pointer> calls_;
+  std::shared_ptr<write_session> session_;
+  std::uint64_t opening_ = 0;   // the call that opens one
+  std::uint64_t learning_ = 0;  // the call that asks for the members
+  client_time learning_began_{};
+  std::size_t dials_ = 0;
+  bool turn_asked_ = false;
+  std::optional<client_time> closes_at_;
+  bool shut_ = false;
+};
+
+// A call with one answer; `done` gets a failure as an answer, too.
+class single_call final : public client_call {
+ public:
+  using done_function = std::function<void(protocol::answer&&)>;
+  single_call(call_kind kind, protocol::request_body body, std::string name, done_function done)
+      : client_call(kind, std::move(body), std::move(name)), done_(std::move(done)) {}
+
+  void take(client_engine& engine, protocol::answer&& answer, client_time) override {
+    engine.finish(*this);
+    done_(std::move(answer));
+  }
+  void fail(client_engine&, failure why) override { done_({.error = std::move(why)}); }
+
+ private:
+  done_function done_;
+};
+
+}  // namespace confman::detail
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/detail/client/impl/engine.ipp"
+#include "confman/detail/client/impl/engine_calls.ipp"
+#include "confman/detail/client/impl/engine_links.ipp"
+#endif

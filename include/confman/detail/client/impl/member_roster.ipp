@@ -1,0 +1,338 @@
+#pragma once
+
+#include <algorithm>
+#include <string>
+#include <tuple>
+#include <utility>
+
+#include "confman/detail/client/member_roster.hpp"
+#include "confman/detail/client/retry_rules.hpp"
+#include "confman/transport/address.hpp"
+
+namespace confman::detail {
+
+[[nodiscard]] inline bool serves_all(const known_member& m) noexcept {
+  return m.from != known_member::origin::named;
+}
+
+// Whether a call that began at `since` still has a try at this address.
+[[nodiscard]] inline bool has_a_try(const known_member& m, client_time since, client_time now) noexcept {
+  if (m.state == known_member::link::silent) return false;
+  return m.state == known_member::link::connected || (m.failed_at < since && !m.breaker.open(now));
+}
+
+CONFMAN_DECL member_roster::member_roster(const client_options& o, std::uint64_t seed)
+    : learns_(o.learn_members),
+      named_(!o.cluster.empty()),
+      threshold_(o.breaker_failures),
+      silence_(o.silence_timeout),
+      request_timeout_(o.request_timeout),
+      random_(seed),
+      times_(o.backoff_min, o.backoff_max, random_.next()) {
+  for (const std::string& address : o.addresses)
+    if (!find(address)) add(address, known_member::origin::given);
+}
+
+CONFMAN_DECL known_member* member_roster::find(const std::string& address) {
+  for (known_member& m : all_)
+    if (m.address == address) return &m;
+  return nullptr;
+}
+
+CONFMAN_DECL known_member& member_roster::add(const std::string& address, known_member::origin from) {
+  all_.push_back({address, from, circuit_breaker(threshold_), random_.next()});
+  return all_.back();
+}
+
+CONFMAN_DECL void member_roster::dialing(known_member& m, client_time now) {
+  m.state = known_member::link::dialing;
+  m.dialed_at = now;
+}
+
+CONFMAN_DECL void member_roster::welcomed(known_member& m, node_id id) {
+  m.state = known_member::link::connected;
+  m.id = id;
+  m.met = true;
+  m.why = {};
+  met_any_ = met_any_ || serves_all(m);
+}
+
+CONFMAN_DECL void member_roster::heard(known_member& m, bool fit, client_time now) {
+  m.state = known_member::link::connected;
+  m.heard_at = now;
+  seen_at_work_ = seen_at_work_ || (fit && m.ours);
+  if (fit)
+    m.leaderless_since.reset();
+  else if (!m.leaderless_since)
+    m.leaderless_since = now;
+}
+
+CONFMAN_DECL bool member_roster::served(known_member& m) {
+  const bool had_failed = m.breaker.failures() != 0;
+  m.breaker.succeeded();
+  m.why = {};
+  return had_failed;
+}
+
+CONFMAN_DECL void member_roster::failed(known_member& m, failure why, client_time now) {
+  if (needs_a_person(why.code))
+    m.breaker.trip(now, times_);
+  else
+    m.breaker.failed(now, times_);
+  m.why = std::move(why);
+  m.failed_at = now;
+}
+
+CONFMAN_DECL void member_roster::disconnected(known_member& m) {
+  m.state = known_member::link::none;
+  m.leaderless_since.reset();
+  if (current_ == &m) current_ = nullptr;
+}
+
+CONFMAN_DECL void member_roster::hear_of(const std::string& address) {
+  if (!find(address) && parse_address(address)) add(address, known_member::origin::learned);
+}
+
+CONFMAN_DECL void member_roster::learn(const configuration& members, const known_member& teller,
+                                       client_time now) {
+  if (!serves_all(teller)) return;  // it may be of another cluster without a name
+  members_ = members;
+  learned_at_ = now;
+  for (const node_id id : members.ids()) {
+    const std::string& address = members.find_member(id)->address;
+    known_member* known = find(address);
+    const bool has_its_own = std::any_of(all_.begin(), all_.end(), [id](const known_member& m) {
+      return m.from == known_member::origin::given && m.met && m.id == id;
+    });
+    if (learns_ && !has_its_own && parse_address(address)) {
+      if (!known) known = &add(address, known_member::origin::learned);
+      if (!serves_all(*known)) known->from = known_member::origin::learned;
+    }
+    if (known && known->state != known_member::link::connected) known->id = id;
+    if (known && knows_cluster() && !teller.leaderless_since) known->ours = true;
+  }
+  if (teller.leaderless_since) return;  // its log may be old
+  for (known_member& m : all_) {
+    const member* const still = members.find_member(m.id);
+    if (m.from == known_member::origin::learned && (!still || still->address != m.address))
+      m.from = known_member::origin::named;
+  }
+}
+
+CONFMAN_DECL member_roster::identity member_roster::identify(known_member& at,
+                                                             const std::vector<std::uint64_t>& directories,
+                                                             bool fit) {
+  const bool shares = std::find_first_of(directories.begin(), directories.end(), directories_.begin(),
+                                         directories_.end()) != directories.end();
+  // A member that is catching up may still have a list from before the client's time.
+  if (!shares && !fit && (knows_cluster() || directories.empty())) return identity::unknown;
+  // A founder may catch up while it puts its welcome together, and call itself fit with an empty list.
+  if (directories.empty() && knows_cluster()) return identity::unknown;
+  const bool other = !shares && knows_cluster();
+  const bool still_works = std::any_of(all_.begin(), all_.end(), [&at](const known_member& m) {
+    return &m != &at && m.ours && m.state == known_member::link::connected && !m.leaderless_since;
+  });
+  at.twin = other && seen_at_work_ && (!at.ours || still_works);
+  if (at.twin) return identity::twin;
+  if (other) {
+    directories_.clear();
+    for (known_member& m : all_) {
+      m.ours = m.ours && seen_at_work_;  // the cluster that answered first may still come to work there
+      if (!std::exchange(m.twin, false)) continue;
+      // It was refused for not being of the cluster before, and may be of this one.
+      m.why = {};
+      m.breaker = circuit_breaker(threshold_);
+    }
+  }
+  note_directories(directories);
+  seen_at_work_ = seen_at_work_ || fit;
+  at.ours = true;
+  return other ? identity::replaced : identity::same;
+}
+
+CONFMAN_DECL void member_roster::note_directories(const std::vector<std::uint64_t>& directories) {
+  constexpr std::size_t most = 256;  // any one of the present members is enough
+  for (const std::uint64_t directory : directories) {
+    std::erase(directories_, directory);
+    if (directories_.size() == most) directories_.erase(directories_.begin());
+    directories_.push_back(directory);
+  }
+}
+
+CONFMAN_DECL member_roster::comparison member_roster::compare_addresses(client_time now) {
+  comparison found;
+  if (compared_) return found;
+  const known_member* stranger = nullptr;
+  for (known_member& m : all_) {
+    if (m.from != known_member::origin::given || m.ours) continue;
+    const bool differs = m.why.code == errc::wrong_cluster && (m.twin || !named_);
+    if (m.state == known_member::link::none && (differs || !m.why) && !m.breaker.pauses(now)) return {&m};
+    const client_time until = m.dialed_at + std::min(silence_ / 2, request_timeout_ / 4);
+    if (m.state == known_member::link::dialing && now < until) found.wait_until = until;
+    if (differs) stranger = &m;
+  }
+  if (found.wait_until) return found;
+  compared_ = !stranger;
+  if (stranger)
+    found.two_clusters = {errc::wrong_cluster,
+                          "the client's addresses belong to more than one cluster, so nothing was changed. "
+                          "Remove the addresses of the wrong cluster. Details: " +
+                              stranger->last_failure().what};
+  return found;
+}
+
+CONFMAN_DECL void member_roster::tidy(client_time now) {
+  all_.remove_if([&](const known_member& m) {
+    return !serves_all(m) && m.state == known_member::link::none && !m.breaker.pauses(now) &&
+           now - m.failed_at > request_timeout_;
+  });
+}
+
+CONFMAN_DECL known_member* member_roster::serving(bool needs_leader, client_time now) {
+  const auto order = [this](const known_member& m) {
+    return std::tuple(m.leaderless_since.has_value(), m.breaker.failures(), &m != current_, m.rank);
+  };
+  known_member* best = nullptr;
+  for (known_member& m : all_) {
+    if (!serves_all(m) || m.state != known_member::link::connected || m.breaker.pauses(now)) continue;
+    if (needs_leader && m.leaderless_since) continue;
+    if (!best || order(m) < order(*best)) best = &m;
+  }
+  if (best) current_ = best;
+  return best;
+}
+
+CONFMAN_DECL known_member* member_roster::to_dial(client_time now) {
+  known_member* best = nullptr;
+  for (known_member& m : all_) {
+    if (!serves_all(m)) continue;
+    if (m.state == known_member::link::dialing && now - m.dialed_at < next_member) return nullptr;
+    // An election is usually over before another connection would help.
+    if (m.leaderless_since && now - *m.leaderless_since < next_member) return nullptr;
+    if (m.state != known_member::link::none || m.breaker.pauses(now)) continue;
+    if (!best || std::pair(m.breaker.failures(), m.rank) < std::pair(best->breaker.failures(), best->rank))
+      best = &m;
+  }
+  return best;
+}
+
+CONFMAN_DECL known_member* member_roster::besides(const std::vector<node_id>& passed, client_time since,
+                                                  client_time now) {
+  const auto order = [](const known_member& m) {
+    return std::tuple(m.state != known_member::link::connected, m.state != known_member::link::dialing,
+                      m.breaker.failures(), m.rank);
+  };
+  known_member* best = nullptr;
+  for (known_member& m : all_) {
+    if (!serves_all(m) || std::find(passed.begin(), passed.end(), m.id) != passed.end()) continue;
+    if (!has_a_try(m, since, now) || m.leaderless_since || m.breaker.open(now)) continue;
+    if (m.state == known_member::link::dialing && now - m.dialed_at >= silence_ / 2) continue;
+    if (!best || order(m) < order(*best)) best = &m;
+  }
+  return best;
+}
+
+CONFMAN_DECL bool member_roster::worth_waiting_for(const known_member& m, client_time now) const {
+  switch (m.state) {
+    case known_member::link::none:
+      return !m.breaker.open(now);
+    case known_member::link::dialing:
+      return m.breaker.closed() || now - m.dialed_at < trial_patience;
+    case known_member::link::connected:
+      if (!m.leaderless_since) return !m.breaker.open(now);
+      // Old news is asked for anew before any call fails by it.
+      return now - *m.leaderless_since < request_timeout_ || now - m.heard_at > trial_patience;
+    case known_member::link::silent:
+      break;
+  }
+  return false;
+}
+
+// One member's refusal says little if the client has been served before, or another hasn't been asked yet.
+CONFMAN_DECL const known_member* member_roster::refuser() const {
+  const known_member* found = nullptr;
+  for (const known_member& m : all_) {
+    if (!serves_all(m)) continue;
+    if (needs_a_person(m.why.code))
+      found = found ? found : &m;
+    else if (met_any_ || !m.why)
+      return nullptr;
+  }
+  return found;
+}
+
+CONFMAN_DECL bool member_roster::given_up(client_time now) const {
+  const bool refused = refuser() != nullptr;
+  return std::none_of(all_.begin(), all_.end(), [&](const known_member& m) {
+    const bool rests = m.state == known_member::link::none && m.breaker.pauses(now);
+    return serves_all(m) && !(refused && rests) && worth_waiting_for(m, now);
+  });
+}
+
+CONFMAN_DECL failure member_roster::explain() const {
+  bool leaderless = false;
+  bool slow = false;
+  std::string each;
+  const known_member* const refuses = refuser();
+  for (const known_member& m : all_) {
+    if (!serves_all(m)) continue;
+    const bool connected = m.state == known_member::link::connected;
+    std::string what = m.why ? m.why.what : "it has not answered yet";
+    if (connected && m.leaderless_since)
+      what = "it has no known leader, or is still catching up";
+    else if (connected && !m.why)
+      what = "it has not processed this call yet";
+    leaderless = leaderless || (connected && (m.leaderless_since || (m.why && m.why.code != errc::busy)));
+    slow = slow || (!m.leaderless_since && (m.why.code == errc::busy || (connected && !m.why)));
+    if (!refuses || m.why.code != refuses->why.code) each += "; " + m.name() + ": " + what;
+  }
+  if (refuses) return {refuses->why.code, refuses->last_failure().what + each};
+  if (slow) return {errc::busy, "the cluster is overloaded: retry later or allow more time" + each};
+  if (leaderless)
+    return {
+        errc::no_leader,
+        "no reachable member has a known leader: a majority of the members must be running and able to reach "
+        "each other" +
+            each};
+  return {errc::unreachable,
+          "no member could be reached: check the addresses, and that the members are running" + each};
+}
+
+CONFMAN_DECL member_roster::way member_roster::way_to(const std::string& address, client_time since,
+                                                      client_time now) {
+  known_member* m = find(address);
+  if (!m) m = &add(address, known_member::origin::named);
+  return has_a_try(*m, since, now) ? way{m} : way{nullptr, m->last_failure()};
+}
+
+CONFMAN_DECL member_roster::way member_roster::way_to(node_id id, client_time since, client_time now) {
+  known_member* best = nullptr;
+  const known_member* tried = nullptr;
+  const auto order = [id](const known_member& m) {
+    return std::tuple(m.id != id, m.state != known_member::link::connected,
+                      m.state != known_member::link::dialing, m.breaker.failures());
+  };
+  for (known_member& m : all_) {
+    // An address that has never answered may be this member's, under another name.
+    if (!serves_all(m) || (m.id ? m.id != id : !members_.contains(id))) continue;
+    if (has_a_try(m, since, now)) {
+      if (!best || order(m) < order(*best)) best = &m;
+    } else if (m.id == id) {
+      tried = &m;
+    }
+  }
+  if (best) return {best};
+  if (tried) return {nullptr, tried->last_failure()};
+  if (learned_at_ < since) return {};
+  const std::string node = "node " + std::to_string(id.value());
+  if (!members_.contains(id))
+    return {nullptr,
+            {errc::not_a_member, node + " is not a member of the cluster: members() lists the members"}};
+  return {nullptr,
+          {errc::unreachable, node +
+                                  " is not reachable at any address in client_options.addresses: add the "
+                                  "node's address to that list (the other members reach the node at " +
+                                  members_.find_member(id)->address + ")"}};
+}
+
+}  // namespace confman::detail

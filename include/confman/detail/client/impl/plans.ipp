@@ -1,0 +1,244 @@
+#pragma once
+
+#include <string>
+#include <utility>
+
+#include "confman/detail/async/caught.hpp"
+#include "confman/detail/client/impl/backup_file.ipp"
+#include "confman/detail/client/impl/lock_call.ipp"
+#include "confman/detail/client/impl/paged_calls.ipp"
+#include "confman/detail/client/plans.hpp"
+#include "confman/detail/client/replies.hpp"
+#include "confman/transport/address.hpp"
+
+namespace confman::detail {
+
+[[nodiscard]] inline std::string call_name(std::string_view verb, std::string_view key) {
+  return std::string(verb) + " " + detail::quoted(key);
+}
+[[nodiscard]] inline failure validate_prefix(std::string_view prefix) {
+  return prefix.empty() ? failure() : validate_key(prefix);
+}
+[[nodiscard]] inline failure validate_target(const which_member& of) {
+  return of.address.empty() ? failure() : parse_address(of.address).error();
+}
+
+// --- writes
+
+CONFMAN_DECL client_plan<apply_result> plan_write(command_kind kind, std::string_view key,
+                                                  std::string_view value, std::uint64_t expected) {
+  failure wrong = validate_key(key);
+  if (!wrong) wrong = validate_value(key, value.size());
+  if (wrong) value = {};
+  const bool puts = kind == command_kind::put || kind == command_kind::compare_exchange;
+  return plan_single<apply_result, protocol::write_answer>(
+      {call_kind::write, protocol::write{kind, std::string(key), std::string(value), expected},
+       call_name(puts ? "put" : "erase", key), wrong, value.size()},
+      [](protocol::write_answer& done, const failure& error) {
+        done.result.code = error.code;
+        return done.result;
+      });
+}
+
+CONFMAN_DECL client_plan<commit_result> plan_commit(const transaction& t) {
+  return plan_single<commit_result, protocol::commit_answer>(
+      {call_kind::write, protocol::commit{t.encoded()}, "commit", t.problem(), t.bytes()},
+      [](protocol::commit_answer& done, const failure& error) {
+        done.result.what = error.what;
+        return std::move(done.result);
+      });
+}
+
+// --- reads
+
+CONFMAN_DECL entry_plan plan_get(std::string_view key, consistency freshness,
+                                 std::optional<std::uint64_t> revision) {
+  return plan_entry({kind_of(freshness), protocol::get{std::string(key), freshness_of(freshness), revision},
+                     call_name("get", key), validate_key(key)});
+}
+
+[[nodiscard]] inline single_request list_request(const list_options& what) {
+  failure wrong = validate_prefix(what.prefix);
+  if (!wrong) wrong = validate_prefix(what.start_after);
+  return {kind_of(what.freshness),
+          protocol::list{what.prefix, freshness_of(what.freshness), what.revision, what.start_after,
+                         what.limit, what.keys_only, what.one_level},
+          call_name("list", what.prefix), wrong};
+}
+
+inline std::size_t add_entries(client_engine&, std::vector<map_entry>& all, protocol::list_page& page) {
+  std::size_t bytes = 0;
+  for (const map_entry& entry : page.entries) bytes += client_bytes(entry);
+  append_all(all, std::move(page.entries));
+  return bytes;
+}
+
+inline std::size_t add_page(client_engine& engine, listing& all, protocol::list_page& page) {
+  std::size_t bytes = add_entries(engine, all.entries, page);
+  for (const std::string& directory : page.directories) bytes += sizeof(std::string) + directory.size();
+  append_all(all.value_bytes, std::move(page.value_bytes));
+  append_all(all.directories, std::move(page.directories));
+  all.at = page.at;
+  all.truncated = page.truncated;
+  return bytes;
+}
+
+CONFMAN_DECL client_plan<listing> plan_list(const list_options& what) {
+  return plan_collecting(list_request(what), add_page);
+}
+
+CONFMAN_DECL client_plan<std::vector<map_entry>> plan_entries(std::string_view prefix,
+                                                              consistency freshness) {
+  return plan_collecting(list_request({.prefix = std::string(prefix), .freshness = freshness}), add_entries);
+}
+
+inline std::size_t add_changes(client_engine& engine, std::vector<change>& all,
+                               protocol::history_page& page) {
+  std::size_t bytes = 0;
+  for (const change& c : page.changes) bytes += client_bytes(c);
+  if (!page.changes.empty()) engine.saw(page.changes.back().at);
+  append_all(all, std::move(page.changes));
+  return bytes;
+}
+
+CONFMAN_DECL client_plan<std::vector<change>> plan_history(std::string_view key) {
+  return plan_collecting({call_kind::read, protocol::history{std::string(key), freshness_of(linearizable)},
+                          call_name("history of", key), validate_key(key)},
+                         add_changes);
+}
+
+inline std::size_t add_differences(client_engine& engine, std::vector<difference>& all,
+                                   protocol::diff_page& page) {
+  std::size_t bytes = 0;
+  for (const difference& d : page.differences)
+    bytes += client_bytes(d.before) + client_bytes(d.after) + client_bytes(d.erasure);
+  engine.saw({term_t(), log_index(page.to)});
+  append_all(all, std::move(page.differences));
+  return bytes;
+}
+
+CONFMAN_DECL client_plan<std::vector<difference>> plan_diff(std::uint64_t from,
+                                                            std::optional<std::uint64_t> to,
+                                                            std::string_view prefix) {
+  return plan_collecting(
+      {call_kind::read, protocol::diff{from, to, std::string(prefix), freshness_of(linearizable)},
+       call_name("diff of", prefix), validate_prefix(prefix)},
+      add_differences);
+}
+
+CONFMAN_DECL client_plan<transaction> plan_revert(std::string_view what, std::uint64_t to) {
+  return plan_single<transaction, protocol::revert_answer>(
+      {call_kind::read, protocol::revert{std::string(what), to, freshness_of(linearizable)},
+       call_name("revert", what), validate_key(what)},
+      [](protocol::revert_answer& found, failure& error) {
+        result<transaction> decoded = transaction::decoded(found.items);
+        if (decoded) return *std::move(decoded);
+        error = decoded.error();
+        return transaction();
+      });
+}
+
+// --- locks
+
+CONFMAN_DECL client_plan<client_lock> plan_lock(std::string_view key, const lock_options& how) {
+  return plan_by<client_lock>([key = std::string(key), how](client_engine& engine, std::uint64_t number,
+                                                            const shared_reply<client_lock>& reply) {
+    failure wrong = validate_key(key);
+    if (constexpr std::size_t most = protocol::request_overhead_bytes / 2; !wrong && how.who.size() > most)
+      wrong = {errc::value_too_large, "lock_options::who has " + std::to_string(how.who.size()) +
+                                          " bytes: at most " + std::to_string(most) + " are allowed"};
+    if (!wrong && how.time_to_live.count() < 0)
+      wrong = {errc::bad_option,
+               "lock_options.time_to_live is negative: use a positive value, or 0 for the default"};
+    engine.submit(number, std::make_shared<lock_call>(key, how, reply), wrong);
+  });
+}
+
+CONFMAN_DECL entry_plan plan_holder(std::string_view key) {
+  return plan_entry({call_kind::read, protocol::holder{std::string(key), freshness_of(linearizable)},
+                     call_name("holder of", key), validate_key(key)});
+}
+
+// --- the cluster
+
+// `Status` is member_status or full_status.
+template <class Status>
+class status_call final : public client_call {
+ public:
+  status_call(std::optional<std::uint64_t> hash_at, shared_reply<Status> reply)
+      : client_call(call_kind::local_read, protocol::status{hash_at}, "status"), reply_(std::move(reply)) {}
+
+  [[nodiscard]] static client_plan<Status> plan(which_member of, std::optional<std::uint64_t> hash_at) {
+    return plan_by<Status>([of = std::move(of), hash_at](client_engine& engine, std::uint64_t number,
+                                                         const shared_reply<Status>& reply) {
+      auto call = std::make_shared<status_call>(hash_at, reply);
+      call->target = of;
+      engine.submit(number, std::move(call), validate_target(of));
+    });
+  }
+
+  void take(client_engine& engine, protocol::answer&& answer, client_time) override {
+    const std::string address = link->member.address;
+    engine.finish(*this);
+    if (answer.error) return reply_(std::move(answer.error));
+    auto& said = std::get<protocol::status_answer>(answer.body);
+    // NOLINTNEXTLINE(cppcoreguidelines-slicing): a caller that asks for member_status gets only that part
+    reply_({}, full_status{{std::move(said.node), address, std::move(said.cluster), std::move(said.build),
+                            said.ready, said.state_hash, said.hash_revision, said.keys, said.oldest_revision,
+                            std::move(said.metrics)},
+                           said.plain_beyond_loopback});
+  }
+  void fail(client_engine&, failure why) override { reply_(std::move(why)); }
+
+ private:
+  const shared_reply<Status> reply_;
+};
+
+CONFMAN_DECL client_plan<member_status> plan_status(which_member of, std::optional<std::uint64_t> hash_at) {
+  return status_call<member_status>::plan(std::move(of), hash_at);
+}
+
+CONFMAN_DECL client_plan<full_status> plan_full_status(which_member of,
+                                                       std::optional<std::uint64_t> hash_at) {
+  return status_call<full_status>::plan(std::move(of), hash_at);
+}
+
+[[nodiscard]] inline client_plan<version> plan_cluster(single_request what) {
+  return plan_single<version, protocol::cluster_answer>(
+      std::move(what), [](const protocol::cluster_answer& done, const failure&) { return done.at; });
+}
+
+CONFMAN_DECL client_plan<version> plan_change(std::vector<member_change> changes, bool force) {
+  failure wrong;
+  for (const member_change& c : changes)
+    if (!wrong && !c.who.address.empty()) wrong = check_member_address(c.who.id.value(), c.who.address);
+  return plan_cluster({call_kind::change, protocol::change_members{std::move(changes), force},
+                       "the membership change", wrong});
+}
+
+CONFMAN_DECL client_plan<no_result> plan_transfer(std::uint64_t to) {
+  return plan_single<no_result, protocol::cluster_answer>(
+      {call_kind::change, protocol::transfer_leadership{node_id(to)}, "the transfer of leadership"},
+      [](const protocol::cluster_answer&, const failure&) { return no_result(); });
+}
+
+CONFMAN_DECL client_plan<version> plan_snapshot(which_member of) {
+  const failure wrong = validate_target(of);
+  return plan_cluster({call_kind::snapshot, protocol::take_snapshot{}, "snapshot", wrong, 0, std::move(of)});
+}
+
+CONFMAN_DECL client_plan<version> plan_backup(std::string path) {
+  return plan_by<version>(
+      [path = std::move(path)](client_engine& engine, std::uint64_t number,
+                               const shared_reply<version>& reply) {
+        auto file = std::make_shared<backup_file>(engine.shared_from_this(), number, path);
+        failure no_thread = engine.run_aside([file = std::move(file), reply] {
+          const result<version> done = caught("to write the backup", [&] { return file->receive({}); });
+          reply(done.error(), done ? *done : version());
+        });
+        if (no_thread) reply(engine.noted(std::move(no_thread)));
+      },
+      true);
+}
+
+}  // namespace confman::detail

@@ -1,0 +1,135 @@
+// A client's connection to one member: from the name to the welcome, and frames in both directions.
+#pragma once
+
+#include <asio/any_io_executor.hpp>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <system_error>
+
+#include "confman/config.hpp"
+#include "confman/detail/client/member_roster.hpp"
+#include "confman/detail/protocol/protocol.hpp"
+#include "confman/detail/transport/framing.hpp"
+#include "confman/detail/transport/name_lookup.hpp"
+#include "confman/detail/transport/stream.hpp"
+
+namespace confman::detail {
+
+// It has no timers: its owner bounds every wait by close(). Used on the executor only.
+class member_link : public std::enable_shared_from_this<member_link> {
+ public:
+  // Never called inside a function of the link, nor after close().
+  class listener {
+   public:
+    // The first one is the welcome.
+    virtual void on_answer(member_link& from, protocol::answer&& answer) = 0;
+    // The link is closed. `why` calls the member "it".
+    virtual void on_lost(member_link& which, failure why) = 0;
+
+   protected:
+    ~listener() = default;
+  };
+
+  // A request without its last answer.
+  struct asked {
+    std::uint64_t call = 0;  // 0: nobody waits for it
+    std::size_t bytes = 0;
+    client_time at{};
+    bool lasts = false;    // a watch or lock: it is no sign of trouble if no answer comes
+    bool listing = false;  // the member keeps a state of the map for it
+  };
+
+  CONFMAN_DECL member_link(const asio::any_io_executor& executor, std::shared_ptr<listener> to,
+                           known_member& whom);
+
+  // Precondition: parse_address() takes the member's address. `turn`: which of a name's addresses is first.
+  CONFMAN_DECL void dial(name_lookup& names, std::shared_ptr<security> tls, const std::string& cluster,
+                         std::size_t turn);
+  CONFMAN_DECL void close() noexcept;
+
+  // These queue a frame, and flush() sends what is queued. ask() returns the request's id.
+  CONFMAN_DECL std::uint64_t ask(const protocol::request_body& request, asked note);
+  CONFMAN_DECL void tell(std::uint64_t id, const protocol::request_body& about_it);
+  CONFMAN_DECL void ping(client_time now);
+  CONFMAN_DECL void flush();
+
+  // Null: it was forgotten.
+  [[nodiscard]] CONFMAN_DECL asked* find(std::uint64_t id);
+  CONFMAN_DECL void forget(std::uint64_t id);
+  // Whether one more would be within the member's bounds.
+  [[nodiscard]] CONFMAN_DECL bool has_room(std::size_t bytes) const noexcept;
+  [[nodiscard]] std::size_t requests() const noexcept { return requests_; }  // without those that last
+  [[nodiscard]] std::size_t listings() const noexcept { return listings_; }
+  [[nodiscard]] std::size_t bytes() const noexcept { return bytes_; }
+  [[nodiscard]] const std::map<std::uint64_t, asked>& unanswered() const noexcept { return asked_; }
+
+  // Nothing: no ping is under way. Else its beginning, or the member's last sign of life if that is later.
+  [[nodiscard]] std::optional<client_time> silent_since() const noexcept {
+    return pinging_ ? std::optional(alive_at_) : std::nullopt;
+  }
+  [[nodiscard]] client_time pinged_at() const noexcept { return pinged_at_; }
+  // Of the answer that is arriving.
+  [[nodiscard]] std::size_t arriving_bytes() const noexcept { return arriving_; }
+  [[nodiscard]] const protocol::welcome& welcome() const noexcept { return welcome_; }
+  // Returns whom the peer's certificate names, or null without TLS.
+  [[nodiscard]] const tls_identity* peer() const noexcept { return stream_.peer(); }
+
+  known_member& member;
+  // The owner's.
+  client_time used_at{};
+  bool had_locks = false;
+  bool takes_relays = false;  // of a reader
+  bool unidentified = false;  // its welcome could not tell whether the cluster is still the same
+  bool of_cluster = false;    // its welcome has shown that it belongs to the client's cluster
+
+ private:
+  static constexpr std::size_t chunk_bytes = std::size_t{256} << 10;
+
+  CONFMAN_DECL void connect();
+  CONFMAN_DECL void read();
+  CONFMAN_DECL void on_read(std::size_t size);
+  CONFMAN_DECL void on_frame(const frame& f);
+  CONFMAN_DECL void on_write(std::size_t size);
+  CONFMAN_DECL void broken(failure why);
+  CONFMAN_DECL void lose(failure why);
+
+  std::shared_ptr<listener> listener_;  // null: closed
+  stream stream_;
+  std::shared_ptr<security> tls_;
+  std::deque<asio::ip::tcp::endpoint> endpoints_;  // to be tried
+  bool open_ = false;
+  bool heard_ = false;  // anything at all
+  bool welcomed_ = false;
+  protocol::welcome welcome_;
+  frame_reader reader_;
+  std::size_t arriving_ = 0;
+
+  std::deque<std::string> outbox_;
+  std::size_t front_written_ = 0;
+  bool writing_ = false;
+  std::uint64_t queued_ = 0;  // bytes since the beginning, as is the next
+  std::uint64_t written_ = 0;
+
+  std::uint64_t last_id_ = 0;
+  std::map<std::uint64_t, asked> asked_;
+  std::size_t requests_ = 0;
+  std::size_t listings_ = 0;
+  std::size_t bytes_ = 0;
+
+  std::uint64_t pinging_ = 0;    // its id
+  std::uint64_t ping_ends_ = 0;  // its place in what is queued
+  client_time pinged_at_{};
+  client_time alive_at_{};
+};
+
+}  // namespace confman::detail
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/detail/client/impl/member_link.ipp"
+#endif

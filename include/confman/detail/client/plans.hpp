@@ -1,0 +1,83 @@
+// These functions make the plan for each call of a client. The asynchronous and blocking forms share it.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "confman/api/client/arguments.hpp"
+#include "confman/api/client/handles.hpp"
+#include "confman/api/core/joint_change.hpp"
+#include "confman/api/map/change.hpp"
+#include "confman/api/map/difference.hpp"
+#include "confman/api/node/lock_options.hpp"
+#include "confman/config.hpp"
+#include "confman/detail/client/plan.hpp"
+#include "confman/detail/features/update.hpp"
+#include "confman/transaction.hpp"
+
+namespace confman::detail {
+
+using entry_plan = client_plan<std::optional<map_entry>>;
+
+[[nodiscard]] CONFMAN_DECL client_plan<apply_result> plan_write(command_kind kind, std::string_view key,
+                                                                std::string_view value,
+                                                                std::uint64_t expected = 0);
+[[nodiscard]] CONFMAN_DECL client_plan<commit_result> plan_commit(const transaction& t);
+[[nodiscard]] CONFMAN_DECL entry_plan plan_get(std::string_view key, consistency freshness,
+                                               std::optional<std::uint64_t> revision = {});
+[[nodiscard]] CONFMAN_DECL client_plan<listing> plan_list(const list_options& what);
+[[nodiscard]] CONFMAN_DECL client_plan<std::vector<map_entry>> plan_entries(
+    std::string_view prefix, consistency freshness = linearizable);
+[[nodiscard]] CONFMAN_DECL client_plan<std::vector<change>> plan_history(std::string_view key);
+[[nodiscard]] CONFMAN_DECL client_plan<std::vector<difference>> plan_diff(std::uint64_t from,
+                                                                          std::optional<std::uint64_t> to,
+                                                                          std::string_view prefix);
+[[nodiscard]] CONFMAN_DECL client_plan<transaction> plan_revert(std::string_view what, std::uint64_t to);
+[[nodiscard]] CONFMAN_DECL client_plan<client_lock> plan_lock(std::string_view key, const lock_options& how);
+[[nodiscard]] CONFMAN_DECL entry_plan plan_holder(std::string_view key);
+[[nodiscard]] CONFMAN_DECL client_plan<member_status> plan_status(which_member of,
+                                                                  std::optional<std::uint64_t> hash_at);
+// The command line also needs what member_status has no field for.
+struct full_status : member_status {
+  std::optional<bool> plain_beyond_loopback;  // protocol::status_answer describes this field.
+};
+[[nodiscard]] CONFMAN_DECL client_plan<full_status> plan_full_status(which_member of,
+                                                                     std::optional<std::uint64_t> hash_at);
+[[nodiscard]] CONFMAN_DECL client_plan<version> plan_change(std::vector<member_change> changes, bool force);
+[[nodiscard]] CONFMAN_DECL client_plan<no_result> plan_transfer(std::uint64_t to);
+[[nodiscard]] CONFMAN_DECL client_plan<version> plan_snapshot(which_member of);
+[[nodiscard]] CONFMAN_DECL client_plan<version> plan_backup(std::string path);
+
+[[nodiscard]] inline client_plan<apply_result> plan_edit(std::string_view key, const planned_update& plan) {
+  return plan_write(plan.kind(), key, plan.wanted.value(), plan.seen);
+}
+
+// This is a client's store for update_steps.
+struct client_update_store {
+  using target_type = client_door;
+  using result_type = apply_result;
+  static constexpr bool has_replica = false;
+
+  initiate_call start;
+
+  template <class Handler>
+  void read(const std::shared_ptr<client_door>&, const std::string& key, Handler& handler) const {
+    initiate_call{start}(std::move(handler), plan_get(key, linearizable));
+  }
+  template <class Handler>
+  void write(const std::shared_ptr<client_door>&, const std::string& key, const planned_update& plan,
+             Handler& handler) const {
+    initiate_call{start}(std::move(handler), plan_edit(key, plan));
+  }
+};
+
+}  // namespace confman::detail
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/detail/client/impl/plans.ipp"
+#endif

@@ -1,0 +1,115 @@
+// Whether a client sends a request again. Without I/O and without a clock.
+#pragma once
+
+#include <cstdint>
+#include <set>
+#include <system_error>
+
+#include "confman/api/map/limits.hpp"
+#include "confman/error.hpp"
+
+namespace confman::detail {
+
+enum class call_kind : std::uint8_t {
+  local_read,  // a member needs no leader to answer it
+  read,        // and whatever else may be done twice
+  write,       // in a session
+  change,      // of members or of the leader: must not be done twice
+  snapshot,    // takes long, and stays with its member
+  watch,
+  lock,
+};
+
+enum class next_step : std::uint8_t {
+  deliver,      // the answer is the call's
+  unknown,      // the call ends with outcome_unknown
+  again,        // after a pause
+  elsewhere,    // the same, and it counts as a failure of this member
+  ask_leader,   // the answer names it
+  new_session,  // again, in another session
+};
+
+// Errors of a client's certificate or options, or of what is at an address.
+[[nodiscard]] inline bool needs_a_person(std::error_code code) noexcept {
+  return code == errc::bad_certificate || code == errc::tls_mismatch || code == errc::wrong_cluster ||
+         code == errc::not_allowed || code == errc::protocol_mismatch || code == errc::bad_frame;
+}
+
+// A code that only later versions of confman have. All of those share one sentence here.
+[[nodiscard]] inline bool is_later_code(std::error_code code) {
+  const std::error_code none(-1, make_error_code(errc::stopped).category());
+  return code.category() == none.category() && code.message() == none.message();
+}
+
+// What a call knows of its earlier tries.
+struct call_record {
+  call_kind kind = call_kind::read;
+  bool in_doubt = false;  // a try may have had its effect, or may still have it
+
+  [[nodiscard]] bool has_effect() const noexcept {
+    return kind == call_kind::write || kind == call_kind::change;
+  }
+
+  // A request was sent, and nobody will read its answer. False: it must not be sent again.
+  bool lost() noexcept {
+    in_doubt = has_effect();
+    return kind != call_kind::change;
+  }
+
+  // `from_log`: an entry of the log gave this answer, and not a member that refused to propose one.
+  [[nodiscard]] next_step answered(std::error_code code, bool from_log) {
+    if (!code) return next_step::deliver;
+    if (has_effect() && is_later_code(code)) {
+      in_doubt = true;  // the client can't tell what it means
+      return next_step::unknown;
+    }
+    if (kind == call_kind::change) {
+      if (code == errc::not_leader) return next_step::ask_leader;
+      const bool refused = code == errc::no_leader || code == errc::busy || code == errc::stopped;
+      return refused ? next_step::again : next_step::deliver;
+    }
+    if (code == errc::outcome_unknown) in_doubt = has_effect();
+    // A member bounds watches and locks by themselves: it may well serve all other calls.
+    const bool lasts = kind == call_kind::watch || kind == call_kind::lock;
+    if (code == errc::not_leader || code == errc::upload_expired || code == errc::watch_lagged ||
+        (code == errc::busy && lasts))
+      return next_step::again;
+    if (is_of_member(code)) return next_step::elsewhere;
+    if (kind != call_kind::write) return next_step::deliver;
+    if (code == errc::session_expired) return in_doubt ? next_step::unknown : next_step::new_session;
+    // The session has one answer for all tries. A refusal speaks for its own try alone.
+    return in_doubt && !from_log ? next_step::unknown : next_step::deliver;
+  }
+
+ private:
+  [[nodiscard]] bool is_of_member(std::error_code code) const noexcept {
+    return code == errc::no_leader || code == errc::busy || code == errc::stopped ||
+           code == errc::timed_out || code == errc::outcome_unknown || code == errc::sync_failed ||
+           code == errc::log_damaged || code == errc::log_diverged || code == errc::history_lost ||
+           code == errc::directory_lost || (code == errc::storage_failed && kind != call_kind::snapshot);
+  }
+};
+
+// Numbers the writes of a session. Unlike client_session it never lets the cluster keep too many answers.
+class write_sequence {
+ public:
+  // 0: the oldest write has to end first.
+  [[nodiscard]] std::uint64_t begin() {
+    if (last_ + 1 - acknowledged() >= max_kept_answers) return 0;
+    open_.insert(last_ + 1);
+    return ++last_;
+  }
+  // Also for a write that is given up: once that is acknowledged, a late copy has no effect.
+  void end(std::uint64_t sequence) noexcept { open_.erase(sequence); }
+
+  [[nodiscard]] std::uint64_t acknowledged() const noexcept {
+    return open_.empty() ? last_ + 1 : *open_.begin();
+  }
+  [[nodiscard]] bool idle() const noexcept { return open_.empty(); }
+
+ private:
+  std::uint64_t last_ = 0;
+  std::set<std::uint64_t> open_;
+};
+
+}  // namespace confman::detail

@@ -1,0 +1,401 @@
+// The blocking disk on a thread of its own: a slow sync never stops heartbeats.
+#pragma once
+
+#include <asio/any_io_executor.hpp>
+#include <asio/post.hpp>
+#include <asio/thread_pool.hpp>
+#include <atomic>
+#include <chrono>
+#include <condition_variable>
+#include <cstdint>
+#include <exception>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <new>
+#include <optional>
+#include <string>
+#include <thread>
+#include <type_traits>
+#include <utility>
+#include <vector>
+
+#include "confman/api/core/hard_state.hpp"
+#include "confman/detail/async/caught.hpp"
+#include "confman/detail/core/ready.hpp"
+#include "confman/detail/monitor/request_meter.hpp"
+#include "confman/detail/storage/spare_segments.hpp"
+#include "confman/detail/transport/quiet_thread.hpp"
+#include "confman/error.hpp"
+#include "confman/storage/file_system.hpp"
+
+namespace confman {
+
+// A thread beside the disk's own that makes the next segment and watches the directory, so that neither
+// waits for the other.
+
+// Has a thread of its own from its construction to its destruction, which waits for the step under way. It
+// wakes every two seconds, and more often only while a segment is being made.
+//
+// Storage: wants_preparation(), prepare() and check_place(), callable beside its other functions, see log.
+template <class Storage>
+class disk_caretaker {
+ public:
+  // tell(what, ends) is called on that thread: the directory is gone (`ends`, at most once), or the next
+  // segment can't be made yet. `storage` must outlive this. Throws std::system_error if there can be no more
+  // threads.
+  disk_caretaker(Storage& storage, std::function<void(const failure& what, bool ends)> tell)
+      : storage_(storage), tell_(std::move(tell)), thread_([this] { run(); }) {}
+  disk_caretaker(const disk_caretaker&) = delete;
+  disk_caretaker& operator=(const disk_caretaker&) = delete;
+  ~disk_caretaker() {
+    {
+      const std::lock_guard lock(mutex_);
+      ended_ = true;
+    }
+    wake_.notify_one();
+    thread_.join();
+  }
+
+  // The disk's thread calls this after each write. It costs two loads, unless a segment has to be made.
+  void wrote() {
+    if (!storage_.wants_preparation() || !idle_.load()) return;
+    {
+      const std::lock_guard lock(mutex_);
+      idle_ = false;
+    }
+    wake_.notify_one();
+  }
+
+ private:
+  using clock = std::chrono::steady_clock;
+  static constexpr std::chrono::milliseconds look_each{2000};
+  // Between two steps while there is time: some 25 MB/s.
+  static constexpr std::chrono::milliseconds rest{10};
+
+  // Without memory nothing is done this time: the log makes what it needs itself, and says what it lacks.
+  preparation step(clock::time_point& look) noexcept {
+    try {
+      if (clock::now() >= look) {
+        look = clock::now() + look_each;
+        if (!lost_ && tell_)
+          if (const failure gone = storage_.check_place()) {
+            lost_ = true;
+            tell_(gone, true);
+          }
+      }
+      const preparation made = storage_.prepare();
+      if constexpr (requires { storage_.take_trouble(); }) say(storage_.take_trouble());
+      return made;
+    } catch (const std::exception&) {
+      return preparation::nothing_to_do;
+    }
+  }
+
+  // Tells of the same trouble only once.
+  void say(const failure& trouble) {
+    if (!trouble || !tell_ || std::exchange(told_, trouble.what) == trouble.what) return;
+    tell_({trouble.code,
+           "the next log segment can't be prepared; unless this is fixed, writes will stop when the current "
+           "segment is full. Cause: " +
+               trouble.what},
+          false);
+  }
+
+  void run() {
+    detail::name_this_thread("confman care");
+    clock::time_point look = clock::now() + look_each;
+    std::unique_lock lock(mutex_);
+    while (!ended_) {
+      lock.unlock();
+      const preparation made = step(look);
+      lock.lock();
+      if (made == preparation::behind) continue;
+      if (made == preparation::ahead) {
+        wake_.wait_for(lock, rest, [this] { return ended_; });
+        continue;
+      }
+      idle_ = true;
+      wake_.wait_until(lock, look, [this] { return ended_ || !idle_; });
+      idle_ = false;
+    }
+  }
+
+  Storage& storage_;
+  std::function<void(const failure& what, bool ends)> tell_;
+  bool lost_ = false;
+  std::string told_;
+  std::mutex mutex_;
+  std::condition_variable wake_;
+  std::atomic<bool> idle_{false};
+  bool ended_ = false;
+  std::thread thread_;  // last: it uses the others
+};
+
+// Storage: append(const write_batch&) and sync(), see storage/concepts.hpp. One write at a time. A
+// disk_caretaker does the work that a log can have done on another thread. A Batch of another type
+// has seq and empty(), too.
+template <class Storage, class Batch = write_batch>
+class disk_queue {
+ public:
+  // done(seq, failure) runs on `executor` after each write.
+  using completion = std::function<void(write_seq, failure)>;
+  // Called with news that no request asked for. `ends`: nothing that is written from now on counts.
+  using notice = std::function<void(const failure& what, bool ends)>;
+
+  // Starts the thread, runs open() on it, then opened(result) on `executor`. What open() throws is its
+  // failure.
+  template <class Open, class Opened>
+  void open(const asio::any_io_executor& executor, Open open_storage, Opened opened) {
+    const std::lock_guard lock(mutex_);
+    if (closed_) return;
+    thread_ = std::make_unique<asio::thread_pool>(1);
+    asio::post(*thread_, [this, executor, open_storage = std::move(open_storage),
+                          opened = std::move(opened)]() mutable {
+      detail::name_this_thread("confman disk");
+      failure error = caught("to open the data directory", [&]() -> failure {
+        auto result = open_storage();
+        if (!result) return result.error();
+        storage_ = *std::move(result);
+        note_size();
+        take_care();
+        return {};
+      });
+      asio::post(executor,
+                 [opened = std::move(opened), error = std::move(error)]() mutable { opened(error); });
+    });
+  }
+
+  // From now on tell(what, ends) runs on `executor` when the data directory is gone (directory_lost, ends),
+  // when a write waits for a free descriptor, or when the next part of the log can't be prepared. Nothing is
+  // posted after close().
+  void on_notice(const asio::any_io_executor& executor, notice tell) {
+    const std::lock_guard lock(notice_mutex_);
+    notice_ = [executor, tell = std::make_shared<notice>(std::move(tell))](const failure& what, bool ends) {
+      asio::post(executor, [tell, what, ends] { (*tell)(what, ends); });
+    };
+    if (early_) notice_(std::exchange(early_, {}), false);
+    if (lost_) notice_(lost_, true);
+  }
+
+  // Dropped after close(). Precondition: open() succeeded.
+  void write(const asio::any_io_executor& executor, Batch&& batch, completion done) {
+    on_thread([this, executor, batch = std::move(batch), done = std::move(done)]() mutable {
+      failure error = write_patiently(batch);
+      const write_seq seq = batch.seq;
+      asio::post(executor, [done = std::move(done), seq, error = std::move(error)]() mutable {
+        done(seq, std::move(error));
+      });
+      batch = {};  // payloads are freed here, off the queue
+    });
+  }
+
+  // The same on the caller's thread, which waits for the disk.
+  [[nodiscard]] failure write_here(const Batch& batch) noexcept {
+    try {
+      return write_patiently(batch);
+    } catch (const std::bad_alloc&) {
+      return {errc::storage_failed, "out of memory"};  // short enough to need none
+    }
+  }
+  // To wait for a small write costs less than to let the thread do it: nothing else is to be done there, and
+  // none of the latest writes took long.
+  [[nodiscard]] bool quick() const noexcept {
+    return jobs_.load(std::memory_order_relaxed) == 0 && slow_.load(std::memory_order_relaxed) == 0;
+  }
+
+  // Any thread.
+  void read_into(metrics& m) const noexcept {
+    m.disk_sync_duration = syncs_.read();
+    m.log_bytes = stored_bytes_.load(std::memory_order_relaxed);
+  }
+
+  // Reads entries from the log on disk; done(entries or failure) runs on `executor`. Dropped after close().
+  template <class Fetch = entry_fetch, class Done>
+  void read(const asio::any_io_executor& executor, const Fetch& what, Done done) {
+    on_thread([this, executor, what, done = std::move(done)]() mutable {
+      auto entries = caught("to read the log", [&] {
+        const std::lock_guard alone(using_);
+        if constexpr (std::is_same_v<Fetch, entry_fetch>)
+          return storage_->read(what.from, what.last, what.max_bytes);
+        else
+          return storage_->fetch(what);
+      });
+      asio::post(executor, [done = std::move(done), entries = std::move(entries)]() mutable {
+        done(std::move(entries));
+      });
+    });
+  }
+  // The same on this thread, for storage that doesn't block.
+  [[nodiscard]] result<std::vector<entry>> read_now(const entry_fetch& what) {
+    const std::lock_guard lock(mutex_);
+    if (closed_) return failure(errc::stopped, "the member is shutting down: its log is closed");
+    return storage_->read(what.from, what.last, what.max_bytes);
+  }
+
+  // Lets the storage do what it wants to do while nothing waits; done(more or failure) runs on `executor`.
+  // Dropped after close().
+  template <class Done>
+  void maintain(const asio::any_io_executor& executor, Done done) {
+    on_thread([this, executor, done = std::move(done)]() mutable {
+      result<bool> more = caught("to maintain the log", [&] {
+        const std::lock_guard alone(using_);
+        return storage_->maintain();
+      });
+      asio::post(executor,
+                 [done = std::move(done), more = std::move(more)]() mutable { done(std::move(more)); });
+    });
+  }
+
+  // Writes on this thread, for storage that doesn't block. Returns nothing after close(), when the write is
+  // dropped.
+  [[nodiscard]] std::optional<failure> write_now(const Batch& batch) {
+    const std::lock_guard lock(mutex_);
+    if (closed_) return std::nullopt;
+    return append_and_sync(batch);
+  }
+
+  // Makes a write that waits for a free descriptor fail now, since nobody needs it any more. Any thread.
+  void stop_waiting() {
+    {
+      const std::lock_guard lock(waiting_mutex_);
+      impatient_ = true;
+    }
+    waiting_.notify_all();
+  }
+
+  // Waits for the write in flight, drops what wasn't begun, writes `last`, unless it's empty, and closes the
+  // storage. Nothing depends on that last write, so nobody hears whether it failed. Any thread but the
+  // disk's; after it nothing is posted to `executor` any more.
+  void close(const Batch& last = {}) {
+    stop_waiting();
+    const std::lock_guard lock(mutex_);
+    closed_ = true;
+    if (thread_) {
+      thread_->stop();
+      thread_->join();
+    }
+    thread_.reset();  // with what it never began: its completions own the node, which owns this
+    const std::lock_guard alone(using_);
+    caretaker_.reset();
+    if (storage_ && !last.empty() && !gone_)
+      (void)caught("to write to the log", [&] { return append_and_sync(last); });
+    // Leaves a note that the last batch was synced: damage to it while the node is down can't pass for a torn
+    // tail.
+    if constexpr (requires(Storage & s) { s.maintain(); })
+      if (storage_) (void)caught("to maintain the log", [&] { return storage_->maintain(); });
+    storage_.reset();
+    const std::lock_guard silent(notice_mutex_);
+    notice_ = nullptr;  // it may own the node, too
+  }
+
+  ~disk_queue() { close(); }
+
+ private:
+  static constexpr bool has_care = requires(Storage & s) { s.prepare_beside(); };
+  struct no_care {};
+  using caretaker = std::conditional_t<has_care, disk_caretaker<Storage>, no_care>;
+
+  void take_care() {
+    if constexpr (has_care) {
+      storage_->prepare_beside();
+      caretaker_ = std::make_unique<caretaker>(*storage_,
+                                               [this](const failure& what, bool ends) { tell(what, ends); });
+    }
+  }
+
+  // Runs job() on the thread, if that isn't closed.
+  template <class Job>
+  void on_thread(Job job) {
+    const std::lock_guard lock(mutex_);
+    if (closed_) return;
+    jobs_.fetch_add(1, std::memory_order_relaxed);
+    asio::post(*thread_, [this, job = std::move(job)]() mutable {
+      job();
+      jobs_.fetch_sub(1, std::memory_order_relaxed);
+    });
+  }
+
+  [[nodiscard]] failure append_and_sync(const Batch& batch) {
+    const auto begin = std::chrono::steady_clock::now();
+    failure error = storage_->append(batch);
+    if (!error) error = storage_->sync();
+    const auto took = std::chrono::steady_clock::now() - begin;
+    syncs_.add(took);
+    note_size();
+    if (took > long_wait)
+      slow_.store(remembered, std::memory_order_relaxed);
+    else if (const int left = slow_.load(std::memory_order_relaxed); left != 0)
+      slow_.store(left - 1, std::memory_order_relaxed);
+    return error;
+  }
+
+  void note_size() {
+    if constexpr (requires(Storage & s) { std::uint64_t{s.stored_bytes()}; })
+      stored_bytes_.store(storage_->stored_bytes(), std::memory_order_relaxed);
+  }
+
+  // On the thread that waits for the disk.
+  [[nodiscard]] failure write_patiently(const Batch& batch) {
+    if (gone_.load(std::memory_order_relaxed)) {
+      const std::lock_guard lock(notice_mutex_);
+      return lost_;
+    }
+    bool told = false;
+    const descriptor_patience::waiting wait = [&](const failure& why) {
+      if (!std::exchange(told, true))
+        tell({why.code, "writes are paused until this process has a free file descriptor again: " + why.what},
+             false);
+      std::unique_lock lock(waiting_mutex_);
+      return !waiting_.wait_for(lock, std::chrono::milliseconds(20), [this] { return impatient_; });
+    };
+    const descriptor_patience patient(wait);
+    const std::lock_guard alone(using_);
+    if (!storage_) return failure(errc::stopped);
+    failure error = caught("to write to the log", [&] { return append_and_sync(batch); });
+    if constexpr (has_care) {
+      if (caretaker_) caretaker_->wrote();
+      // Without its directory any step may be the one that fails.
+      if (error)
+        if (failure lost = storage_->check_place()) return lost;
+    }
+    return error;
+  }
+
+  // Any thread.
+  void tell(const failure& what, bool ends) {
+    const std::lock_guard lock(notice_mutex_);
+    if (ends) {
+      lost_ = what;
+      gone_ = true;
+    }
+    if (notice_)
+      notice_(what, ends);
+    else if (!ends)
+      early_ = what;
+  }
+
+  static constexpr std::chrono::milliseconds long_wait{2};
+  static constexpr int remembered = 8;  // writes after a long one
+
+  std::unique_ptr<Storage> storage_;
+  std::mutex using_;  // the storage
+  std::atomic<int> jobs_{0};
+  std::atomic<int> slow_{0};
+  detail::shared_histogram syncs_;
+  std::atomic<std::uint64_t> stored_bytes_{0};
+  std::mutex mutex_;  // close() comes from any thread
+  bool closed_ = false;
+  std::mutex notice_mutex_;
+  notice notice_;
+  failure early_;                  // the last notice before on_notice()
+  failure lost_;                   // why the directory is gone
+  std::atomic<bool> gone_{false};  // the directory; see lost_
+  std::mutex waiting_mutex_;
+  std::condition_variable waiting_;
+  bool impatient_ = false;
+  std::unique_ptr<caretaker> caretaker_;       // from open() on
+  std::unique_ptr<asio::thread_pool> thread_;  // likewise
+};
+
+}  // namespace confman

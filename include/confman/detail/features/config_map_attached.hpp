@@ -1,0 +1,182 @@
+// One `settings` that follows a map: it gets the values below a directory when the member has caught up, and
+// then each change, through one watch for all of them.
+#pragma once
+
+#include <asio/any_io_executor.hpp>
+#include <asio/steady_timer.hpp>
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <string_view>
+#include <system_error>
+#include <utility>
+#include <vector>
+
+#include "confman/api/map/limits.hpp"
+#include "confman/api/watch/watch_handle.hpp"
+#include "confman/detail/async/host_post.hpp"
+#include "confman/detail/features/config_map_events.hpp"
+#include "confman/detail/map/map_reader.hpp"
+#include "confman/detail/node/any_node.hpp"
+#include "confman/detail/settings/setting_value.hpp"
+#include "confman/detail/settings/settings_source.hpp"
+
+namespace confman::detail {
+
+// Calls `then` on the host's executor when the member has caught up, or with an error when it won't any more.
+// Doesn't keep that executor busy.
+class ready_callback final : public read_operation {
+ public:
+  ready_callback(asio::any_io_executor host, std::function<void(std::error_code)> then)
+      : host_(std::move(host)), then_(std::move(then)) {}
+  void complete(std::error_code code) override {
+    const std::unique_ptr<ready_callback> own(this);
+    (void)post_to_host(host_, [then = std::move(then_), code] { then(code); });
+  }
+  void abandon() noexcept override { delete this; }
+
+ private:
+  const asio::any_io_executor host_;
+  std::function<void(std::error_code)> then_;
+};
+
+// One `settings` and its directory. Thread safety: any thread.
+class attached_settings final : public settings_source,
+                                public std::enable_shared_from_this<attached_settings> {
+ public:
+  // `below` ends with a slash. `limit`: how long the settings wait for a member that doesn't catch up.
+  attached_settings(std::shared_ptr<any_node> node, std::shared_ptr<event_gate> events,
+                    std::shared_ptr<void> context, std::string_view below, std::chrono::milliseconds limit)
+      : context_(std::move(context)),
+        node_(std::move(node)),
+        events_(std::move(events)),
+        below_(below.substr(0, below.size() - 1)),
+        limit_(limit),
+        late_(node_->executor()) {}
+
+  [[nodiscard]] failure attach(const settings& to) { return door_.attach(to, *this); }
+
+  [[nodiscard]] bool leads_to(const setting_value& value) const noexcept { return door_.leads_to(value); }
+  [[nodiscard]] std::string whole_key(std::string_view key) const override {
+    return below_ + std::string(key);
+  }
+
+  // The map runs.
+  void begin() {
+    {
+      const std::lock_guard lock(mutex_);
+      late_.expires_after(limit_);
+      late_.async_wait([weak = weak_from_this()](std::error_code cancelled) {
+        const auto self = cancelled ? nullptr : weak.lock();
+        if (self) settings_door::call(self->door_.take_newer());  // from this member's last snapshot
+      });
+    }
+    node_->when_ready(*new ready_callback(node_->executor(), [weak = weak_from_this()](std::error_code code) {
+      if (const auto self = weak.lock()) code ? self->give_up() : self->follow();
+    }));
+  }
+
+  // The member has caught up: the settings have its values when this returns. Followers are called on the
+  // map's executor. A later call gives them what the watch has not told yet.
+  void follow() {
+    const std::lock_guard lock(mutex_);
+    const std::uint64_t revision = node_->map().revision();
+    if (ended_ || (follows_ && revision == taken_)) return;
+    taken_ = revision;
+    setting_calls due = door_.take_all();
+    if (!std::exchange(follows_, true)) {
+      late_.cancel();
+      auto on_change = [weak = weak_from_this()](const change_batch& batch) {
+        if (const auto self = weak.lock()) self->take(batch);
+      };
+      watch_ = start_watch(node_, below_ + "/", revision,
+                           watch_target::of<change_batch>(*node_, std::move(on_change), context_));
+    }
+    if (!due.empty())
+      (void)post_to_host(node_->executor(), [due = std::move(due)] { settings_door::call(due); });
+  }
+
+  void end() noexcept {
+    {
+      const std::lock_guard lock(mutex_);
+      ended_ = true;
+      late_.cancel();
+      watch_.cancel();
+    }
+    door_.end();
+  }
+
+  // In a child process, where the map isn't: its settings may follow another.
+  void leave_behind() noexcept { door_.end(); }
+
+  [[nodiscard]] std::unique_ptr<moment> now() const override {
+    return std::make_unique<snapshot_below>(node_->map().snapshot(), below_);
+  }
+  [[nodiscard]] std::vector<change> history(std::string_view key) const override {
+    return node_->map().history(whole_key(key));
+  }
+  [[nodiscard]] failure validate(std::string_view key) const override { return validate_key(whole_key(key)); }
+  void tell(const std::string& problem) const override {
+    if (node_->forked()) return;
+    (void)post_to_host(node_->executor(), [events = events_, what = failure(errc::bad_value, problem)] {
+      events->report(what);
+    });
+  }
+
+ private:
+  class snapshot_below final : public moment {
+   public:
+    snapshot_below(map_snapshot map, const std::string& below) : map_(std::move(map)), below_(below) {}
+    [[nodiscard]] bool find(std::string_view key, std::string_view& text,
+                            std::uint64_t& revision) const override {
+      const record* const found = map_.find(below_ + std::string(key));
+      if (found == nullptr) return false;
+      text = found->value();
+      revision = found->modify_revision();
+      return true;
+    }
+    [[nodiscard]] std::uint64_t revision() const override { return map_.revision(); }
+
+   private:
+    const map_snapshot map_;
+    const std::string& below_;
+  };
+
+  // The map has ended.
+  void give_up() {
+    const std::lock_guard lock(mutex_);
+    late_.cancel();
+  }
+
+  void take(const change_batch& batch) {
+    std::vector<std::string_view> keys;
+    keys.reserve(batch.changes.size());
+    for (const change& c : batch.changes) keys.push_back(c.key().substr(below_.size()));
+    settings_door::call(door_.take(keys));
+    // After a gap all of them are read anew; after any other error there are no more changes.
+    if (batch.error.code != errc::compacted && batch.error.code != errc::watch_lagged) return;
+    {
+      const std::lock_guard lock(mutex_);
+      follows_ = false;
+    }
+    follow();
+  }
+
+  const std::shared_ptr<void> context_;  // of a map with a thread of its own; must outlive what runs there
+  const std::shared_ptr<any_node> node_;
+  const std::shared_ptr<event_gate> events_;
+  const std::string below_;  // without the slash at its end, with which the settings' keys begin
+  const std::chrono::milliseconds limit_;
+  settings_door door_;
+  std::mutex mutex_;  // guards everything below
+  asio::steady_timer late_;
+  watch_handle watch_;
+  std::uint64_t taken_ = 0;  // the map's revision at the last follow()
+  bool follows_ = false;
+  bool ended_ = false;
+};
+
+}  // namespace confman::detail

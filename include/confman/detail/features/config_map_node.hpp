@@ -1,0 +1,114 @@
+// The constructors of basic_config_map: they make the node behind a map.
+#pragma once
+
+#include <concepts>
+#include <functional>
+#include <memory>
+#include <utility>
+
+#include "confman/config_map.hpp"
+#include "confman/detail/storage/any_storage.hpp"
+#include "confman/detail/transport/any_transport.hpp"
+#include "confman/transport/tcp_transport.hpp"
+
+namespace confman {
+
+namespace detail {
+
+template <class Transport>
+using transport_maker = std::function<std::unique_ptr<Transport>(asio::any_io_executor queue)>;
+
+// The parts that a node is made from. The options are checked and translated here; on a failure the node
+// reports it when it is run.
+// `own_callbacks`: the host has no executor, its callbacks run on a thread of the map's own.
+template <class Transport, class Storage>
+struct node_plan {
+  asio::any_io_executor host;
+  const options& o;
+  bool own_callbacks;
+  transport_maker<Transport> make_transport;
+  storage_traits<Storage> storage;
+};
+
+// The body is in detail/features/config_map_make_node.hpp, and compiled in the library for the three that
+// there are: with TCP and files; and for transports and storages of all other types, which block or don't.
+template <class Transport, class Storage>
+[[nodiscard]] std::shared_ptr<any_node> make_node(node_plan<Transport, Storage>&& plan);
+
+template <class Transport, class Storage>
+[[nodiscard]] std::shared_ptr<any_node> make_node_of(asio::any_io_executor host, const options& o,
+                                                     bool own_callbacks, transport_maker<Transport> make) {
+  if constexpr (std::same_as<Transport, tcp_transport> && std::same_as<Storage, file_storage>) {
+    return make_node<Transport, Storage>({std::move(host), o, own_callbacks, std::move(make), {}});
+  } else {
+    const auto behind = [make = std::move(make)](asio::any_io_executor queue) {
+      return std::make_unique<transport_behind<Transport>>(make(std::move(queue)));
+    };
+    return make_node<any_transport, any_storage<storage_traits<Storage>::blocks>>(
+        {std::move(host), o, own_callbacks, behind, any_traits_of<Storage>()});
+  }
+}
+
+// Takes the place of a transport that would ignore options.tls, and speak plain text by accident.
+struct transport_without_tls {
+  [[nodiscard]] static failure listen() {
+    return {errc::bad_option,
+            "options.tls does not apply to this map's custom transport: leave options.tls empty and secure "
+            "the transport yourself, or use config_map, whose built-in transport supports TLS"};
+  }
+  void start(cluster_id, incarnation_id, const transport_handlers&) {}
+  void stop() {}
+  void send(message&&) {}
+};
+
+[[nodiscard]] CONFMAN_DECL tcp_options translate_tcp(const options& o);
+
+template <class Transport>
+[[nodiscard]] transport_maker<Transport> make_by_options(tcp_options given) {
+  return [tcp = std::move(given)](asio::any_io_executor queue) {
+    return std::make_unique<Transport>(std::move(queue), tcp);
+  };
+}
+
+}  // namespace detail
+
+template <class Transport, class Storage>
+basic_config_map<Transport, Storage>::basic_config_map(executor_type executor, options o)
+    : any_config_map(std::move(o), false) {
+  live_in(detail::make_node_of<Transport, Storage>(std::move(executor), given_options(), false,
+                                                   detail::make_by_options<Transport>(options_of_tcp())));
+}
+
+template <class Transport, class Storage>
+basic_config_map<Transport, Storage>::basic_config_map(asio::io_context& context, options o)
+    : basic_config_map(executor_type(context.get_executor()), std::move(o)) {}
+
+template <class Transport, class Storage>
+template <class First, class... Others>
+basic_config_map<Transport, Storage>::basic_config_map(executor_type executor, options o,
+                                                       First& transport_argument, Others&... others)
+    : any_config_map(std::move(o), false) {
+  if (given_options().tls) {
+    live_in(detail::make_node_of<detail::transport_without_tls, Storage>(
+        std::move(executor), given_options(), false,
+        [](const executor_type&) { return std::make_unique<detail::transport_without_tls>(); }));
+    return;
+  }
+  live_in(detail::make_node_of<Transport, Storage>(
+      std::move(executor), given_options(), false,
+      [self = node_id(given_options().self), &transport_argument, &others...](executor_type queue) {
+        return std::make_unique<Transport>(transport_argument, others..., self, std::move(queue));
+      }));
+}
+
+template <class Transport, class Storage>
+basic_config_map<Transport, Storage>::basic_config_map(options o) : any_config_map(std::move(o), true) {
+  live_in(detail::make_node_of<Transport, Storage>(own_executor(), given_options(), true,
+                                                   detail::make_by_options<Transport>(options_of_tcp())));
+}
+
+}  // namespace confman
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/detail/features/config_map_make_node.hpp"
+#endif

@@ -1,0 +1,102 @@
+// What any_config_map is made of, as far as its declaration has to know.
+#pragma once
+
+#include "confman/config.hpp"
+
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "confman/api/map/map_view.hpp"
+#include "confman/api/node/client_session.hpp"
+#include "confman/detail/features/commit.hpp"
+#include "confman/detail/features/update.hpp"
+#include "confman/detail/node/large_write.hpp"
+#include "confman/options.hpp"
+#include "confman/transaction.hpp"
+
+namespace confman::service {
+class lock_order;
+}
+
+namespace confman::detail {
+
+// A write by this node, checked and encoded, or why it may not be proposed.
+[[nodiscard]] CONFMAN_DECL result<prepared_write> prepare(const options& o, command_kind kind,
+                                                          std::string_view key, std::string_view value,
+                                                          std::uint64_t expected_revision, const once& token);
+// The same for a transaction.
+[[nodiscard]] CONFMAN_DECL result<prepared_commit> prepare_commit(const options& o, const transaction& t,
+                                                                  const once& token);
+// The same for what concerns a session itself: to open one, which stays open while it isn't idle for longer
+// than `time_to_live`; or to close or keep alive `session`.
+[[nodiscard]] CONFMAN_DECL result<prepared_write> prepare_session(const options& o, command_kind kind,
+                                                                  std::uint64_t session,
+                                                                  std::chrono::milliseconds time_to_live);
+
+// This is a map's store for update_steps. It copies two options, because the update may outlive the map.
+struct map_update_store {
+  using target_type = any_node;
+  using result_type = apply_result;
+  static constexpr bool has_replica = true;
+
+  std::uint64_t self;
+  std::size_t max_value_bytes;
+  std::shared_ptr<const failure> veto{};  // If this holds an error, a write fails with it.
+
+  template <class Handler>
+  void read(const std::shared_ptr<any_node>& node, const std::string& key, Handler& handler) const {
+    initiate_read<any_node>{node}(std::move(handler), read_mode::read_index, {},
+                                  finish_get{&node->map(), key, {}});
+  }
+  template <class Handler>
+  void write(const std::shared_ptr<any_node>& node, const std::string& key, const planned_update& plan,
+             Handler& handler) const {
+    options limits;
+    limits.self = self;
+    limits.max_value_bytes = max_value_bytes;
+    initiate_write<any_node>{node}(
+        std::move(handler),
+        veto && *veto ? *veto : prepare(limits, plan.kind(), key, plan.wanted.value(), plan.seen, {}));
+  }
+};
+
+[[nodiscard]] CONFMAN_DECL std::vector<map_entry> list_entries(const map_view& view, std::string_view prefix);
+
+[[noreturn]] CONFMAN_DECL void throw_failure(const failure& error);
+
+// The path from today's working directory: what is done later finds the same file.
+[[nodiscard]] CONFMAN_DECL std::string from_here(const std::string& path);
+
+// Something with a thread of its own that works with a map. Threads: any.
+class part_of_map {
+ public:
+  virtual ~part_of_map() = default;
+  [[nodiscard]] virtual bool forked() const noexcept = 0;
+  // It asks the map for nothing any more when this returns.
+  virtual void end() = 0;
+  // After all it has asked for was answered: its thread has ended when this returns.
+  virtual void finish() = 0;
+};
+
+// Asks for the end of a live session.
+[[nodiscard]] CONFMAN_DECL result<prepared_write> prepare_revocation(const options& o,
+                                                                     std::uint64_t live_session_id);
+
+class lock_desk;
+class working_desk;
+class client_service;
+class reader_access;
+class event_gate;
+class blocking_read;
+
+// Throws std::system_error if there can be no thread for the desk.
+CONFMAN_DECL void lock_for_client(const std::shared_ptr<lock_desk>& desk,
+                                  const std::shared_ptr<service::lock_order>& order);
+
+}  // namespace confman::detail

@@ -1,0 +1,239 @@
+// The clients at a map's port: the thread that serves them, and the map as their service sees it.
+#pragma once
+
+#include <asio/bind_executor.hpp>
+#include <asio/post.hpp>
+#include <condition_variable>
+#include <functional>
+#include <future>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "confman/config_map.hpp"
+#include "confman/detail/async/caught.hpp"
+#include "confman/detail/features/config_map_node.hpp"
+#include "confman/detail/platform/this_thread.hpp"
+#include "confman/detail/service/service.hpp"
+#include "confman/detail/transport/socket_calls.hpp"
+
+#if !defined(CONFMAN_COMPILED)
+// Its end has the body of lock_for_client(). Where a file has included it first, that follows this file.
+#include "confman/lock.hpp"
+#endif
+
+namespace confman {
+
+namespace detail {
+
+// Nothing runs, and no descriptor is open, until the first client comes.
+class client_service final : public part_of_map,
+                             private service::served_map,
+                             public std::enable_shared_from_this<client_service> {
+ public:
+  // The map must outlive finish().
+  client_service(any_config_map& map, std::shared_ptr<connection_counters> counters)
+      : map_(map),
+        directory_(from_here(map.options_.directory)),
+        door_(map.options_.clients.max_connections, std::move(counters)) {}
+
+  // On the thread that accepts. Owns the descriptor.
+  void take(native_socket descriptor) noexcept {
+    try {
+      service::door::ticket ticket = door_.enter(descriptor);
+      if (ticket.place && hand_over(descriptor, ticket)) return;
+      if (!ticket.place) turn_away(descriptor, ticket.refusal);
+    } catch (const std::exception&) {  // no memory, or no thread: the next client tries again
+      door_.counters().count_refusal(errc::busy);
+    }
+    close_descriptor(descriptor);
+  }
+
+  [[nodiscard]] bool forked() const noexcept override { return context_.forked(); }
+  void end() override {
+    {
+      const std::lock_guard lock(mutex_);
+      ended_ = true;
+      if (!started_) return;
+    }
+    ending_.notify_all();
+    std::promise<void> ended;
+    asio::post(context_.get_executor(), [&] {
+      if (server_) server_->end();
+      ended.set_value();
+    });
+    ended.get_future().wait();
+  }
+  void finish() override {
+    if (!started_) return;
+    asio::post(context_.get_executor(), [this] {
+      if (server_) server_->finish();
+    });
+    context_.finish();
+    server_.reset();
+  }
+
+ private:
+  // Work for the member's thread.
+  class errand final : public mail {
+   public:
+    explicit errand(std::function<void()> work) : work_(std::move(work)) {}
+    void deliver(mail_receiver&) override { std::unique_ptr<errand>(this)->work_(); }
+    void discard() noexcept override { delete this; }
+
+   private:
+    std::function<void()> work_;
+  };
+  // The public calls give the code alone, and an operator needs the sentence.
+  struct finish_with_sentence {
+    any_node* node;    // completes the operation, so it is there
+    std::string path;  // of a backup
+
+    template <class Bound>
+    void operator()(Bound bound, const failure& error, version at) {
+      if (error || path.empty()) return Bound::post(std::move(bound), error, at);
+      node->copy_snapshot(at, path, [bound = std::move(bound), at](const result<version>& copied) mutable {
+        Bound::post(std::move(bound), copied.error(), copied ? *copied : at);
+      });
+    }
+  };
+
+  [[nodiscard]] bool hand_over(native_socket descriptor, service::door::ticket& ticket) {
+    const std::lock_guard lock(mutex_);
+    if (ended_) return false;
+    if (!started_) started_ = context_.start([this](asio::io_context& loop) { serve(loop); });
+    asio::post(context_.get_executor(), [this, descriptor, given = std::move(ticket)]() mutable {
+      try {
+        if (!server_)
+          server_.emplace(context_.get_executor(), static_cast<service::served_map&>(*this), map_.options_,
+                          directory_, door_.counters());
+      } catch (const std::exception&) {
+        close_descriptor(descriptor);
+        throw;
+      }
+      server_->accept(descriptor, std::move(given));
+    });
+    return true;
+  }
+
+  // Without the service's thread. A client that speaks TLS would misread plain text.
+  void turn_away(native_socket descriptor, const failure& why) const {
+    door_.counters().count_refusal(why.code);
+    if (map_.options_.tls) return;
+    std::string bytes;
+    protocol::append_answer(bytes, {0, true, why, {}});
+    send_last_words(descriptor, bytes);
+  }
+
+  void serve(asio::io_context& loop) {
+    lower_priority_of_this_thread();  // a little: this thread takes mutexes of the member's
+    for (;;) {
+      try {
+        if (loop.run_one() == 0) return;
+      } catch (const std::exception&) {  // it has cost one connection, for a lack of memory or descriptors
+        door_.counters().count_refusal(errc::busy);
+      }
+      const std::chrono::nanoseconds rest = server_ ? server_->rest() : std::chrono::nanoseconds();
+      if (rest.count() == 0) continue;
+      std::unique_lock lock(mutex_);
+      ending_.wait_for(lock, rest, [this] { return ended_; });
+    }
+  }
+
+  template <class Done>
+  [[nodiscard]] auto here(Done done) {
+    return asio::bind_executor(context_.get_executor(), std::move(done));
+  }
+  void ask_cluster(cluster_request request, std::string path, cluster_done done) {
+    map_.cluster<void(failure, version)>(
+        std::move(request), finish_with_sentence{map_.node_.get(), std::move(path)}, here(std::move(done)));
+  }
+
+  // --- served_map
+
+  map_reader& state() override { return map_.node_->map(); }
+  bool ready() const override { return map_.ready(); }
+  node_status status() const override { return map_.status(); }
+  cluster_id cluster() const override { return map_.node_->cluster(); }
+  metrics measure() const override { return map_.metrics(); }
+  void report(event what) override { map_.node_->report(std::move(what)); }
+  void count_refused_write(std::error_code why) override { map_.node_->count_refused_write(why); }
+
+  result<std::vector<change>> history(std::string_view key) const override { return map_.history(key); }
+  result<std::vector<difference>> diff(std::uint64_t from, std::uint64_t to,
+                                       std::string_view prefix) const override {
+    return map_.diff(from, to, prefix);
+  }
+  result<transaction> revert(std::string_view what, std::uint64_t to) const override {
+    return map_.revert(what, to);
+  }
+
+  void read_barrier(consistency freshness, std::function<void(std::error_code)> done) override {
+    map_.async_read_barrier(freshness, here(std::move(done)));
+  }
+  void write(command_kind kind, std::string_view key, std::string_view value, std::uint64_t expected,
+             const once& token, write_done done) override {
+    map_.write(kind, key, value, expected, token, here(std::move(done)));
+  }
+  void commit(const transaction& t, const once& token, commit_done done) override {
+    map_.async_commit(t, token, here(std::move(done)));
+  }
+  void session(command_kind kind, std::uint64_t id, std::chrono::milliseconds time_to_live,
+               write_done done) override {
+    map_.session(kind, id, time_to_live, here(std::move(done)));
+  }
+  // By way of the member's thread. The first lock starts the locks' thread, which would inherit this one's
+  // priority and pass it on to the host's work in an office.
+  void lock(std::shared_ptr<service::lock_order> order) override {
+    map_.node_->send_always(*new errand([weak = weak_from_this(), order = std::move(order)] {
+      const std::shared_ptr<client_service> self = weak.lock();
+      if (!self) return;
+      const std::lock_guard held(self->mutex_);
+      if (self->ended_) return;
+      try {
+        lock_for_client(self->map_.locks(), order);
+      } catch (const std::system_error&) {
+        order->done(no_more_threads(), nullptr);
+      }
+    }));
+  }
+
+  void change_members(std::vector<member_change> changes, bool by_force, cluster_done done) override {
+    ask_cluster({cluster_operation::action::change_members, std::move(changes), {}, by_force}, {},
+                std::move(done));
+  }
+  void transfer_leadership(node_id to, cluster_done done) override {
+    ask_cluster({cluster_operation::action::transfer, {}, to}, {}, std::move(done));
+  }
+  void take_snapshot(std::string path, cluster_done done) override {
+    ask_cluster({cluster_operation::action::snapshot, {}, {}}, std::move(path), std::move(done));
+  }
+
+  any_config_map& map_;
+  const std::string directory_;
+  service::door door_;
+  std::mutex mutex_;  // guards the two flags
+  std::condition_variable ending_;
+  bool started_ = false;  // doesn't change after end()
+  bool ended_ = false;
+  owned_context context_{"confman clients"};
+  std::optional<service::server> server_;  // the thread's, while that runs
+};
+
+}  // namespace detail
+
+CONFMAN_DECL tcp_options any_config_map::options_of_tcp() {
+  tcp_options tcp = detail::translate_tcp(options_);
+  tcp.tls = options_.tls;
+  tcp.warn_without_tls = options_.clients.enabled;
+  tcp.counters = connections_ = std::make_shared<connection_counters>();
+  const auto clients = std::make_shared<detail::client_service>(*this, connections_);
+  clients_ = clients;
+  // The transport has stopped before the map gives the service up.
+  tcp.on_client = [service = clients.get()](native_socket descriptor) { service->take(descriptor); };
+  return tcp;
+}
+
+}  // namespace confman

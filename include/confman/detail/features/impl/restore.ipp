@@ -1,0 +1,287 @@
+#pragma once
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <atomic>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "confman/config_map.hpp"
+#include "confman/detail/disk/snapshot_worker.hpp"
+#include "confman/detail/node/cluster_claim.hpp"
+#include "confman/detail/storage/snapshot_backup.hpp"
+#include "confman/restore.hpp"
+
+namespace confman {
+
+namespace detail {
+
+// The options of a member of a new cluster, in the terms of its storage.
+inline result<node_options> translate_new_member(const options& o, const char* what) {
+  node_options n = translate(o);
+  if (n.invalid) return n.invalid;
+  const auto bad = [what](const char* why) {
+    return failure(errc::bad_option, fmt::format("{}: {}; nothing was changed", what, why));
+  };
+  if (o.cluster.empty())
+    return bad("options.cluster is empty: give the new cluster a name that no other cluster has ever used");
+  if (o.join) return bad("options.join is set: unset it, because this operation creates a new cluster");
+  return n;
+}
+
+inline failure check_directory_is_new(const std::string& directory) {
+  const file_kind kind = kind_of_file(directory);
+  if (kind == file_kind::missing) return {};
+  if (kind != file_kind::directory)
+    return {errc::directory_not_empty, directory + " is not a directory; nothing was changed"};
+  native_file_system fs;
+  const auto names = fs.list_directory(directory);
+  if (!names) return names.error();
+  for (const std::string& name : *names)
+    if (!made_by_the_system(name))
+      return {errc::directory_not_empty, directory + " is not empty (it holds '" + name +
+                                             "'); nothing was changed: choose a new directory"};
+  return {};
+}
+
+inline failure same_cluster(const std::string& where, const options& o) {
+  return {
+      errc::bad_option,
+      fmt::format("options.cluster is '{}', but {} comes from a cluster with the same name. Give the new "
+                  "cluster a different name, so that old members can't connect to it; nothing was changed",
+                  o.cluster, where)};
+}
+
+// Removes a directory that this call has made.
+class scratch_directory {
+ public:
+  explicit scratch_directory(std::string path) : path_(std::move(path)) {}
+  scratch_directory(const scratch_directory&) = delete;
+  scratch_directory& operator=(const scratch_directory&) = delete;
+  ~scratch_directory() {
+    if (made_) remove_tree(path_);
+  }
+  [[nodiscard]] const std::string& path() const noexcept { return path_; }
+
+  // Copies the files of a data directory here, without its lock. Reads them only.
+  [[nodiscard]] failure copy_from(const std::string& from) {
+    if (failure f = check_directory_is_new(path_)) return f;
+    native_file_system fs;
+    if (failure f = fs.make_directory(path_)) return broken(f.what);
+    made_ = true;
+    const result<std::vector<std::string>> names = fs.list_directory(from);
+    if (!names) return broken(names.error().what);
+    for (const std::string& name : *names) {
+      const std::string file = from + '/' + name;
+      const file_kind kind = kind_of_file(file);
+      if (name == log_format::lock_name || kind == file_kind::directory || kind == file_kind::other) continue;
+      const std::string why = copy_to_new_file(file, path_ + '/' + name);
+      if (!why.empty()) return broken(fmt::format("copy '{}': {}", file, why));
+    }
+    return {};
+  }
+
+ private:
+  [[nodiscard]] static failure broken(const std::string& what) {
+    return {errc::storage_failed, fmt::format("recovery: can't {}; nothing was changed", what)};
+  }
+  std::string path_;
+  bool made_ = false;
+};
+
+inline result<log_format::identity> read_identity(const std::string& directory) {
+  const std::string path = directory + '/' + log_format::identity_name;
+  if (kind_of_file(path) != file_kind::regular)
+    return failure(errc::bad_option, "recovery: '" + directory +
+                                         "' is not a confman data directory (it has no file '" +
+                                         log_format::identity_name + "'); nothing was changed");
+  native_file_system fs;
+  auto f = fs.open_file(path, open_mode::existing);
+  if (!f) return f.error();
+  std::string bytes(log_format::identity_limit + 1, '\0');
+  const result<std::size_t> got = fs.read(*f, 0, {bytes.data(), bytes.size()});
+  if (!got) return got.error();
+  bytes.resize(*got);
+  log_format::identity found;
+  std::uint32_t version = 0;
+  switch (log_format::decode(bytes, found, version)) {
+    case log_format::decoded::good:
+      return found;
+    case log_format::decoded::other_version:
+      return failure(errc::format_unsupported,
+                     fmt::format("{} has format version {}, but this build reads version {}: recover with "
+                                 "the confman version that wrote this directory",
+                                 path, version, log_format::version));
+    case log_format::decoded::damaged:
+      break;
+  }
+  return failure(errc::log_damaged, path +
+                                        " is damaged: this directory can't be used for recovery. Use another "
+                                        "member's directory, or restore a backup");
+}
+
+// The name that a data directory remembers for its cluster, which may have got it later than its id.
+inline std::string name_in(native_file_system& fs, const std::string& directory) {
+  const auto text = read_small_file(fs, directory + '/' + cluster_record::file_name);
+  const auto record = text ? cluster_record::parse(*text) : std::nullopt;
+  return record ? record->name : std::string();
+}
+
+// The state of a stopped member, up to its last entry, as a snapshot file in its (copied) directory.
+struct survived_state {
+  recovery_report report;
+  std::string snapshot;  // path
+  std::unique_ptr<file_storage> storage;
+};
+
+// Applies what the log holds beyond the snapshot. Returns the place and the hash of the last entry.
+inline result<log_place> replay(const recovered_log& found, const std::optional<snapshot_meta>& snapshot,
+                                map_state& map) {
+  log_place last{found.base, found.base_hash};
+  if (snapshot && snapshot->at.index >= last.at.index) last = {snapshot->at, snapshot->hash};
+  std::size_t from = 0;
+  while (from < found.entries.size() && found.entries[from].index <= last.at.index) ++from;
+  if (from == found.entries.size()) return last;
+  const bool reaches = found.base.index == log_index{} || snapshot;
+  if (!reaches || found.entries[from].index != last.at.index + 1)
+    return failure(
+        errc::log_damaged,
+        fmt::format(
+            "recovery: the surviving member's data is incomplete: its log begins at entry {}, but there is "
+            "no snapshot of the earlier entries. Use another member's directory, or restore a backup",
+            found.entries[from].index.value()));
+  const std::size_t count = found.entries.size() - from;
+  const std::size_t applied = map.apply_all(
+      count, [&](std::size_t i) -> const entry& { return found.entries[from + i]; },
+      [](const entry&, const apply_result&) {});
+  if (applied != count)
+    return failure(errc::format_unsupported,
+                   fmt::format("recovery: log entry {} was written by a newer confman than this one: recover "
+                               "with that version. Nothing was changed",
+                               found.entries[from + applied].index.value()));
+  map.publish();
+  const entry& e = found.entries.back();
+  return log_place{{e.term, e.index}, e.hash};
+}
+
+inline void describe(recovery_report& report, const std::string& survivor, const log_format::identity& who,
+                     const hard_state& state) {
+  const std::uint64_t last = report.last.index.value();
+  const std::uint64_t sure = std::min(report.known_committed.value(), last);
+  report.what = fmt::format(
+      "recovery from a lost majority: '{}' (node {}, in term {}) holds {} keys, up to entry {}:{} "
+      "(term:index). Entries up to {} are known to be committed{}. Any write that the other members "
+      "committed after entry {} will be LOST, even if its client was told that it succeeded. Compare the "
+      "directories of all surviving members and use the one whose last entry has the highest term; if "
+      "those terms are equal, use the one with the highest log index. The other members of the old cluster "
+      "must be stopped permanently: their data can't be merged later",
+      survivor, who.node.value(), state.term.value(), report.keys, report.last.term.value(), last, sure,
+      last > sure ? fmt::format("; the {} later entries may be uncommitted, but will be kept", last - sure)
+                  : "",
+      last);
+  report.what = one_line(std::move(report.what));
+}
+
+inline result<survived_state> load_survivor(const std::string& survivor, const std::string& copy,
+                                            const log_format::identity& who, const configuration& members) {
+  survived_state out;
+  log_options identity;
+  identity.cluster = who.cluster;
+  identity.node = who.node;
+  identity.group = who.group;
+  identity.fresh_incarnation = who.incarnation;
+  identity.prepare_ahead = false;
+  recovered_log found;
+  auto opened = storage_traits<file_storage>::open(copy, identity, found);
+  if (!opened) return opened.error();
+  out.storage = *std::move(opened);
+  snapshot_options kept;
+  kept.cluster = who.cluster;
+  kept.group = who.group;
+  const std::atomic<bool> never{false};
+  auto snapshots =
+      snapshot_worker<native_file_system>::open(std::make_shared<native_file_system>(), copy, kept, never);
+  if (!snapshots) return snapshots.error();
+  auto loaded = (*snapshots)->load_newest();
+  if (!loaded) return loaded.error();
+  if (!*loaded)
+    for (const failure& why : (*snapshots)->store().damaged()) return why;
+  map_state map;
+  std::optional<snapshot_meta> meta;
+  if (*loaded) {
+    meta = (*loaded)->meta;
+    map.adopt(std::move((*loaded)->map));
+  }
+  const result<log_place> last = replay(found, meta, map);
+  if (!last) return last.error();
+  if (!last->at.index)
+    return failure(errc::bad_option, "recovery: '" + survivor + "' holds no data; nothing was changed");
+  out.report.last = last->at;
+  out.report.known_committed = std::max(found.state.commit, meta ? meta->at.index : log_index{});
+  out.report.keys = map.read().size();
+  describe(out.report, survivor, who, found.state);
+  if (!meta || meta->at != last->at) {
+    auto made = (*snapshots)->take(map.capture(), {last->at, last->hash, members, {}});
+    if (!made) return made.error();
+  }
+  out.snapshot = (*snapshots)->store().newest()->path;
+  return out;
+}
+
+}  // namespace detail
+
+CONFMAN_DECL failure restore(const std::string& backup, const options& o) {
+  const result<node_options> n = detail::translate_new_member(o, "restore");
+  if (!n) return n.error();
+  if (failure f = detail::check_directory_is_new(o.directory)) return f;
+  native_file_system fs;
+  const auto from = snapshot_reader<native_file_system>::open(fs, backup);
+  if (!from) return from.error();
+  if (from->header().cluster == n->log.cluster) return detail::same_cluster("the backup '" + backup + "'", o);
+  const auto made = import_snapshot(fs, backup, o.directory, n->log, n->members);
+  return made ? failure{} : made.error();
+}
+
+CONFMAN_DECL result<recovery_report> recover_lost_majority(const std::string& survivor, const options& o,
+                                                           lost_writes confirmation) {
+  const result<node_options> n = detail::translate_new_member(o, "recovery");
+  if (!n) return n.error();
+  if (o.members.size() != 1)
+    return failure(errc::bad_option,
+                   "recovery: options.members must list only this member; the others join with empty "
+                   "directories once it is running. Nothing was changed");
+  if (failure f = detail::check_directory_is_new(o.directory)) return f;
+  if (detail::parent_directory(n->directory) == detail::without_slashes(n->directory))
+    return failure(errc::bad_option,
+                   "recovery: '" + o.directory +
+                       "' is the root of a drive, but recovery needs a parent directory for a temporary copy "
+                       "of the surviving member's data: choose a subdirectory. Nothing was changed");
+  const result<log_format::identity> who = detail::read_identity(survivor);
+  if (!who) return who.error();
+  if (who->group == all_groups)
+    return failure(errc::bad_option, "recovery: '" + survivor +
+                                         "' belongs to a partitioned_map, and only a config_map can be "
+                                         "recovered from one surviving member. Nothing was changed");
+  native_file_system fs;
+  if (who->cluster == n->log.cluster || detail::name_in(fs, survivor) == o.cluster)
+    return detail::same_cluster("'" + survivor + "'", o);
+  const auto lock = fs.lock(survivor + '/' + log_format::lock_name);
+  if (!lock) return lock.error();
+  detail::scratch_directory scratch(detail::without_slashes(o.directory) + ".recovery");
+  if (failure f = scratch.copy_from(survivor)) return f;
+  const auto state = detail::load_survivor(survivor, scratch.path(), *who, n->members);
+  if (!state) return state.error();
+  if (confirmation != lost_writes::i_know_that_acknowledged_writes_may_be_lost)
+    return failure(errc::bad_option, state->report.what +
+                                         ". Nothing was changed: to continue, confirm with "
+                                         "lost_writes::i_know_that_acknowledged_writes_may_be_lost");
+  if (o.on_log) o.on_log({severity::warning, event_kind::life, errc::outcome_unknown, state->report.what});
+  if (o.on_event) o.on_event({errc::outcome_unknown, state->report.what});
+  const auto made = import_snapshot(fs, state->snapshot, o.directory, n->log, n->members);
+  if (!made) return made.error();
+  return state->report;
+}
+
+}  // namespace confman

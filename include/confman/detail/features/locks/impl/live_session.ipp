@@ -1,0 +1,41 @@
+#pragma once
+
+#include <algorithm>
+
+#include "confman/detail/node/boot_clock.hpp"
+#include "confman/live_session.hpp"
+
+namespace confman {
+
+namespace detail {
+
+CONFMAN_DECL bool live_hold::lasts(margin_promise& promise, boot_time margin) const noexcept {
+  return !forked() && promise.holds(*claim_, boot_now(), margin);
+}
+
+// A child of a fork has neither the queue nor anything to give up.
+CONFMAN_DECL void live_hold::close() noexcept {
+  if (forked() || claim_->until().count() < 0) return;
+  promise_.end(*claim_);
+  claim_->give_up();
+  if (wake_) wake_();
+}
+
+}  // namespace detail
+
+CONFMAN_DECL bool live_session::alive(std::chrono::nanoseconds margin) const noexcept {
+  return hold_ && hold_->lasts(margin);
+}
+
+CONFMAN_DECL std::shared_ptr<void> live_session::begin_work() const {
+  if (!hold_) return nullptr;
+  hold_->claim().begin_work();
+  return {hold_.get(), [hold = hold_](void*) { hold->claim().end_work(); }};
+}
+
+CONFMAN_DECL std::chrono::nanoseconds live_session::left() const noexcept {
+  return alive() ? std::max(hold_->claim().until() - detail::boot_now(), detail::boot_time())
+                 : detail::boot_time();
+}
+
+}  // namespace confman

@@ -1,0 +1,60 @@
+// Locks that this member takes for its clients.
+#pragma once
+
+#include <memory>
+#include <utility>
+
+#include "confman/detail/service/served_map.hpp"
+#include "confman/lock.hpp"
+
+namespace confman::detail {
+
+class lock_of_client final : public service::client_lock {
+ public:
+  lock_of_client(held_lock&& lock, const lock_desk& desk)
+      : lock_(std::move(lock)), work_(desk.begin_work(*lock_.place_)) {}
+
+  [[nodiscard]] std::uint64_t fence() const noexcept override { return lock_.fence(); }
+  [[nodiscard]] std::string_view place() const noexcept override { return lock_.key(); }
+  [[nodiscard]] std::uint64_t revision() const noexcept override { return lock_.revision(); }
+  [[nodiscard]] std::chrono::nanoseconds time_to_live() const noexcept override {
+    return lock_.place_->session.time_to_live();
+  }
+  [[nodiscard]] std::chrono::nanoseconds left() const noexcept override {
+    return lock_.place_->session.left();
+  }
+
+ private:
+  held_lock lock_;
+  std::shared_ptr<void> work_;
+};
+
+class client_lock_answer final : public completion<held_lock> {
+ public:
+  client_lock_answer(std::shared_ptr<service::lock_order> order, const lock_desk& desk)
+      : order_(std::move(order)), desk_(desk) {}
+  void finish(failure error, held_lock lock) override {
+    const std::unique_ptr<client_lock_answer> self(this);
+    order_->done(error, error ? nullptr : std::make_shared<lock_of_client>(std::move(lock), desk_));
+  }
+
+ private:
+  std::shared_ptr<service::lock_order> order_;
+  const lock_desk& desk_;  // grants the lock, so it is there then
+};
+
+CONFMAN_DECL void lock_for_client(const std::shared_ptr<lock_desk>& desk,
+                                  const std::shared_ptr<service::lock_order>& order) {
+  desk->start();
+  lock_options how;
+  how.time_to_live = order->time_to_live;
+  how.wait = order->wait;
+  how.who = order->who;
+  const std::uint64_t number = desk->next_number();
+  desk->ask(number, order->key, std::move(how), lock_use::client, *new client_lock_answer(order, *desk), {});
+  order->on_cancel([weak = std::weak_ptr(desk), number] {
+    if (const std::shared_ptr<lock_desk> there = weak.lock()) there->cancel(number);
+  });
+}
+
+}  // namespace confman::detail

@@ -1,0 +1,108 @@
+// Which formats the members read, and when the cluster may write a newer one.
+#pragma once
+
+#include <algorithm>
+#include <map>
+#include <string>
+#include <utility>
+
+#include "confman/api/core/format.hpp"
+#include "confman/api/map/command.hpp"
+#include "confman/config.hpp"
+#include "confman/detail/core/raft_core.hpp"
+#include "confman/detail/group/group_owner.hpp"
+#include "confman/detail/group/operation.hpp"
+
+namespace confman {
+
+// Every member listens, and the leader acts. A newer format is written only when *all* members, learners
+// included, have lately said that they read it: a member that is away may come back as an older build, so it
+// keeps the format where it is until it is back or removed. Free of I/O; belongs to a group and follows its
+// rules.
+class cluster_format {
+ public:
+  // `reads`: the newest format of this node. `patience`: what a member said counts for that many
+  // ticks, more than an idle follower may be silent (raft_core::answer_due). `assured`: every member
+  // reads it, whether it has said so or not.
+  cluster_format(format_number reads, tick_count patience, format_number assured = oldest_format)
+      : reads_(reads), patience_(patience), assured_(assured), wanted_(unasked()) {}
+
+  // A member of the cluster spoke: see message::reads.
+  CONFMAN_DECL void heard(node_id from, format_number reads, tick_count now);
+
+  // The newest format that all members read, as far as is known now.
+  [[nodiscard]] CONFMAN_DECL format_number common(const configuration& members, node_id self,
+                                                  tick_count now) const;
+
+  // A write needs this format: that is a reason to raise the cluster's, until the write is refused or nothing
+  // has asked again for a while. unasked_format needs none.
+  void ask_for(format_number needed) noexcept {
+    wanted_ = std::max(wanted_, needed);
+    asked_ = now_;
+  }
+  // Whether the leader may propose a command of `needed`, a format that the cluster doesn't write yet. `yes`:
+  // its log has, or got by this, the command that raises the format, so that it comes first. `soon`: ask
+  // again at a later tick; a new leader hasn't heard from everybody, or members are just changing. `no`: see
+  // explain().
+  enum class answer : std::uint8_t { yes, soon, no };
+  [[nodiscard]] CONFMAN_DECL answer may_write(raft_core& core, format_number needed, format_number written);
+  // One sentence: which members keep the cluster from writing `needed`, and what to do about each.
+  [[nodiscard]] CONFMAN_DECL std::string explain(const raft_core& core, format_number needed) const;
+  // The same where only the leader can be the reason: it doesn't know the format at all.
+  [[nodiscard]] CONFMAN_DECL static std::string blame(node_id leader, format_number needed);
+
+  // The command that a leader should propose now, so that the cluster writes a newer format than `written`;
+  // nothing if there is no reason. If that hasn't come to be after a while, it is given again. It waits for a
+  // change of members under way, since the members have to be settled first.
+  [[nodiscard]] CONFMAN_DECL shared_bytes proposal(const raft_core& core, format_number written,
+                                                   tick_count now);
+  // Proposes that command, if there is one. Call it at every tick.
+  CONFMAN_DECL void raise(raft_core& core, format_number written, tick_count now);
+  // The state says what the cluster writes: a member that can't read that is refused from here on. Call it
+  // whenever the state has changed.
+  CONFMAN_DECL void follow(format_number written, group_owner& owner);
+
+  // Something here needs a later format than this: every tick may be the one that raises it.
+  [[nodiscard]] bool waits(format_number written) const noexcept { return written < wanted_; }
+
+  // A proposed raise may still be on its way: members are not changed until it has arrived or is given up.
+  [[nodiscard]] bool raising(format_number written, tick_count now) const noexcept {
+    return written < reads_ && now < next_;
+  }
+
+ private:
+  struct word {
+    format_number reads = oldest_format;
+    tick_count at = 0;
+  };
+
+  // Members that haven't said lately that they read `needed`, by whether they have said anything.
+  struct lacking {
+    std::string old, silent;  // ids, for a person
+  };
+  [[nodiscard]] lacking who_lacks(const raft_core& core, format_number needed) const;
+  [[nodiscard]] format_number unasked() const noexcept { return std::max(unasked_format, assured_); }
+  void note_lead(const raft_core& core);
+
+  format_number reads_;
+  tick_count patience_;
+  format_number assured_;
+  tick_count next_ = 0;
+  format_number told_ = oldest_format;  // what the owner was told last
+  format_number wanted_;
+  tick_count asked_ = 0;  // when something wanted that last
+  tick_count now_ = 0;
+  // The raise that this node has proposed, as leader of that term.
+  term_t raised_in_;
+  format_number raised_to_ = oldest_format;
+  // The term in which this node leads, and since when.
+  term_t leads_in_;
+  tick_count leads_since_ = 0;
+  std::map<node_id, word> heard_;
+};
+
+}  // namespace confman
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/detail/group/impl/cluster_format.ipp"
+#endif

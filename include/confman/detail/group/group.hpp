@@ -1,0 +1,274 @@
+// Drives one Raft group: hands what the core wants done to the group's owner and to the map.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "confman/config.hpp"
+#include "confman/detail/core/raft_core.hpp"
+#include "confman/detail/group/cluster_clock.hpp"
+#include "confman/detail/group/cluster_format.hpp"
+#include "confman/detail/group/disk_watch.hpp"
+#include "confman/detail/group/founding_guard.hpp"
+#include "confman/detail/group/group_owner.hpp"
+#include "confman/detail/group/group_snapshots.hpp"
+#include "confman/detail/group/group_writes.hpp"
+#include "confman/detail/group/joining.hpp"
+#include "confman/detail/group/live_sessions.hpp"
+#include "confman/detail/group/member_changes.hpp"
+#include "confman/detail/group/member_operations.hpp"
+#include "confman/detail/group/read_waiters.hpp"
+#include "confman/detail/map/map_state.hpp"
+
+namespace confman {
+
+struct group_options {
+  raft_options raft;
+  // So many writes, so many reads and so many operations on the cluster may wait at once; more: errc::busy.
+  std::size_t max_waiting = 1 << 16;
+  // So many writes may be on their way from a follower to the leader; more are kept back, in order. Well
+  // below what a transport queues for one peer, since what it drops has to be sent again.
+  std::size_t max_forwarded = 4096;
+  std::size_t max_forwarded_bytes = std::size_t{16} << 20;  // of commands; a single larger one still goes
+  // Of the map: puts that would exceed it are refused with errc::state_full. 0: no bound.
+  std::size_t max_state_bytes = 0;
+  live_options live;
+  snapshot_policy snapshots;
+  join_plan join;  // for a node that is no member yet
+  // Every member there can be reads this format. The group writes it from its first leader on, whoever is
+  // away.
+  format_number assured_format = oldest_format;
+  // Before a majority founds the cluster, it waits up to this many ticks for each other voter to answer or to
+  // be unreachable. With 0 a founder neither waits nor abstains, which suits a unanimous first election.
+  tick_count founding_wait = 0;
+};
+
+// Free of I/O, threads and clocks: under Asio it is a server, under the simulator the same code is a
+// replayable world. Everything is called by one owner, the group's queue: inputs first, then pump() once for
+// all of them.
+//
+// Operations complete inside pump(), tick(), receive(), persisted() or stop(); what they call back must not
+// call into the group again (post it instead).
+class group {
+ public:
+  CONFMAN_DECL group(const group_options& options, configuration bootstrap, recovered_log recovered,
+                     group_owner& owner, map_state& map, std::optional<snapshot_file> newest_snapshot = {},
+                     const executed_entries& since = {});
+
+  group(const group&) = delete;
+  group& operator=(const group&) = delete;
+  CONFMAN_DECL ~group();
+
+  [[nodiscard]] const raft_core& core() const noexcept { return core_; }
+  [[nodiscard]] tick_count now() const noexcept { return now_; }
+  // Why the group stopped working, if it did: a failed write, or a log that differs from a peer's.
+  [[nodiscard]] const failure& failed() const noexcept { return failed_; }
+  [[nodiscard]] bool stopped() const noexcept { return stopped_; }
+
+  // So many units of time passed. Time that has passed is told before any other input: a message that comes
+  // after a long sleep must not count as heard at its beginning.
+  CONFMAN_DECL void tick(tick_count passed = 1);
+  // So many ticks may pass at once without anything to do; at least 1. Any other input may change it.
+  [[nodiscard]] CONFMAN_DECL tick_count quiet_ticks() const;
+
+  // Nothing waits here, all of the log is durable and applied, and only heartbeats and elections need ticks.
+  [[nodiscard]] CONFMAN_DECL bool idle() const;
+  // So many ticks passed while an idle group was left alone, since its owner has watched the other members
+  // for it. They count for no election and no heartbeat.
+  void rested(tick_count passed) noexcept { clock_.tick(now_ += passed); }
+
+  // A message from a peer. The error says why it was not accepted.
+  CONFMAN_DECL std::error_code receive(message&& m);
+
+  // Storage finished the write with this sequence number. A failure ends the group: it is never retried,
+  // since after a failed sync nobody knows what the disk holds.
+  CONFMAN_DECL void persisted(write_seq seq, const failure& error);
+
+  // The storage failed outside a write: ends the group like a failed write.
+  void storage_failed(const failure& error) {
+    if (running()) fail(error);
+  }
+
+  // The entries that a lagging follower needs from the disk; a failure is reported, and the follower gets a
+  // snapshot.
+  CONFMAN_DECL void fetched(const entry_fetch& what, result<std::vector<entry>> entries);
+  // A snapshot is durable, or wasn't made. Here and in the functions below, sync_failed ends the group like a
+  // failed write; after any other failure it goes on.
+  CONFMAN_DECL void snapshot_taken(const result<snapshot_file>& outcome);
+  // A received snapshot has replaced older ones, or was set aside; or why not.
+  CONFMAN_DECL void snapshot_settled(const failure& outcome);
+  void snapshot_read_done(const piece_read& what, result<shared_bytes> bytes) {
+    if (running()) snapshots_.read(what, std::move(bytes));
+  }
+  CONFMAN_DECL void snapshot_received(node_id, result<received_piece> outcome);
+
+  CONFMAN_DECL void unreachable(node_id peer);
+
+  // This peer runs, and refuses the node as one that it doesn't know.
+  void unknown_to(node_id peer) {
+    missed_.unknown_to(peer, now_);
+    founding_.unknown_to(peer);
+  }
+  // A member of another cluster answers at this peer's address.
+  void other_cluster_at(node_id peer) { founding_.other_cluster_at(peer); }
+
+  // A member, this node itself too, was reached at this address, which isn't the one that the log has for it.
+  // The leader corrects the log as soon as no other change is under way; the others remember it in case they
+  // lead. What a person sets later wins.
+  CONFMAN_DECL void heard_at(node_id peer, const std::string& address);
+
+  CONFMAN_DECL void submit(write_operation& operation);
+
+  CONFMAN_DECL void submit(read_operation& operation);
+
+  CONFMAN_DECL void submit(cluster_operation& operation);
+  // Ends the live sessions of this process, but for those under which work runs: whoever waits for what they
+  // own gets it at once. Call it before hand_over(), and wait for a moment until ending_live_sessions() is
+  // false.
+  CONFMAN_DECL void end_live_sessions();
+  [[nodiscard]] bool ending_live_sessions() const { return running() && live_.any_given_up(); }
+  // Hands leadership over, if this node leads and another member can take over. Call it before stop(), and
+  // wait until handing_over() is false.
+  CONFMAN_DECL void hand_over();
+  [[nodiscard]] bool handing_over() const noexcept {
+    return running() && core_.role() == role::leader && core_.transferring_to();
+  }
+
+  // Completes the operation of that id with `code` if it still waits; its write may still happen.
+  CONFMAN_DECL void cancel(std::uint64_t id, std::error_code code);
+
+  // Does what the inputs so far have made necessary. True: there is more, call again (a long replay is cut
+  // into pieces so that a node that catches up still answers).
+  CONFMAN_DECL bool pump();
+  // While the disk is busy with other groups, pump() hands out no write: what comes meanwhile joins it.
+  void hold_writes(bool hold) noexcept { writes_held_ = hold; }
+
+  // Refuses new work and fails what waits. A write in flight still ends with persisted().
+  CONFMAN_DECL void stop();
+
+  // What waits for an answer here.
+  [[nodiscard]] std::size_t waiting_writes() const noexcept { return writes_.waiting(); }
+  [[nodiscard]] std::size_t waiting_reads() const noexcept { return reads_.size(); }
+  [[nodiscard]] bool write_in_flight() const noexcept { return write_in_flight_; }
+  [[nodiscard]] const disk_watch& disk() const noexcept { return disk_; }
+  [[nodiscard]] const std::optional<snapshot_file>& newest_snapshot() const noexcept {
+    return snapshots_.newest();
+  }
+
+ private:
+  static constexpr int max_pump_rounds = 16;
+  static constexpr tick_count expiry_interval = 4;
+
+  [[nodiscard]] bool running() const noexcept { return !stopped_ && !failed_; }
+  [[nodiscard]] bool may_write() const noexcept { return !write_in_flight_ && !writes_held_; }
+  [[nodiscard]] std::size_t cluster_operations() const noexcept {
+    return changes_.size() + transfers_.size() + snapshots_.waiting();
+  }
+
+  void tick_once();
+
+  void pump_once();
+
+  void apply(log_index first, log_index last);
+  void tell_stamp();
+
+  void wait_until_applied(log_index index, read_operation& operation);
+
+  // After a change of leader, writes that waited for one are passed on; those that the old one has may or may
+  // not have happened.
+  void notice_changes();
+
+  // --- membership, leadership, snapshots ---
+
+  // All members dial the addresses that are committed, so each must be a good one. An empty address is fine:
+  // the others know that member's already, or the transport needs none.
+  [[nodiscard]] failure check_addresses(const std::vector<member_change>& changes) const;
+
+  // The first configuration is reported too.
+  void notice_members();
+
+  void end_cluster_operations();
+
+  // A leader whose disk stalls gives up leadership: its entries can only be committed by the others' disks,
+  // and what it promised to clients hangs on one sync. A single voter goes on, since no other could lead.
+  void watch_disk();
+
+  void correct_addresses();
+
+  // This member can't tell which of the two histories is right: a person has to decide.
+  [[nodiscard]] failure lost_history() const;
+  [[nodiscard]] failure another_history(errc code, const std::string& found) const;
+
+  void ask_to_join();
+
+  std::error_code receive_join(const message& m);
+
+  std::error_code receive_snapshot(message&& m);
+
+  template <class Pick>
+  std::vector<cluster_operation*> take_cluster(Pick&& pick) {
+    std::vector<cluster_operation*> taken = changes_.take_if(pick);
+    for (cluster_operation* o : snapshots_.take_if(pick)) taken.push_back(o);
+    std::erase_if(transfers_, [&](cluster_operation* o) {
+      if (!pick(*o)) return false;
+      taken.push_back(o);
+      return true;
+    });
+    return taken;
+  }
+  template <class Pick>
+  void finish_cluster(Pick&& pick, std::error_code code) {
+    for (cluster_operation* o : take_cluster(pick)) o->complete({code, code.message()}, {});
+  }
+
+  void expire();
+
+  void finish_all(std::error_code reason);
+  template <class Pick>
+  void finish_reads(Pick&& pick, std::error_code code) {
+    const read_waiters::taken_reads taken = reads_.take_if(pick);
+    if (!taken.asked.empty()) core_.forget_reads(taken.asked);
+    for (read_operation* r : taken.operations) r->complete(code);
+  }
+
+  void fail(const failure& why);
+
+  group_options options_;
+  moved_members moved_;
+  raft_core core_;
+  group_owner& owner_;
+  map_state& map_;
+  cluster_format formats_;
+  write_gate gate_;
+  cluster_clock clock_;
+  group_writes writes_;
+  read_waiters reads_;
+  live_sessions live_;
+  group_snapshots snapshots_;
+  joining joining_;
+  member_changes changes_;
+  missed_members missed_;
+  detail::founding_guard founding_;
+  std::vector<cluster_operation*> transfers_;
+  tick_count now_ = 0;
+  bool write_in_flight_ = false;
+  bool writes_held_ = false;
+  disk_watch disk_;
+  bool stopped_ = false;
+  failure failed_;
+  // what was last reported
+  node_id leader_;
+  term_t term_;
+  role role_ = role::follower;
+  node_id refused_by_;
+  std::optional<log_index> members_at_;
+  std::optional<term_t> members_term_;
+};
+
+}  // namespace confman
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/detail/group/impl/group.ipp"
+#endif

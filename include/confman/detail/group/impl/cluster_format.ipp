@@ -1,0 +1,112 @@
+#pragma once
+
+#include "confman/detail/group/cluster_format.hpp"
+
+namespace confman {
+
+CONFMAN_DECL void cluster_format::heard(node_id from, format_number reads, tick_count now) {
+  heard_[from] = {reads, now};
+}
+
+CONFMAN_DECL format_number cluster_format::common(const configuration& members, node_id self,
+                                                  tick_count now) const {
+  format_number all = reads_;
+  for (const node_id id : members.ids()) {
+    if (id == self) continue;
+    const auto found = heard_.find(id);
+    if (found == heard_.end() || now - found->second.at > patience_) return assured_;
+    all = std::min(all, found->second.reads);
+  }
+  return all;
+}
+
+CONFMAN_DECL shared_bytes cluster_format::proposal(const raft_core& core, format_number written,
+                                                   tick_count now) {
+  if (written >= reads_ || now < next_ || !core.committed_in_term() || core.change_under_way()) return {};
+  const format_number all = std::min(common(core.members(), core.options().self, now), wanted_);
+  if (all <= written) return {};
+  next_ = now + patience_;
+  command_view raise;
+  raise.kind = command_kind::raise_format;
+  raise.format = all;
+  raise.author = core.options().self;
+  return encode(raise);
+}
+
+CONFMAN_DECL void cluster_format::raise(raft_core& core, format_number written, tick_count now) {
+  now_ = now;
+  if (now - asked_ > patience_) wanted_ = unasked();
+  note_lead(core);
+  shared_bytes command = proposal(core, written, now);
+  if (command.empty()) return;
+  const format_number to = decode(command, reads_)->format;
+  if (core.propose(std::move(command)).code) {
+    next_ = now;  // the log has no room just now
+  } else {
+    raised_in_ = core.term();
+    raised_to_ = to;
+  }
+}
+
+CONFMAN_DECL void cluster_format::note_lead(const raft_core& core) {
+  if (core.role() != role::leader || core.term() == leads_in_) return;
+  leads_in_ = core.term();
+  leads_since_ = now_;
+}
+
+CONFMAN_DECL cluster_format::answer cluster_format::may_write(raft_core& core, format_number needed,
+                                                              format_number written) {
+  ask_for(needed);
+  raise(core, written, now_);
+  if (raised_in_ == core.term() && raised_to_ >= needed) return answer::yes;
+  const lacking members = who_lacks(core, needed);
+  if (members.old.empty() && (members.silent.empty() || now_ - leads_since_ <= patience_))
+    return answer::soon;
+  wanted_ = unasked();  // who is refused hasn't closed the way back to an older build
+  return answer::no;
+}
+
+CONFMAN_DECL cluster_format::lacking cluster_format::who_lacks(const raft_core& core,
+                                                               format_number needed) const {
+  lacking found;
+  if (needed <= assured_) return found;
+  for (const node_id id : core.members().ids()) {
+    if (id == core.options().self) continue;
+    const auto said = heard_.find(id);
+    const bool silent = said == heard_.end() || now_ - said->second.at > patience_;
+    if (!silent && said->second.reads >= needed) continue;
+    std::string& list = silent ? found.silent : found.old;
+    list += (list.empty() ? "" : ", ") + std::to_string(id.value());
+  }
+  return found;
+}
+
+CONFMAN_DECL std::string cluster_format::explain(const raft_core& core, format_number needed) const {
+  const lacking members = who_lacks(core, needed);
+  const auto name = [](const std::string& ids) {
+    return (ids.find(',') == std::string::npos ? "member " : "members ") + ids;
+  };
+  std::string text = "this operation needs a newer data format, but some members may not support it: ";
+  if (!members.old.empty())
+    text += "upgrade " + name(members.old) + " to " + first_release(needed) + ", and keep the data directory";
+  if (!members.silent.empty())
+    text +=
+        (members.old.empty() ? "" : "; ") + name(members.silent) +
+        (members.silent.find(',') == std::string::npos ? " is unreachable, so start it or remove it"
+                                                       : " are unreachable, so start them or remove them");
+  return text;
+}
+
+CONFMAN_DECL std::string cluster_format::blame(node_id leader, format_number needed) {
+  return std::string("this operation needs a newer data format, which the leader doesn't support: start ") +
+         first_release(needed) + " on member " + std::to_string(leader.value()) +
+         " and on all other members, with their existing data directories";
+}
+
+CONFMAN_DECL void cluster_format::follow(format_number written, group_owner& owner) {
+  if (written == told_) return;
+  told_ = written;
+  owner.require_format(written);
+}
+
+}  // namespace confman

@@ -1,0 +1,79 @@
+#pragma once
+
+#include "confman/detail/group/joining.hpp"
+
+namespace confman {
+
+CONFMAN_DECL node_id joining::ask(tick_count now, const raft_core& core) {
+  if (const member* me = core.members().find_member(core.options().self); me && !core.change_under_way()) {
+    was_member_ = true;
+    // A newcomer's log may show an earlier directory of its id as a voter.
+    if (me->incarnation == core.options().incarnation && core.members().is_voter(me->id)) was_voter_ = true;
+  }
+  if (now < next_ || !has_reason(core)) return node_id{};
+  next_ = now + pace_;
+  if (leader_) return std::exchange(leader_, node_id{});
+  return plan_.contacts[turn_++ % plan_.contacts.size()];
+}
+
+CONFMAN_DECL std::optional<tick_count> joining::next_in(tick_count now, const raft_core& core) const {
+  if (!has_reason(core)) return std::nullopt;
+  return now < next_ ? next_ - now : 1;
+}
+
+CONFMAN_DECL failure joining::answered(node_id from, node_id self, const join_response& answer) {
+  leader_ = answer.status == join_status::accepted ? from : answer.leader;
+  if (leader_ == self) leader_ = node_id{};
+  if (answer.status != join_status::refused) return {};
+  const std::error_code code = make_error_code(static_cast<errc>(answer.code));
+  if (std::exchange(refused_, code) == code) return {};
+  return {code, "node " + std::to_string(from.value()) +
+                    " refused this member's request to join the cluster: " + code.message()};
+}
+
+CONFMAN_DECL bool joining::has_reason(const raft_core& core) const {
+  const node_id self = core.options().self;
+  if (plan_.contacts.empty()) return false;
+  if (core.members().contains(self))
+    return !core.members().is_voter(self) && !was_voter_ &&
+           !(plan_.request.as_learner && !core.change_under_way());
+  return began_empty_ && !was_member_;
+}
+
+CONFMAN_DECL join_response answer_join(raft_core& core, node_id from, incarnation_id incarnation,
+                                       const join_request& request) {
+  join_response answer;
+  answer.leader = core.leader();
+  if (core.role() != role::leader) {
+    answer.status = join_status::not_leader;
+    if (const member* leader = core.members().find_member(core.leader()))
+      answer.leader_address = leader->address;
+    return answer;
+  }
+  answer.status = join_status::accepted;
+  const member* known = core.members().find_member(from);
+  const auto refuse = [&answer](std::error_code code) {
+    answer.status = join_status::refused;
+    answer.code = static_cast<std::uint16_t>(code.value());
+  };
+  if (known && known->incarnation && known->incarnation != incarnation) {
+    refuse(errc::already_a_member);
+    return answer;
+  }
+  if (known && (request.as_learner || core.members().is_voter(from))) return answer;
+  if (!known && !request.address.empty() && check_member_address(from.value(), request.address)) {
+    refuse(errc::bad_address);
+    return answer;
+  }
+  member_change change;
+  change.what = known ? member_change::action::add_voter : member_change::action::add_learner;
+  change.who = known ? *known : member{from, incarnation, request.address, request.priority};
+  const failure error = core.propose_change({&change, 1}).error;
+  // An error that passes by itself is no refusal: the newcomer asks again.
+  if (error && error.code != errc::change_in_flight && error.code != errc::learner_behind &&
+      error.code != errc::majority_at_risk && error.code != errc::busy && error.code != errc::not_leader)
+    refuse(error.code);
+  return answer;
+}
+
+}  // namespace confman

@@ -1,0 +1,68 @@
+// How a node that is no member becomes one: it asks a member it knows, again and again, until the log says
+// that it is.
+#pragma once
+
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "confman/api/core/joint_change.hpp"
+#include "confman/config.hpp"
+#include "confman/detail/core/raft_core.hpp"
+#include "confman/detail/group/operation.hpp"
+#include "confman/error.hpp"
+#include "confman/transport/address.hpp"
+
+namespace confman {
+
+struct join_plan {
+  std::vector<node_id> contacts;  // members, or some of them; empty: this node doesn't ask
+  join_request request;
+};
+
+// The newcomer's side.
+class joining {
+ public:
+  joining(join_plan plan, const raft_core& core)
+      : plan_(std::move(plan)),
+        pace_(std::max<tick_count>(core.options().election_ticks, 1)),
+        began_empty_(!core.log().last_index()) {}
+
+  // The member to ask now, if there is a reason and it is time; 0: none. Call it at every tick.
+  [[nodiscard]] CONFMAN_DECL node_id ask(tick_count now, const raft_core& core);
+  // In how many ticks it may be time to ask, at least 1; nothing: there is no reason.
+  [[nodiscard]] CONFMAN_DECL std::optional<tick_count> next_in(tick_count now, const raft_core& core) const;
+  [[nodiscard]] const join_request& request() const noexcept { return plan_.request; }
+
+  // A member's answer. A failure: it refuses, for a reason that asking again won't change; told once.
+  [[nodiscard]] CONFMAN_DECL failure answered(node_id from, node_id self, const join_response& answer);
+
+ private:
+  // A removed member doesn't ask to join again, and a demoted one doesn't ask for its vote. An entry of the
+  // log that names us means nothing until it is committed: another leader may not have it. A newcomer
+  // gets its first entries only when its addition is committed, so with a log it need not ask to be added.
+  [[nodiscard]] bool has_reason(const raft_core& core) const;
+
+  join_plan plan_;
+  tick_count pace_;
+  bool began_empty_;
+  bool was_member_ = false;
+  bool was_voter_ = false;  // with this directory, since the start
+  tick_count next_ = 0;
+  std::size_t turn_ = 0;
+  node_id leader_;  // said to lead; asked once, then another contact is tried
+  std::error_code refused_;
+};
+
+// The leader's side: answers a request to join by what the members are now, and proposes the next step on the
+// way: a learner first, a voter when it has caught up. Nothing is remembered: the newcomer asks again.
+[[nodiscard]] CONFMAN_DECL join_response answer_join(raft_core& core, node_id from,
+                                                     incarnation_id incarnation, const join_request& request);
+
+}  // namespace confman
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/detail/group/impl/joining.ipp"
+#endif

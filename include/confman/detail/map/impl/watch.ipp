@@ -1,0 +1,590 @@
+#pragma once
+
+#include <algorithm>
+#include <utility>
+
+#include "confman/api/map/limits.hpp"
+#include "confman/detail/map/clear_batch.hpp"
+#include "confman/detail/map/snapshot_gap.hpp"
+#include "confman/detail/map/transaction_items.hpp"
+#include "confman/detail/map/watch.hpp"
+#include "confman/detail/platform/prefetch.hpp"
+
+namespace confman {
+
+namespace detail {
+
+struct watch_entry {
+  std::shared_ptr<const watch_selection> what;
+  watch_limits limits;
+  watch_hub::notify_function notify;
+  std::uint64_t after = 0;           // it gets the changes after this revision
+  std::uint64_t through = 0;         // no change up to here is missing in what was taken
+  std::deque<kept_change> replayed;  // from the history: taken first
+  bool past_snapshots = false;
+  bool full = false;                  // takes a watch_batch
+  std::unique_ptr<snapshot_gap> gap;  // taken second
+  std::shared_ptr<watch_feed> from;   // null: it hasn't joined one yet
+  std::uint64_t next = 0;             // the number of the change to go on with
+  std::shared_ptr<watch_ending> ended;
+  std::uint64_t arming = 0;  // the list of its feed in which it stands, if that is still there
+  std::size_t place = 0;     // where in that list
+  std::atomic<bool> removed{false};
+};
+
+[[nodiscard]] inline std::size_t bytes_of(const map_entry& e) noexcept {
+  return e ? e->allocated_bytes() + e->actor().size() + e->comment().size() : 0;
+}
+[[nodiscard]] inline std::size_t cost_of(const kept_change& c, bool with_before = true) noexcept {
+  return sizeof(change) + bytes_of(c.entry) + bytes_of(c.erasure) + (with_before ? bytes_of(c.before) : 0);
+}
+// Too large for one log entry: its bytes are shared with the map, and no buffer is sized for it.
+[[nodiscard]] inline bool is_large(const change& c) noexcept {
+  return c.entry.value().size() > max_piece_bytes;
+}
+
+// Whether a watch that goes on at `position` has no room for this change, which takes so many bytes.
+[[nodiscard]] inline bool is_full(const watch_feed& f, std::uint64_t position, const change& c,
+                                  std::size_t cost) {
+  const std::uint64_t waiting = f.changes.end() - position;
+  // All that waits came by one transaction, and this with it: they are delivered together or not at all. What
+  // it puts is bounded; what it erases may have been large.
+  if (waiting != 0 && f.changes.at(position).revision() == c.revision())
+    return f.changes.cost_from(position) + cost > std::max(f.limits.max_bytes, 2 * max_transaction_bytes);
+  return waiting >= f.limits.max_changes ||
+         (f.changes.cost_from(position) + cost > f.limits.max_bytes && !(waiting == 0 && is_large(c)));
+}
+
+inline void drop_taken(watch_feed& f) {
+  f.changes.drop_before(f.positions.empty() ? f.changes.end() : f.positions.begin()->first);
+}
+
+// Ends the watches at `position`: they still get the changes before `last`.
+inline void end_watches(watch_feed& f, std::uint64_t position, std::uint64_t last, watch_ending how) {
+  const auto found = f.positions.find(position);
+  how.rest = f.changes.part(position, last);
+  how.unaware = found->second;
+  f.endings.emplace(position, std::make_shared<watch_ending>(std::move(how)));
+  f.positions.erase(found);
+  drop_taken(f);
+}
+
+// Whether this watch has ended meanwhile.
+inline void notice_ending(watch_entry& w) {
+  if (w.ended || !w.from) return;
+  const auto found = w.from->endings.find(w.next);
+  if (found == w.from->endings.end()) return;
+  w.ended = found->second;
+  if (--w.ended->unaware == 0) w.from->endings.erase(found);
+}
+
+inline void arm(const std::shared_ptr<watch_entry>& w) {
+  watch_feed& f = *w->from;
+  if (w->arming == f.arming) return;
+  w->arming = f.arming;
+  w->place = f.armed.size();
+  f.armed.push_back(w);
+}
+inline void disarm(watch_entry& w) {
+  watch_feed& f = *w.from;
+  if (w.arming != f.arming) return;
+  std::swap(f.armed[w.place], f.armed.back());
+  f.armed[w.place]->place = w.place;
+  f.armed.pop_back();
+  w.arming = 0;
+}
+
+// A watch goes on from one change to another, or nowhere (`to` null).
+inline void move_watch(watch_feed& f, std::uint64_t from, const std::uint64_t* to) {
+  if (to) ++f.positions[*to];
+  const auto old = f.positions.find(from);
+  if (--old->second == 0) f.positions.erase(old);
+  drop_taken(f);
+}
+
+[[nodiscard]] inline const change_run* shared_changes(const watch_entry& w) noexcept {
+  return w.ended ? &w.ended->rest : w.from ? &w.from->changes : nullptr;
+}
+
+[[nodiscard]] inline bool has_more(const watch_entry& w) noexcept {
+  const change_run* const shared = shared_changes(w);
+  return !w.replayed.empty() || w.gap || (shared && w.next < shared->end());
+}
+
+inline void give(const watch_entry& w, const kept_change& c, watch_batch& batch) {
+  batch.changes.push_back(c);
+  if (w.full) batch.before.push_back(c.kind == change_kind::erase ? c.entry : c.before);
+}
+
+inline void take_changes(watch_entry& w, std::size_t max_changes, watch_batch& batch) {
+  const change_run* const shared = shared_changes(w);
+  const std::uint64_t before = w.next;
+  const auto fits = [&](const change& c) {
+    return batch.changes.size() < max_changes ||
+           (!batch.changes.empty() && batch.changes.back().revision() == c.revision());
+  };
+  for (; !w.replayed.empty() && fits(w.replayed.front()); w.replayed.pop_front())
+    give(w, w.replayed.front(), batch);
+  if (shared && w.replayed.empty() && !w.gap)
+    for (; w.next < shared->end() && fits(shared->at(w.next)); ++w.next) give(w, shared->at(w.next), batch);
+  if (!w.ended && w.from && w.next != before) move_watch(*w.from, before, &w.next);
+}
+
+// A portion of the difference; others wait for the lock meanwhile. Returns it when it is done, to be
+// destroyed without the lock.
+[[nodiscard]] inline std::unique_ptr<snapshot_gap> take_difference(watch_entry& w, std::size_t max_changes,
+                                                                   watch_batch& batch) {
+  constexpr std::size_t portion = 256;
+  const std::uint64_t revision = w.gap->revision();
+  batch.anew = w.gap->anew() && !w.gap->begun();
+  // With a part of a difference its client holds the state of no revision: there is none to go on after.
+  if (w.full) w.through = 0;
+  const bool done =
+      w.gap->take(std::min(max_changes, portion), [&](const kept_change& c) { give(w, c, batch); });
+  if (!batch.changes.empty()) batch.first = batch.last = revision;
+  batch.from_snapshot = !batch.changes.empty() || batch.anew;
+  if (!done) return nullptr;
+  w.through = revision;
+  return std::move(w.gap);
+}
+
+// Whatever its client knows, it gets all that there is in this state.
+inline void begin_anew(watch_entry& w, const map_snapshot& now) {
+  w.replayed.clear();
+  w.gap = std::make_unique<snapshot_gap>(std::nullopt, now, w.what);
+  w.through = 0;
+}
+
+}  // namespace detail
+
+template <class Visitor>
+void watch_hub::for_each_group(Visitor&& visit) {
+  for (auto& [length, feeds] : by_length_)
+    for (auto& [prefix, group] : feeds) visit(prefix, group);
+  for (auto& [key, group] : by_key_) visit(key, group);
+}
+
+// Armed watches and their feed own each other.
+CONFMAN_DECL watch_hub::~watch_hub() {
+  for_each_group([](std::string_view, const std::vector<feed_pointer>& group) {
+    for (const feed_pointer& f : group) f->armed.clear();
+  });
+}
+
+CONFMAN_DECL result<watch_id> watch_hub::add(std::string_view prefix, std::optional<std::uint64_t> after,
+                                             watch_limits limits, notify_function notify,
+                                             bool past_snapshots) {
+  auto w = std::make_shared<detail::watch_entry>();
+  w->past_snapshots = past_snapshots;
+  w->what = std::make_shared<const selection>(prefix);
+  w->limits = limits;
+  w->notify = std::move(notify);
+  return add(std::move(w), after);
+}
+
+CONFMAN_DECL result<watch_id> watch_hub::add(const watch_options& what, watch_limits limits,
+                                             notify_function notify, std::optional<watch_start> from) {
+  if (failure refused = selection::check(what)) return refused;
+  auto w = std::make_shared<detail::watch_entry>();
+  w->past_snapshots = !what.every_change;
+  w->full = true;
+  wants_replaced_.store(true, std::memory_order_relaxed);
+  w->what = std::make_shared<const selection>(what);
+  w->limits = limits;
+  w->notify = std::move(notify);
+  if (!from) return add(std::move(w), what.after);
+  const std::uint64_t revision = from->now.revision();
+  w->through = from->before ? *what.after : 0;
+  w->gap = std::make_unique<detail::snapshot_gap>(std::move(from->before), std::move(from->now), w->what);
+  return add(std::move(w), revision);
+}
+
+CONFMAN_DECL result<watch_id> watch_hub::add(watch_pointer w, std::optional<std::uint64_t> after) {
+  const std::lock_guard lock(mutex_);
+  if (closed_) return failure(errc::stopped, "the map is stopped: it accepts no new watches");
+  // A reader may have seen a revision that is published but not dispatched yet; it was announced before.
+  const std::uint64_t known = std::max(current_, announced_.load(std::memory_order_acquire));
+  w->after = after.value_or(current_);
+  const auto refusal = [&w](errc code, const std::string& why) {
+    return failure(
+        code, "watch of " + w->what->text() + " after revision " + std::to_string(w->after) + ": " + why);
+  };
+  if (w->after > known)
+    return refusal(errc::revision_in_future,
+                   "this member is at revision " + std::to_string(known) + "; wait until it has caught up");
+  if (w->after < floor_)
+    return refusal(errc::compacted, "the history only reaches back to revision " + std::to_string(floor_) +
+                                        "; read the keys again, and watch after the revision of that read");
+  if (!w->gap) w->through = w->after;
+  replay(*w);
+  ++last_id_;
+  if (w->after > current_)
+    early_.push_back(w);
+  else
+    join(w);
+  watches_.emplace(last_id_, std::move(w));
+  return last_id_;
+}
+
+CONFMAN_DECL void watch_hub::replay(detail::watch_entry& w) const {
+  auto at = std::upper_bound(
+      history_.begin(), history_.end(), w.after,
+      [](std::uint64_t after, const detail::kept_change& c) { return after < c.revision(); });
+  for (; at != history_.end(); ++at)
+    if (w.what->contains(at->key())) w.replayed.push_back(*at);
+}
+
+CONFMAN_DECL std::error_code watch_hub::recall(std::string_view prefix, std::uint64_t after,
+                                               std::uint64_t last, std::vector<change>& into) const {
+  const std::lock_guard lock(mutex_);
+  if (after < floor_) return errc::compacted;
+  if (last > current_) return errc::revision_in_future;
+  auto next = std::partition_point(history_.begin(), history_.end(),
+                                   [after](const change& c) { return c.revision() <= after; });
+  for (; next != history_.end() && next->revision() <= last; ++next)
+    if (next->key().starts_with(prefix)) into.push_back(*next);
+  return {};
+}
+
+CONFMAN_DECL std::vector<watch_hub::feed_pointer>& watch_hub::group_of(const selection::part& part) {
+  return (part.one_key ? by_key_ : by_length_[part.text.size()])[part.text];
+}
+
+CONFMAN_DECL void watch_hub::join(const watch_pointer& w) {
+  const std::vector<feed_pointer>& group = group_of(w->what->parts().front());
+  const auto found = std::find_if(group.begin(), group.end(), [&](const feed_pointer& f) {
+    return f->full == w->full && *f->what == *w->what && f->limits.max_changes == w->limits.max_changes &&
+           f->limits.max_bytes == w->limits.max_bytes;
+  });
+  if (found != group.end()) {
+    w->from = *found;
+    w->what = w->from->what;  // one copy for all
+  } else {
+    w->from = std::make_shared<feed>();
+    w->from->what = w->what;
+    w->from->full = w->full;
+    w->from->limits = w->limits;
+    for (const selection::part& part : w->what->parts()) group_of(part).push_back(w->from);
+  }
+  w->next = w->from->changes.end();
+  ++w->from->positions[w->next];
+  if (w->replayed.empty() && !w->gap) detail::arm(w);
+}
+
+// Lets watches that know less than revision `before` join their feed.
+CONFMAN_DECL void watch_hub::join_early(std::uint64_t before) {
+  const auto joins = std::stable_partition(early_.begin(), early_.end(),
+                                           [before](const watch_pointer& w) { return w->after >= before; });
+  for (auto w = joins; w != early_.end(); ++w) join(*w);
+  early_.erase(joins, early_.end());
+}
+
+CONFMAN_DECL change_batch watch_hub::take(watch_id id, std::size_t max_changes) {
+  watch_batch batch;
+  take(id, max_changes, batch);
+  return std::move(static_cast<change_batch&>(batch));
+}
+
+CONFMAN_DECL void watch_hub::take(watch_id id, std::size_t max_changes, watch_batch& batch) {
+  std::unique_ptr<detail::snapshot_gap> dead;  // destroyed after the lock, because it may hold a whole state
+  const std::lock_guard lock(mutex_);
+  const auto found = watches_.find(id);
+  if (found == watches_.end()) {
+    batch.error = {errc::stopped, "watch " + std::to_string(id.value()) + " was removed"};
+    return;
+  }
+  detail::watch_entry& w = *found->second;
+  detail::notice_ending(w);
+  detail::take_changes(w, max_changes, batch);
+  if (batch.changes.empty() && w.gap) {
+    dead = detail::take_difference(w, max_changes, batch);
+    if (dead && !batch.from_snapshot) detail::take_changes(w, max_changes, batch);
+  }
+  batch.more = detail::has_more(w);
+  if (!batch.changes.empty() && !batch.from_snapshot) {
+    batch.first = batch.changes.front().revision();
+    batch.last = w.through = batch.changes.back().revision();
+  }
+  if (!batch.more) {
+    if (w.ended) {
+      batch.error = w.ended->why;
+      batch.restart_at = w.ended->restart_at;
+      w.through = w.ended->through;
+      if (std::exchange(w.next, 0) != 0)  // holds on to nothing that was taken
+        w.ended = std::make_shared<detail::watch_ending>(
+            detail::watch_ending{{}, batch.error, w.through, batch.restart_at, 0});
+    } else {
+      w.through = std::max(w.through, current_);
+      if (w.from) detail::arm(found->second);
+    }
+  }
+  batch.through = w.through;
+}
+
+CONFMAN_DECL void watch_hub::remove(watch_id id) {
+  watch_pointer dead;  // destroyed after the lock, because the callback may own anything
+  const std::lock_guard lock(mutex_);
+  const auto found = watches_.find(id);
+  if (found == watches_.end()) return;
+  dead = std::move(found->second);
+  dead->removed.store(true, std::memory_order_release);
+  watches_.erase(found);
+  leave(dead);
+}
+
+CONFMAN_DECL void watch_hub::leave(const watch_pointer& w) {
+  detail::notice_ending(*w);
+  if (w->ended) return;
+  if (!w->from) {
+    early_.erase(std::remove(early_.begin(), early_.end(), w), early_.end());
+    return;
+  }
+  detail::disarm(*w);
+  detail::move_watch(*w->from, w->next, nullptr);
+  if (w->from->positions.empty()) unlink(w->from);
+}
+
+CONFMAN_DECL void watch_hub::unlink(const feed_pointer& f) {
+  const auto drop = [&f](feed_index& feeds, const std::string& text) {
+    const auto group = feeds.find(text);
+    if (group == feeds.end()) return;
+    group->second.erase(std::remove(group->second.begin(), group->second.end(), f), group->second.end());
+    if (group->second.empty()) feeds.erase(group);
+  };
+  for (const selection::part& part : f->what->parts()) {
+    if (part.one_key) {
+      drop(by_key_, part.text);
+    } else if (const auto length = by_length_.find(part.text.size()); length != by_length_.end()) {
+      drop(length->second, part.text);
+      if (length->second.empty()) by_length_.erase(length);
+    }
+  }
+}
+
+CONFMAN_DECL void watch_hub::end_all(const std::function<detail::watch_ending(const selection&)>& how,
+                                     std::uint64_t spared, std::vector<watch_list>& to_notify) {
+  std::multimap<std::string_view, const std::vector<feed_pointer>*> in_order;  // as in bridge()
+  for_each_group([&](std::string_view text, const auto& group) { in_order.emplace(text, &group); });
+  for (const auto& [text, group] : in_order) {
+    for (const feed_pointer& f : *group) {
+      while (!f->positions.empty())
+        detail::end_watches(*f, f->positions.begin()->first, f->changes.end(), how(*f->what));
+      to_notify.push_back(std::exchange(f->armed, {}));
+      ++f->arming;
+    }
+  }
+  by_length_.clear();
+  by_key_.clear();
+  const auto ends = std::stable_partition(early_.begin(), early_.end(),
+                                          [spared](const watch_pointer& w) { return w->after >= spared; });
+  for (auto w = ends; w != early_.end(); ++w) {
+    detail::watch_ending ending = how(*(*w)->what);
+    ending.through = std::max(ending.through, (*w)->through);
+    (*w)->ended = std::make_shared<detail::watch_ending>(std::move(ending));
+  }
+  to_notify.emplace_back(ends, early_.end());
+  early_.erase(ends, early_.end());
+}
+
+CONFMAN_DECL void watch_hub::close() {
+  std::vector<watch_list> to_notify;
+  {
+    const std::lock_guard lock(mutex_);
+    if (closed_) return;
+    closed_ = true;
+    end_all(
+        [this](const selection&) {
+          return detail::watch_ending{{}, {errc::stopped, "the map is stopped"}, current_, 0, 0};
+        },
+        std::numeric_limits<std::uint64_t>::max(), to_notify);
+  }
+  notify(std::move(to_notify));
+}
+
+CONFMAN_DECL std::uint64_t watch_hub::floor() const {
+  const std::lock_guard lock(mutex_);
+  return floor_;
+}
+
+CONFMAN_DECL std::size_t watch_hub::size() const {
+  const std::lock_guard lock(mutex_);
+  return watches_.size();
+}
+
+CONFMAN_DECL watch_hub::figures watch_hub::measure() const {
+  const std::lock_guard lock(mutex_);
+  return {watches_.size(), lagged_, history_bytes_};
+}
+
+CONFMAN_DECL void watch_hub::dispatch() {
+  std::vector<watch_list> to_notify;
+  {
+    const std::lock_guard lock(mutex_);
+    for (detail::kept_change& c : staged_) {
+      if (!early_.empty()) join_early(c.revision());
+      for (const auto& [length, feeds] : by_length_) {
+        if (length > c.key().size()) break;
+        offer(feeds, c.key().substr(0, length), c, to_notify);
+      }
+      if (!by_key_.empty()) offer(by_key_, c.key(), c, to_notify);
+      for (const feed_pointer& f : over_) unlink(f);
+      over_.clear();
+      history_bytes_ += detail::cost_of(c);
+      history_.push_back(std::move(c));
+    }
+    detail::clear_batch(staged_);
+    current_ = announced_.load(std::memory_order_relaxed);
+    if (!early_.empty()) join_early(current_ + 1);
+    trim_history();
+  }
+  notify(std::move(to_notify));
+}
+
+CONFMAN_DECL watch_hub::watch_list watch_hub::bridge(const map_snapshot& before, const map_snapshot& after,
+                                                     watch_list& to_notify) {
+  watch_list all;
+  // Each standard library has its own order in a hash table, and a simulated seed must run alike with all.
+  const std::map<watch_id, watch_pointer> in_order(watches_.begin(), watches_.end());
+  for (const auto& [id, w] : in_order) {
+    if (!w->past_snapshots) continue;
+    detail::notice_ending(*w);
+    if (w->ended || (!w->full && w->gap && w->gap->begun())) continue;
+    if (!w->from) {
+      if (w->full && w->after < after.revision()) {  // the state that its client knows was skipped
+        detail::begin_anew(*w, after);
+        w->after = after.revision();
+      }
+      continue;
+    }
+    const feed& f = *w->from;
+    if (w->arming == f.arming) to_notify.push_back(w);
+    if (w->full && w->through == 0) {  // its client holds the state of no revision
+      detail::begin_anew(*w, after);
+    } else if (w->gap) {
+      w->gap->extend(after);  // it contains what came after the snapshot before
+    } else {
+      for (std::uint64_t i = w->next; i != f.changes.end(); ++i) w->replayed.push_back(f.changes.at(i));
+      w->gap = std::make_unique<detail::snapshot_gap>(before, after, w->what);
+    }
+    leave(w);
+    w->from.reset();
+    w->arming = 0;  // that number was of a list of the old feed
+    all.push_back(w);
+  }
+  return all;
+}
+
+CONFMAN_DECL void watch_hub::restart(const map_snapshot& before, const map_snapshot& after) {
+  CONFMAN_ASSERT(staged_.empty(), "a state is replaced between batches");
+  const std::uint64_t revision = after.revision();
+  std::vector<watch_list> to_notify(1);
+  watch_list bridged;
+  {
+    const std::lock_guard lock(mutex_);
+    while (!history_.empty()) forget_oldest();
+    // Everything up to current_ was offered; a watch of a later revision was asked for by somebody who has
+    // seen that one.
+    if (current_ < revision) {
+      bridged = bridge(before, after, to_notify.front());
+      end_all(
+          [this, revision](const selection& what) {
+            return detail::watch_ending{
+                {},
+                {errc::compacted,
+                 "the watch of " + what.text() + " ended: this member installed a snapshot at revision " +
+                     std::to_string(revision) + ", so the individual changes after revision " +
+                     std::to_string(current_) +
+                     " are not available; read the keys again, and watch after the revision of that read"},
+                current_,
+                revision,
+                0};
+          },
+          revision, to_notify);
+    }
+    current_ = floor_ = revision;
+    for (const watch_pointer& w : bridged) join(w);
+    join_early(revision + 1);
+  }
+  notify(std::move(to_notify));
+}
+
+CONFMAN_DECL void watch_hub::offer(const feed_index& feeds, std::string_view text,
+                                   const detail::kept_change& c, std::vector<watch_list>& to_notify) {
+  const auto found = feeds.find(text);
+  if (found == feeds.end()) return;
+  for (const feed_pointer& f : found->second) {
+    offer(*f, c, to_notify);
+    if (f->positions.empty()) over_.push_back(f);
+  }
+}
+
+// The watches that are furthest behind run out of room first, and all that stand at one place together.
+CONFMAN_DECL void watch_hub::offer(feed& f, const detail::kept_change& c,
+                                   std::vector<watch_list>& to_notify) {
+  const std::size_t cost = detail::cost_of(c, f.full);
+  while (!f.positions.empty()) {
+    const std::uint64_t position = f.positions.begin()->first;
+    if (!detail::is_full(f, position, c, cost)) break;
+    lagged_ += f.positions.begin()->second;
+    // All of a revision or nothing.
+    std::uint64_t last = f.changes.end();
+    while (last > position && f.changes.at(last - 1).revision() == c.revision()) --last;
+    detail::end_watches(
+        f, position, last,
+        {{},
+         {errc::watch_lagged,
+          "the watch of " + f.what->text() + " fell behind: the changes of revision " +
+              std::to_string(c.revision()) + " don't fit into the watch's buffer of " +
+              std::to_string(f.limits.max_changes) + " changes and " + std::to_string(f.limits.max_bytes) +
+              " bytes; consume changes faster, raise the limits, or watch again after revision " +
+              std::to_string(c.revision() - 1)},
+         c.revision() - 1,
+         0,
+         0});
+  }
+  if (!f.positions.empty()) f.changes.push(c, f.full, cost);
+  if (f.armed.empty()) return;
+  to_notify.push_back(std::exchange(f.armed, {}));
+  ++f.arming;
+}
+
+CONFMAN_DECL void watch_hub::trim_history() {
+  const auto only_large = [this] { return history_.size() == 1 && detail::is_large(history_.back()); };
+  while (history_.size() > limits_.max_changes || (history_bytes_ > limits_.max_bytes && !only_large())) {
+    const std::uint64_t gone = history_.front().revision();
+    floor_ = gone;
+    while (!history_.empty() && history_.front().revision() == gone) forget_oldest();
+  }
+}
+
+CONFMAN_DECL void watch_hub::forget_oldest() {
+  // Old records have left the processor's cache. The writer fetches each one some changes before it drops it.
+  constexpr std::size_t ahead = 8;
+  if (history_.size() > 4 * ahead) {
+    detail::prefetch(&history_[4 * ahead]);
+    const auto* const soon = reinterpret_cast<const char*>(history_[ahead].entry.operator->());
+    detail::prefetch(soon);
+    detail::prefetch(soon + sizeof(record));
+  }
+  detail::kept_change& oldest = history_.front();
+  history_bytes_ -= detail::cost_of(oldest);
+  forgotten_.push_back(std::move(oldest.entry));
+  if (oldest.before) forgotten_.push_back(std::move(oldest.before));
+  history_.pop_front();
+}
+
+CONFMAN_DECL void watch_hub::notify(std::vector<watch_list>&& lists) {
+  std::size_t count = 0;
+  for (const watch_list& list : lists) count += list.size();
+  if (count == 0) return;
+  const auto all = std::make_shared<const std::vector<watch_list>>(std::move(lists));
+  const auto work = [all] {
+    for (const watch_list& list : *all)
+      for (const watch_pointer& w : list)
+        if (w->notify && !w->removed.load(std::memory_order_acquire)) w->notify();
+  };
+  constexpr std::size_t few = 64;
+  if (count <= few || !elsewhere_ || !elsewhere_(work)) work();
+}
+
+}  // namespace confman

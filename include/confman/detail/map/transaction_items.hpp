@@ -1,0 +1,96 @@
+// A transaction as bytes: what it expects and what it changes, one item after the other.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "confman/api/map/limits.hpp"
+#include "confman/config.hpp"
+
+namespace confman {
+
+// Everything that a transaction says, its other branches included. It is applied in one go, on the thread
+// that also keeps the member's place in the cluster: these bounds keep that below some 20 ms. They are rules
+// of the replicated state: members with other ones would hold other maps.
+inline constexpr std::size_t max_transaction_items = 4096;                   // expectations and changes
+inline constexpr std::size_t max_transaction_bytes = std::size_t{16} << 20;  // keys, values, 8 for each item
+inline constexpr std::size_t max_transaction_branches = 16;
+// Keys that it may change: what erase_below() finds counts, too.
+inline constexpr std::size_t max_transaction_keys = 4096;
+// Keys that all its erase_below() may look at: each at those in the map, and at those changed before it.
+inline constexpr std::size_t max_transaction_lookups = 16384;
+// Of a note: who makes the changes, and why.
+inline constexpr std::size_t max_actor_bytes = 256;
+inline constexpr std::size_t max_comment_bytes = 512;
+
+namespace detail {
+
+enum class item_kind : std::uint8_t {
+  expect_revision = 1,  // 0: there is no such key
+  expect_present = 2,
+  expect_value = 3,
+  put = 4,
+  erase = 5,
+  erase_below = 6,  // all keys that begin with this one, which ends in '/'
+  otherwise = 7,    // what follows is tried if an expectation before it doesn't hold
+  note = 8,         // who makes the changes of this branch (the key), and why; only where a branch begins
+  owner = 9,        // the live session (`revision`) that the keys put by this branch go with; as note
+};
+
+// The views point into the transaction's bytes.
+struct transaction_item {
+  item_kind kind = item_kind::put;
+  std::string_view key;
+  std::string_view value;      // put, expect_value, note
+  std::uint64_t revision = 0;  // expect_revision, owner
+
+  [[nodiscard]] bool expects() const noexcept { return kind <= item_kind::expect_value; }
+  // Says something about a branch, and stands at its beginning.
+  [[nodiscard]] bool describes() const noexcept { return kind >= item_kind::note; }
+  [[nodiscard]] bool has_number() const noexcept {
+    return kind == item_kind::expect_revision || kind == item_kind::owner;
+  }
+};
+
+inline constexpr std::size_t item_header_bytes = 8;
+
+// A transaction too large for one entry arrives as an upload of this key.
+inline constexpr std::string_view transaction_upload_key = "/";
+
+CONFMAN_DECL void append_item(std::string& bytes, const transaction_item& item);
+
+// Reads the items in their order. Never reads beyond the bytes, whatever they are.
+class transaction_reader {
+ public:
+  explicit transaction_reader(std::string_view bytes) noexcept : rest_(bytes) {}
+
+  // False at the end, and at what is no item: see damaged().
+  [[nodiscard]] CONFMAN_DECL bool next(transaction_item& item) noexcept;
+  [[nodiscard]] bool damaged() const noexcept { return !rest_.empty(); }
+  // What next() hasn't read yet.
+  [[nodiscard]] std::string_view rest() const noexcept { return rest_; }
+
+ private:
+  std::string_view rest_;
+};
+
+// Why these texts can't be a note; nullptr if they can. UTF-8 without control characters: a note that is
+// printed does nothing to a terminal, and an actor begins no line in a log.
+[[nodiscard]] CONFMAN_DECL const char* wrong_note(std::string_view actor, std::string_view comment) noexcept;
+
+// Why these bytes are no transaction that can be applied; nullptr if they are one.
+[[nodiscard]] CONFMAN_DECL const char* wrong_transaction(std::string_view bytes) noexcept;
+
+// A directory is a key that ends in '/': "/billing" would mean "/billing2/x" as well.
+[[nodiscard]] inline bool is_directory(std::string_view key) noexcept {
+  return is_valid_key(key) && key.back() == '/';
+}
+
+}  // namespace detail
+}  // namespace confman
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/detail/map/impl/transaction_items.ipp"
+#endif

@@ -1,0 +1,222 @@
+// Watches: the changes of some keys, in order, without gap or duplicate, or an explicit end that says why.
+#pragma once
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <limits>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <vector>
+
+#include "confman/api/core/ids.hpp"
+#include "confman/api/map/change.hpp"
+#include "confman/api/map/limits.hpp"
+#include "confman/api/map/map_view.hpp"
+#include "confman/config.hpp"
+#include "confman/detail/map/watch_feed.hpp"
+#include "confman/detail/map/watch_selection.hpp"
+#include "confman/error.hpp"
+
+namespace confman {
+
+using watch_id = tagged<struct watch_id_tag>;
+
+// Where a watch begins if the changes after its revision aren't known one by one any more.
+struct watch_start {
+  std::optional<map_snapshot> before;  // the state at that revision, if it is known
+  map_snapshot now;
+};
+
+// Distributes the changes of one map. The map's writer calls stage(), announce() and dispatch(); everything
+// else may be called from any thread, also from a notification. A mutex guards the watches; reads of keys
+// never come here. Does no I/O, starts no thread.
+class watch_hub {
+ public:
+  // Called on the writer's thread (see notify_many_by()), without the lock, after the changes are visible to
+  // readers of the map: when a watch that had nothing to take has something. Must not throw. May still run
+  // while another thread removes the watch.
+  using notify_function = std::function<void()>;
+
+  explicit watch_hub(history_limits limits = {}) : limits_(limits) {}
+  CONFMAN_DECL ~watch_hub();
+  watch_hub(const watch_hub&) = delete;
+  watch_hub& operator=(const watch_hub&) = delete;
+
+  // Watches the keys that start with `prefix` ("" or "/": all of them): the changes after revision `after`,
+  // or from now on. `after` may be the current revision of the map, as read through a guard or snapshot. A
+  // watch from the past may have something at once: take() after add(), it isn't notified. Errors: compacted
+  // (the history doesn't reach back; names floor()), revision_in_future, stopped. `past_snapshots`: see
+  // restart().
+  [[nodiscard]] CONFMAN_DECL result<watch_id> add(std::string_view prefix, std::optional<std::uint64_t> after,
+                                                  watch_limits limits, notify_function notify,
+                                                  bool past_snapshots = false);
+  // The same for several keys and prefixes. With `from` the watch first gets the difference that this stands
+  // for; see begin_watch(). Further errors: bad_option, key_* (there can't be such keys).
+  [[nodiscard]] CONFMAN_DECL result<watch_id> add(const watch_options& what, watch_limits limits,
+                                                  notify_function notify,
+                                                  std::optional<watch_start> from = std::nullopt);
+
+  // Takes what is there, at most `max_changes` (but never part of a revision). A watch that fell behind gives
+  // all it had buffered, then watch_lagged; a watch that was removed, or whose hub was closed, gives stopped.
+  [[nodiscard]] CONFMAN_DECL change_batch
+  take(watch_id id, std::size_t max_changes = std::numeric_limits<std::size_t>::max());
+  // The same into an empty batch, with all that a watch of watch_options gets.
+  CONFMAN_DECL void take(watch_id id, std::size_t max_changes, watch_batch& batch);
+
+  // Without a watch: the changes of `prefix` after revision `after`, up to `last`. Errors, without a text:
+  // compacted, revision_in_future (`last` isn't dispatched yet).
+  [[nodiscard]] CONFMAN_DECL std::error_code recall(std::string_view prefix, std::uint64_t after,
+                                                    std::uint64_t last, std::vector<change>& into) const;
+
+  // `elsewhere` runs work() on a thread of its own: it tells many watches of a change in the writer's place.
+  // False: it doesn't, then the writer does it. Before the first change.
+  using runner = std::function<bool(std::function<void()> work)>;
+  void notify_many_by(runner elsewhere) { elsewhere_ = std::move(elsewhere); }
+
+  // Ends a watch and frees its buffer. Unknown ids are ignored.
+  CONFMAN_DECL void remove(watch_id id);
+
+  // Ends all watches with errc::stopped and notifies them; add() is refused from now on.
+  CONFMAN_DECL void close();
+
+  // The smallest `after` that add() accepts: the history holds every change behind this revision.
+  [[nodiscard]] CONFMAN_DECL std::uint64_t floor() const;
+  // How many watches there are.
+  [[nodiscard]] CONFMAN_DECL std::size_t size() const;
+  struct figures {
+    std::size_t watches = 0;
+    std::uint64_t lagged = 0;  // watches that ever ended with watch_lagged
+    std::size_t history_bytes = 0;
+  };
+  [[nodiscard]] CONFMAN_DECL figures measure() const;
+
+  // Writer: whether a watch wants to know what puts have replaced. It costs nothing until the first one does.
+  [[nodiscard]] bool wants_replaced() const noexcept {
+    return wants_replaced_.load(std::memory_order_relaxed);
+  }
+  // Writer: a change of the batch being applied. Revisions never go back. `before`: of a put, what the key
+  // held. That isn't kept if it is large, since the map is rid of it.
+  void stage(change c, map_entry before = {}) {
+    if (before && before.value().size() > max_piece_bytes) before = {};
+    staged_.push_back({std::move(c), std::move(before)});
+  }
+  // Writer: `revision` is about to become visible to readers of the map.
+  void announce(std::uint64_t revision) noexcept { announced_.store(revision, std::memory_order_release); }
+  // Writer: everything staged is visible up to the announced revision: into the history and to the watches.
+  CONFMAN_DECL void dispatch();
+  // Writer: the state `before` was replaced by `after`, which was announced and is visible. The history
+  // starts there. Watches that haven't been offered everything up to there end with compacted; those that
+  // have go on. So do those added with `past_snapshots`: they get the difference first, and hold on to both
+  // states until they have taken it; who has taken a part of it when the next snapshot comes ends with
+  // compacted, too, or begins anew if it was added with watch_options. Precondition: nothing is staged.
+  CONFMAN_DECL void restart(const map_snapshot& before, const map_snapshot& after);
+  // Writer: what the last dispatch() or restart() dropped from the history, for the writer to free.
+  [[nodiscard]] std::vector<map_entry>& forgotten() noexcept { return forgotten_; }
+
+ private:
+  using watch_pointer = std::shared_ptr<detail::watch_entry>;
+  using watch_list = std::vector<watch_pointer>;
+  using feed = detail::watch_feed;
+  using feed_pointer = std::shared_ptr<feed>;
+
+  struct text_hash {
+    using is_transparent = void;
+    std::size_t operator()(std::string_view text) const noexcept {
+      return std::hash<std::string_view>{}(text);
+    }
+  };
+  // By prefix or key; there are several of one where the limits differ, or what else they have.
+  using feed_index = std::unordered_map<std::string, std::vector<feed_pointer>, text_hash, std::equal_to<>>;
+  using selection = detail::watch_selection;
+
+  CONFMAN_DECL result<watch_id> add(watch_pointer w, std::optional<std::uint64_t> after);
+  // All of them under the mutex, but for notify().
+  CONFMAN_DECL void replay(detail::watch_entry& w) const;
+  CONFMAN_DECL void join(const watch_pointer& w);
+  CONFMAN_DECL void join_early(std::uint64_t before);
+  CONFMAN_DECL void leave(const watch_pointer& w);
+  // To those that `feeds` has for this text, which is the change's key or the beginning of it.
+  CONFMAN_DECL void offer(const feed_index& feeds, std::string_view text, const detail::kept_change& c,
+                          std::vector<watch_list>& to_notify);
+  CONFMAN_DECL void offer(feed& f, const detail::kept_change& c, std::vector<watch_list>& to_notify);
+  // how(keys) says how; a watch from `spared` on, that hasn't joined yet, goes on.
+  CONFMAN_DECL void end_all(const std::function<detail::watch_ending(const selection&)>& how,
+                            std::uint64_t spared, std::vector<watch_list>& to_notify);
+  // Takes the watches that go on out of their feeds.
+  CONFMAN_DECL watch_list bridge(const map_snapshot& before, const map_snapshot& after,
+                                 watch_list& to_notify);
+  // Calls visit(feeds): those that the index has for one prefix or key each.
+  template <class Visitor>
+  void for_each_group(Visitor&& visit);
+  CONFMAN_DECL std::vector<feed_pointer>& group_of(const selection::part& part);
+  CONFMAN_DECL void unlink(const feed_pointer& f);
+  CONFMAN_DECL void trim_history();
+  CONFMAN_DECL void forget_oldest();
+  CONFMAN_DECL void notify(std::vector<watch_list>&& lists);
+
+  const history_limits limits_;
+  std::vector<detail::kept_change> staged_;  // the writer's
+  std::vector<map_entry> forgotten_;         // the writer's
+  std::atomic<std::uint64_t> announced_{0};  // set by the writer before it publishes
+  std::atomic<bool> wants_replaced_{false};  // since the first watch with watch_options
+
+  mutable std::mutex mutex_;   // guards everything below
+  std::uint64_t current_ = 0;  // dispatched up to here
+  std::uint64_t floor_ = 0;
+  std::deque<detail::kept_change> history_;
+  std::size_t history_bytes_ = 0;
+  std::uint64_t lagged_ = 0;
+  bool closed_ = false;
+  watch_id last_id_;
+  std::unordered_map<watch_id, watch_pointer> watches_;
+  // Watches of a revision that is announced, but not dispatched: they join when it is.
+  watch_list early_;
+  // The feeds of watches that haven't ended, by prefix, by its length: a change costs one look per length in
+  // use. A feed of several prefixes and keys stands at each.
+  std::map<std::size_t, feed_index> by_length_;
+  feed_index by_key_;
+  std::vector<feed_pointer> over_;  // feeds that a change has left without a watch
+  runner elsewhere_;
+};
+
+// Begins a watch on `map`, a map_reader, that may go on after any revision: if the changes since then aren't
+// known one by one any more, it gets the difference as far as the map knows it, else everything anew, as it
+// does after revision 0. Errors: those of add(); compacted only with every_change. `caught_up`: this member
+// has all that was committed when the revision was given out; one in the future is then of another cluster,
+// such as that of which this is a restored copy.
+template <class Map>
+[[nodiscard]] result<watch_id> begin_watch(Map& map, const watch_options& what, watch_limits limits,
+                                           const watch_hub::notify_function& notify, bool caught_up = false) {
+  std::optional<watch_start> from;
+  for (;;) {
+    result<watch_id> added = map.watches().add(what, limits, notify, std::move(from));
+    if (added || !what.after) return added;
+    // Also if the history has moved on past the state that was taken for the try before.
+    const std::error_code why = added.error().code;
+    const bool unheard_of = why == errc::revision_in_future && caught_up;
+    if (unheard_of && what.every_change)
+      return failure(why,
+                     "watch after revision " + std::to_string(*what.after) +
+                         ": this cluster has never had that revision, perhaps because it was restored from a "
+                         "backup; read the keys again, and watch after the revision of that read");
+    if (what.every_change || (why != errc::compacted && !unheard_of)) return added;
+    std::optional<map_snapshot> before;
+    if (*what.after != 0)
+      if (result<map_snapshot> known = map.at(*what.after)) before = *std::move(known);
+    from = watch_start{std::move(before), map.snapshot()};
+  }
+}
+
+}  // namespace confman
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/detail/map/impl/watch.ipp"
+#endif

@@ -1,0 +1,335 @@
+#pragma once
+
+#include <algorithm>
+#include <new>
+#include <utility>
+#include <variant>
+
+#include "confman/detail/core/quorum.hpp"
+#include "confman/detail/monitor/node_monitor.hpp"
+
+namespace confman::detail {
+
+// "350 ms", "12 s", "3 min"
+[[nodiscard]] inline std::string rough_time(alarm::duration time) {
+  const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(time).count();
+  if (ms < 2'000) return std::to_string(ms) + " ms";
+  if (ms < 120'000) return std::to_string(ms / 1'000) + " s";
+  return std::to_string(ms / 60'000) + " min";
+}
+
+[[nodiscard]] inline std::string members_text(const configuration& members) {
+  std::string text = members.joint() ? "the voters are changing from " + names_of(members.outgoing) + " to "
+                                     : std::string("voters: ");
+  text += names_of(members.incoming);
+  return members.learners.empty() ? text : text + "; learners: " + names_of(members.learners);
+}
+
+[[nodiscard]] inline event lag_event(alarm::news news, const std::string& name, const follower_watch& watch) {
+  if (news == alarm::news::ended) return {severity::info, event_kind::lag, {}, name + " has caught up"};
+  const peer_metrics& peer = watch.figures();
+  const std::string entries =
+      std::to_string(peer.lag_entries) + (peer.lag_entries == 1 ? " entry" : " entries");
+  // `match` is 0 until the follower has taken entries from this leader: how many it lacks isn't known then.
+  std::string what = name;
+  if (!watch.answers()) {
+    what += " has not answered for " + rough_time(peer.silence);
+    if (peer.match && peer.lag_entries != 0) what += ", and is " + entries + " behind";
+    what += ": start it, or check the network; if it is permanently lost, remove it";
+  } else {
+    what += " is " + (peer.match ? entries + " and " : "") + rough_time(peer.lag) + " behind" +
+            (peer.needs_snapshot ? ": it is being sent a snapshot"
+                                 : ": check its disk, its load and the network");
+  }
+  return {severity::warning, event_kind::lag, errc::timed_out, std::move(what)};
+}
+
+CONFMAN_DECL node_monitor::node_monitor(const group_options& options, std::chrono::milliseconds tick,
+                                        std::size_t mailbox_capacity, std::function<void(event)> tell)
+    : self_(options.raft.self),
+      tick_(tick),
+      election_ticks_(options.raft.election_ticks),
+      election_timeout_(tick * election_ticks_),
+      tell_(std::move(tell)),
+      slow_disk_(calm_timeouts * election_timeout_),
+      queues_([calm = alarm(calm_timeouts * election_timeout_)] {
+        const char* const requests = "max_pending_requests";
+        return std::array<bounded_queue, 5>{{
+            {queue_kind::mailbox, "requests waiting for the member's thread", requests, calm},
+            {queue_kind::writes, "pending writes", requests, calm},
+            {queue_kind::reads, "reads waiting for up-to-date state", requests, calm},
+            {queue_kind::uncommitted_entries, "entries waiting for a majority", requests, calm},
+            {queue_kind::uncommitted_bytes, "bytes waiting for a majority", "max_uncommitted_bytes", calm},
+        }};
+      }()) {
+  shown_.id = self_;
+  const auto bound = [this](queue_kind kind, std::size_t most) {
+    shown_.queues[static_cast<std::size_t>(kind)].bound = most;
+  };
+  bound(queue_kind::mailbox, mailbox_capacity);
+  bound(queue_kind::writes, options.max_waiting);
+  bound(queue_kind::reads, options.max_waiting);
+  bound(queue_kind::uncommitted_entries, options.raft.max_uncommitted_entries);
+  bound(queue_kind::uncommitted_bytes, options.raft.max_uncommitted_bytes);
+  bound(queue_kind::state, options.max_state_bytes);
+}
+
+CONFMAN_DECL void node_monitor::started(const group& g, const std::string& directory,
+                                        std::chrono::seconds snapshot_time) {
+  started_ = true;
+  leader_seen_ = now_;
+  snapshot_ = g.newest_snapshot().value_or(snapshot_file{});
+  snapshot_time_ = snapshot_time;
+  const log_index last = g.core().log().last_index();
+  tell_({severity::info,
+         event_kind::life,
+         {},
+         "node " + std::to_string(self_.value()) +
+             " has started: confman " CONFMAN_VERSION_STRING ", directory '" + directory +
+             (last ? "', log up to entry " + std::to_string(last.value()) : "', empty log")});
+  members(g.core().members());
+}
+
+CONFMAN_DECL void node_monitor::stopped() noexcept {
+  if (!std::exchange(started_, false)) return;
+  try {
+    tell_({severity::info, event_kind::life, {}, "node " + std::to_string(self_.value()) + " has stopped"});
+  } catch (const std::bad_alloc&) {  // NOLINT(bugprone-empty-catch): the end needs no line in a log
+  }
+}
+
+CONFMAN_DECL void node_monitor::members(const configuration& members) {
+  std::vector<follower> next;
+  for (const node_id id : members.ids()) {
+    if (id == self_) continue;
+    const follower* const known = find(id);
+    next.push_back(known ? *known : follower{{id, election_timeout_, election_ticks_}, {}, {}});
+    next.back().watch.set_voter(members.is_voter(id));
+    next.back().name = name_of(*members.find_member(id));
+  }
+  {
+    const std::lock_guard lock(mutex_);
+    shown_.peers.reserve(next.size());  // so that show() can't fail
+    shown_.learners = members.learners.size();
+    shown_.voters = members.ids().size() - members.learners.size();
+  }
+  followers_ = std::move(next);
+  if (members.incoming.empty()) return;  // a newcomer knows none yet
+  std::string text = members_text(members);
+  if (text == members_told_) return;  // a priority has changed, or a directory was bound
+  members_told_ = text;
+  members_pace_.offer({severity::info, event_kind::members, {}, std::move(text)});
+  tell_due(members_pace_);
+}
+
+CONFMAN_DECL node_monitor::follower* node_monitor::find(node_id id) noexcept {
+  for (follower& f : followers_)
+    if (f.watch.figures().id == id) return &f;
+  return nullptr;
+}
+
+CONFMAN_DECL void node_monitor::sent(const message& m) noexcept {
+  const auto* const beat = std::get_if<heartbeat>(&m.body);
+  if (!beat || (beat->round & no_answer_needed) != 0) return;
+  if (follower* const f = find(m.to)) f->watch.asked(now_);
+}
+
+CONFMAN_DECL void node_monitor::received(node_id from, bool answers_heartbeat) noexcept {
+  follower* const f = find(from);
+  if (!f) return;
+  f->watch.heard(now_);
+  if (answers_heartbeat) f->watch.answered(now_);
+}
+
+CONFMAN_DECL std::uint64_t node_monitor::used(queue_kind kind, const group& g) noexcept {
+  if (kind == queue_kind::writes) return g.waiting_writes();
+  if (kind == queue_kind::reads) return g.waiting_reads();
+  // These two bounds refuse nothing on a follower.
+  if (g.core().role() != role::leader) return 0;
+  if (kind == queue_kind::uncommitted_entries) return g.core().log().last_index() - g.core().commit();
+  return kind == queue_kind::uncommitted_bytes ? g.core().uncommitted_bytes() : 0;
+}
+
+CONFMAN_DECL void node_monitor::look_at_queues(const group& g) noexcept {
+  for (bounded_queue& q : queues_) {
+    const bool full = q.kind == queue_kind::mailbox
+                          ? mailbox_full_.load(std::memory_order_relaxed) && mailbox_full_.exchange(false)
+                          : used(q.kind, g) >= shown_.queues[static_cast<std::size_t>(q.kind)].bound;
+    q.was_full = q.was_full || full;
+  }
+}
+
+CONFMAN_DECL void node_monitor::look_at_disk(const group& g) noexcept {
+  const tick_count waited = g.disk().waited(g.now());
+  const auto time = tick_ * static_cast<std::int64_t>(waited);
+  // A third of the time after which a leader gives up.
+  if (3 * waited >= g.disk().allowance() && time >= quick_write) slow_write_ = std::max(slow_write_, time);
+}
+
+CONFMAN_DECL void node_monitor::end_turn(const group& g, const map_state& map, bool running,
+                                         const group_owner& wall) noexcept {
+  try {
+    follow_elections(g.core());
+    follow_snapshots(g, wall);
+    follow_followers(g.core(), running);
+    if (running) {
+      follow_leader(g.core());
+      look_at_disk(g);
+      follow_disk();
+      follow_queues();
+      tell_due(members_pace_);
+    }
+  } catch (const std::bad_alloc&) {  // NOLINT(bugprone-empty-catch): a line in a log must not end the member
+  }
+  show(g, map, running);
+}
+
+CONFMAN_DECL void node_monitor::follow_elections(const raft_core& core) noexcept {
+  const bool stands = core.role() == role::candidate, leads = core.role() == role::leader;
+  if (stood_in_ && !(stands && core.term() == stood_in_)) {
+    if (!(leads && core.term() == stood_in_)) ++elections_lost_;
+    stood_in_ = {};
+  }
+  if (stands) stood_in_ = core.term();
+  if (!core.leader() || core.term() == led_term_) return;
+  led_term_ = core.term();
+  ++leader_changes_;
+  if (leads) ++elections_won_;
+}
+
+// Each change of leader has a moment without one. That is told only if it lasts.
+CONFMAN_DECL void node_monitor::follow_leader(const raft_core& core) {
+  const node_id leader = core.leader();
+  if (leader) leader_seen_ = now_;
+  const alarm::news news =
+      leaderless_.update(now_, leader_told_ && now_ - leader_seen_ >= 2 * election_timeout_);
+  const auto name = [this](node_id id) {
+    return "node " + std::to_string(id.value()) + (id == self_ ? " (this one)" : "");
+  };
+  if (leader && (core.term() != term_told_ || news == alarm::news::ended)) {
+    std::string what = name(leader) + " leads in term " + std::to_string(core.term().value());
+    if (leader_told_ && leader_told_ != leader) what += "; the previous leader was " + name(leader_told_);
+    leader_pace_.offer({severity::info, event_kind::leader, {}, std::move(what)});
+    leader_told_ = leader;
+    term_told_ = core.term();
+  } else if (news != alarm::news::none) {
+    leader_pace_.offer({severity::warning, event_kind::leader, errc::no_leader,
+                        "no leader for " + rough_time(now_ - leader_seen_) + "; the last leader was " +
+                            name(leader_told_) +
+                            ". Writes are waiting; check that a majority of the voters are running and can "
+                            "reach each other"});
+  }
+  tell_due(leader_pace_);
+}
+
+CONFMAN_DECL void node_monitor::follow_followers(const raft_core& core, bool running) {
+  for (follower& f : followers_) {
+    if (const progress* const known = running ? core.progress_of(f.watch.figures().id) : nullptr) {
+      const alarm::news news = f.watch.lead(now_, core.term(), core.commit(), *known);
+      if (news != alarm::news::none) f.pace.offer(lag_event(news, f.name, f.watch));
+    } else {
+      f.watch.stop_leading();
+    }
+    tell_due(f.pace);
+  }
+}
+
+CONFMAN_DECL void node_monitor::follow_disk() {
+  const std::chrono::milliseconds took = std::exchange(slow_write_, {});
+  const alarm::news news = slow_disk_.update(now_, took.count() != 0);
+  if (news == alarm::news::none) return;
+  if (news == alarm::news::ended)
+    return tell_(
+        {severity::info,
+         event_kind::disk,
+         {},
+         "the disk is fast again: no slow write for " + rough_time(calm_timeouts * election_timeout_)});
+  tell_({severity::warning, event_kind::disk, errc::timed_out,
+         std::string(news == alarm::news::began ? "the disk is slow" : "the disk is still slow") +
+             ": a write to the log has taken " + rough_time(took) + " or more, and the election timeout is " +
+             rough_time(election_timeout_) +
+             "; check what else uses the disk, or give the log a dedicated disk"});
+}
+
+CONFMAN_DECL void node_monitor::follow_queues() {
+  for (bounded_queue& q : queues_) {
+    const alarm::news news = q.full.update(now_, std::exchange(q.was_full, false));
+    if (news == alarm::news::none) continue;
+    const std::string which = "the queue of " + std::string(q.holds);
+    if (news == alarm::news::ended) {
+      tell_({severity::info, event_kind::bound, {}, which + " has room again"});
+      continue;
+    }
+    tell_({severity::warning, event_kind::bound, errc::busy,
+           which + (news == alarm::news::began ? " is full" : " is still full") + " (the limit is options." +
+               q.option + " = " + std::to_string(shown_.queues[static_cast<std::size_t>(q.kind)].bound) +
+               "), so new requests fail as busy: check for a slow leader or slow followers, reduce the load, "
+               "or raise that limit"});
+  }
+}
+
+CONFMAN_DECL void node_monitor::follow_snapshots(const group& g, const group_owner& wall) {
+  if (const std::optional<snapshot_file>& newest = g.newest_snapshot(); newest && *newest != snapshot_) {
+    snapshot_ = *newest;
+    snapshot_time_ =
+        std::chrono::duration_cast<std::chrono::seconds>(std::chrono::microseconds(wall.wall_time()));
+    snapshot_pace_.offer({severity::info,
+                          event_kind::snapshot,
+                          {},
+                          "a snapshot up to entry " + std::to_string(snapshot_.at.index.value()) +
+                              " was saved (" + std::to_string(snapshot_.bytes) + " bytes)"});
+  }
+  tell_due(snapshot_pace_);
+}
+
+CONFMAN_DECL void node_monitor::tell_due(event_pace& pace) {
+  if (std::optional<event> due = pace.take(now_)) tell_(*std::move(due));
+}
+
+// While the voters change, both the old and the new ones need their majority.
+CONFMAN_DECL std::int64_t node_monitor::failure_tolerance(const configuration& members) noexcept {
+  const auto spare = [this](const std::vector<member>& voters) {
+    const auto healthy = std::count_if(voters.begin(), voters.end(), [this](const member& m) {
+      const follower* const f = find(m.id);
+      return m.id == self_ || (f && f->watch.figures().healthy);
+    });
+    return static_cast<std::int64_t>(healthy) - static_cast<std::int64_t>(majority(voters.size()));
+  };
+  return members.joint() ? std::min(spare(members.incoming), spare(members.outgoing))
+                         : spare(members.incoming);
+}
+
+CONFMAN_DECL void node_monitor::show(const group& g, const map_state& map, bool running) noexcept {
+  const raft_core& core = g.core();
+  const std::lock_guard lock(mutex_);
+  shown_.running = running;
+  shown_.leader = running ? core.leader() : node_id{};
+  shown_.term = core.term();
+  shown_.failure_tolerance = shown_.is_leader() ? failure_tolerance(core.members()) : 0;
+  shown_.leader_changes = leader_changes_;
+  shown_.elections_won = elections_won_;
+  shown_.elections_lost = elections_lost_;
+  shown_.peers.clear();
+  for (const follower& f : followers_) shown_.peers.push_back(f.watch.figures());
+  for (const bounded_queue& q : queues_)
+    shown_.queues[static_cast<std::size_t>(q.kind)].used = used(q.kind, g);
+  shown_.disk_is_slow = slow_disk_.raised();
+  shown_.last_index = core.log().last_index();
+  shown_.commit_index = core.commit();
+  shown_.applied_index = core.applied();
+  shown_.snapshot_index = snapshot_.at.index;
+  shown_.snapshot_bytes = snapshot_.bytes;
+  shown_.snapshot_time = snapshot_time_;
+  shown_.sessions = map.session_count();
+  shown_.live_sessions = map.live().size();
+  shown_.queues[static_cast<std::size_t>(queue_kind::state)].used = shown_.map_bytes = map.state_bytes();
+  shown_.log_cache_bytes = core.log().bytes();
+  shown_.history_bytes = map.history_bytes();
+}
+
+CONFMAN_DECL metrics node_monitor::read() const {
+  const std::lock_guard lock(mutex_);
+  return shown_;
+}
+
+}  // namespace confman::detail

@@ -1,0 +1,274 @@
+// Which figure has which name.
+#pragma once
+
+#include <fmt/format.h>
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <iterator>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "confman/detail/wire/utf8.hpp"
+#include "confman/prometheus.hpp"
+
+namespace confman {
+
+namespace detail {
+
+// Begins a family with counter(), gauge() or times(); add() gives that one a series.
+class family_list {
+ public:
+  family_list& counter(std::string_view name, std::string_view help) {
+    return begin(name, help, metric_family::kind::counter);
+  }
+  family_list& gauge(std::string_view name, std::string_view help) {
+    return begin(name, help, metric_family::kind::gauge);
+  }
+  family_list& times(std::string_view name, std::string_view help) {
+    return begin(name, help, metric_family::kind::histogram);
+  }
+
+  template <class Value>
+  family_list& add(const Value& value, metric_labels labels = {}) {
+    metric_series series{std::move(labels), 0, {}};
+    set(series, value);
+    all_.back().series.push_back(std::move(series));
+    return *this;
+  }
+  template <class Value>
+  family_list& add_if(bool known, const Value& value, metric_labels labels = {}) {
+    return known ? add(value, std::move(labels)) : *this;
+  }
+  template <class Value>
+  void add_peers_if(bool known, const metrics& m, Value peer_metrics::*field) {
+    for (const peer_metrics& p : m.peers) add_if(known, p.*field, {{"peer", std::to_string(p.id.value())}});
+  }
+
+  [[nodiscard]] std::vector<metric_family> take() noexcept { return std::move(all_); }
+
+ private:
+  family_list& begin(std::string_view name, std::string_view help, metric_family::kind type) {
+    all_.push_back({name, help, type, {}});
+    return *this;
+  }
+  static void set(metric_series& series, const histogram& value) { series.times = value; }
+  template <class Tag>
+  static void set(metric_series& series, const tagged<Tag>& value) {
+    series.value = static_cast<double>(value.value());
+  }
+  template <class Count, class Period>
+  static void set(metric_series& series, const std::chrono::duration<Count, Period>& value) {
+    series.value = std::chrono::duration<double>(value).count();
+  }
+  template <class Number>
+  static void set(metric_series& series, const Number& value) {
+    series.value = static_cast<double>(value);
+  }
+
+  std::vector<metric_family> all_;
+};
+
+inline void add_cluster_families(family_list& f, const metrics& m) {
+  f.gauge("confman_build_info", "Always 1; the label gives the confman version.")
+      .add(1, {{"version", CONFMAN_VERSION_STRING}});
+  f.gauge("confman_running", "1 while this member takes part in its cluster.").add(m.running);
+  f.gauge("confman_has_leader", "1 while this member has a known leader.").add(m.has_leader());
+  f.gauge("confman_is_leader", "1 while this member is the leader.").add(m.is_leader());
+  f.gauge("confman_term", "The current Raft term.").add(m.term);
+  f.gauge("confman_failure_tolerance",
+          "How many more voters can fail without losing the quorum. Leader only.")
+      .add_if(m.is_leader(), m.failure_tolerance);
+  f.gauge("confman_members", "Members of the cluster.")
+      .add(m.voters, {{"kind", "voter"}})
+      .add(m.learners, {{"kind", "learner"}});
+  f.counter("confman_leader_changes_total", "Terms in which this member has seen a leader.")
+      .add(m.leader_changes);
+  f.counter("confman_elections_total", "Elections in which this member was a candidate.")
+      .add(m.elections_won, {{"result", "won"}})
+      .add(m.elections_lost, {{"result", "lost"}});
+}
+
+inline void add_peer_families(family_list& f, const metrics& m) {
+  f.gauge("confman_peer_connected", "1 while this member's connection to the peer is open.")
+      .add_peers_if(m.counts_connections, m, &peer_metrics::connected);
+  f.counter("confman_peer_sent_bytes_total", "Bytes sent to the peer.")
+      .add_peers_if(m.counts_connections, m, &peer_metrics::sent_bytes);
+  f.gauge("confman_peer_healthy", "1 while the follower answers and is not lagging. Leader only.")
+      .add_peers_if(m.is_leader(), m, &peer_metrics::healthy);
+  f.gauge("confman_peer_lag_entries", "Committed entries that the follower lacks. Leader only.")
+      .add_peers_if(m.is_leader(), m, &peer_metrics::lag_entries);
+  f.gauge("confman_peer_lag_seconds",
+          "Age of the oldest entry that the follower lacks, or time since it last answered. Leader only.")
+      .add_peers_if(m.is_leader(), m, &peer_metrics::lag);
+  f.times("confman_peer_round_trip_seconds", "Round-trip time of heartbeats to the peer.")
+      .add_peers_if(true, m, &peer_metrics::round_trip);
+}
+
+inline void add_request_families(family_list& f, const metrics& m) {
+  f.counter("confman_writes_total", "Writes submitted to this member, by result.");
+  for (std::size_t i = 0; i < write_outcome_count; ++i)
+    f.add(m.writes[i], {{"outcome", std::string(to_string(static_cast<write_outcome>(i)))}});
+  f.times("confman_write_duration_seconds", "Latency of writes whose result was ok or compare_failed.")
+      .add(m.write_duration);
+  f.times("confman_linearizable_read_duration_seconds", "Latency of successful linearizable reads.")
+      .add(m.linearizable_read_duration);
+  f.gauge("confman_queue_used_ratio",
+          "Fraction of a queue's limit in use; at 1 the queue rejects new items.");
+  for (std::size_t i = 0; i < queue_kind_count; ++i)
+    if (const queue_use use = m.queues[i]; use.bound != 0)
+      f.add(std::min(static_cast<double>(use.used) / static_cast<double>(use.bound), 1.0),
+            {{"queue", std::string(to_string(static_cast<queue_kind>(i)))}});
+}
+
+inline void add_state_families(family_list& f, const metrics& m) {
+  f.gauge("confman_last_index", "Index of the last entry in this member's log.").add(m.last_index);
+  f.gauge("confman_commit_index", "Index of the last entry known to be committed.").add(m.commit_index);
+  f.gauge("confman_applied_index", "Index of the last entry visible to reads on this member.")
+      .add(m.applied_index);
+  f.times("confman_disk_sync_duration_seconds", "Time to write one batch to the log and sync it.")
+      .add(m.disk_sync_duration);
+  f.gauge("confman_disk_is_slow", "1 from a slow-disk warning until the disk is fast again.")
+      .add(m.disk_is_slow);
+  f.gauge("confman_log_size_bytes", "Size of the log on disk, excluding preallocated space.")
+      .add(m.log_bytes);
+  f.gauge("confman_snapshot_index", "Index of the last entry in the newest snapshot.").add(m.snapshot_index);
+  f.gauge("confman_snapshot_size_bytes", "Size of the newest snapshot.").add(m.snapshot_bytes);
+  f.gauge("confman_snapshot_timestamp_seconds", "Unix time at which the newest snapshot was stored.")
+      .add_if(m.snapshot_time.count() != 0, m.snapshot_time);
+  f.gauge("confman_keys", "Keys in the map.").add(m.keys);
+  f.gauge("confman_map_size_bytes", "Memory used by keys, values and sessions.").add(m.map_bytes);
+  f.gauge("confman_memory_bytes",
+          "Memory used in addition to the map. The histories share values with the map, so the sum "
+          "overstates memory use.")
+      .add(m.log_cache_bytes, {{"use", "log_cache"}})
+      .add(m.history_bytes, {{"use", "history"}})
+      .add(m.watch_history_bytes, {{"use", "watch_history"}});
+  f.gauge("confman_sessions", "Open client sessions and leases in the cluster.")
+      .add(m.sessions, {{"kind", "client"}})
+      .add(m.live_sessions, {{"kind", "live"}});
+  f.gauge("confman_watches", "Watches on this member.").add(m.watches);
+  f.counter("confman_watches_lagged_total", "Watches that ended because they fell behind.")
+      .add(m.watches_lagged);
+}
+
+inline void add_connection_families(family_list& f, const metrics& m) {
+  f.gauge("confman_connections", "Open connections.")
+      .add_if(m.counts_connections, m.member_connections, {{"role", "member"}})
+      .add_if(m.counts_connections, m.client_connections, {{"role", "client"}});
+  f.counter("confman_connections_refused_total", "Connections that this member refused.");
+  for (const refused_connections& r : m.connections_refused) f.add(r.count, {{"reason", r.reason}});
+  f.gauge("confman_certificate_expiry_timestamp_seconds", "Unix time at which a certificate expires.")
+      .add_if(m.certificate_expiry.count() != 0, m.certificate_expiry, {{"use", "member"}})
+      .add_if(m.authority_expiry.count() != 0, m.authority_expiry, {{"use", "authority"}});
+}
+
+inline void add_event_families(family_list& f, const metrics& m) {
+  f.counter("confman_events_total", "Events of this member, whether or not they were logged.");
+  for (std::size_t how = 0; how < severity_count; ++how)
+    for (std::size_t kind = 0; kind < event_kind_count; ++kind)
+      f.add(m.events[how][kind], {{"severity", std::string(to_string(static_cast<severity>(how)))},
+                                  {"kind", std::string(to_string(static_cast<event_kind>(kind)))}});
+}
+
+}  // namespace detail
+
+CONFMAN_DECL std::vector<metric_family> metric_families(const metrics& m) {
+  detail::family_list all;
+  detail::add_cluster_families(all, m);
+  detail::add_peer_families(all, m);
+  detail::add_request_families(all, m);
+  detail::add_state_families(all, m);
+  detail::add_connection_families(all, m);
+  detail::add_event_families(all, m);
+  return all.take();
+}
+
+// The text format of Prometheus, version 0.0.4.
+
+namespace detail {
+
+// Appends name="value" to a list of labels.
+inline void append_label(std::string& list, std::string_view name, std::string_view value) {
+  list.append(list.empty() ? "" : ",").append(name).append("=\"");
+  while (!value.empty()) {
+    const std::size_t size = printable_bytes(value);
+    if (value[0] == '\\' || value[0] == '"') list += '\\';
+    list += value[0] == '\n' ? "\\n" : size == 0 ? "\xef\xbf\xbd" : value.substr(0, size);
+    value.remove_prefix(std::max<std::size_t>(size, 1));
+  }
+  list += '"';
+}
+
+// A single label with a bad or repeated name would make Prometheus drop the whole scrape.
+[[nodiscard]] inline std::string constant_labels(const metric_labels& labels) {
+  // All of them, also those that this member has no series with now: a name must not change with its role.
+  std::set<std::string> taken{"kind",   "le",     "outcome", "peer",     "quantile", "queue",
+                              "reason", "result", "role",    "severity", "use",      "version"};
+  const auto is_digit = [](char c) { return c >= '0' && c <= '9'; };
+  std::string list;
+  for (const auto& [given, value] : labels) {
+    std::string name = given.empty() || is_digit(given[0]) ? "_" + given : given;
+    for (char& c : name)
+      if (!is_digit(c) && !(c >= 'a' && c <= 'z') && !(c >= 'A' && c <= 'Z')) c = '_';
+    while (name.starts_with("__") || !taken.insert(name).second) name.insert(0, "exported_");
+    append_label(list, name, value);
+  }
+  return list;
+}
+
+// fmt writes the shortest form that reads back the same, and looks at no locale unless it is asked to.
+template <class Number>
+void append_sample(std::string& text, std::string_view name, std::string_view suffix,
+                   const std::string& labels, Number value) {
+  text.append(name).append(suffix);
+  if (!labels.empty()) text.append("{").append(labels).append("}");
+  fmt::format_to(std::back_inserter(text), " {}\n", value);
+}
+
+inline void append_histogram(std::string& text, std::string_view name, const std::string& labels,
+                             const histogram& times) {
+  std::uint64_t within = 0;
+  for (std::size_t i = 0; i < times.buckets.size(); ++i) {
+    within += times.buckets[i];
+    std::string with_bound = labels;
+    append_label(with_bound, "le",
+                 i < histogram::bounds.size()
+                     ? fmt::format("{}", std::chrono::duration<double>(histogram::bounds[i]).count())
+                     : "+Inf");
+    append_sample(text, name, "_bucket", with_bound, within);
+  }
+  append_sample(text, name, "_sum", labels, times.sum_seconds);
+  append_sample(text, name, "_count", labels, within);
+}
+
+[[nodiscard]] inline std::string_view type_name(metric_family::kind type) noexcept {
+  if (type == metric_family::kind::counter) return "counter";
+  return type == metric_family::kind::gauge ? "gauge" : "histogram";
+}
+
+}  // namespace detail
+
+CONFMAN_DECL std::string to_prometheus(const metrics& m, const metric_labels& labels) {
+  const std::string constant = detail::constant_labels(labels);
+  std::string text;
+  for (const metric_family& family : metric_families(m)) {
+    if (family.series.empty()) continue;
+    fmt::format_to(std::back_inserter(text), "# HELP {0} {1}\n# TYPE {0} {2}\n", family.name, family.help,
+                   detail::type_name(family.type));
+    for (const metric_series& series : family.series) {
+      std::string all = constant;
+      for (const auto& [name, value] : series.labels) detail::append_label(all, name, value);
+      if (family.type == metric_family::kind::histogram)
+        detail::append_histogram(text, family.name, all, series.times);
+      else
+        detail::append_sample(text, family.name, "", all, series.value);
+    }
+  }
+  return text;
+}
+
+}  // namespace confman

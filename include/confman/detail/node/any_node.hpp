@@ -1,0 +1,85 @@
+// The public map and its operations use a member or a reader through this interface, so a user's file
+// compiles neither a transport nor a storage.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <system_error>
+#include <utility>
+
+#include "confman/api/map/change.hpp"
+#include "confman/api/monitor/node_status.hpp"
+#include "confman/clock/hybrid_clock.hpp"
+#include "confman/config.hpp"
+#include "confman/detail/map/map_reader.hpp"
+#include "confman/detail/monitor/request_meter.hpp"
+#include "confman/detail/node/mail.hpp"
+#include "confman/detail/node/node_base.hpp"
+#include "confman/error.hpp"
+#include "confman/metrics.hpp"
+
+namespace confman {
+
+class map_state;
+
+// This is a node that has a local copy of one map. Thread safety: any thread may call the public functions.
+class any_node : public detail::node_base {
+ public:
+  CONFMAN_DECL ~any_node() override;
+
+  [[nodiscard]] map_reader& map() noexcept { return map_; }
+  [[nodiscard]] const watch_limits& limits_of_watches() const noexcept { return watch_limits_; }
+
+  // Queues a request. After an error (stopped, busy or process_forked) the caller still owns the request.
+  [[nodiscard]] virtual std::error_code send(mail& request) = 0;
+  // Queues a request that must not be refused, such as a cancellation. A forked child discards it.
+  virtual void send_always(mail& request) = 0;
+
+  // Returns the cluster id that the data directory stores, or 0 until the directory is open.
+  [[nodiscard]] cluster_id cluster() const noexcept { return cluster_id(cluster_.load()); }
+  [[nodiscard]] virtual node_status status() const = 0;
+  // Returns all metrics except those of client connections, which the map adds.
+  [[nodiscard]] virtual confman::metrics metrics() const = 0;
+  // Counts a write that failed before it was queued.
+  void count_refused_write(std::error_code why) noexcept { requests_.refused_write(why); }
+  [[nodiscard]] detail::request_meter& requests() noexcept { return requests_; }
+
+  // Copies the snapshot at `at`, or a newer one, to `path`. It then calls done(result<version>) on the queue,
+  // even if the node stops meanwhile. The caller must be an operation that the group is completing.
+  template <class Done>
+  void copy_snapshot(version at, const std::string& path, Done done) {
+    // NOLINTNEXTLINE(performance-unnecessary-value-param): `done` may take the result by value
+    copy(at, path, [shared = std::make_shared<Done>(std::move(done))](result<version> copied) {
+      (*shared)(std::move(copied));
+    });
+  }
+
+  // Returns the clock that gives the application the cluster's time.
+  [[nodiscard]] hybrid_clock& clock() noexcept { return clock_; }
+  [[nodiscard]] std::uint64_t next_upload() noexcept { return numbers_.next_upload(); }
+
+ protected:
+  CONFMAN_DECL any_node(detail::node_setup setup, const history_limits& history, const watch_limits& watches);
+  // A reader applies no log, so it has no machine_. `map` must outlive the node.
+  CONFMAN_DECL any_node(detail::node_setup setup, map_reader& map, const watch_limits& watches);
+
+  virtual void copy(version at, std::string path, std::function<void(result<version>)> done) = 0;
+
+  const std::unique_ptr<map_state> machine_;
+  std::atomic<std::uint64_t> cluster_{0};
+  hybrid_clock clock_;
+  detail::request_meter requests_;
+
+ private:
+  map_reader& map_;
+  const watch_limits watch_limits_;
+};
+
+}  // namespace confman
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/detail/node/impl/any_node.ipp"
+#endif

@@ -1,0 +1,25 @@
+// The user's options in the terms of a host, its router and its disk.
+#pragma once
+
+#include "confman/api/partition/partitioned_results.hpp"
+#include "confman/config.hpp"
+#include "confman/detail/node/node_options.hpp"
+#include "confman/detail/partition/host_options.hpp"
+#include "confman/detail/partition/router_options.hpp"
+#include "confman/options.hpp"
+#include "confman/transport/tcp_options.hpp"
+
+namespace confman::detail {
+
+struct host_node_options {
+  node_options node;  // what a single group has, too; `group` and `members` have gone into `host`
+  host_options host;
+  router_options router;
+  tcp_options tcp;
+  std::chrono::milliseconds change_timeout{};
+};
+
+// Bad options are in node.invalid.
+[[nodiscard]] CONFMAN_DECL host_node_options translate(const options& o, const partitioning& how);
+
+}  // namespace confman::detail

@@ -1,0 +1,320 @@
+// These classes run the watches of a partitioned_map on their own thread, and queue batches for the
+// callbacks.
+#pragma once
+
+#include <algorithm>
+#include <asio/steady_timer.hpp>
+#include <atomic>
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "confman/detail/async/host_post.hpp"
+#include "confman/detail/async/owned_context.hpp"
+#include "confman/detail/node/host/host_calls.hpp"
+#include "confman/detail/partition/watch_feeds.hpp"
+#include "confman/detail/partition/watch_legs.hpp"
+#include "confman/detail/watch/watch_delivery.hpp"
+
+namespace confman::detail {
+
+// Returns the event for a watch that has ended with this error.
+[[nodiscard]] inline failure ended_watch(const failure& why) {
+  return {why.code, "a watch has ended and reports no more changes: " + why.what};
+}
+
+// A handle owns this queue of batches for one callback. Any thread may call it.
+class partitioned_watcher : public std::enable_shared_from_this<partitioned_watcher> {
+ public:
+  // `context` keeps the map's own callback context alive. `service` is null if the watch was refused.
+  partitioned_watcher(std::shared_ptr<void> context,
+                      std::shared_ptr<watch_delivery<partitioned_batch>> delivery,
+                      const std::shared_ptr<watch_service>& service)
+      : context_(std::move(context)), delivery_(std::move(delivery)), service_(service) {}
+
+  // Without memory for the batch, the watch receives nothing more from that partition.
+  inline void deliver(partitioned_batch&& batch) noexcept;
+  void begun_as(std::uint64_t id) noexcept { id_ = id; }
+  inline void end() noexcept;
+
+ private:
+  [[nodiscard]] inline partitioned_batch take();
+
+  const std::shared_ptr<void> context_;
+  const std::shared_ptr<watch_delivery<partitioned_batch>> delivery_;
+  const std::weak_ptr<watch_service> service_;
+  std::uint64_t id_ = 0;  // The service sets this before the first batch.
+  std::mutex mutex_;      // It guards the batches.
+  std::deque<partitioned_batch> batches_;
+};
+
+// This class keeps all work for watches off the Raft thread. Any thread may call its public functions, but
+// begin() and close() must not overlap. After close(), the functions do nothing, and the object no longer
+// accesses its constructor's arguments.
+class watch_service {
+ public:
+  using time = std::chrono::milliseconds;
+
+  // The service calls these functions on its own thread.
+  struct hooks {
+    std::function<void(node_id to, shared_bytes&&)> send;
+    std::function<void()> begun;               // The value of oldest_beginning() has changed.
+    std::function<void()> broke;               // This runs in the catch block of an exception.
+    std::function<void(const failure&)> warn;  // A watch has failed, or may be missing changes.
+  };
+
+  watch_service(node_id self, const replica_table& replicas, watch_limits limits, std::uint64_t seed,
+                time patience, hooks to)
+      : self_(self),
+        replicas_(replicas),
+        to_(std::move(to)),
+        thread_("confman watches", to_.broke),
+        timer_(thread_.get_executor()),
+        check_timer_(thread_.get_executor()),
+        feeds_(self, replicas, limits,
+               {[this](node_id host, watch_answer&& answer) { send(host, std::move(answer)); },
+                [this](watch_feeds::name which) { post([this, which] { feeds_.look(which, now()); }); }}),
+        legs_(self, replicas, seed >> 1, patience,
+              {[this](node_id host, watch_question&& question) { send(host, std::move(question)); },
+               [this](std::uint64_t id, partitioned_batch&& batch) { deliver(id, std::move(batch)); },
+               [this](std::uint64_t id) { has_begun(id); }, to_.warn,
+               [this](std::uint64_t id, std::vector<partition_id> left) {
+                 note_unheard(id, std::move(left));
+               }}) {}
+
+  // Starts the thread, which then handles the earlier requests.
+  void begin() { (void)thread_.start(); }
+  // Ends all watches with errc::stopped, and then the thread.
+  void close() {
+    {
+      const std::lock_guard lock(mutex_);
+      if (std::exchange(closed_, true)) return;
+    }
+    asio::post(thread_.get_executor(), [this] {
+      legs_.end_all(stopped());
+      feeds_.clear();
+      timer_.cancel();
+      check_timer_.cancel();
+    });
+    thread_.finish();
+    thread_.keep_alive()->poll();  // This runs the pending work if the thread never started.
+  }
+  [[nodiscard]] bool forked() const noexcept { return thread_.forked(); }
+
+  void add(const std::shared_ptr<partitioned_watcher>& watcher, partitioned_watch_options what) {
+    std::unique_lock lock(mutex_);
+    if (closed_) {
+      lock.unlock();
+      partitioned_batch last;
+      last.through = what.after.value_or(version_vector());
+      last.error = stopped();
+      return watcher->deliver(std::move(last));
+    }
+    const std::uint64_t id = ++newest_;
+    watcher->begun_as(id);
+    version_vector here;
+    if (!what.after && !read_revisions(here)) {
+      beginning_.insert(id);
+      unheard_[id];
+      any_unheard_ = true;
+      oldest_beginning_ = *beginning_.begin();
+    }
+    post_open([this, id, weak = std::weak_ptr(watcher), what = std::move(what), here]() mutable {
+      watchers_[id] = weak;
+      legs_.add(id, std::move(what), here, now());
+    });
+  }
+  void remove(std::uint64_t id) {
+    post([this, id] {
+      legs_.remove(id);
+      watchers_.erase(id);
+    });
+  }
+  void taken(std::uint64_t id, partition_id partition) {
+    post([this, id, partition] { legs_.taken(id, partition, now()); });
+  }
+
+  // Drops a malformed message. Its sender then times out and asks another replica.
+  void receive(node_id from, shared_bytes bytes) {
+    post([this, from, bytes = std::move(bytes)] {
+      if (result<watch_message> m = decode_watch_message(bytes.view())) open(from, *std::move(m));
+    });
+  }
+  void unreachable(node_id peer) {
+    post([this, peer] { legs_.unreachable(peer, now()); });
+  }
+  // The replica_table has changed.
+  void look_again() {
+    if (looks_.exchange(true)) return;
+    post([this] {
+      looks_ = false;
+      feeds_.look_at_all(now());
+      legs_.look_again(now());
+    });
+  }
+
+  // Watches have increasing ids. A watch without a start revision is "beginning" until a replica of each
+  // partition has registered it, and could miss a write until then. This returns 0 if no watch is beginning.
+  [[nodiscard]] std::uint64_t oldest_beginning() const noexcept { return oldest_beginning_; }
+  [[nodiscard]] std::uint64_t newest() const noexcept { return newest_; }
+  // Returns whether some watch is still beginning, also after stop_waiting().
+  [[nodiscard]] bool any_unheard() const noexcept { return any_unheard_; }
+  // Returns whether a watch up to this id would miss a write to one of these partitions.
+  [[nodiscard]] bool would_miss(std::uint64_t newest, const std::vector<partition_id>& written) {
+    const std::lock_guard lock(mutex_);
+    return std::any_of(unheard_.begin(), unheard_.upper_bound(newest), [&](const auto& watch) {
+      const auto& left = watch.second;
+      return !left || std::any_of(written.begin(), written.end(), [&](partition_id p) {
+        return std::binary_search(left->begin(), left->end(), p);
+      });
+    });
+  }
+  // From now on, the watches up to this one delay only the writes that they would miss.
+  void stop_waiting(std::uint64_t id) {
+    const std::lock_guard lock(mutex_);
+    beginning_.erase(beginning_.begin(), beginning_.upper_bound(id));
+    oldest_beginning_ = beginning_.empty() ? 0 : *beginning_.begin();
+  }
+
+  // Runs work() on this object's thread. After close(), it only returns false.
+  template <class Work>
+  bool post(Work work) {
+    const std::lock_guard lock(mutex_);
+    if (!closed_) post_open(std::move(work));
+    return !closed_;
+  }
+
+ private:
+  [[nodiscard]] static time now() {
+    return std::chrono::duration_cast<time>(std::chrono::steady_clock::now().time_since_epoch());
+  }
+  [[nodiscard]] static failure stopped() { return {errc::stopped, "the map is stopped"}; }
+
+  // The caller must hold the mutex.
+  template <class Work>
+  void post_open(Work work) {
+    asio::post(thread_.get_executor(), [this, work = std::move(work)]() mutable {
+      work();
+      plan_tick();
+      plan_check();
+    });
+  }
+  void plan_tick() {
+    if (!(legs_.wants_ticks() || feeds_.wants_ticks()) || std::exchange(ticking_, true)) return;
+    timer_.expires_after(watch_legs::pause);
+    timer_.async_wait([this](std::error_code) {
+      post([this] {
+        ticking_ = false;
+        feeds_.tick(now());
+        legs_.tick(now());
+      });
+    });
+  }
+  void plan_check() {
+    if (!legs_.wants_checks() || std::exchange(checking_, true)) return;
+    check_timer_.expires_after(watch_answer_interval);
+    check_timer_.async_wait([this](std::error_code) {
+      post([this] {
+        checking_ = false;
+        legs_.check(now());
+      });
+    });
+  }
+
+  // Returns true if this host has a replica of every partition.
+  bool read_revisions(version_vector& here) const {
+    const std::uint32_t count = replicas_.partitions();
+    for (partition_id p = 0; p < count; ++p)
+      if (const auto map = replicas_.share(p))
+        here.raise(p, std::max(map->revision(), replicas_.floors().revision(p)));
+    return count != 0 && here.entries().size() == count;
+  }
+  void note_unheard(std::uint64_t id, std::vector<partition_id> left) {
+    const std::lock_guard lock(mutex_);
+    if (const auto at = unheard_.find(id); at != unheard_.end()) at->second = std::move(left);
+  }
+  void has_begun(std::uint64_t id) {
+    {
+      const std::lock_guard lock(mutex_);
+      unheard_.erase(id);
+      any_unheard_ = !unheard_.empty();
+      if (beginning_.erase(id) == 0) return;
+      oldest_beginning_ = beginning_.empty() ? 0 : *beginning_.begin();
+    }
+    to_.begun();
+  }
+
+  void send(node_id to, watch_message&& m) {
+    if (to != self_) return to_.send(to, encode_watch_message(m));
+    post([this, m = std::move(m)]() mutable { open(self_, std::move(m)); });
+  }
+  void open(node_id from, watch_message&& m) {
+    if (const auto* const question = std::get_if<watch_question>(&m))
+      return feeds_.ask(from, *question, now());
+    legs_.answered(from, std::get<watch_answer>(std::move(m)), now());
+  }
+  void deliver(std::uint64_t id, partitioned_batch&& batch) {
+    if (batch.error && batch.error.code != errc::stopped) to_.warn(ended_watch(batch.error));
+    const auto at = watchers_.find(id);
+    if (at == watchers_.end()) return;
+    if (auto watcher = at->second.lock()) watcher->deliver(std::move(batch));
+  }
+
+  const node_id self_;
+  const replica_table& replicas_;
+  const hooks to_;
+  std::atomic<bool> looks_{false};
+  std::atomic<std::uint64_t> newest_{0};
+  std::atomic<std::uint64_t> oldest_beginning_{0};
+  std::atomic<bool> any_unheard_{false};
+  std::mutex mutex_;  // It guards the next three members, and writes to the previous three.
+  bool closed_ = false;
+  std::set<std::uint64_t> beginning_;
+  // Holds the sorted partitions that have not heard of a watch yet, or nothing before it has its legs.
+  std::map<std::uint64_t, std::optional<std::vector<partition_id>>> unheard_;
+  owned_context thread_;  // Only this thread accesses the members below.
+  asio::steady_timer timer_;
+  asio::steady_timer check_timer_;
+  bool ticking_ = false;
+  bool checking_ = false;
+  watch_feeds feeds_;
+  watch_legs legs_;
+  std::map<std::uint64_t, std::weak_ptr<partitioned_watcher>> watchers_;
+};
+
+inline void partitioned_watcher::deliver(partitioned_batch&& batch) noexcept {
+  try {
+    const std::lock_guard lock(mutex_);
+    batches_.push_back(std::move(batch));
+  } catch (const std::bad_alloc&) {
+    return;
+  }
+  delivery_->notify([self = shared_from_this()] { return std::optional(self->take()); });
+}
+
+inline partitioned_batch partitioned_watcher::take() {
+  std::unique_lock lock(mutex_);
+  partitioned_batch batch = std::move(batches_.front());
+  batches_.pop_front();
+  lock.unlock();
+  // The partition may send its next batch now, even if the callback throws for this one.
+  if (const auto service = service_.lock(); service && !service->forked())
+    service->taken(id_, batch.partition);
+  return batch;
+}
+
+inline void partitioned_watcher::end() noexcept {
+  delivery_->end();
+  try {
+    if (const auto service = service_.lock(); service && !service->forked()) service->remove(id_);
+  } catch (const std::bad_alloc&) {  // NOLINT(bugprone-empty-catch): its legs stop at their next batch
+  }
+}
+
+}  // namespace confman::detail

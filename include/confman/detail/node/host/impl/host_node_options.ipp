@@ -1,0 +1,121 @@
+#pragma once
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <random>
+
+#include "confman/config_map.hpp"
+#include "confman/detail/features/config_map_make_node.hpp"
+#include "confman/detail/node/host/host_node_options.hpp"
+#include "confman/detail/transport/cluster_kind.hpp"
+#include "confman/partitioned_map.hpp"
+
+namespace confman {
+
+namespace detail {
+
+// Whoever sets one of these counts on what a partitioned map doesn't do.
+inline failure refuse_unused_options(const options& o) {
+  struct unused {
+    bool set;
+    const char *name, *instead;
+  };
+  const unused all[] = {
+      {!o.priorities.empty(), "priorities", "call prefer_leader() to choose a partition's leader"},
+      {o.join_as_learner, "join_as_learner", "call drain() to keep partitions off a host"},
+      {o.first_election_by_majority, "first_election_by_majority",
+       "all initial hosts must be running to bootstrap the cluster"},
+      {o.history_bytes != 0, "history_bytes", "a partitioned_map can't read past revisions"},
+      {o.snapshot_on_stop, "snapshot_on_stop", "partitions take snapshots automatically"},
+      {!o.clients.roles.empty() || o.clients.plain.has_value(), "clients",
+       "hosts don't accept client connections"},
+  };
+  for (const unused& u : all)
+    if (u.set)
+      return {
+          errc::bad_option,
+          fmt::format(
+              "options.{} is set, but a partitioned_map does not support this option: leave it unset ({})",
+              u.name, u.instead)};
+  return {};
+}
+
+// A bound for the whole map becomes one for each group: its part, or `least` where that is more.
+template <class Number>
+void share_bound(Number& bound, std::uint32_t partitions, std::size_t least) {
+  bound = std::max<Number>(bound / partitions, std::min<Number>(bound, least));
+}
+
+inline void share_bounds(host_options& h) {
+  constexpr std::size_t bytes = std::size_t{1} << 20, entries = 1024;
+  snapshot_policy& s = h.group.snapshots;
+  share_bound(s.log_bytes, h.partitions, bytes);
+  share_bound(s.log_entries, h.partitions, entries);
+  share_bound(s.tail_bytes, h.partitions, bytes / 4);
+  share_bound(s.tail_entries, h.partitions, entries / 4);
+  share_bound(h.group.raft.max_cached_bytes, h.partitions, bytes);
+  share_bound(h.group.raft.max_uncommitted_bytes, h.partitions, 2 * max_partitioned_value_bytes);
+  share_bound(h.group.max_state_bytes, h.partitions, 1);
+  share_bound(h.history.max_changes, h.partitions, entries);
+  share_bound(h.history.max_bytes, h.partitions, bytes);
+}
+
+CONFMAN_DECL host_node_options translate(const options& o, const partitioning& how) {
+  host_node_options all;
+  node_options& n = all.node = translate(o);
+  n.group.raft.self = node_id(o.self);
+  n.invalid = validate(o, how);
+  all.host.group = n.group;
+  if (n.invalid) return all;
+  const cluster_id cluster = of_other_kind(cluster_of_name(o.cluster));
+  all.host.group.raft.cluster = n.log.cluster = n.snapshots.cluster = cluster;
+  all.host.founders = n.members;
+  all.host.partitions = how.partitions;
+  all.host.replicas = how.replicas;
+  all.host.rebalance_on_join = how.rebalance_on_join;
+  all.host.history = n.history;
+  share_bounds(all.host);
+  n.log.committed_bytes = all.host.group.raft.max_cached_bytes;
+
+  std::random_device device;
+  const tick_count election = n.group.raft.election_ticks;
+  all.router.seed = std::uint64_t{device()} << 32 | device();
+  all.router.max_waiting = o.max_pending_requests;
+  all.router.resend_ticks = 3 * election;
+  all.router.abandoned_ticks = 5 * election;
+  all.tcp = translate_tcp(o);
+  all.tcp.named = cluster;
+  all.tcp.tls = o.tls;
+  all.change_timeout = how.change_timeout;
+  return all;
+}
+
+}  // namespace detail
+
+CONFMAN_DECL failure validate(const options& o, const partitioning& how) {
+  const auto bad = [](std::string what) { return failure(errc::bad_option, std::move(what)); };
+  if (failure error = detail::refuse_unused_options(o)) return error;
+  if (failure error = validate(o)) return error;
+  if (o.cluster.empty())
+    return bad(
+        "options.cluster is empty: the hosts of a partitioned_map identify their cluster by name; set the "
+        "same name on every host");
+  if (o.members.size() > max_hosts)
+    return bad(fmt::format("options.members has {} hosts: list at most {}", o.members.size(), max_hosts));
+  if (how.partitions < 1 || how.partitions > max_partitions)
+    return bad(
+        fmt::format("partitioning.partitions is {}: choose 1 to {}, ideally several times the largest number "
+                    "of hosts that you expect",
+                    how.partitions, max_partitions));
+  if (how.replicas < 1 || how.replicas > max_replicas)
+    return bad(fmt::format(
+        "partitioning.replicas is {}: choose 1 to {}; with 3, a partition survives the loss of one host",
+        how.replicas, max_replicas));
+  if (how.change_timeout < std::chrono::milliseconds(1) || how.change_timeout > std::chrono::hours(24))
+    return bad(fmt::format("partitioning.change_timeout is {} ms: choose 1 to 86400000 ms (a day)",
+                           how.change_timeout.count()));
+  return {};
+}
+
+}  // namespace confman

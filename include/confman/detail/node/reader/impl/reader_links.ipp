@@ -1,0 +1,163 @@
+#pragma once
+
+#include <algorithm>
+#include <asio/post.hpp>
+#include <utility>
+
+#include "confman/detail/node/reader/reader_links.hpp"
+#include "confman/transport/address.hpp"
+
+namespace confman::detail {
+
+// Gossip beyond these bounds is dropped, as a network would.
+inline constexpr std::size_t max_gossip_links = 32;
+inline constexpr std::size_t max_gossip_unanswered = 8;
+// A relay draws its peers at random, so it rarely needs a connection again.
+inline constexpr std::chrono::seconds gossip_link_lasts{2};
+
+// The same certificate, for connections at whose other end a relay may be.
+class security_of_reader final : public security {
+ public:
+  explicit security_of_reader(std::shared_ptr<security> own) noexcept : own_(std::move(own)) {}
+
+  std::unique_ptr<secure_channel> make_channel(side which) override {
+    return own_->make_channel(which == side::dials ? side::dials_source : which);
+  }
+  tls_identity self() const override { return own_->self(); }
+  tls_stage stage() const noexcept override { return own_->stage(); }
+  expiry_times expiry() const override { return own_->expiry(); }
+  failure reload() override { return own_->reload(); }
+  std::shared_ptr<void> observe(std::function<void(const event&)> observer) override {
+    return own_->observe(std::move(observer));
+  }
+
+ private:
+  const std::shared_ptr<security> own_;
+};
+
+CONFMAN_DECL reader_links::reader_links(const asio::io_context::executor_type& on, const reader_options& o,
+                                        receiver& to)
+    : executor_(on),
+      cluster_(o.cluster),
+      roles_(o.clients.roles),
+      tls_(o.tls ? std::make_shared<security_of_reader>(o.tls) : nullptr),
+      names_(std::make_shared<name_lookup>(on, host_lookup())),
+      to_(&to) {}
+
+CONFMAN_DECL reader_links::peer* reader_links::open(const std::string& address, readers::link_id source) {
+  if (!parse_address(address)) return nullptr;
+  auto made = std::make_unique<peer>(
+      peer{.whom = {address, known_member::origin::learned, circuit_breaker(1), 0}, .source = source});
+  made->whom.met = true;  // a source that closes without a word is no old confman: it is ending
+  made->link = std::make_shared<member_link>(executor_, shared_from_this(), made->whom);
+  made->link->takes_relays = true;
+  peer& there = *made;
+  peers_.emplace(there.link.get(), std::move(made));
+  there.link->dial(*names_, tls_, cluster_, dials_++);
+  return &there;
+}
+
+CONFMAN_DECL reader_links::peer_map::iterator reader_links::find(readers::link_id source) {
+  return std::find_if(peers_.begin(), peers_.end(),
+                      [=](const auto& each) { return each.second->source == source; });
+}
+
+CONFMAN_DECL reader_links::peer_map::iterator reader_links::drop(peer_map::iterator which) {
+  which->second->link->close();
+  return peers_.erase(which);
+}
+
+CONFMAN_DECL void reader_links::dial(readers::link_id source, const std::string& address) {
+  if (open(address, source)) return;
+  asio::post(executor_, [self = shared_from_this(), source, why = parse_address(address).error()] {
+    if (self->to_) self->to_->on_lost(source, why);
+  });
+}
+
+CONFMAN_DECL void reader_links::ask(readers::link_id source, const readers::feed_request& what) {
+  const auto found = find(source);
+  if (found == peers_.end()) return;
+  member_link& link = *found->second->link;
+  (void)link.ask(protocol::feed{encode(what)}, {});
+  link.flush();
+}
+
+CONFMAN_DECL void reader_links::close(readers::link_id source) {
+  if (const auto found = find(source); found != peers_.end()) drop(found);
+}
+
+CONFMAN_DECL void reader_links::tell(const gossip::envelope& what) {
+  peer* to = nullptr;
+  for (const auto& [link, each] : peers_)
+    if (each->source == 0 && each->whom.address == what.to) to = each.get();
+  if (!to && peers_.size() < max_gossip_links) to = open(what.to, 0);
+  if (!to || to->link->requests() >= max_gossip_unanswered) return;
+  if (to->link->requests() == 0) to->heard_at = std::chrono::steady_clock::now();
+  (void)to->link->ask(protocol::gossip{encode(what.body)}, {});
+  to->link->flush();
+}
+
+// The handshake has checked that a client's certificate may serve. Some authorities grant that to every
+// certificate, so a reader that knows the roles checks the role too. Roles without any relay among them only
+// list this relay's own readers, and say nothing about other roles.
+CONFMAN_DECL failure reader_links::check_role(const tls_identity* source) const {
+  if (!source || source->member) return {};
+  const auto is_relay = [](const auto& role) { return role.second.relay; };
+  const auto listed = roles_.find(source->role);
+  if (listed != roles_.end() ? is_relay(*listed) : std::none_of(roles_.begin(), roles_.end(), is_relay))
+    return {};
+  return {errc::bad_certificate,
+          "its certificate belongs to " + to_string(*source) +
+              ", and that role is not a relay, so this reader won't accept data from it: correct the "
+              "address, or set `relay` for the role in reader_options.clients"};
+}
+
+CONFMAN_DECL void reader_links::on_answer(member_link& from, protocol::answer&& answer) {
+  peer& there = *peers_.at(&from);
+  there.heard_at = std::chrono::steady_clock::now();
+  if (std::holds_alternative<protocol::welcome>(answer.body)) {
+    if (failure refused = check_role(from.peer())) on_lost(from, std::move(refused));
+    return;
+  }
+  const auto* const carried = std::get_if<protocol::carried_answer>(&answer.body);
+  if (answer.error) return on_lost(from, std::move(answer.error));
+  if (!carried || !from.find(answer.id))
+    return on_lost(
+        from, {errc::bad_frame,
+               "it sent a response that matches no request: check which program listens at that address"});
+  from.forget(answer.id);
+  if (there.source != 0) {
+    const result<readers::feed_answer> fed = readers::decode_answer(carried->bytes);
+    return fed ? to_->on_feed(there.source, *fed) : on_lost(from, fed.error());
+  }
+  if (carried->bytes.empty()) return to_->on_gossip_answer(nullptr);
+  const result<gossip::message> heard = gossip::decode(carried->bytes);
+  heard ? to_->on_gossip_answer(&*heard) : on_lost(from, heard.error());
+}
+
+CONFMAN_DECL void reader_links::on_lost(member_link& which, failure why) {
+  const auto found = peers_.find(&which);
+  const readers::link_id source = found->second->source;
+  drop(found);
+  source != 0 ? to_->on_lost(source, why) : to_->on_gossip_answer(nullptr);
+}
+
+CONFMAN_DECL void reader_links::tidy() {
+  const client_time old = std::chrono::steady_clock::now() - gossip_link_lasts;
+  for (auto each = peers_.begin(); each != peers_.end();)
+    each = each->second->source == 0 && each->second->heard_at < old ? drop(each) : std::next(each);
+}
+
+CONFMAN_DECL bool reader_links::gossips() const noexcept {
+  return std::any_of(peers_.begin(), peers_.end(), [](const auto& each) {
+    return each.second->source == 0 && each.second->link->requests() != 0;
+  });
+}
+
+CONFMAN_DECL void reader_links::stop() {
+  to_ = nullptr;
+  while (!peers_.empty()) drop(peers_.begin());
+  names_->stop();
+}
+
+}  // namespace confman::detail

@@ -1,0 +1,409 @@
+#pragma once
+
+#include <algorithm>
+#include <random>
+#include <utility>
+
+#include "confman/detail/async/caught.hpp"
+#include "confman/detail/async/longest_wait.hpp"
+#include "confman/detail/client/engine.hpp"
+#include "confman/detail/monitor/event_kinds.hpp"
+#include "confman/detail/node/reader/reader_node.hpp"
+#include "confman/detail/platform/remedies.hpp"
+#include "confman/detail/service/reader_desk.hpp"
+#include "confman/detail/storage/log_format.hpp"
+#include "confman/transport/address.hpp"
+
+namespace confman::detail {
+
+[[nodiscard]] inline readers::core_options core_options_of(const reader_options& o) {
+  readers::core_options core;
+  core.sources = o.addresses;
+  core.cluster = o.cluster;
+  core.prefix = o.prefix;
+  core.start_patience = o.start_timeout;
+  if (!o.directory.empty()) core.save_every = o.save_interval;
+  core.history = {o.watch_history_changes, o.watch_history_bytes, o.history_bytes};
+  core.max_state_bytes = o.max_state_bytes;
+  core.address = o.listen;  // open_port() replaces it with the actual address.
+  core.relay = service::source_options_of(o.clients);
+  return core;
+}
+
+[[nodiscard]] inline client_options client_options_of(const reader_options& o, const options& of_map) {
+  client_options members;
+  members.addresses = o.addresses;
+  members.cluster = o.cluster;
+  members.tls = o.tls;
+  members.request_timeout = o.request_timeout;
+  members.max_pending_requests = o.max_pending_requests;
+  members.on_log = of_map.on_log;
+  return members;
+}
+
+CONFMAN_DECL reader_with_core::reader_with_core(const reader_options& o)
+    : core_(core_options_of(o), *this, service::draw_seed()) {}
+
+// The service at a relay's port uses the node through this class.
+class reader_node::relay final : public service::reader_desk, public service::served_source {
+ public:
+  explicit relay(reader_node& of) : reader_desk(of.queue()), node_(of) {}
+
+ private:
+  void on_request(readers::link_id link, readers::feed_request&& request) override {
+    node_.core_.on_request(link, std::move(request), service::feed_time());
+    node_.settle();
+  }
+  void on_gone(readers::link_id link) override {
+    node_.core_.on_gone(link);
+    node_.settle();
+  }
+  std::optional<confman::gossip::message> on_gossip(const confman::gossip::message& m) override {
+    std::optional<confman::gossip::message> reply = node_.core_.on_gossip(m, service::feed_time());
+    node_.settle();
+    return reply;
+  }
+
+  map_reader& state() override { return node_.map(); }
+  bool ready() const override { return node_.ready(); }
+  node_status status() const override { return node_.status(); }
+  void report(event what) override { node_.report(std::move(what)); }
+
+  reader_node& node_;
+};
+
+class reader_node::fresh_letter final : public mail {
+ public:
+  fresh_letter(read_operation& who, std::chrono::milliseconds max_age) : who_(who), max_age_(max_age) {}
+  void deliver(mail_receiver& to) override {
+    const std::unique_ptr<fresh_letter> own(this);
+    reader_node& node = static_cast<reader_node&>(to);
+    node.running() ? node.waiting_.accept(who_, max_age_) : who_.complete(errc::stopped);
+  }
+  void discard() noexcept override { std::unique_ptr<fresh_letter>(this)->who_.abandon(); }
+
+ private:
+  read_operation& who_;
+  const std::chrono::milliseconds max_age_;
+};
+
+CONFMAN_DECL reader_node::reader_node(asio::any_io_executor callbacks, bool own_callbacks, reader_options o,
+                                      const options& of_map, failure invalid)
+    : reader_with_core(o),
+      any_node({std::move(callbacks), own_callbacks, std::move(invalid), of_map.on_event, of_map.on_log,
+                "confman reader"},
+               core_.map(), {o.watch_buffer_changes, o.watch_buffer_bytes}),
+      options_(std::move(o)),
+      of_relay_(of_map),
+      mail_(options_.max_pending_requests),
+      client_(std::make_unique<client>(executor(), client_options_of(options_, of_map))),
+      waiting_(
+          queue(), *client_, map(), options_, [this] { settle(); },
+          [this](const failure& why) {
+            if (std::exchange(last_refusal_, why.what) != why.what) report_failure(event_source::host, why);
+          }) {}
+
+CONFMAN_DECL reader_node::~reader_node() {
+  mail_.take([](mail& request) { request.discard(); });
+}
+
+// --- any thread
+
+CONFMAN_DECL std::optional<std::chrono::milliseconds> reader_node::age() const noexcept {
+  const std::int64_t then = fresh_as_of_.load(std::memory_order_acquire);
+  if (then == never) return std::nullopt;
+  return std::chrono::ceil<std::chrono::milliseconds>(service::feed_time() - readers::instant(then));
+}
+
+CONFMAN_DECL reader_status reader_node::own_status() const {
+  reader_status now;
+  if (forked()) {
+    now.problem = failure(errc::process_forked);
+  } else {
+    // This comes first, because settle() updates shown_ before it sets the readiness.
+    const bool is_ready = ready();
+    const std::lock_guard lock(mutex_);
+    now = shown_;
+    now.running = running();
+    now.ready = is_ready;
+  }
+  now.age = age();
+  return now;
+}
+
+CONFMAN_DECL void reader_node::when_fresh(read_operation& who, std::chrono::milliseconds max_age) {
+  auto request = std::make_unique<fresh_letter>(who, std::clamp(max_age, {}, longest_wait));
+  if (const std::error_code refused = send(*request)) return who.complete(refused);
+  (void)request.release();
+}
+
+CONFMAN_DECL std::error_code reader_node::send(mail& request) {
+  if (const std::error_code refused = refusal()) return refused;
+  const auto outcome = mail_.push(request);
+  if (outcome == mailbox<mail>::pushed::full) return errc::busy;
+  wake(outcome);
+  after_enqueue();
+  return {};
+}
+
+CONFMAN_DECL void reader_node::send_always(mail& request) {
+  forked() ? request.discard() : wake(mail_.push_always(request));
+}
+
+CONFMAN_DECL void reader_node::wake(mailbox<mail>::pushed outcome) {
+  if (outcome == mailbox<mail>::pushed::first) post([this] { drain(); });
+}
+
+CONFMAN_DECL node_status reader_node::status() const {
+  node_status now;
+  if (forked()) return now;
+  const std::lock_guard lock(mutex_);
+  now.running = running();
+  now.commit = now.applied = log_index(shown_.revision);
+  return now;
+}
+
+CONFMAN_DECL confman::metrics reader_node::metrics() const {
+  confman::metrics m;
+  if (forked()) return m;
+  const node_status now = status();
+  m.running = now.running;
+  m.applied_index = now.applied;
+  count_events(m);
+  return m;
+}
+
+// --- the life cycle
+
+CONFMAN_DECL void reader_node::open() {
+  timer_.emplace(queue());
+  links_ = std::make_shared<reader_links>(queue(), options_, static_cast<receiver&>(*this));
+  if (const failure refused = options_.listen.empty() ? failure() : open_port()) return begin_stop(refused);
+  result<std::optional<readers::saved_state>> saved = open_directory();
+  if (!saved) return begin_stop(saved.error());
+  if (options_.tls)
+    observes_certificate_ = options_.tls->observe([this](const event& what) { report(what); });
+  state_ = state::running;
+  started_at_ = service::feed_time();
+  core_.start(started_at_, *std::move(saved));
+  settle();
+  complete_start();
+  drain();
+}
+
+CONFMAN_DECL failure reader_node::open_port() {
+  relay_ = std::make_shared<relay>(*this);
+  port_.emplace(queue(), *relay_, relay_, of_relay_);
+  if (failure refused = port_->listen(options_.listen)) return refused;
+  host_port told = *parse_address(options_.advertise.empty() ? options_.listen : options_.advertise);
+  if (told.port == 0) told.port = port_->port();
+  core_.listen_at(to_string(told));
+  const std::lock_guard lock(mutex_);
+  shown_.address = to_string(told);
+  return {};
+}
+
+CONFMAN_DECL result<std::optional<readers::saved_state>> reader_node::open_directory() {
+  using nothing = std::optional<readers::saved_state>;
+  if (options_.directory.empty()) return nothing();
+  if (failure refused = files_.make_directory(options_.directory)) return refused;
+  // A member locks the same file, so a reader and a member cannot share a directory either.
+  result<native_file_system::file> lock =
+      files_.lock(options_.directory + '/' + std::string(log_format::lock_name));
+  if (!lock) return lock.error();
+  lock_ = *std::move(lock);
+  auto saved = readers::load_state(files_, options_.directory, options_.prefix, options_.max_state_bytes);
+  if (saved && *saved && !options_.cluster.empty() && (*saved)->cluster.name != options_.cluster)
+    saved = failure(errc::wrong_cluster, "'" + options_.directory +
+                                             "' holds the state of another cluster, not of '" +
+                                             options_.cluster + "' (reader_options.cluster)");
+  if (saved) return saved;
+  report_failure(event_source::disk,
+                 {saved.error().code, "this reader starts without its saved state: " + saved.error().what});
+  return nothing();
+}
+
+CONFMAN_DECL void reader_node::leave() {
+  if (!running()) return;
+  state_ = state::leaving;
+  waiting_.end();
+  if (port_) port_->close();
+  if (std::optional<readers::state_to_save> last = core_.stop()) save(*std::move(last));
+  leaves_by_ = service::feed_time() + std::chrono::milliseconds(100);
+  settle();
+}
+
+CONFMAN_DECL bool reader_node::release() {
+  waiting_.end();
+  if (port_) port_->close();
+  if (links_) links_->stop();
+  if (timer_) timer_->cancel();
+  observes_certificate_.reset();
+  saver_.close();
+  lock_.reset();
+  const failure why = last_failure();
+  const std::lock_guard lock(mutex_);
+  shown_.source.clear();
+  shown_.depth = 0;
+  shown_.readers = 0;
+  shown_.problem = why ? why : failure(errc::stopped);
+  return true;
+}
+
+CONFMAN_DECL void reader_node::on_closed() {
+  // The client object stays, because a callback that is still running may call reader::client().
+  client_->engine_->close();
+  if (state_ != state::stopped) return;
+  // Late handlers of the client and of closed sockets refer to this node, so they must run now.
+  const auto context = queue_.keep_alive();
+  do context->restart();
+  while (context->poll() != 0);
+}
+
+CONFMAN_DECL failure reader_node::explain_exception() const {
+  try {
+    throw;
+  } catch (const std::exception& thrown) {
+    const auto* const of_system = dynamic_cast<const std::system_error*>(&thrown);
+    if (of_system && of_system->code() == std::errc::resource_unavailable_try_again) return no_more_threads();
+    return {of_system ? of_system->code() : std::make_error_code(std::errc::not_enough_memory),
+            std::string("this reader has stopped: ") + thrown.what() + "; raise the limits of the process (" +
+                remedy.process_limits + "), and start it again"};
+  }
+}
+
+// --- the event loop
+
+CONFMAN_DECL void reader_node::drain() {
+  if (state_ == state::opening) return;
+  take_requests();
+  settle();
+}
+
+CONFMAN_DECL std::size_t reader_node::take_requests() {
+  return mail_.take([this](mail& request) { request.deliver(*this); });
+}
+
+CONFMAN_DECL void reader_node::settle() {
+  const readers::instant now = service::feed_time();
+  if (state_ == state::leaving)
+    return links_->gossips() && now < leaves_by_ ? wake_by(leaves_by_, now) : begin_stop({});
+  if (!running()) return;
+  pin_client();
+  readers::core_status seen = core_.status();
+  if (seen.fresh_as_of) fresh_as_of_.store(seen.fresh_as_of->count(), std::memory_order_release);
+  {
+    const std::lock_guard lock(mutex_);
+    shown_.from_disk = seen.from_disk;
+    shown_.revision = seen.revision;
+    shown_.source = std::move(seen.source);
+    shown_.depth = seen.depth;
+    shown_.problem = std::move(seen.problem);
+    shown_.readers = seen.readers;
+  }
+  if (relay_ && of_relay_.cluster.empty() && seen.revision != 0) of_relay_.cluster = seen.cluster.name;
+  const readers::instant anything_from = started_at_ + options_.start_timeout;
+  const bool will_do = seen.fresh_as_of >= started_at_ || (now >= anything_from && seen.revision != 0);
+  if (will_do && !ready()) ready_.set_ready();
+  if (!ready() && now < anything_from) wake_by(anything_from, now);
+  wake_by(waiting_.look(ready() ? seen.fresh_as_of : std::nullopt, now), now);
+  wake_by(core_.next_time(), now);
+}
+
+CONFMAN_DECL void reader_node::pin_client() {
+  if (cluster_of_client_ == core_.cluster()) return;
+  cluster_of_client_ = core_.cluster();
+  client_->engine_->pin(cluster_of_client_.name, cluster_of_client_.id);
+}
+
+// The timer only moves to an earlier time, because most deadlines are extended before they expire.
+CONFMAN_DECL void reader_node::wake_by(readers::instant due, readers::instant now) {
+  if (due >= timer_due_) return;
+  timer_due_ = due;
+  timer_->expires_after(std::max(due, now) - now);
+  timer_->async_wait([this](std::error_code replaced) {
+    if (replaced || state_ == state::stopped) return;
+    timer_due_ = readers::instant::max();
+    if (running()) core_.on_time(service::feed_time());
+    links_->tidy();
+    settle();
+  });
+}
+
+// --- users' requests
+
+CONFMAN_DECL void reader_node::copy(version, std::string, std::function<void(result<version>)> done) {
+  done(only_for_members("snapshots"));
+}
+
+CONFMAN_DECL void reader_node::accept(write_operation& operation) {
+  if (!running()) return operation.complete(errc::stopped, {});
+  waiting_.accept(operation, numbers_.was_cancelled(operation.id), core_.status().problem);
+}
+
+CONFMAN_DECL void reader_node::accept(read_operation& operation) {
+  running() ? waiting_.accept(operation) : operation.complete(errc::stopped);
+}
+
+CONFMAN_DECL void reader_node::accept(cluster_operation& operation) {
+  operation.complete(only_for_members("membership changes, leadership transfers or snapshots"), {});
+}
+
+CONFMAN_DECL void reader_node::accept_cancel(std::uint64_t operation) {
+  numbers_.cancelled(operation);
+  waiting_.cancel(operation);
+}
+
+// --- sources' messages
+
+CONFMAN_DECL void reader_node::on_feed(readers::link_id source, const readers::feed_answer& answer) {
+  core_.on_answer(source, answer, service::feed_time());
+  pin_client();  // This must happen before the client learns any address.
+  // The first write may come when all members of reader_options.addresses have been replaced.
+  if (!answer.others.empty()) client_->engine_->hear_of(core_.members());
+  settle();
+}
+
+CONFMAN_DECL void reader_node::on_lost(readers::link_id source, const failure& why) {
+  core_.on_lost(source, why, service::feed_time());
+  settle();
+}
+
+CONFMAN_DECL void reader_node::on_gossip_answer(const confman::gossip::message* answer) {
+  if (answer) (void)core_.on_gossip(*answer, service::feed_time());
+  settle();
+}
+
+// --- the core's output
+
+CONFMAN_DECL void reader_node::answer(readers::link_id reader, readers::feed_answer&& what) {
+  relay_->deliver(reader, what);
+}
+
+CONFMAN_DECL void reader_node::hang_up(readers::link_id reader) {
+  relay_->dismiss(reader);
+}
+
+CONFMAN_DECL void reader_node::save(readers::state_to_save&& what) {
+  const auto write = [this, last = std::move(what)] {
+    return caught("to save a reader's state",
+                  [&] { return readers::save_state(files_, options_.directory, last); });
+  };
+  (void)saver_.run(queue(), write, [this](const failure& outcome) {
+    if (!running()) return outcome ? report_failure(event_source::disk, outcome) : void();
+    core_.on_saved(outcome, service::feed_time());
+    settle();
+  });
+}
+
+CONFMAN_DECL void reader_node::report(readers::reader_event what, severity level, const failure& why) {
+  using kind = readers::reader_event;
+  const bool of_disk = what == kind::from_disk || what == kind::save_failed;
+  if (!why) return report({level, of_disk ? event_kind::disk : event_kind::peer, {}, why.what});
+  report_failure(level == severity::error ? event_source::end
+                 : of_disk                ? event_source::disk
+                                          : event_source::transport,
+                 why);
+}
+
+}  // namespace confman::detail

@@ -1,0 +1,75 @@
+// The connections that a reader makes: to sources, and a relay's for gossip.
+#pragma once
+
+#include <asio/io_context.hpp>
+#include <chrono>
+#include <cstddef>
+#include <map>
+#include <memory>
+#include <string>
+
+#include "confman/api/reader/options.hpp"
+#include "confman/config.hpp"
+#include "confman/detail/client/member_link.hpp"
+#include "confman/detail/gossip/swim.hpp"
+#include "confman/detail/reader/feed_messages.hpp"
+
+namespace confman::detail {
+
+// Threads: the executor's. Lifetime: shared with its links until stop().
+class reader_links final : public member_link::listener, public std::enable_shared_from_this<reader_links> {
+ public:
+  // Never called inside a function of the links, nor after stop().
+  class receiver {
+   public:
+    virtual void on_feed(readers::link_id source, const readers::feed_answer& answer) = 0;
+    virtual void on_lost(readers::link_id source, const failure& why) = 0;
+    // Null: the peer had nothing to say, or is lost.
+    virtual void on_gossip_answer(const gossip::message* answer) = 0;
+
+   protected:
+    ~receiver() = default;
+  };
+
+  CONFMAN_DECL reader_links(const asio::io_context::executor_type& on, const reader_options& o, receiver& to);
+
+  // As those of readers::reader_owner.
+  CONFMAN_DECL void dial(readers::link_id source, const std::string& address);
+  CONFMAN_DECL void ask(readers::link_id source, const readers::feed_request& what);
+  CONFMAN_DECL void close(readers::link_id source);
+  CONFMAN_DECL void tell(const gossip::envelope& what);
+
+  // Closes connections for gossip that are silent or unused. Call it about once a second.
+  CONFMAN_DECL void tidy();
+  // Whether gossip waits for an answer.
+  [[nodiscard]] CONFMAN_DECL bool gossips() const noexcept;
+  CONFMAN_DECL void stop();
+
+ private:
+  struct peer {
+    known_member whom;
+    std::shared_ptr<member_link> link{};
+    readers::link_id source = 0;  // 0: for gossip
+    client_time heard_at = std::chrono::steady_clock::now();
+  };
+  using peer_map = std::map<const member_link*, std::unique_ptr<peer>>;
+
+  CONFMAN_DECL void on_answer(member_link& from, protocol::answer&& answer) override;
+  CONFMAN_DECL void on_lost(member_link& which, failure why) override;
+  // Null: that is no address.
+  [[nodiscard]] CONFMAN_DECL peer* open(const std::string& address, readers::link_id source);
+  [[nodiscard]] CONFMAN_DECL peer_map::iterator find(readers::link_id source);
+  [[nodiscard]] CONFMAN_DECL failure check_role(const tls_identity* source) const;
+  CONFMAN_DECL peer_map::iterator drop(peer_map::iterator which);
+
+  const asio::io_context::executor_type executor_;
+  const std::string cluster_;
+  const decltype(client_access::roles) roles_;
+  const std::shared_ptr<security> tls_;
+  const std::shared_ptr<name_lookup> names_;
+  receiver* to_;  // null: stopped
+  peer_map peers_;
+  std::size_t dials_ = 0;
+};
+
+}  // namespace confman::detail

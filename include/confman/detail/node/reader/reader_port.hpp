@@ -1,0 +1,52 @@
+// Where a relay accepts other readers.
+#pragma once
+
+#include <asio/io_context.hpp>
+#include <asio/ip/tcp.hpp>
+#include <asio/steady_timer.hpp>
+#include <chrono>
+#include <list>
+#include <memory>
+#include <string>
+
+#include "confman/config.hpp"
+#include "confman/detail/service/door.hpp"
+#include "confman/detail/service/server.hpp"
+#include "confman/detail/transport/socket_kinds.hpp"
+
+namespace confman::detail {
+
+// Hands connections to the service that members have for clients, once they have sent a client's preamble.
+// Threads: the executor's. Lifetime: it must outlive the executor's last handler.
+class relay_port {
+ public:
+  // `served` and `o` must outlive it.
+  CONFMAN_DECL relay_port(const asio::io_context::executor_type& on, service::served_source& served,
+                          std::shared_ptr<service::reader_desk> desk, const options& o);
+
+  // Blocks while a name is looked up. Errors: address_in_use, bad_address; the system's.
+  [[nodiscard]] CONFMAN_DECL failure listen(const std::string& address);
+  [[nodiscard]] std::uint16_t port() const noexcept { return port_; }
+  // The port is free, and all connections are closed.
+  CONFMAN_DECL void close();
+
+ private:
+  struct arrival;
+
+  [[nodiscard]] CONFMAN_DECL std::error_code open_at(const asio::ip::tcp::endpoint& where);
+  CONFMAN_DECL void await();
+  CONFMAN_DECL void accept();
+  CONFMAN_DECL void expect_preamble(const std::shared_ptr<arrival>& who);
+  CONFMAN_DECL void read_preamble(std::list<std::shared_ptr<arrival>>::iterator place);
+
+  const std::shared_ptr<connection_counters> counters_ = std::make_shared<connection_counters>();
+  service::door door_;
+  service::server server_;
+  listening_socket acceptor_;
+  asio::ip::tcp protocol_ = asio::ip::tcp::v4();
+  std::uint16_t port_ = 0;
+  asio::steady_timer pause_;
+  std::list<std::shared_ptr<arrival>> arrivals_;
+};
+
+}  // namespace confman::detail

@@ -1,0 +1,296 @@
+// The replicas of a host, and what they share: the clock, the disk, and the heartbeats to other hosts.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "confman/clock/hybrid_clock.hpp"
+#include "confman/config.hpp"
+#include "confman/detail/group/group.hpp"
+#include "confman/detail/partition/host_beat.hpp"
+#include "confman/detail/partition/host_options.hpp"
+#include "confman/detail/partition/host_owner.hpp"
+
+namespace confman::detail {
+
+// The time of day of a partitioned cluster: what most clocks of the directory's voters say.
+
+// Each host stamps its own writes, and a stamp can't be taken back. So no host goes by its own clock: it
+// keeps the distance of the cluster's time from its boot clock, which nobody sets. A clock that jumps, or is
+// wrong from the start, then moves nothing as long as most others are right.
+class host_time {
+ public:
+  using distance = std::chrono::microseconds;  // a time of day, less this host's boot clock at that moment
+
+  // Nothing for the reading 0, which is that of a host without a clock.
+  [[nodiscard]] static std::optional<distance> distance_of(std::int64_t reading, distance boot) noexcept {
+    return reading == 0 ? std::nullopt : std::optional(distance(reading) - boot);
+  }
+
+  // Nothing until this host has heard most voters, or a host that has.
+  [[nodiscard]] std::optional<distance> agreed() const noexcept { return agreed_; }
+  // Microseconds since 1970; 0: not known yet.
+  [[nodiscard]] std::int64_t at(distance boot) const noexcept {
+    return agreed_ ? (boot + *agreed_).count() : 0;
+  }
+
+  // `heard`: the clocks that this host has heard, out of `voters`. `hearsay`: another host's result. It only
+  // serves a host that has none and reaches too few voters: hosts that kept copying would fall behind.
+  void agree(const std::vector<distance>& heard, std::size_t voters, std::optional<distance> hearsay) {
+    if (2 * heard.size() > voters)
+      agreed_ = lower_median(heard);
+    else if (!agreed_)
+      agreed_ = hearsay;
+  }
+
+ private:
+  std::optional<distance> agreed_;
+};
+
+class host_groups;
+
+// One group on a host. It is the group's owner, and passes on what that asks for.
+class hosted_replica final : private group_owner {
+ public:
+  CONFMAN_DECL hosted_replica(host_groups& on, const group_options& options, configuration bootstrap,
+                              recovered_replica&& found);
+
+  [[nodiscard]] const raft_core& core() const noexcept { return raft.core(); }
+  [[nodiscard]] bool leads() const noexcept { return core().role() == role::leader; }
+  [[nodiscard]] bool is_directory() const noexcept { return id.group == directory_group; }
+  // By its own configuration.
+  [[nodiscard]] CONFMAN_DECL bool votes() const noexcept;
+  // For what it sends to `follower` as the leader.
+  [[nodiscard]] CONFMAN_DECL group_id route_to(node_id follower) const noexcept;
+
+  host_groups& all;
+  const replica_id id;
+  std::shared_ptr<map_state> map;
+  bool due = false;       // it is in the list of those to pump
+  bool held = false;      // the same, of those that wait for the disk to be free
+  bool resting = false;   // else it is in the list of those awake
+  bool changed = true;    // the listener hasn't heard of it yet
+  bool serving = false;   // see host::serves()
+  bool leaving = false;   // by the shard map
+  bool current = false;   // it is leaving, and has caught up since this host started
+  bool collects = false;  // its state has memory left to free
+  tick_count worked_at = 0;
+  group raft;  // last: it reports while it is made
+  const log_index known_at_start;
+
+ private:
+  void send(message&& m) override;
+  void write(write_batch&& batch) override;
+  void fetch(const entry_fetch& what) override;
+  void take_snapshot(map_capture&& state, const snapshot_meta& meta) override;
+  void read_snapshot(const piece_read& what) override;
+  void receive_snapshot(piece_write&& piece) override;
+  void settle_snapshot(const snapshot_file& file, bool good, std::vector<snapshot_file>&& sent) override;
+  void destroy(loaded_map&& state) override;
+  [[nodiscard]] detail::boot_time boot_time() const override;
+  [[nodiscard]] std::int64_t wall_time() const override;
+  void on_stamp(std::int64_t stamp) override;
+  void on_role(role now, term_t term, node_id leader) override;
+  void on_applied(const entry& e, const apply_result& result) override;
+  void on_failed(const failure& why) override;
+  void on_refused(node_id by) override;
+  void on_members(const configuration& members) override;
+  void on_contact(node_id peer, const std::string& address) override;
+  void on_installed(const snapshot_meta& meta) override;
+  void on_event(const failure& what) override;
+
+  [[nodiscard]] failure named(const failure& what) const;
+};
+
+// A host's view of another one.
+struct host_peer {
+  bool listed = false;         // in the directory's configuration
+  incarnation_id bound;        // there
+  incarnation_id speaks;       // the data directory whose beats come
+  std::uint64_t sequence = 0;  // of its latest beat
+  format_number reads = newest_format;
+  tick_count heard_at = 0;
+  tick_count there_since = 0;
+  bool silent = false;
+  bool broken = false;  // its link, since its latest beat
+  bool stopping = false;
+  std::optional<host_time::distance> clock;  // by its latest beat
+
+  // The groups that it leads and lets rest. A beat that names this list stands for a heartbeat of each.
+  std::vector<rest_mark> theirs;
+  rest_list_id theirs_id;
+  std::uint64_t boot = 0;
+  tick_count proved_at = 0;
+  bool doubted = true;  // the list wasn't named for too long: nothing rests by it
+
+  // The same the other way round.
+  std::vector<rest_mark> mine;
+  std::uint64_t mine_number = 0;
+  bool has_mine = false;
+
+  std::vector<group_pulse> pulses;  // for the next beat
+};
+
+// Follows the rules of host, whose work it does but for the shard map.
+//
+// The clocks of the groups that are awake move together, in turns of one heartbeat, so that their heartbeats
+// fit into one beat for each peer. A group that rests gets the time that it has missed when it wakes.
+class host_groups {
+ public:
+  CONFMAN_DECL host_groups(const host_options& options, host_owner& owner);
+
+  [[nodiscard]] const host_options& options() const noexcept { return options_; }
+  [[nodiscard]] const raft_options& raft() const noexcept { return options_.group.raft; }
+  [[nodiscard]] host_owner& owner() const noexcept { return owner_; }
+  [[nodiscard]] tick_count now() const noexcept { return now_; }
+  [[nodiscard]] bool running() const noexcept { return !stopped && !failed; }
+  [[nodiscard]] bool write_in_flight() const noexcept { return writing_; }
+  // The cluster's time of day is known, or the owner has no clock.
+  [[nodiscard]] bool knows_time() const { return time_.agreed() || owner_.wall_time() == 0; }
+  [[nodiscard]] std::size_t size() const noexcept { return size_; }
+  [[nodiscard]] std::size_t awake() const noexcept { return awake_.size(); }
+
+  // --- replicas ---
+
+  [[nodiscard]] hosted_replica* find(group_id group) const noexcept {
+    return group.value() < replicas_.size() ? replicas_[group.value()].get() : nullptr;
+  }
+  // Calls `visit(hosted_replica&)` for each, by group.
+  template <class Visit>
+  void for_each(Visit&& visit) const {
+    for (const auto& r : replicas_)
+      if (r) visit(*r);
+  }
+  // `eager`: it stands for election before the others do.
+  CONFMAN_DECL hosted_replica& start(recovered_replica&& found, configuration bootstrap, bool eager);
+  CONFMAN_DECL hosted_replica& create(replica_id id, configuration bootstrap, bool eager);
+  CONFMAN_DECL void drop(replica_id id);
+  // Has the disk remember how far its log is committed, before any later step. Precondition: none of its
+  // writes is in flight.
+  CONFMAN_DECL void note_commit(const hosted_replica& r);
+  // Its group, awake and due, for an input that is work: it doesn't rest soon after.
+  group& busy(hosted_replica& r) {
+    r.worked_at = now_;
+    return touch(r);
+  }
+  // The same for other inputs.
+  group& touch(hosted_replica& r) {
+    if (r.resting) wake(r);
+    if (!std::exchange(r.due, true)) due_.push_back(&r);
+    return r.raft;
+  }
+
+  // --- peers ---
+
+  [[nodiscard]] CONFMAN_DECL const host_peer* peer(node_id id) const noexcept;
+  // Its beats come.
+  [[nodiscard]] bool alive(node_id id) const noexcept {
+    const host_peer* p = peer(id);
+    return id == raft().self || (p && !p->silent && p->speaks);
+  }
+
+  // --- inputs ---
+
+  // True: a turn has begun.
+  CONFMAN_DECL bool tick(tick_count passed);
+  [[nodiscard]] tick_count until_turn() const noexcept { return turn_at_ + raft().heartbeat_ticks - now_; }
+  [[nodiscard]] CONFMAN_DECL tick_count quiet_ticks() const;
+  CONFMAN_DECL std::error_code receive(message&& m);
+  CONFMAN_DECL void unreachable(node_id id);
+  CONFMAN_DECL void done(disk_answer&& answer);
+  CONFMAN_DECL void done(snapshot_answer&& answer);
+  CONFMAN_DECL void send(node_id to, std::uint8_t service, shared_bytes bytes);
+  CONFMAN_DECL void fail(const failure& why);
+
+  // Pumps each group that is due, once.
+  CONFMAN_DECL void pump();
+  // Lets groups rest, and hands out the write and the beats. True: groups are due again.
+  CONFMAN_DECL bool end_round();
+  [[nodiscard]] CONFMAN_DECL host_write commit_notes() const;
+
+  host_listener* listener = nullptr;
+  bool news = true;       // for the shard_keeper: of the directory, of a leader, or of a peer
+  bool stopping = false;  // this host hands its groups over
+  bool stopped = false;
+  failure failed;
+  std::uint64_t group_turns = 0, wakes = 0, beats = 0, writes = 0;
+
+ private:
+  friend hosted_replica;
+  struct unsynced {
+    replica_id replica;
+    std::optional<write_seq> seq;  // none: it was dropped
+  };
+
+  [[nodiscard]] CONFMAN_DECL hosted_replica* find(replica_id id) const noexcept;
+  std::error_code deliver(message&& m, bool is_work);
+  void written(const failure& error);
+  void notice(hosted_replica& r);
+  void report(const failure& what);
+  void tidy(hosted_replica& r);
+
+  // --- beats and rest: impl/host_rest.ipp ---
+
+  // Null if there are too many.
+  host_peer* meet(node_id id);
+  void follow(const configuration& hosts);
+  std::error_code receive_beat(const message& m, std::string_view bytes);
+  void hear(node_id id, host_peer& p, const message& m, host_beat& beat);
+  void take_list(node_id id, host_peer& p, std::vector<rest_mark>&& marks);
+  void watch_peers();
+  void compare_clocks(std::optional<host_time::distance> hearsay);
+  [[nodiscard]] host_time::distance since_boot() const {
+    return std::chrono::duration_cast<host_time::distance>(owner_.boot_time());
+  }
+  void wake_led_with(node_id id);
+  CONFMAN_DECL void wake(hosted_replica& r);
+  void remind(hosted_replica& r);
+  [[nodiscard]] bool leader_may_rest(const hosted_replica& r);
+  [[nodiscard]] bool follower_may_rest(const hosted_replica& r) const;
+  void let_rest();
+  void make_lists();
+  void send_beats(bool in_turn);
+  // Ticks of the groups' clock.
+  [[nodiscard]] tick_count since(tick_count then) const noexcept {
+    return turn_at_ > then ? turn_at_ - then : 0;
+  }
+  // An idle host beats less often than a leader would, so its silence counts from so much later.
+  [[nodiscard]] tick_count grace() const noexcept { return idle_beat_ - raft().heartbeat_ticks; }
+  [[nodiscard]] tick_count patience() const noexcept { return raft().election_ticks + grace(); }
+
+  const host_options options_;
+  host_owner& owner_;
+  const tick_count idle_beat_;  // between two beats, when they have nothing to carry
+  tick_count turn_at_;          // the clock of the groups that are awake
+  tick_count now_;
+  tick_count beat_at_ = 0;  // when all peers got one last
+  std::uint64_t sequence_ = 0;
+  bool in_turn_ = true;       // one has begun since the last round
+  bool pulses_wait_ = false;  // for some peer
+  bool lists_stale_ = false;
+  host_time time_;
+  std::map<node_id, host_peer> peers_;
+  std::map<std::error_code, tick_count> reported_at_;
+
+  bool writing_ = false;
+  tick_count writing_since_ = 0;
+  host_write steps_;  // for the next write
+  std::vector<unsynced> next_, in_flight_;
+
+  std::size_t size_ = 0;
+  std::vector<hosted_replica*> awake_, due_, pumped_, held_;
+  std::vector<std::unique_ptr<hosted_replica>> replicas_;  // by group
+};
+
+}  // namespace confman::detail
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/detail/partition/impl/host_groups.ipp"
+#include "confman/detail/partition/impl/host_replica.ipp"
+#include "confman/detail/partition/impl/host_rest.ipp"
+#endif

@@ -1,0 +1,92 @@
+// The owner of a host, which runs it and takes its reports.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "confman/api/partition/shard_map.hpp"
+#include "confman/detail/group/group_owner.hpp"
+#include "confman/detail/partition/host_disk_jobs.hpp"
+
+namespace confman {
+
+// The host calls these on its queue, inside its inputs. They must neither block nor call the host's inputs.
+class host_owner {
+ public:
+  // --- the network ---
+
+  // Takes a message to its addressee, or drops it. Flush after pump().
+  virtual void send(message&& m) = 0;
+  // The hosts, with their addresses and data directories: the directory's configuration. The first is
+  // reported too.
+  virtual void on_hosts(const configuration&) {}
+  // A host that this one isn't configured with is at this address.
+  virtual void on_contact(node_id, const std::string& /*address*/) {}
+
+  // --- the disk ---
+
+  // Each is for host_disk::run(), in this order among its kind; host::done() takes the answer. The host hands
+  // out one host_write at a time.
+  virtual void run(disk_job&& job) = 0;
+  virtual void run(snapshot_job&& job) = 0;
+
+  // --- memory that takes a while to free: better not on the queue ---
+
+  virtual void destroy(loaded_map&& state) = 0;
+  virtual void discard(discarded_memory&&) {}
+  // The replica is gone from this host; its watches are closed.
+  virtual void on_dropped(replica_id, std::shared_ptr<map_state>&&) {}
+
+  // --- time: as in group_owner, but for on_time() ---
+
+  [[nodiscard]] virtual detail::boot_time boot_time() const { return detail::boot_time(1); }
+  [[nodiscard]] virtual std::int64_t wall_time() const { return 0; }
+  // The cluster's time of day is boot_time() plus `correction`. So the router's clock has to read
+  // boot_time() and add this: a clock that can be set would take the cluster's stamps along.
+  virtual void on_time(std::chrono::microseconds /*correction*/) {}
+  virtual void on_stamp(std::int64_t) {}
+
+  // --- reports ---
+
+  // A replica has begun here: a new one, or one from the disk. Before anything else is reported of it.
+  virtual void on_replica(replica_id, const std::shared_ptr<map_state>&) {}
+  // From now on this state answers local reads of the partition; null: none does. See host::serves().
+  virtual void on_serving(partition_id, const std::shared_ptr<map_state>&) {}
+  // The replica of the partition has begun to rest, or has stopped resting.
+  virtual void on_rest(partition_id, bool /*rests*/) {}
+  virtual void on_shard_map(const shard_map&) {}
+  virtual void on_role(replica_id, role, term_t, node_id /*leader, 0 for none*/) {}
+  virtual void on_applied(replica_id, const entry&, const apply_result&) {}
+  virtual void on_installed(replica_id, const snapshot_meta&) {}
+  // The host has stopped for good, with all its groups: its disk failed, or a log diverged.
+  virtual void on_failed(const failure&) {}
+  // A host refuses this one: another data directory is bound to its id.
+  virtual void on_refused(node_id /*by*/) {}
+  // Something a person may have to know; the host goes on.
+  virtual void on_event(const failure&) {}
+
+ protected:
+  ~host_owner() = default;
+};
+
+// The layer above a host listens through this. Its functions only take notes: they must not call the host's
+// inputs.
+class host_listener {
+ public:
+  // Another host has given these bytes to host::send().
+  virtual void on_message(node_id /*from*/, std::uint8_t /*service*/, shared_bytes&&) {}
+  // The replica here has applied entries or installed a snapshot, knows another leader, has begun or ceased
+  // to serve, or was made or dropped.
+  virtual void on_changed(partition_id) {}
+  virtual void on_shard_map() {}
+  // Messages to this host may be lost: its link broke, it fell silent, or it has restarted.
+  virtual void on_unreachable(node_id) {}
+
+ protected:
+  ~host_listener() = default;
+};
+
+}  // namespace confman

@@ -1,0 +1,51 @@
+// The writes that a host hands to its disk, and the replicas that it recovers at the start.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "confman/api/core/hard_state.hpp"
+#include "confman/detail/group/snapshot_pace.hpp"
+#include "confman/detail/group/snapshot_transfer.hpp"
+#include "confman/detail/map/map_state.hpp"
+
+namespace confman {
+
+// One replica of a group on this host. A replica that comes back after it has left has another generation,
+// and nothing of the old one. Those of the founding, and all of the directory, have generation 0.
+struct replica_id {
+  group_id group;
+  std::uint32_t generation = 0;
+
+  friend constexpr auto operator<=>(const replica_id&, const replica_id&) noexcept = default;
+};
+
+// One step in the life of a replica's log.
+struct replica_write {
+  enum class action : std::uint8_t {
+    create,  // the replica begins, empty; no other one of its group is there
+    write,   // `batch`; its seq means nothing to the disk
+    drop,    // the replica is gone, with its snapshots
+  };
+
+  action what = action::write;
+  replica_id replica;
+  write_batch batch;
+};
+
+// All that the groups of a host have to write, for one sync. A crash may keep any beginning of the steps, but
+// no step without those before it. A group may have several steps.
+using host_write = std::vector<replica_write>;
+
+// A replica as the disk has it: the arguments of a group's constructor.
+struct recovered_replica {
+  replica_id id;
+  recovered_log log;               // boot, incarnation and cluster aren't looked at
+  std::shared_ptr<map_state> map;  // log.snapshot, with log.left executed
+  std::optional<snapshot_file> newest;
+  executed_entries since;
+};
+
+}  // namespace confman

@@ -1,0 +1,201 @@
+#pragma once
+
+#include <utility>
+
+#include "confman/detail/partition/host.hpp"
+#include "confman/detail/partition/shard_keeper.hpp"
+
+namespace confman {
+
+CONFMAN_DECL host::host(const host_options& options, std::vector<recovered_replica> found, host_owner& owner)
+    : groups_(std::make_unique<detail::host_groups>(options, owner)),
+      keeper_(std::make_unique<detail::shard_keeper>(*groups_, std::move(found))) {}
+
+// The groups abandon operations of the keeper.
+CONFMAN_DECL host::~host() {
+  groups_.reset();
+}
+
+CONFMAN_DECL void host::set_listener(host_listener* listener) {
+  groups_->listener = listener;
+  if (!listener) return;
+  for (const replica_id id : replicas())
+    if (id.group != directory_group) listener->on_changed(partition_of(id.group));
+}
+
+CONFMAN_DECL void host::tick(tick_count passed) {
+  if (groups_->tick(passed) && keeper_->waits()) groups_->news = true;
+}
+
+CONFMAN_DECL tick_count host::quiet_ticks() const {
+  return keeper_->waits() ? groups_->until_turn() : groups_->quiet_ticks();
+}
+
+CONFMAN_DECL std::error_code host::receive(message&& m) {
+  return groups_->receive(std::move(m));
+}
+
+CONFMAN_DECL void host::unreachable(node_id peer) {
+  groups_->unreachable(peer);
+}
+
+CONFMAN_DECL void host::unknown_to(node_id peer) {
+  groups_->touch(*groups_->find(directory_group)).unknown_to(peer);
+}
+
+CONFMAN_DECL void host::heard_at(node_id peer, const std::string& address) {
+  groups_->busy(*groups_->find(directory_group)).heard_at(peer, address);
+}
+
+CONFMAN_DECL bool host::pump() {
+  detail::host_groups& groups = *groups_;
+  groups.pump();
+  if (groups.running() && std::exchange(groups.news, false)) {
+    keeper_->proceed();
+    groups.pump();
+  }
+  if (groups.running()) return groups.end_round() || groups.news;
+  if (!groups.stopped) {
+    stop();
+    groups.owner().on_failed(groups.failed);
+  }
+  return false;
+}
+
+CONFMAN_DECL void host::done(disk_answer&& answer) {
+  groups_->done(std::move(answer));
+}
+
+CONFMAN_DECL void host::done(snapshot_answer&& answer) {
+  groups_->done(std::move(answer));
+}
+
+CONFMAN_DECL void host::storage_failed(const failure& error) {
+  groups_->fail(error);
+}
+
+CONFMAN_DECL void host::submit(partition_id partition, write_operation& operation) {
+  detail::hosted_replica* const r = groups_->find(group_of(partition));
+  if (!groups_->running()) return operation.complete(errc::stopped, {});
+  if (!r) return operation.complete(errc::not_a_member, {});
+  groups_->busy(*r).submit(operation);
+}
+
+CONFMAN_DECL void host::submit(partition_id partition, read_operation& operation) {
+  detail::hosted_replica* const r = groups_->find(group_of(partition));
+  if (!groups_->running()) return operation.complete(errc::stopped);
+  if (!r) return operation.complete(errc::not_a_member);
+  if (operation.mode == read_mode::applied_version && operation.token.index <= r->core().applied())
+    return operation.complete({});  // no reason to wake
+  groups_->busy(*r).submit(operation);
+}
+
+CONFMAN_DECL void host::cancel(partition_id partition, std::uint64_t id, std::error_code code) {
+  detail::hosted_replica* const r = groups_->find(group_of(partition));
+  if (r && !r->resting) groups_->touch(*r).cancel(id, code);
+}
+
+CONFMAN_DECL void host::submit(shard_operation& operation) {
+  keeper_->submit(operation);
+}
+
+CONFMAN_DECL void host::cancel(std::uint64_t id, std::error_code code) {
+  keeper_->cancel(id, code);
+}
+
+CONFMAN_DECL void host::send(node_id to, std::uint8_t service, shared_bytes bytes) {
+  CONFMAN_ASSERT(service != 0, "service 0 is the host's own");
+  groups_->send(to, service, std::move(bytes));
+}
+
+CONFMAN_DECL void host::hand_over() {
+  if (groups_->running()) keeper_->hand_over();
+}
+
+CONFMAN_DECL bool host::handing_over() const {
+  bool any = false;
+  groups_->for_each([&any](const detail::hosted_replica& r) { any = any || r.raft.handing_over(); });
+  return any;
+}
+
+CONFMAN_DECL void host::stop() {
+  if (std::exchange(groups_->stopped, true)) return;
+  groups_->for_each([](detail::hosted_replica& r) { r.raft.stop(); });
+  keeper_->stop();
+}
+
+CONFMAN_DECL host_write host::commit_notes() const {
+  return groups_->commit_notes();
+}
+
+CONFMAN_DECL const host_options& host::options() const noexcept {
+  return groups_->options();
+}
+
+CONFMAN_DECL tick_count host::now() const noexcept {
+  return groups_->now();
+}
+
+CONFMAN_DECL const failure& host::failed() const noexcept {
+  return groups_->failed;
+}
+
+CONFMAN_DECL bool host::stopped() const noexcept {
+  return groups_->stopped;
+}
+
+CONFMAN_DECL bool host::write_in_flight() const noexcept {
+  return groups_->write_in_flight();
+}
+
+CONFMAN_DECL host_figures host::figures() const noexcept {
+  const detail::host_groups& g = *groups_;
+  return {g.size(), g.awake(), g.group_turns, g.wakes, g.beats, g.writes};
+}
+
+CONFMAN_DECL const shard_map& host::shards() const noexcept {
+  return keeper_->map();
+}
+
+CONFMAN_DECL bool host::ready() const noexcept {
+  return keeper_->ready();
+}
+
+CONFMAN_DECL bool host::silent(node_id peer) const noexcept {
+  const detail::host_peer* const p = groups_->peer(peer);
+  return peer != self() && (!p || p->silent || p->broken);
+}
+
+CONFMAN_DECL bool host::serves(partition_id partition) const noexcept {
+  const detail::hosted_replica* const r = groups_->find(group_of(partition));
+  return r && r->serving;
+}
+
+CONFMAN_DECL node_id host::leader_of(partition_id partition) const noexcept {
+  const detail::hosted_replica* const r = groups_->find(group_of(partition));
+  if (r && r->core().leader()) return r->core().leader();
+  return partition < partitions() ? shards().shards[partition].leader : node_id{};
+}
+
+CONFMAN_DECL map_state* host::state(group_id which) const noexcept {
+  const detail::hosted_replica* const r = groups_->find(which);
+  return r ? r->map.get() : nullptr;
+}
+
+CONFMAN_DECL const group* host::find(group_id which) const noexcept {
+  const detail::hosted_replica* const r = groups_->find(which);
+  return r ? &r->raft : nullptr;
+}
+
+CONFMAN_DECL bool host::rests(group_id which) const noexcept {
+  const detail::hosted_replica* const r = groups_->find(which);
+  return r && r->resting;
+}
+
+CONFMAN_DECL std::vector<replica_id> host::replicas() const {
+  std::vector<replica_id> all;
+  groups_->for_each([&all](const detail::hosted_replica& r) { all.push_back(r.id); });
+  return all;
+}
+
+}  // namespace confman

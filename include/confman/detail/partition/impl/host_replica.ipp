@@ -1,0 +1,144 @@
+#pragma once
+
+#include <string>
+#include <utility>
+#include <variant>
+
+#include "confman/detail/partition/host_groups.hpp"
+
+namespace confman::detail {
+
+CONFMAN_DECL hosted_replica::hosted_replica(host_groups& on, const group_options& options,
+                                            configuration bootstrap, recovered_replica&& found)
+    : all(on),
+      id(found.id),
+      map(std::move(found.map)),
+      raft(options, std::move(bootstrap), std::move(found.log), *this, *map, found.newest, found.since),
+      known_at_start(core().commit()) {}
+
+CONFMAN_DECL bool hosted_replica::votes() const noexcept {
+  const raft_options& own = core().options();
+  const member* const me = core().members().find_member(own.self);
+  return core().members().is_voter(own.self) && (!me->incarnation || me->incarnation == own.incarnation);
+}
+
+// A leader's messages rely on what the follower has acknowledged, so a later replica on that host must not
+// get them. The directory has one replica on each host, and a wiped one has to hear that it is refused.
+CONFMAN_DECL group_id hosted_replica::route_to(node_id follower) const noexcept {
+  const member* const to = is_directory() ? nullptr : core().members().find_member(follower);
+  return replica_route{id.group, id.generation, to ? replica_route::tag_of(to->incarnation) : 0}.packed();
+}
+
+// A partition refuses only replicas that a move has left behind, which the shard map ends. Their heir on that
+// host could take the refusal for news that it has lost its log.
+CONFMAN_DECL void hosted_replica::send(message&& m) {
+  if (std::holds_alternative<refused>(m.body) && !is_directory()) return;
+  const auto* const beat = std::get_if<heartbeat>(&m.body);
+  const bool to_follower = beat || std::holds_alternative<append_request>(m.body) ||
+                           std::holds_alternative<commit_notice>(m.body) ||
+                           std::holds_alternative<snapshot_piece>(m.body) ||
+                           std::holds_alternative<timeout_now>(m.body);
+  m.group = to_follower ? route_to(m.to) : replica_route{id.group, id.generation, 0}.packed();
+  m.incarnation = all.raft().incarnation;
+  const auto* const answer = std::get_if<heartbeat_response>(&m.body);
+  if (!beat && !answer) return all.owner_.send(std::move(m));
+  host_peer* const to = all.meet(m.to);
+  if (!to) return;
+  to->pulses.push_back(beat ? group_pulse{m.group, m.term, false, beat->commit, beat->round, beat->clock}
+                            : group_pulse{m.group, m.term, true, {}, answer->round, answer->clock});
+  all.pulses_wait_ = true;
+}
+
+CONFMAN_DECL void hosted_replica::write(write_batch&& batch) {
+  all.next_.push_back({id, batch.seq});
+  all.steps_.push_back({replica_write::action::write, id, std::move(batch)});
+}
+
+CONFMAN_DECL void hosted_replica::fetch(const entry_fetch& what) {
+  all.owner_.run(disk_job(replica_fetch{id, what}));
+}
+
+CONFMAN_DECL void hosted_replica::take_snapshot(map_capture&& state, const snapshot_meta& meta) {
+  all.owner_.run(snapshot_job{id, snapshot_job::take{std::move(state), meta}});
+}
+
+CONFMAN_DECL void hosted_replica::read_snapshot(const piece_read& what) {
+  all.owner_.run(snapshot_job{id, what});
+}
+
+CONFMAN_DECL void hosted_replica::receive_snapshot(piece_write&& piece) {
+  all.owner_.run(snapshot_job{id, std::move(piece)});
+}
+
+CONFMAN_DECL void hosted_replica::settle_snapshot(const snapshot_file& file, bool good,
+                                                  std::vector<snapshot_file>&& sent) {
+  all.owner_.run(snapshot_job{id, snapshot_job::settle{file, good, std::move(sent)}});
+}
+
+CONFMAN_DECL void hosted_replica::destroy(loaded_map&& state) {
+  all.owner_.destroy(std::move(state));
+}
+
+CONFMAN_DECL boot_time hosted_replica::boot_time() const {
+  return all.owner_.boot_time();
+}
+
+// A group may have a single voter, so it gets the cluster's time and not the machine's.
+CONFMAN_DECL std::int64_t hosted_replica::wall_time() const {
+  return all.time_.at(all.since_boot());
+}
+
+CONFMAN_DECL void hosted_replica::on_stamp(std::int64_t stamp) {
+  all.owner_.on_stamp(stamp);
+}
+
+CONFMAN_DECL void hosted_replica::on_role(role now, term_t term, node_id leader) {
+  changed = all.news = true;
+  all.owner_.on_role(id, now, term, leader);
+}
+
+CONFMAN_DECL void hosted_replica::on_applied(const entry& e, const apply_result& result) {
+  changed = true;
+  all.owner_.on_applied(id, e, result);
+}
+
+CONFMAN_DECL void hosted_replica::on_failed(const failure& why) {
+  all.fail(named(why));
+}
+
+CONFMAN_DECL void hosted_replica::on_refused(node_id by) {
+  all.owner_.on_refused(by);
+}
+
+CONFMAN_DECL void hosted_replica::on_members(const configuration& members) {
+  changed = all.news = true;
+  if (!is_directory()) return;
+  all.follow(members);
+  all.owner_.on_hosts(members);
+}
+
+CONFMAN_DECL void hosted_replica::on_contact(node_id peer, const std::string& address) {
+  all.owner_.on_contact(peer, address);
+}
+
+CONFMAN_DECL void hosted_replica::on_installed(const snapshot_meta& meta) {
+  changed = true;
+  all.owner_.on_installed(id, meta);
+}
+
+CONFMAN_DECL void hosted_replica::on_event(const failure& what) {
+  if (is_directory()) return all.owner_.on_event(named(what));
+  all.report(named(what));
+}
+
+CONFMAN_DECL failure hosted_replica::named(const failure& what) const {
+  const std::string name =
+      is_directory() ? "the shard map's group" : "partition " + std::to_string(partition_of(id.group));
+  // A group's advice of last resort is recover_lost_majority(), which takes no directory of a host.
+  std::string text = what.what;
+  if (const std::size_t advice = text.find("recover_lost_majority"); advice != std::string::npos)
+    text.erase(std::min(text.rfind(". ", advice), text.size()));
+  return {what.code, name + ": " + text};
+}
+
+}  // namespace confman::detail

@@ -1,0 +1,386 @@
+// What a client and a member say to each other, without I/O. docs/format/clients.md is the layout in words.
+//
+// After the transport's preamble, and the TLS handshake if there is one, both sides send the frames of
+// detail/transport/framing.hpp. The client begins with a hello, and may send requests right behind it. It
+// gives each request an id that none of its unfinished ones has; answers carry that id, and come in any
+// order. An answer with id 0 is the welcome or, with an error, the reason why the member closes the
+// connection.
+//
+// Streams (list, watch, history, diff, backup) have several answers. The member sends the first one, and one
+// further for each `more`; the one with `last` ends the stream. An error may come unasked.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <variant>
+#include <vector>
+
+#include "confman/api/core/joint_change.hpp"
+#include "confman/api/map/change.hpp"
+#include "confman/api/map/difference.hpp"
+#include "confman/api/map/watch_options.hpp"
+#include "confman/api/monitor/node_status.hpp"
+#include "confman/config.hpp"
+#include "confman/detail/transport/framing.hpp"
+#include "confman/error.hpp"
+#include "confman/metrics.hpp"
+#include "confman/transaction.hpp"
+
+namespace confman::protocol {
+
+inline constexpr std::uint16_t newest_version = 1;
+inline constexpr std::uint16_t oldest_version = 1;
+
+// What a request may have beside its value or transaction.
+inline constexpr std::size_t request_overhead_bytes = std::size_t{64} << 10;
+// For a client's frame_reader. A key's difference has two values.
+inline constexpr std::size_t max_answer_bytes = 2 * max_large_value_bytes + (std::size_t{32} << 20);
+
+// How fresh a read must be: see api/group/consistency.hpp.
+struct freshness {
+  enum class level : std::uint8_t { local, linearizable, at_least };
+  level kind = level::local;
+  version token{};  // at_least
+};
+
+// A session as open_session gave it. With TLS a member takes it only from the role that has opened it, and
+// tells that by the proof.
+struct session_name {
+  std::uint64_t id = 0;  // 0: none
+  std::uint64_t proof = 0;
+};
+// As confman::once.
+struct once_token {
+  session_name session{};
+  std::uint64_t sequence = 0;
+  std::uint64_t acknowledged = 0;
+};
+
+// --- answers
+
+// Any request that fails may get this: look at answer::error first, and take the body with std::get_if.
+struct nothing {};
+
+struct welcome {
+  std::uint16_t version = newest_version;  // what both speak from here on
+  node_id member{};                        // 0: a relay
+  node_id leader{};                        // 0: none known
+  std::string cluster{};                   // options.cluster
+  std::string build{};                     // confman's version there
+  std::string role{};                      // of the client's certificate; empty: a plain client
+  bool ready = false;
+  configuration members{};  // as in status_answer
+  std::uint64_t max_value_bytes = 0;
+  std::uint64_t max_requests = 0;       // that may wait on this connection; further ones get errc::busy
+  std::uint64_t max_request_bytes = 0;  // of those together, unless there is only one
+  std::uint64_t election_timeout_ms = 0;
+  std::uint64_t request_timeout_ms = 0;  // how long a write or read may take there
+  std::uint64_t idle_timeout_ms = 0;     // a client that sends nothing for so long is closed: ping before
+  cluster_id id{};                       // identifies the cluster; relays and members of 0.2.0 give none
+};
+
+// The incarnations of those members that are bound to a data directory.
+[[nodiscard]] inline std::vector<std::uint64_t> directories_of(const configuration& members) {
+  std::vector<std::uint64_t> bound;
+  for (const node_id id : members.ids())
+    if (const incarnation_id its = members.find_member(id)->incarnation) bound.push_back(its.value());
+  return bound;
+}
+
+// Comes at once, also while other requests wait.
+struct pong {
+  node_id leader{};  // 0: none known
+  std::uint64_t revision = 0;
+  bool ready = false;
+  // The incarnations of the members, as a welcome has them: so a client keeps up while members are replaced.
+  std::vector<std::uint64_t> directories{};
+};
+
+struct value_answer {
+  map_entry entry{};  // holds nothing: there is no such key
+  version at{};       // of the state that was read
+};
+
+struct list_page {
+  std::vector<map_entry> entries{};          // in the order of their keys
+  std::vector<std::uint64_t> value_bytes{};  // keys_only: the size of each entry's value, which is left out
+  std::vector<std::string> directories{};    // one_level: whole paths that end in '/', in their order
+  version at{};                              // the same in all pages
+  bool truncated = false;                    // last page: `limit` was reached, and there are further keys
+};
+
+// Also with the error compare_failed. result.code is answer::error's.
+struct write_answer {
+  apply_result result{};
+};
+// Also with errors. result.what is answer::error's.
+struct commit_answer {
+  commit_result result{};
+};
+struct session_answer {
+  session_name session{};
+  version at{};
+};
+
+// A watch's first answer comes at once and has no changes: `through` says after which revision it watches.
+// Later ones without changes are notices of progress. Go on after the latest `through` that isn't 0, on any
+// member. The last answer has an error, which is also batch.error.
+struct watch_answer {
+  watch_batch batch{};
+};
+
+struct history_page {
+  std::vector<change> changes{};  // oldest first
+  std::uint64_t oldest_revision = 0;
+  version at{};  // of the state that was read, or an earlier one
+};
+struct diff_page {
+  std::vector<difference> differences{};  // in the order of their keys
+  std::uint64_t to = 0;
+};
+struct revert_answer {
+  std::string items{};  // for transaction::decoded(); empty: nothing differs
+};
+
+// The member holds the lock for the client, who may believe in it only after a renew_lock.
+struct lock_answer {
+  std::uint64_t fence = 0;
+  std::string place{};  // held_lock::key() and revision(), for transaction::expect()
+  std::uint64_t revision = 0;
+  std::uint64_t time_to_live_ms = 0;
+};
+// Nobody else gets the lock for so long after the client *sent* the renewal, whatever becomes of connection
+// and member. Renew after a third of it. The member has allowed for clocks that run apart.
+struct lease_answer {
+  std::uint64_t lease_ms = 0;
+};
+
+struct status_answer {
+  node_status node{};  // node.members has the addresses; incarnations are 0 unless the client may administer
+  std::string cluster{};
+  std::string build{};
+  bool ready = false;
+  // Equal on all members at one revision; 0 unless the client may administer, or read all keys.
+  std::uint64_t state_hash = 0;
+  std::uint64_t hash_revision = 0;
+  std::uint64_t keys = 0;  // at that revision
+  std::uint64_t oldest_revision = 0;
+  confman::metrics metrics{};
+  // Whether other machines may connect without TLS. Members up to 0.2.0 do not send it.
+  std::optional<bool> plain_beyond_loopback{};
+};
+
+// Of change_members, transfer_leadership and take_snapshot; also with errors.
+struct cluster_answer {
+  version at{};
+  node_id leader{};  // whom to ask after not_leader; 0: none known
+  std::string leader_address{};
+};
+
+// The pieces, one after the other, are a file for restore(). The first answer may take long.
+struct backup_piece {
+  version at{};
+  std::uint64_t total_bytes = 0;
+  std::uint64_t offset = 0;
+  std::string bytes{};
+};
+
+// A message of reader/ or gossip/, which have versions of their own. Empty: gossip that needs no answer.
+struct carried_answer {
+  std::string bytes{};
+};
+
+// The index is the kind on the wire: never reordered.
+using answer_body =
+    std::variant<nothing, welcome, pong, value_answer, list_page, write_answer, commit_answer, session_answer,
+                 watch_answer, history_page, diff_page, revert_answer, lock_answer, lease_answer,
+                 status_answer, cluster_answer, backup_piece, carried_answer>;
+
+struct answer {
+  std::uint64_t id = 0;
+  bool last = true;  // no further answer has this id
+  failure error{};
+  answer_body body{};
+};
+
+// --- requests; `answer_type` is what they get without an error
+
+// With id 0. Errors: protocol_mismatch, wrong_cluster, not_allowed, tls_mismatch, bad_certificate, busy.
+struct hello {
+  using answer_type = welcome;
+  std::uint16_t newest = newest_version;
+  std::uint16_t oldest = oldest_version;
+  std::string cluster{};  // empty: any
+};
+struct ping {
+  using answer_type = pong;
+};
+// These two have the id of the request that they are about, and no answer. An unknown id is ignored.
+struct more {
+  std::uint32_t answers = 1;
+};
+// Ends a stream or the wait for a lock, and releases a lock: the client has stopped believing in it. Answers
+// that are on their way still come. Other requests go on.
+struct cancel {};
+
+struct get {
+  using answer_type = value_answer;
+  std::string key{};
+  freshness fresh{};
+  std::optional<std::uint64_t> revision{};  // as it was then
+};
+// A stream. All pages are of one revision.
+struct list {
+  using answer_type = list_page;
+  std::string prefix{};  // empty: "/"
+  freshness fresh{};
+  std::optional<std::uint64_t> revision{};
+  std::string start_after{};  // a key, or with one_level a directory
+  std::uint64_t limit = 0;    // of entries and directories in all pages together; 0: none
+  bool keys_only = false;
+  bool one_level = false;  // keys with a further '/' behind the prefix are told as their directory
+};
+
+struct write {
+  using answer_type = write_answer;
+  command_kind kind = command_kind::put;  // put, erase, compare_exchange or compare_erase
+  std::string key{};
+  std::string value{};
+  std::uint64_t expected_revision = 0;
+  once_token once{};
+};
+// With a certificate the actor of its note is the client's identity, whatever it says. owned_by() is refused.
+struct commit {
+  using answer_type = commit_answer;
+  std::string items{};  // transaction::encoded()
+  once_token once{};
+};
+struct open_session {
+  using answer_type = session_answer;
+  std::uint64_t time_to_live_ms = 0;
+};
+struct keep_session {
+  using answer_type = write_answer;
+  session_name session{};
+};
+struct close_session {
+  using answer_type = write_answer;
+  session_name session{};
+};
+
+// A stream.
+struct watch {
+  using answer_type = watch_answer;
+  watch_options what{};
+};
+// Streams. These three look at the member's state once that is as fresh as asked.
+struct history {
+  using answer_type = history_page;
+  std::string key{};
+  freshness fresh{};
+};
+struct diff {
+  using answer_type = diff_page;
+  std::uint64_t from = 0;
+  std::optional<std::uint64_t> to{};  // nothing: now
+  std::string prefix{};               // empty: "/"
+  freshness fresh{};
+};
+// No stream, and changes nothing.
+struct revert {
+  using answer_type = revert_answer;
+  std::string what{};
+  std::uint64_t to = 0;
+  freshness fresh{};
+};
+
+// The lock belongs to this connection, and keeps this request's id until a `cancel` releases it. The member
+// releases it, too, when the last lease has run out.
+struct lock {
+  using answer_type = lock_answer;
+  std::string key{};
+  std::uint64_t time_to_live_ms = 0;       // 0: the usual one
+  std::optional<std::uint64_t> wait_ms{};  // nothing: for ever
+  std::string who{};
+};
+// With an id of its own. Error: session_expired, the lock is lost.
+struct renew_lock {
+  using answer_type = lease_answer;
+  std::uint64_t lock_id = 0;
+};
+struct holder {
+  using answer_type = value_answer;
+  std::string key{};
+  freshness fresh{};
+};
+
+struct status {
+  using answer_type = status_answer;
+  std::optional<std::uint64_t> hash_at{};  // a past revision for state_hash; errors as of at()
+};
+// These two need the leader.
+struct change_members {
+  using answer_type = cluster_answer;
+  std::vector<member_change> changes{};
+  bool forced = false;
+};
+struct transfer_leadership {
+  using answer_type = cluster_answer;
+  node_id to{};  // 0: the best of the others
+};
+struct take_snapshot {
+  using answer_type = cluster_answer;
+};
+// A stream.
+struct backup {
+  using answer_type = backup_piece;
+};
+
+// A relay serves only these two and ping. This one has a readers::feed_request, and is answered when there
+// is a change, or after a heartbeat. A connection has one at a time.
+struct feed {
+  using answer_type = carried_answer;
+  std::string bytes{};
+};
+// A relay's gossip::message.
+struct gossip {
+  using answer_type = carried_answer;
+  std::string bytes{};
+};
+
+// The index is the kind on the wire: never reordered.
+using request_body =
+    std::variant<hello, ping, more, cancel, get, list, write, commit, open_session, keep_session,
+                 close_session, watch, history, diff, revert, lock, renew_lock, holder, status,
+                 change_members, transfer_leadership, take_snapshot, backup, feed, gossip>;
+
+struct request {
+  std::uint64_t id = 0;
+  request_body body{};
+};
+
+// --- as bytes. All throw std::bad_alloc alone.
+
+// Each appends one whole frame.
+CONFMAN_DECL void append_request(std::string& out, std::uint64_t id, const request_body& body);
+CONFMAN_DECL void append_answer(std::string& out, const answer& what);
+
+// How many bytes append_answer() appends.
+[[nodiscard]] CONFMAN_DECL std::size_t answer_bytes(const answer& what);
+
+// The first bytes of a request's frame tell its id, its kind and its size: a member can refuse it unread.
+inline constexpr std::size_t request_head_bytes = frame_header_bytes + 8 + 1;
+
+// Any frame gives a request or an answer, which owns its bytes, or errc::bad_frame. The refusal of a member's
+// transport, as one that serves no clients sends it, is an answer with id 0.
+[[nodiscard]] CONFMAN_DECL result<request> decode_request(const frame& from);
+[[nodiscard]] CONFMAN_DECL result<answer> decode_answer(const frame& from);
+
+}  // namespace confman::protocol
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/detail/protocol/impl/protocol.ipp"
+#endif

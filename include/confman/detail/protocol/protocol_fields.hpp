@@ -1,0 +1,221 @@
+// The fields of each request and answer, in their order on the wire: one description for both directions.
+#pragma once
+
+#include <cstdint>
+#include <type_traits>
+
+#include "confman/detail/protocol/protocol.hpp"
+
+namespace confman::protocol::codec {
+
+// `a` is a writer or a reader of protocol.ipp. a.within(x, first, last) is an enumerator, a.require() a rule
+// that a reader checks.
+
+template <class A, class T>
+requires std::is_empty_v<T>
+void fields(A&, T&) {}
+
+// Whether a reader is at the end of an older version's answer, which lacks the fields that were added since.
+bool ends_here(const auto& a) {
+  if constexpr (requires { a.state(); })
+    return a.state().complete();
+  else
+    return false;
+}
+
+// --- parts
+
+void fields(auto& a, freshness& x) {
+  a.within(x.kind, freshness::level::local, freshness::level::at_least)(x.token);
+}
+void fields(auto& a, session_name& x) {
+  a(x.id, x.proof);
+}
+void fields(auto& a, once_token& x) {
+  a(x.session, x.sequence, x.acknowledged);
+}
+void fields(auto& a, watch_options& x) {
+  a(x.keys, x.prefixes, x.after, x.every_change);
+}
+void fields(auto& a, member& x) {
+  a(x.id, x.incarnation, x.address, x.priority);
+}
+void fields(auto& a, member_change& x) {
+  a.within(x.what, member_change::action::add_voter, member_change::action::update)(x.who);
+}
+void fields(auto& a, configuration& x) {
+  a(x.incoming, x.outgoing, x.learners, x.learners_next, x.auto_leave);
+}
+void fields(auto& a, node_status& x) {
+  a(x.id).within(x.role, role::follower, role::leader);
+  a(x.leader, x.term, x.last, x.stable, x.commit, x.applied, x.running, x.first, x.snapshot, x.members,
+    x.change_under_way, x.refused_by);
+}
+void fields(auto& a, change& x) {
+  a.within(x.kind, change_kind::put, change_kind::erase)(x.at, x.entry, x.erasure);
+  a.require(static_cast<bool>(x.entry), "a change has no key");
+}
+void fields(auto& a, difference& x) {
+  a(x.before, x.after, x.erasure);
+  a.require(x.before || x.after, "a diff entry has no key");
+}
+
+// --- metrics. Arrays go with their length, since later versions have longer ones.
+
+void fields(auto& a, histogram& x) {
+  a(x.buckets, x.sum_seconds);
+}
+void fields(auto& a, queue_use& x) {
+  a(x.used, x.bound);
+}
+void fields(auto& a, refused_connections& x) {
+  a(x.reason, x.count);
+}
+void fields(auto& a, peer_metrics& x) {
+  a(x.id, x.voter, x.connected, x.sent_bytes, x.round_trip, x.healthy, x.lagging, x.needs_snapshot, x.match,
+    x.lag_entries, x.lag, x.silence);
+}
+void fields(auto& a, metrics& x) {
+  a(x.id, x.running, x.leader, x.term, x.voters, x.learners, x.failure_tolerance, x.leader_changes,
+    x.elections_won, x.elections_lost, x.peers);
+  a(x.writes, x.write_duration, x.linearizable_read_duration, x.queues);
+  a(x.last_index, x.commit_index, x.applied_index, x.disk_sync_duration, x.log_bytes, x.snapshot_index,
+    x.snapshot_bytes, x.snapshot_time);
+  a(x.keys, x.sessions, x.live_sessions, x.watches, x.watches_lagged);
+  a(x.map_bytes, x.log_cache_bytes, x.history_bytes, x.watch_history_bytes);
+  a(x.counts_connections, x.member_connections, x.client_connections, x.connections_refused,
+    x.certificate_expiry, x.authority_expiry, x.events, x.disk_is_slow);
+}
+
+// --- answers
+
+void fields(auto& a, welcome& x) {
+  a(x.version, x.member, x.leader, x.cluster, x.build, x.role, x.ready, x.members, x.max_value_bytes,
+    x.max_requests, x.max_request_bytes, x.election_timeout_ms, x.request_timeout_ms, x.idle_timeout_ms);
+  if constexpr (requires { a.state(); })
+    if (a.state().remaining() < sizeof(std::uint64_t)) return;  // the welcome of 0.2.0 ends here
+  a(x.id);
+}
+void fields(auto& a, pong& x) {
+  a(x.leader, x.revision, x.ready, x.directories);
+}
+void fields(auto& a, value_answer& x) {
+  a(x.entry, x.at);
+}
+void fields(auto& a, list_page& x) {
+  a(x.entries, x.value_bytes, x.directories, x.at, x.truncated);
+  for (const map_entry& entry : x.entries) a.require(static_cast<bool>(entry), "an entry has no key");
+  a.require(x.value_bytes.empty() || x.value_bytes.size() == x.entries.size(),
+            "the number of value sizes differs from the number of keys");
+}
+void fields(auto& a, write_answer& x) {
+  a(x.result.at, x.result.revision, x.result.previous_revision, x.result.existed, x.result.replayed);
+}
+void fields(auto& a, commit_answer& x) {
+  a(x.result.at, x.result.revision).size(x.result.branch).size(x.result.failed)(x.result.failed_key);
+}
+void fields(auto& a, session_answer& x) {
+  a(x.session, x.at);
+}
+void fields(auto& a, watch_answer& x) {
+  watch_batch& b = x.batch;
+  a(b.changes).replaced(b.changes, b.before);
+  a(b.first, b.last, b.through, b.more, b.from_snapshot, b.anew, b.restart_at);
+}
+void fields(auto& a, history_page& x) {
+  a(x.changes, x.oldest_revision, x.at);
+}
+void fields(auto& a, diff_page& x) {
+  a(x.differences, x.to);
+}
+void fields(auto& a, revert_answer& x) {
+  a(x.items);
+}
+void fields(auto& a, lock_answer& x) {
+  a(x.fence, x.place, x.revision, x.time_to_live_ms);
+}
+void fields(auto& a, lease_answer& x) {
+  a(x.lease_ms);
+}
+void fields(auto& a, status_answer& x) {
+  a(x.node, x.cluster, x.build, x.ready, x.state_hash, x.hash_revision, x.keys, x.oldest_revision, x.metrics);
+  if (!ends_here(a)) a(x.plain_beyond_loopback);
+}
+void fields(auto& a, cluster_answer& x) {
+  a(x.at, x.leader, x.leader_address);
+}
+void fields(auto& a, backup_piece& x) {
+  a(x.at, x.total_bytes, x.offset, x.bytes);
+}
+void fields(auto& a, carried_answer& x) {
+  a(x.bytes);
+}
+
+// --- requests
+
+void fields(auto& a, hello& x) {
+  a(x.newest, x.oldest, x.cluster);
+}
+void fields(auto& a, more& x) {
+  a(x.answers);
+}
+void fields(auto& a, get& x) {
+  a(x.key, x.fresh, x.revision);
+}
+void fields(auto& a, list& x) {
+  a(x.prefix, x.fresh, x.revision, x.start_after, x.limit, x.keys_only, x.one_level);
+}
+void fields(auto& a, write& x) {
+  a.within(x.kind, command_kind::put, command_kind::compare_erase);
+  a(x.key, x.value, x.expected_revision, x.once);
+}
+void fields(auto& a, commit& x) {
+  a(x.items, x.once);
+}
+void fields(auto& a, open_session& x) {
+  a(x.time_to_live_ms);
+}
+void fields(auto& a, keep_session& x) {
+  a(x.session);
+}
+void fields(auto& a, close_session& x) {
+  a(x.session);
+}
+void fields(auto& a, watch& x) {
+  a(x.what);
+}
+void fields(auto& a, history& x) {
+  a(x.key, x.fresh);
+}
+void fields(auto& a, diff& x) {
+  a(x.from, x.to, x.prefix, x.fresh);
+}
+void fields(auto& a, revert& x) {
+  a(x.what, x.to, x.fresh);
+}
+void fields(auto& a, lock& x) {
+  a(x.key, x.time_to_live_ms, x.wait_ms, x.who);
+}
+void fields(auto& a, renew_lock& x) {
+  a(x.lock_id);
+}
+void fields(auto& a, holder& x) {
+  a(x.key, x.fresh);
+}
+void fields(auto& a, status& x) {
+  a(x.hash_at);
+}
+void fields(auto& a, change_members& x) {
+  a(x.changes, x.forced);
+}
+void fields(auto& a, transfer_leadership& x) {
+  a(x.to);
+}
+void fields(auto& a, feed& x) {
+  a(x.bytes);
+}
+void fields(auto& a, gossip& x) {
+  a(x.bytes);
+}
+
+}  // namespace confman::protocol::codec

@@ -1,0 +1,159 @@
+// The messages between a reader and its source: the reader asks, and the source answers when there is a
+// change, or after a heartbeat. docs/format/readers.md is the layout in words.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "confman/api/core/ids.hpp"
+#include "confman/detail/gossip/message.hpp"
+#include "confman/detail/gossip/phi_accrual.hpp"
+#include "confman/detail/wire/archive.hpp"
+#include "confman/error.hpp"
+
+namespace confman::readers {
+
+using gossip::duration;
+using gossip::instant;
+
+// One connection between a reader and a source, as one of its two ends numbers it. Never 0, never used twice.
+using link_id = std::uint64_t;
+
+inline constexpr std::uint8_t feed_version = 1;
+inline constexpr std::size_t max_depth = 16;   // relays between a member and a reader
+inline constexpr std::size_t max_others = 32;  // sources that one answer names
+inline constexpr std::size_t max_page_bytes = std::size_t{256} << 10;
+// No answer is larger, whatever the values: they travel in pieces.
+inline constexpr std::size_t max_answer_bytes = 2 * max_page_bytes;
+
+// Which cluster a state is of. Either part may be unknown: a cluster needs no name, and may get one later.
+struct cluster_identity {
+  std::string name;
+  cluster_id id;
+
+  [[nodiscard]] bool contradicts(const cluster_identity& other) const noexcept {
+    if (id && other.id) return id != other.id;
+    return !name.empty() && !other.name.empty() && name != other.name;
+  }
+  // Returns whether `other` is known to be this cluster. An unknown identity confirms nothing.
+  [[nodiscard]] bool confirms(const cluster_identity& other) const noexcept {
+    if (id && other.id) return id == other.id;
+    return !name.empty() && name == other.name;
+  }
+  // This label keeps the gossip of two clusters apart.
+  [[nodiscard]] CONFMAN_DECL cluster_id in_gossip() const noexcept;
+  friend bool operator==(const cluster_identity&, const cluster_identity&) = default;
+  template <class Archive>
+  void serialize(Archive& archive) {
+    archive(name, id);
+  }
+};
+
+// How much a reader needs this source.
+enum class urgency : std::uint8_t {
+  if_room,      // only if the source has room
+  insisting,    // also beyond its fan-out
+  last_resort,  // also if it is the leader
+};
+
+struct feed_request {
+  std::uint64_t number = 0;  // the answer repeats it
+  cluster_identity cluster;
+  std::string prefix = "/";    // the keys that the reader wants, and that its role must be allowed to read
+  std::uint64_t revision = 0;  // the reader has this state; 0: none
+  std::uint32_t page = 0;      // the next one of the delivery under way; 0: there is none
+  std::uint32_t wait_ms = 0;   // the longest that the source may hold the request
+  urgency need = urgency::if_room;
+  bool wants_others = false;
+  std::uint64_t relay = 0;              // the number by which a relay appears in paths; 0: no relay
+  std::optional<gossip::source> offer;  // of a relay
+
+  template <class Archive>
+  void serialize(Archive& archive) {
+    archive(number, cluster, prefix, revision, page, wait_ms, need, wants_others, relay, offer);
+  }
+};
+
+// All but the first are refusals, after which the source has forgotten the reader.
+enum class verdict : std::uint8_t {
+  feeding,
+  full,           // ask another source, or insist
+  leads,          // the leader feeds only as a last resort
+  behind,         // the source has no state, or an older one than the reader
+  other_cluster,  // the identities contradict each other
+  too_narrow,     // the source lacks keys of the reader's prefix
+  descendant,     // the reader feeds the source, or the source is too deep
+};
+
+enum class delivery_kind : std::uint8_t {
+  none,        // only a sign of life
+  changes,     // each change, in the order of revisions; perhaps there are none
+  difference,  // puts and erases in the order of keys, each key once
+  everything,  // all keys, in their order
+};
+
+// A delivery leads from one state to a later one, in one page or several.
+struct feed_page {
+  delivery_kind kind = delivery_kind::none;
+  std::uint64_t after = 0;  // the reader's revision
+  version through;
+  std::uint64_t hash = 0;  // the sum of the content hashes of the prefix's keys at `through`
+  std::uint32_t number = 0;
+  bool last = false;
+  std::optional<std::uint64_t> age_us;  // of the state at `through`, when the answer left; none: not known
+  std::string items;                    // see feed_items.hpp
+
+  template <class Archive>
+  void serialize(Archive& archive) {
+    archive(kind, after, through, hash, number, last, age_us, items);
+  }
+};
+
+struct feed_answer {
+  std::uint64_t number = 0;
+  verdict said = verdict::feeding;
+  cluster_identity cluster;
+  std::uint64_t held_us = 0;            // for how long the source had the request
+  std::uint64_t revision = 0;           // of the source's own state
+  std::optional<std::uint64_t> age_us;  // of that state, when the answer left; none: not known
+  bool adrift = false;                  // the source is a relay that has lost its own source
+  bool crowded = false;                 // it feeds more than it should: go elsewhere if you can
+  std::vector<std::uint64_t> path;      // the relays from the member down to the source; none: it is a member
+  std::vector<gossip::source> others;   // members have depth 0
+  feed_page page;
+
+  template <class Archive>
+  void serialize(Archive& archive) {
+    archive(number, said, cluster, held_us, revision, age_us, adrift, crowded, path, others, page);
+  }
+};
+
+[[nodiscard]] CONFMAN_DECL std::string encode(const feed_request& request);
+[[nodiscard]] CONFMAN_DECL std::string encode(const feed_answer& answer);
+// Errors: protocol_mismatch for a later version; bad_frame for any other bytes that no confman sends.
+[[nodiscard]] CONFMAN_DECL result<feed_request> decode_request(std::string_view bytes);
+[[nodiscard]] CONFMAN_DECL result<feed_answer> decode_answer(std::string_view bytes);
+
+// The time of the asker's clock at which a state of this age was certainly complete. The source got the
+// request after it was sent, so no agreement of clocks is needed; their rates may differ by 1 in 64.
+[[nodiscard]] CONFMAN_DECL instant fresh_as_of(instant asked, instant answered, std::uint64_t held_us,
+                                               std::uint64_t age_us) noexcept;
+
+}  // namespace confman::readers
+
+namespace confman {
+template <>
+inline constexpr std::uint64_t last_enumerator<readers::urgency> = 2;
+template <>
+inline constexpr std::uint64_t last_enumerator<readers::verdict> = 6;
+template <>
+inline constexpr std::uint64_t last_enumerator<readers::delivery_kind> = 3;
+}  // namespace confman
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/detail/reader/impl/feed_messages.ipp"
+#endif

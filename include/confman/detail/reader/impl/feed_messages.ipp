@@ -1,0 +1,88 @@
+#pragma once
+
+#include <algorithm>
+#include <string>
+
+#include "confman/api/map/limits.hpp"
+#include "confman/detail/reader/feed_messages.hpp"
+#include "confman/detail/wire/crc32c.hpp"
+
+namespace confman::readers {
+
+namespace message_bytes {
+
+inline constexpr std::size_t max_cluster_name = 4096;
+
+template <class Message>
+[[nodiscard]] std::string write(const Message& m) {
+  std::string bytes;
+  bounded_writer out(bytes);
+  out(feed_version, m);
+  return bytes;
+}
+
+// `wrong(m)` tells what no confman would send, or null.
+template <class Message, class Check>
+[[nodiscard]] result<Message> read(std::string_view bytes, const std::string& what, Check wrong) {
+  bounded_reader in(bytes);
+  std::uint8_t written = 0;
+  in(written);
+  if (written > feed_version)
+    return failure(errc::protocol_mismatch,
+                   what + " has version " + std::to_string(written) +
+                       ", but the process that received it supports versions up to " +
+                       std::to_string(feed_version) + ": upgrade that process to a newer confman");
+  if (written == 0) in.fail("it has no version");
+  if (bytes.size() > max_answer_bytes) in.fail("it is too large");
+  Message m;
+  in(m);
+  if (m.cluster.name.size() > max_cluster_name) in.fail("the cluster's name is too long");
+  if (const char* const reason = wrong(m)) in.fail(reason);
+  if (!in.ok())  // later releases may add fields at the end
+    return failure(errc::bad_frame, in.error(errc::bad_frame, what + " is malformed").what +
+                                        "; check that its sender runs a compatible version of confman");
+  return m;
+}
+
+}  // namespace message_bytes
+
+CONFMAN_DECL cluster_id cluster_identity::in_gossip() const noexcept {
+  return id ? id : cluster_id(std::uint64_t{crc32c(name)} + 1);
+}
+
+CONFMAN_DECL std::string encode(const feed_request& request) {
+  return message_bytes::write(request);
+}
+
+CONFMAN_DECL std::string encode(const feed_answer& answer) {
+  return message_bytes::write(answer);
+}
+
+CONFMAN_DECL result<feed_request> decode_request(std::string_view bytes) {
+  return message_bytes::read<feed_request>(bytes, "a reader's request", [](const feed_request& m) {
+    return !detail::is_valid_key(m.prefix)             ? "the prefix is invalid"
+           : m.offer && !gossip::well_formed(*m.offer) ? "the relay's address or prefix is invalid"
+                                                       : nullptr;
+  });
+}
+
+CONFMAN_DECL result<feed_answer> decode_answer(std::string_view bytes) {
+  return message_bytes::read<feed_answer>(bytes, "a source's answer", [](const feed_answer& m) {
+    const bool named_well = std::all_of(m.others.begin(), m.others.end(), gossip::well_formed);
+    return m.path.size() > max_depth      ? "the chain of relays is too long"
+           : m.others.size() > max_others ? "it lists too many sources"
+           : !named_well                  ? "a source's address or prefix is invalid"
+                                          : nullptr;
+  });
+}
+
+CONFMAN_DECL instant fresh_as_of(instant asked, instant answered, std::uint64_t held_us,
+                                 std::uint64_t age_us) noexcept {
+  constexpr std::uint64_t longest = std::uint64_t{1} << 56;  // 2,000 years: sums can't overflow
+  const duration held(static_cast<duration::rep>(std::min(held_us, longest)));
+  const duration age(static_cast<duration::rep>(std::min(age_us, longest)));
+  const instant left = std::min(asked + held - held / 64, answered);
+  return left - age - age / 63 - duration(1);  // the last for what the divisions cut off
+}
+
+}  // namespace confman::readers

@@ -1,0 +1,298 @@
+#pragma once
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "confman/detail/map/map_state.hpp"
+#include "confman/detail/reader/feed_source.hpp"
+
+namespace confman::readers {
+
+[[nodiscard]] inline std::optional<std::uint64_t> age_at(instant now, std::optional<instant> fresh) noexcept {
+  if (!fresh) return std::nullopt;
+  return static_cast<std::uint64_t>(std::max(now - *fresh, duration(0)).count());
+}
+
+CONFMAN_DECL feed_source::feed_source(map_reader& map, std::string prefix, const source_options& options,
+                                      source_owner& owner, sampler others, std::uint64_t seed)
+    : map_(map),
+      prefix_(std::move(prefix)),
+      options_(options),
+      owner_(owner),
+      others_(std::move(others)),
+      random_(seed) {
+  options_.max_readers = std::max(options_.max_readers, options_.fan_out);
+  options_.page_bytes = std::clamp(options_.page_bytes, page_writer::least_page_bytes, max_page_bytes);
+  options_.max_kept_revisions = std::max<std::size_t>(options_.max_kept_revisions, 1);
+}
+
+CONFMAN_DECL std::size_t feed_source::room() const noexcept {
+  return welcome() - std::min(welcome(), readers_.size());
+}
+
+CONFMAN_DECL verdict feed_source::admit(const feed_request& request, instant now) {
+  const std::vector<std::uint64_t>& path = standing_.path;
+  const bool relay = request.relay != 0;
+  if (request.cluster.contradicts(standing_.cluster)) return verdict::other_cluster;
+  if (!request.prefix.starts_with(prefix_)) return verdict::too_narrow;
+  if (relay && (path.size() >= max_depth || std::find(path.begin(), path.end(), request.relay) != path.end()))
+    return verdict::descendant;
+  if (standing_.leads && request.need != urgency::last_resort) return verdict::leads;
+  // A relay takes the place of a plain reader, which it can feed in its turn: else the tree couldn't grow.
+  if (request.need == urgency::if_room && (relay ? relays_ : readers_.size()) >= welcome())
+    return verdict::full;
+  if (readers_.size() < options_.max_readers) return verdict::feeding;
+  if (!relay || relays_ == readers_.size()) return verdict::full;
+  auto plain = std::prev(readers_.end());
+  while (plain->second.request.relay != 0) --plain;
+  const fed& r = plain->second;
+  if (r.waiting)
+    owner_.answer(plain->first, compose(r.request, verdict::full, true, now - r.asked, map_.revision(), now));
+  else
+    owner_.hang_up(plain->first);
+  forget(plain);
+  return verdict::feeding;
+}
+
+CONFMAN_DECL void feed_source::on_request(link_id link, feed_request request, instant now) {
+  auto at = readers_.find(link);
+  if (at != readers_.end() &&
+      (at->second.request.prefix != request.prefix || at->second.request.relay != request.relay)) {
+    forget(at);
+    at = readers_.end();
+  }
+  if (at == readers_.end()) {
+    if (const verdict said = admit(request, now); said != verdict::feeding) {
+      // A reader of another cluster has no use for this one's sources.
+      const bool with_others = said != verdict::other_cluster;
+      return owner_.answer(link, compose(request, said, with_others, duration(0), map_.revision(), now));
+    }
+    at = readers_.try_emplace(link).first;
+    ++topics_[request.prefix].readers;
+    if (request.relay != 0) ++relays_;
+    at->second.crowded = (request.relay != 0 ? relays_ : readers_.size()) > welcome();
+  }
+  fed& r = at->second;
+  if (r.under_way && (request.page != r.under_way->next.number || request.revision != r.revision))
+    end_delivery(r);
+  if (request.revision != r.revision) r.known.reset();
+  r.revision = request.revision;
+  r.request = std::move(request);
+  r.asked = now;
+  r.waiting = true;
+  const bool at_once = !r.welcomed || r.under_way;
+  if (at_once || map_.revision() != r.revision) {
+    if (!at_once && now < next_round_) {
+      due_ = std::min(due_, next_round_);
+    } else if (!serve(link, r, map_.snapshot(), false, now)) {
+      forget(at);
+      return;
+    }
+  }
+  due_ = std::min(due_, deadline(r));
+}
+
+CONFMAN_DECL void feed_source::on_gone(link_id link) {
+  if (const auto at = readers_.find(link); at != readers_.end()) forget(at);
+}
+
+CONFMAN_DECL feed_source::reader_map::iterator feed_source::forget(reader_map::iterator reader) {
+  const feed_request& request = reader->second.request;
+  if (request.relay != 0) --relays_;
+  end_delivery(reader->second);
+  if (const auto t = topics_.find(request.prefix); --t->second.readers == 0) topics_.erase(t);
+  return readers_.erase(reader);
+}
+
+CONFMAN_DECL void feed_source::on_change(instant now) {
+  if (readers_.empty()) return;
+  if (now < next_round_)
+    due_ = std::min(due_, next_round_);
+  else
+    serve_all(now, false);
+}
+
+CONFMAN_DECL void feed_source::tell_all(instant now) {
+  if (!readers_.empty()) serve_all(now, true);
+}
+
+CONFMAN_DECL void feed_source::on_time(instant now) {
+  if (now >= due_) serve_all(now, false);
+}
+
+CONFMAN_DECL instant feed_source::deadline(const fed& r) const noexcept {
+  if (!r.waiting) return r.answered + options_.forget_after;
+  return r.asked + std::min<duration>(options_.heartbeat, std::chrono::milliseconds(r.request.wait_ms));
+}
+
+CONFMAN_DECL void feed_source::serve_all(instant now, bool heartbeat) {
+  const map_snapshot state = map_.snapshot();
+  if (std::exchange(served_, state.revision()) != state.revision()) next_round_ = now + options_.gather;
+  due_ = instant::max();
+  std::size_t relay_place = 0, plain_place = relays_;
+  for (auto at = readers_.begin(); at != readers_.end();) {
+    fed& r = at->second;
+    r.crowded = (r.request.relay != 0 ? relay_place : plain_place)++ >= welcome();
+    const instant due = deadline(r);
+    bool stays = true;
+    if (r.waiting) {
+      // Heartbeats that are nearly due go now, so that a few rounds serve any number of readers.
+      stays = serve(at->first, r, state, heartbeat || now >= due - (due - r.asked) / 4, now);
+    } else if (now >= due) {
+      owner_.hang_up(at->first);
+      stays = false;
+    }
+    if (stays) due_ = std::min(due_, deadline(r));
+    at = stays ? std::next(at) : forget(at);
+  }
+}
+
+CONFMAN_DECL bool feed_source::serve(link_id link, fed& r, const map_snapshot& state, bool heartbeat,
+                                     instant now) {
+  const bool newcomer = !r.welcomed;
+  if (newcomer && standing_.proving && !heartbeat) return true;
+  heartbeat = heartbeat || newcomer;
+  const bool behind = state.revision() < std::max<std::uint64_t>(r.revision, 1) ||
+                      (standing_.outlived && newcomer && r.revision == 0);
+  feed_page page;
+  if (!r.under_way && !behind) begin_delivery(r, state, heartbeat, page, now);
+  if (r.under_way) write_page(r, page, now);
+  if (page.kind == delivery_kind::none && !heartbeat) return true;
+
+  const verdict said = !newcomer   ? verdict::feeding
+                       : behind    ? verdict::behind
+                       : r.blocked ? verdict::full
+                                   : verdict::feeding;
+  feed_answer answer =
+      compose(r.request, said, newcomer || r.request.wants_others, now - r.asked, state.revision(), now);
+  answer.crowded = r.crowded || r.blocked;
+  answer.page = std::move(page);
+  r.waiting = false;
+  r.welcomed = true;
+  r.answered = now;
+  owner_.answer(link, std::move(answer));
+  return said == verdict::feeding;
+}
+
+// Where no key has changed, a heartbeat gets its whole delivery in `page`.
+CONFMAN_DECL void feed_source::begin_delivery(fed& r, const map_snapshot& state, bool heartbeat,
+                                              feed_page& page, instant now) {
+  if (r.blocked && !keep(state.revision())) return;
+  r.blocked = false;
+  const std::string& prefix = r.request.prefix;
+  const std::uint64_t checked = r.known ? r.known->revision() : r.revision;
+  std::vector<change> changes;
+  std::error_code gap;
+  if (r.revision == 0)
+    gap = errc::compacted;
+  else if (checked != state.revision())
+    gap = map_.watches().recall(prefix, checked, state.revision(), changes);
+  if (gap && gap != errc::compacted) return;  // the writer is about to tell the watches
+  const bool nothing = !gap && changes.empty();
+  if (nothing && (!r.known || checked != state.revision())) r.known = state;
+  if (nothing && !heartbeat) return;
+
+  feed_page head;
+  head.kind = !gap ? delivery_kind::changes : r.known ? delivery_kind::difference : delivery_kind::everything;
+  head.after = r.revision;
+  head.through = state.at();
+  head.hash = hash_of(prefix, state);
+  if (nothing) {
+    page = std::move(head);
+    page.last = true;
+    page.age_us = age_at(now, standing_.fresh_as_of);
+    r.revision = state.revision();
+    return;
+  }
+  const std::size_t count = changes.size();
+  r.under_way = std::make_unique<delivery>(
+      delivery{gap ? page_writer(r.known, state, prefix) : page_writer(std::move(changes)), std::move(head),
+               state, standing_.fresh_as_of, count});
+}
+
+CONFMAN_DECL void feed_source::end_delivery(fed& r) noexcept {
+  if (r.under_way && r.under_way->ticket) kept_changes_ -= r.under_way->changes;
+  r.under_way.reset();
+}
+
+CONFMAN_DECL void feed_source::write_page(fed& r, feed_page& page, instant now) {
+  delivery& d = *r.under_way;
+  page = d.next;
+  page.last = d.pages.write(page.items, options_.page_bytes);
+  ++d.next.number;
+  if (page.last) {
+    page.age_us = age_at(now, d.fresh_as_of);
+    r.revision = d.target.revision();
+    r.known = std::move(d.target);
+    end_delivery(r);
+  } else if (!d.ticket) {
+    d.ticket = keep(d.target.revision());
+    if (d.ticket) {
+      kept_changes_ += d.changes;
+      return;
+    }
+    r.blocked = true;
+    end_delivery(r);
+    page = {};
+  }
+}
+
+CONFMAN_DECL std::shared_ptr<const void> feed_source::keep(std::uint64_t revision) {
+  if (kept_changes_ >= options_.max_kept_changes) return nullptr;
+  std::erase_if(kept_, [](const auto& one) { return one.second.expired(); });
+  if (const auto same = kept_.find(revision); same != kept_.end()) return same->second.lock();
+  if (kept_.size() >= options_.max_kept_revisions) return nullptr;
+  std::shared_ptr<const void> ticket = std::make_shared<char>();
+  kept_.emplace(revision, ticket);
+  return ticket;
+}
+
+// A map knows only the hash of all its keys. That of a prefix is summed up once, and then follows the
+// changes.
+CONFMAN_DECL std::uint64_t feed_source::hash_of(const std::string& prefix, const map_snapshot& state) {
+  if (prefix == prefix_) return state.state_hash();
+  std::optional<view>& latest = topics_.find(prefix)->second.latest;
+  if (latest && latest->state.revision() == state.revision()) return latest->hash;
+  std::uint64_t hash = latest ? latest->hash : 0;
+  detail::difference_walk walk(latest ? root_of(latest->state) : detail::trie_ref{}, root_of(state), prefix);
+  while (const detail::difference_walk::found next = walk.next())
+    hash += (next.after ? next.after->content_hash() : 0) - (next.before ? next.before->content_hash() : 0);
+  latest = view{state, hash};
+  return hash;
+}
+
+// The relays that this source feeds come last, so that their own, newer word counts.
+CONFMAN_DECL std::vector<gossip::source> feed_source::others_for(std::string_view prefix) {
+  constexpr std::size_t of_own = 4;
+  std::vector<gossip::source> all = others_(prefix);
+  if (all.size() > max_others - of_own) all.resize(max_others - of_own);
+  if (relays_ == 0) return all;
+  std::vector<const gossip::source*> with_room, without;
+  for (const auto& [link, r] : readers_)
+    if (const auto& offer = r.request.offer; offer && offer->depth != 0 && offer->covers(prefix))
+      (offer->room != 0 ? with_room : without).push_back(&*offer);
+  std::vector<const gossip::source*>& best = with_room.empty() ? without : with_room;
+  for (std::size_t i = 0; i < std::min(of_own, best.size()); ++i) {
+    std::swap(best[i], best[i + random_.below(best.size() - i)]);
+    all.push_back(*best[i]);
+  }
+  return all;
+}
+
+CONFMAN_DECL feed_answer feed_source::compose(const feed_request& request, verdict said, bool with_others,
+                                              duration held, std::uint64_t revision, instant now) {
+  feed_answer answer;
+  answer.number = request.number;
+  answer.said = said;
+  answer.cluster = standing_.cluster;
+  answer.held_us = static_cast<std::uint64_t>(held.count());
+  answer.revision = revision;
+  answer.age_us = age_at(now, standing_.fresh_as_of);
+  answer.adrift = standing_.adrift;
+  answer.path = standing_.path;
+  if (with_others) answer.others = others_for(request.prefix);
+  return answer;
+}
+
+}  // namespace confman::readers

@@ -1,0 +1,204 @@
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <unordered_set>
+#include <utility>
+
+#include "confman/detail/reader/mirror.hpp"
+
+namespace confman::readers {
+
+CONFMAN_DECL void state_builder::add(const record& r) {
+  [[maybe_unused]] const record* const there = state_->tree.seek(r.key());
+  CONFMAN_ASSERT(there == nullptr, "a state has each key once");
+  state_->tree.put(&r);
+  r.acquire();
+  ++state_->count;
+  state_->hash += r.content_hash();
+  state_->record_bytes += r.heap_bytes();
+}
+
+CONFMAN_DECL loaded_map state_builder::finish(version at) {
+  state_->at = at;
+  return loaded_map(std::move(state_));
+}
+
+namespace refusals {
+
+[[nodiscard]] inline failure bad_page(const char* why) {
+  return {errc::bad_frame,
+          std::string("the source sent an invalid page of keys (") + why +
+              "); the reader ignores it and retries. If this recurs, check the source's confman version"};
+}
+
+[[nodiscard]] inline failure other_past(std::uint64_t revision) {
+  return {errc::history_lost,
+          "at revision " + std::to_string(revision) + " the source's keys differ from this reader's"};
+}
+
+}  // namespace refusals
+
+struct mirror::delivery {
+  feed_page next;  // without items
+  std::size_t budget = 0;
+  page_reader items;
+  std::vector<change> changes;  // all of them; of a state, those of one page
+  // Unless it is of changes: the new state up to last_key, and the one that it will replace.
+  std::optional<state_builder> built;
+  std::optional<map_snapshot> old;
+  std::string last_key;
+};
+
+CONFMAN_DECL mirror::mirror(std::string prefix, history_limits history, std::size_t max_bytes)
+    : state_(history), prefix_(std::move(prefix)), max_bytes_(max_bytes) {}
+
+CONFMAN_DECL mirror::~mirror() = default;
+
+CONFMAN_DECL std::uint32_t mirror::next_page() const noexcept {
+  return delivery_ ? delivery_->next.number : 0;
+}
+
+CONFMAN_DECL void mirror::abandon() noexcept {
+  delivery_.reset();
+}
+
+CONFMAN_DECL failure mirror::take(const feed_page& page) {
+  if (page.number == 0) abandon();
+  failure failed = take_items(page);
+  if (failed || page.last) abandon();
+  return failed;
+}
+
+CONFMAN_DECL failure mirror::take_items(const feed_page& page) {
+  const std::uint64_t through = page.through.index.value();
+  const bool one_by_one = page.kind == delivery_kind::changes;
+  if (page.kind == delivery_kind::none || page.after != revision() || page.through.index > highest_index ||
+      through < page.after + (one_by_one ? 0 : 1))
+    return refusals::bad_page("it doesn't start at this reader's current revision");
+  if (page.number == 0 && page.last && one_by_one && page.items.empty()) {  // nearly every heartbeat
+    if (page.hash != hash_) return refusals::other_past(page.after);
+    state_.reach(page.through);
+    state_.publish();
+    return {};
+  }
+  if (page.number == 0) {
+    delivery_ = std::make_unique<delivery>();
+    delivery_->next = {page.kind, page.after, page.through, page.hash, 0, false, {}, {}};
+    // The changes that a reader has missed may be many times its state: as much as a source remembers.
+    delivery_->budget = one_by_one ? std::max(max_bytes_, std::size_t{256} << 20) : max_bytes_;
+    if (!one_by_one) {
+      delivery_->built.emplace();
+      delivery_->old = state_.snapshot();
+    }
+  }
+  if (!delivery_ || page.number != delivery_->next.number || page.kind != delivery_->next.kind ||
+      page.through != delivery_->next.through || page.hash != delivery_->next.hash)
+    return refusals::bad_page("it doesn't continue the previous page");
+  if (page.items.empty() && !page.last) return refusals::bad_page("it is empty");
+  delivery& d = *delivery_;
+  ++d.next.number;
+  const std::size_t first = d.changes.size();
+  if (failure failed = d.items.read(page.items, d.budget, d.changes)) return failed;
+  for (std::size_t i = first; i < d.changes.size(); ++i) {
+    const change& c = d.changes[i];
+    if (!c.key().starts_with(prefix_)) return refusals::bad_page("a key is outside the reader's prefix");
+    if (c.revision() > through) return refusals::bad_page("a change is newer than the page's revision");
+    if (!one_by_one) {
+      if (failure failed = merge(d, c)) return failed;
+    } else if (c.revision() <= page.after || (i != 0 && c.revision() < d.changes[i - 1].revision())) {
+      return refusals::bad_page("the changes are out of order");
+    }
+  }
+  if (!one_by_one) d.changes.clear();
+  if (!page.last) return {};
+  if (d.items.unfinished()) return refusals::bad_page("the last value is truncated");
+  return one_by_one ? finish_changes(d) : finish_state(d);
+}
+
+// The keys between two items of a difference are as they were.
+CONFMAN_DECL void mirror::keep_until(delivery& d, std::optional<std::string_view> key) {
+  if (d.next.kind != delivery_kind::difference) return;
+  d.old->for_each_prefix("", d.last_key, [&](const record& r) {
+    if (key && r.key() >= *key) return false;
+    d.built->add(r);
+    return true;
+  });
+}
+
+CONFMAN_DECL failure mirror::merge(delivery& d, const change& c) {
+  if (c.key() <= d.last_key) return refusals::bad_page("the keys are out of order");
+  keep_until(d, c.key());
+  d.last_key = c.key();
+  if (c.kind == change_kind::erase) return {};
+  if (c.revision() > d.next.after) {
+    d.built->add(*c.entry);
+    return {};
+  }
+  // A record that old is here already, unless the source has another past. Both states share it.
+  const record* const had = d.old->find(c.key());
+  if (had == nullptr || had->content_hash() != c.entry->content_hash())
+    return refusals::other_past(d.next.after);
+  d.built->add(*had);
+  return {};
+}
+
+CONFMAN_DECL failure mirror::finish_state(delivery& d) {
+  keep_until(d, std::nullopt);
+  if (d.built->hash() != d.next.hash)
+    return d.next.kind == delivery_kind::difference ? refusals::other_past(d.next.after)
+                                                    : refusals::bad_page("the keys don't match their hash");
+  if (d.built->bytes() > max_bytes_) return too_many_keys();
+  hash_ = d.next.hash;
+  bytes_ = d.built->bytes();
+  state_.adopt(d.built->finish(d.next.through));
+  return {};
+}
+
+// A map can't take a change back, so the hash is worked out before the first one is made.
+CONFMAN_DECL failure mirror::finish_changes(delivery& d) {
+  std::uint64_t hash = hash_, bytes = bytes_;
+  {
+    const read_guard old = state_.read();
+    std::unordered_set<std::string_view> seen;
+    for (auto c = d.changes.rbegin(); c != d.changes.rend(); ++c) {
+      if (d.changes.size() > 1 && !seen.insert(c->key()).second) continue;
+      if (const record* const had = old.find(c->key())) {
+        hash -= had->content_hash();
+        bytes -= had->heap_bytes();
+      }
+      if (c->kind == change_kind::put) {
+        hash += c->entry->content_hash();
+        bytes += c->entry->heap_bytes();
+      }
+    }
+  }
+  if (hash != d.next.hash) return refusals::other_past(d.next.after);
+  if (bytes > max_bytes_) return too_many_keys();
+  for (change& c : d.changes) state_.take(std::move(c));
+  state_.reach(d.next.through);
+  hash_ = hash;
+  bytes_ = bytes;
+  state_.publish();
+  return {};
+}
+
+CONFMAN_DECL void mirror::adopt(loaded_map&& state) {
+  abandon();
+  state_.adopt(std::move(state));
+  const read_guard now = state_.read();
+  hash_ = now.state_hash();
+  bytes_ = 0;
+  now.for_each_prefix("", [this](const record& r) { return bytes_ += r.heap_bytes(), true; });
+}
+
+CONFMAN_DECL std::optional<duration> mirror::collect() {
+  constexpr std::size_t portion = 4096;
+  const std::size_t done = state_.collect(portion);
+  (void)state_.take_discarded();
+  if (done >= portion / 4) return std::chrono::milliseconds(1);
+  if (state_.memory().backlog != 0) return std::chrono::seconds(1);  // snapshots hold it
+  return std::nullopt;
+}
+
+}  // namespace confman::readers

@@ -1,0 +1,487 @@
+// The reader with its source, and the relay. The search for another source is in source_search.ipp.
+#pragma once
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "confman/detail/reader/reader_core.hpp"
+
+namespace confman::readers {
+
+CONFMAN_DECL reader_core::reader_core(core_options options, reader_owner& owner, std::uint64_t seed)
+    : options_(std::move(options)),
+      owner_(owner),
+      random_(seed),
+      relay_number_(options_.address.empty() ? 0 : random_.next() | 1),
+      mirror_(options_.prefix, options_.history, options_.max_state_bytes),
+      book_(options_.sources, random_.next()),
+      silence_({.expected = options_.heartbeat,
+                .least_deviation = options_.heartbeat / 4,
+                .shortest = 2 * options_.heartbeat,
+                .longest = std::max(10 * options_.heartbeat, options_.patience)}) {
+  cluster_.name = options_.cluster;
+  if (relay_number_ == 0) return;
+  const auto sample = [this](std::string_view prefix) { return others(prefix); };
+  relay_ = std::make_unique<relay_part>(
+      relay_part{feed_source(mirror_.map(), options_.prefix, options_.relay, owner, sample, random_.next())});
+}
+
+CONFMAN_DECL reader_core::~reader_core() = default;
+
+CONFMAN_DECL void reader_core::start(instant now, std::optional<saved_state> saved) {
+  running_ = true;
+  started_ = next_sample_ = next_climb_ = next_save_ = now;
+  if (saved && (options_.cluster.empty() || saved->cluster.name == options_.cluster))
+    saved_ = std::move(saved);
+  settle(now);
+}
+
+CONFMAN_DECL std::optional<state_to_save> reader_core::stop() {
+  mirror_.map().watches().close();
+  if (!std::exchange(running_, false)) return std::nullopt;
+  dismiss_candidates(started_);
+  if (source_) owner_.close(std::exchange(source_, std::nullopt)->id);
+  mirror_.abandon();
+  problem_ = {errc::stopped, "the reader is stopped"};
+  if (relay_ && relay_->swim) {
+    relay_->swim->leave();
+    for (gossip::envelope& e : relay_->swim->take_outgoing()) owner_.gossip(std::move(e));
+  }
+  relay_.reset();
+  if (!unsaved()) return std::nullopt;
+  return state_to_save{cluster_, options_.prefix, mirror_.map().snapshot()};
+}
+
+CONFMAN_DECL void reader_core::on_answer(link_id source, const feed_answer& answer, instant now) {
+  if (!running_) return;
+  const auto is_it = [&](const link& l) { return l.id == source && l.number == answer.number; };
+  if (source_ && is_it(*source_)) {
+    hear_source(answer, now);
+  } else if (const auto c = std::find_if(candidates_.begin(), candidates_.end(), is_it);
+             c != candidates_.end()) {
+    link from = std::move(*c);
+    candidates_.erase(c);
+    hear_candidate(std::move(from), answer, now);
+  }
+  settle(now);
+}
+
+CONFMAN_DECL void reader_core::on_lost(link_id source, const failure& why, instant now) {
+  if (!running_) return;
+  const auto is_it = [&](const link& l) { return l.id == source; };
+  const auto c = std::find_if(candidates_.begin(), candidates_.end(), is_it);
+  if (c == candidates_.end() && !(source_ && is_it(*source_))) return;
+  const std::string& address = c != candidates_.end() ? c->address : source_->address;
+  failure told(why ? why.code : make_error_code(errc::unreachable),
+               why.what.find(address) != std::string::npos ? why.what : address + ": " + why.what);
+  if (told.code == errc::wrong_cluster) told.code = other_cluster_code(address);
+  book_.failed(address, now + options_.heartbeat / 4);
+  if (c != candidates_.end()) {
+    candidates_.erase(c);
+    note(told);
+  } else {
+    lose_source(told, false);
+  }
+  settle(now);
+}
+
+CONFMAN_DECL void reader_core::ask(link& to, bool first, instant now) {
+  feed_request request;
+  request.number = to.number = ++last_number_;
+  request.cluster = first && may_pin(to.address) ? cluster_identity{options_.cluster, {}} : cluster_;
+  request.prefix = options_.prefix;
+  request.revision = mirror_.revision();
+  request.page = first ? 0 : mirror_.next_page();
+  request.wait_ms =
+      static_cast<std::uint32_t>(std::chrono::ceil<std::chrono::milliseconds>(options_.heartbeat).count());
+  request.need = to.need;
+  request.relay = relay_number_;
+  if (relay_) request.offer = offer();
+  if (!first && now >= next_sample_) {
+    // A reader must know of other sources before it needs one.
+    const bool soon = news_.crowded || book_.relays() < source_book::max_relays / 3;
+    request.wants_others = true;
+    next_sample_ = now + about(options_.heartbeat * (soon ? 5 : 25));
+  }
+  to.asked = now;
+  to.first = first;
+  owner_.ask(to.id, std::move(request));
+}
+
+CONFMAN_DECL void reader_core::hear_source(const feed_answer& answer, instant now) {
+  link& from = *source_;
+  learn_from(from, answer, now);
+  failure failed = objection(from, answer, now);
+  if (!failed) failed = take_page(answer, now);
+  if (failed) {
+    // A source that has sent wrong keys will probably do so again, and each try may cost a whole state.
+    book_.rest(from.address, now + options_.heartbeat * (failed.code == errc::busy ? 2 : 25));
+    // Any other source has as many keys.
+    if (failed.code == errc::state_full) next_search_ = now + about(300 * options_.heartbeat);
+    return lose_source(failed, true);
+  }
+  if (!from.first) observe(from, answer, now);
+  silent_ = false;
+  const bool stale = !is_fresh(answer);
+  if (stale && (!news_.stale || !problem_))
+    note({errc::no_leader, "the source " + from.address +
+                               " can't confirm that its map is up to date: that source is disconnected from "
+                               "the cluster or lagging, or the cluster has no leader"});
+  if (!stale) {
+    if (problem_) problem_ = {};
+    told_no_source_ = told_stale_ = told_other_history_ = false;
+  }
+  news_.path = answer.path;
+  news_.stale = stale;
+  news_.crowded = answer.crowded;
+  news_.adrift = answer.adrift;
+  ask(from, false, now);
+}
+
+// An answer that a change has brought early teaches as much as a heartbeat: how long the way took.
+CONFMAN_DECL void reader_core::observe(const link& from, const feed_answer& answer, instant now) noexcept {
+  const auto waited = static_cast<std::uint64_t>((now - from.asked).count());
+  const duration way(static_cast<duration::rep>(waited - std::min(waited, answer.held_us)));
+  silence_.observe(options_.heartbeat + way);
+}
+
+CONFMAN_DECL failure reader_core::take_page(const feed_answer& answer, instant now) {
+  const feed_page& page = answer.page;
+  const std::uint64_t before = mirror_.revision();
+  // The source before may have brought the reader on, while this one was being asked.
+  if (page.kind == delivery_kind::none || page.after != before) {
+    mirror_.abandon();
+    return {};
+  }
+  if (failure failed = mirror_.take(page)) {
+    failed.what = "this reader rejected the data from " + source_->address + ": " + failed.what;
+    return failed;
+  }
+  if (!page.last) return {};
+  if (page.age_us) {
+    const instant fresh = readers::fresh_as_of(source_->asked, now, answer.held_us, *page.age_us);
+    fresh_as_of_ = std::max(fresh_as_of_.value_or(fresh), fresh);
+  }
+  if (answer.cluster.id) cluster_.id = answer.cluster.id;
+  if (!answer.cluster.name.empty()) cluster_.name = answer.cluster.name;
+  if (page.age_us || mirror_.revision() != before) from_disk_ = false;
+  if (mirror_.revision() != before) on_published(now);
+  return {};
+}
+
+CONFMAN_DECL void reader_core::on_published(instant now) {
+  advanced_ = now;
+  saved_.reset();
+  next_collect_ = std::min(next_collect_, now + std::chrono::seconds(1));
+  if (relay_) relay_->changed = true;
+}
+
+CONFMAN_DECL bool reader_core::is_configured(const std::string& address) const noexcept {
+  return std::find(options_.sources.begin(), options_.sources.end(), address) != options_.sources.end();
+}
+
+// Until the reader has a state, the address that set the pin may change it. For example, a relay of a cluster
+// that was restored under a new name has been restarted there.
+CONFMAN_DECL bool reader_core::may_pin(const std::string& address) const noexcept {
+  return mirror_.revision() == 0 && (pinned_by_.empty() ? is_configured(address) : address == pinned_by_);
+}
+
+CONFMAN_DECL void reader_core::pin(const link& from, const feed_answer& answer) {
+  const cluster_identity& theirs = answer.cluster;
+  if (!may_pin(from.address) || theirs == cluster_identity{}) return;
+  if (!options_.cluster.empty() && theirs.name != options_.cluster) return;
+  cluster_ = theirs;
+  // Any configured address may overrule a stale source, which may be a relay of a cluster that no longer
+  // runs.
+  pinned_by_ = is_fresh(answer) ? from.address : std::string();
+}
+
+// wrong_cluster tells the operator to act, and stops the reader's writes. A referral that is merely out of
+// date needs neither: its source is just no longer reachable at that address.
+CONFMAN_DECL std::error_code reader_core::other_cluster_code(const std::string& address) const {
+  const std::vector<std::string> known = book_.members();
+  const bool was_member =
+      mirror_.revision() != 0 && std::find(known.begin(), known.end(), address) != known.end();
+  return is_configured(address) || was_member ? errc::wrong_cluster : errc::unreachable;
+}
+
+CONFMAN_DECL void reader_core::learn_from(const link& from, const feed_answer& answer, instant now) {
+  if (!cluster_.confirms(answer.cluster)) return;
+  // A fresh answer proves that this cluster runs, so the saved state of another one must not be published.
+  if (saved_ && is_fresh(answer) && saved_->cluster.contradicts(answer.cluster)) saved_.reset();
+  if (!answer.others.empty() || from.first)
+    book_.answered(from.address, static_cast<std::uint32_t>(answer.path.size()));
+  for (const gossip::source& other : answer.others) {
+    if (!other.covers(options_.prefix) || other.address == options_.address) continue;
+    book_.learn(other);
+    if (search_.why == reason::crowded && other.room != 0 && search_.resumes > now + 8 * options_.heartbeat)
+      search_.resumes = now + about(5 * options_.heartbeat);
+  }
+  if (relay_ && !answer.others.empty()) relay_->learnt = true;
+}
+
+// Each hop may add a heartbeat to the age. The limit grows faster, so that the relay next to a member that is
+// cut off moves first, and takes its readers along.
+CONFMAN_DECL bool reader_core::is_fresh(const feed_answer& answer) const noexcept {
+  const auto heartbeat = static_cast<std::uint64_t>(options_.heartbeat.count());
+  return answer.age_us && *answer.age_us <= heartbeat * (5 + 3 * answer.path.size());
+}
+
+CONFMAN_DECL failure reader_core::objection(const link& from, const feed_answer& answer, instant now) const {
+  const auto refused = [&](std::error_code code, const std::string& why) {
+    return failure(code, "the source " + from.address + " " + why);
+  };
+  if (answer.said == verdict::other_cluster || answer.cluster.contradicts(cluster_) ||
+      (!options_.cluster.empty() && answer.cluster.name != options_.cluster)) {
+    const auto named = [](const cluster_identity& c) {
+      return c.name.empty() ? "an unnamed cluster" : "'" + c.name + "'";
+    };
+    return refused(other_cluster_code(from.address), "belongs to another cluster, " + named(answer.cluster) +
+                                                         ", while this reader's cluster is " +
+                                                         named(cluster_));
+  }
+  if (!cluster_.confirms(answer.cluster) && !is_configured(from.address))
+    return refused(errc::busy, "can't be used yet, because it has not found out which cluster it belongs to");
+  if (answer.revision < mirror_.revision() && answer.age_us &&
+      readers::fresh_as_of(from.asked, now, answer.held_us, *answer.age_us) > advanced_)
+    return refused(errc::history_lost,
+                   "reports that its cluster is at revision " + std::to_string(answer.revision) +
+                       ", but this reader has already seen revision " + std::to_string(mirror_.revision()));
+  const std::vector<std::uint64_t>& path = answer.path;
+  const bool loops = relay_ && (path.size() >= max_depth ||
+                                std::find(path.begin(), path.end(), relay_number_) != path.end());
+  switch (loops ? verdict::descendant : answer.said) {
+    case verdict::feeding:
+      return {};
+    case verdict::behind:
+      return refused(
+          errc::busy,
+          "can't be used yet, because it is behind this reader: the source has only reached revision " +
+              std::to_string(answer.revision));
+    case verdict::too_narrow:
+      return refused(errc::unreachable,
+                     "doesn't hold all keys under this reader's prefix: add a member's address to "
+                     "reader_options.addresses");
+    case verdict::descendant:
+      return refused(errc::busy,
+                     "can't be used, because the chain of relays would form a loop or be too long: add a "
+                     "member's address to reader_options.addresses");
+    default:
+      return refused(errc::busy, "accepts no more readers: start more relays");
+  }
+}
+
+// Of all that goes wrong in a search, the reader keeps what its operator most needs to know.
+CONFMAN_DECL void reader_core::note(const failure& why) {
+  const auto weight = [](const failure& f) {
+    if (f.code == errc::history_lost || f.code == errc::wrong_cluster) return 3;
+    if (f.code == errc::not_allowed || f.code == errc::bad_certificate || f.code == errc::tls_mismatch ||
+        f.code == errc::state_full || f.code == errc::protocol_mismatch)
+      return 2;
+    return f && f.code != errc::busy ? 1 : 0;
+  };
+  if (weight(why) < weight(problem_)) return;
+  problem_ = why;
+  if (weight(why) == 3 && mirror_.revision() != 0)
+    problem_.what +=
+        ". A reader never returns to an older revision, so it keeps its state. If the address is wrong, "
+        "correct it. If the cluster was restored or bootstrapped again, restart this process; if you set "
+        "reader_options.cluster, first change it to the cluster's new name";
+}
+
+CONFMAN_DECL void reader_core::lose_source(const failure& why, bool close) {
+  if (close) owner_.close(source_->id);
+  source_.reset();
+  news_ = {};
+  silent_ = false;
+  mirror_.abandon();
+  note(why);
+  owner_.report(reader_event::source_lost, severity::warning, why);
+}
+
+// A page may take far longer than a heartbeat, and a change of source would begin the delivery anew.
+CONFMAN_DECL instant reader_core::silent_at() const noexcept {
+  if (!source_) return instant::max();
+  const duration suspect = mirror_.next_page() != 0 ? options_.patience : silence_.limit();
+  return source_->asked + suspect + (silent_ ? options_.patience : duration(0));
+}
+
+CONFMAN_DECL void reader_core::on_time(instant now) {
+  if (!running_) return;
+  if (now >= silent_at()) {
+    const failure why(errc::timed_out, "the source " + source_->address + " has stopped responding");
+    if (std::exchange(silent_, true)) {
+      book_.failed(source_->address, now);
+      lose_source(why, true);
+    } else {
+      note(why);
+    }
+  }
+  if (relay_) relay_->source.on_time(now);
+  settle(now);
+}
+
+CONFMAN_DECL void reader_core::settle(instant now) {
+  const bool may_start = saved_ && (!source_ || silent_);
+  if (may_start && now >= started_ + options_.start_patience) start_from_disk(now);
+  look_around(now);
+  if (relay_) run_relay(now);
+  keep_house(now);
+  due_ = std::min({silent_at(), search_due(now), next_collect_});
+  if (saved_ && may_start) due_ = std::min(due_, started_ + options_.start_patience);
+  if (!saving_ && unsaved()) due_ = std::min(due_, next_save_);
+}
+
+CONFMAN_DECL instant reader_core::next_time() const noexcept {
+  if (!running_) return instant::max();
+  if (!relay_) return due_;
+  return std::min(
+      {due_, relay_->source.next_time(), relay_->swim ? relay_->swim->next_tick() : instant::max()});
+}
+
+CONFMAN_DECL void reader_core::start_from_disk(instant now) {
+  cluster_ = saved_->cluster;
+  mirror_.adopt(std::move(saved_->state));
+  saved_hash_ = mirror_.hash();
+  from_disk_ = true;
+  on_published(now);
+  owner_.report(
+      reader_event::from_disk, severity::warning,
+      {errc::unreachable,
+       "no up-to-date source has answered, so this reader starts from its saved state of revision " +
+           std::to_string(mirror_.revision()) + ", which may be stale" +
+           (problem_ ? ". Cause: " + problem_.what : "")});
+}
+
+CONFMAN_DECL bool reader_core::unsaved() const noexcept {
+  return options_.save_every && mirror_.revision() != 0 && saved_hash_ != mirror_.hash();
+}
+
+CONFMAN_DECL void reader_core::keep_house(instant now) {
+  if (now >= next_collect_) {
+    const std::optional<duration> again = mirror_.collect();
+    next_collect_ = again ? now + *again : instant::max();
+  }
+  if (saving_ || now < next_save_ || !unsaved()) return;
+  saving_ = true;
+  saved_hash_ = mirror_.hash();
+  owner_.save({cluster_, options_.prefix, mirror_.map().snapshot()});
+}
+
+CONFMAN_DECL void reader_core::on_saved(const failure& outcome, instant now) {
+  if (!running_ || !std::exchange(saving_, false)) return;
+  next_save_ = now + std::max<duration>(*options_.save_every, std::chrono::seconds(outcome ? 1 : 0));
+  if (outcome) saved_hash_.reset();
+  if (!std::exchange(told_save_failed_, static_cast<bool>(outcome)) && outcome)
+    owner_.report(reader_event::save_failed, severity::warning,
+                  {outcome.code, "the reader can't save its state, and keeps retrying: " + outcome.what});
+  settle(now);
+}
+
+CONFMAN_DECL core_status reader_core::status() const {
+  core_status s;
+  if (source_) {
+    s.source = source_->address;
+    s.depth = static_cast<std::uint32_t>(news_.path.size() + 1);
+  }
+  s.revision = mirror_.revision();
+  s.from_disk = from_disk_;
+  s.caught_up = fresh_as_of_.has_value();
+  s.fresh_as_of = fresh_as_of_;
+  s.cluster = cluster_;
+  s.readers = relay_ ? relay_->source.readers() : 0;
+  if (!source_ || silent_ || news_.stale) s.problem = problem_;
+  return s;
+}
+
+// Between half and one and a half of it, so that readers that began together don't stay in step.
+CONFMAN_DECL duration reader_core::about(duration time) {
+  return time / 2 +
+         duration(static_cast<duration::rep>(random_.below(static_cast<std::uint64_t>(time.count()))));
+}
+
+// --- the relay
+
+CONFMAN_DECL const gossip::swim* reader_core::relays() const noexcept {
+  return relay_ && relay_->swim ? &*relay_->swim : nullptr;
+}
+
+CONFMAN_DECL void reader_core::on_request(link_id reader, feed_request request, instant now) {
+  if (running_ && relay_)
+    relay_->source.on_request(reader, std::move(request), now);
+  else
+    owner_.hang_up(reader);
+}
+
+CONFMAN_DECL void reader_core::on_gone(link_id reader) {
+  if (relay_) relay_->source.on_gone(reader);
+}
+
+CONFMAN_DECL std::optional<gossip::message> reader_core::on_gossip(const gossip::message& m, instant now) {
+  if (relays() == nullptr) return std::nullopt;
+  std::optional<gossip::message> answer = relay_->swim->receive(m, now);
+  for (gossip::envelope& e : relay_->swim->take_outgoing()) owner_.gossip(std::move(e));
+  return answer;
+}
+
+CONFMAN_DECL gossip::source reader_core::offer() const {
+  const bool fed = source_ && !news_.stale;
+  return {options_.address, options_.prefix,
+          static_cast<std::uint32_t>(source_ ? news_.path.size() + 1 : max_depth),
+          static_cast<std::uint32_t>(fed ? std::min<std::size_t>(relay_->source.room(), 1u << 30) : 0)};
+}
+
+CONFMAN_DECL std::vector<gossip::source> reader_core::others(std::string_view prefix) {
+  constexpr std::size_t of_each = 8;
+  std::vector<gossip::source> all;
+  if (relay_->swim) all = relay_->swim->sample(prefix, of_each);
+  std::vector<std::string> members = book_.members();
+  members.resize(std::min(members.size(), of_each));
+  for (std::string& address : members)
+    if (gossip::source member{std::move(address), "", 0, 0}; gossip::well_formed(member))
+      all.push_back(std::move(member));
+  return all;
+}
+
+CONFMAN_DECL void reader_core::run_relay(instant now) {
+  source_standing& standing = relay_->source.standing();
+  const bool adrift = !source_ || silent_ || news_.adrift;
+  const bool same_path = standing.path.size() == news_.path.size() + 1 &&
+                         std::equal(news_.path.begin(), news_.path.end(), standing.path.begin());
+  const bool recovered = std::exchange(relay_->stale, news_.stale) && !news_.stale;
+  const bool changed = std::exchange(relay_->changed, false);
+  standing.cluster = cluster_;
+  standing.fresh_as_of = fresh_as_of_;
+  standing.outlived = told_other_history_;
+  if (!same_path) {
+    standing.path = news_.path;
+    standing.path.push_back(relay_number_);
+  }
+  // Two relays may take each other at the same time. The new paths go down at once, and show them the loop.
+  if (std::exchange(standing.adrift, adrift) != adrift || !same_path || recovered)
+    relay_->source.tell_all(now);
+  else if (changed)
+    relay_->source.on_change(now);
+  if (mirror_.revision() != 0) run_gossip(now);
+}
+
+CONFMAN_DECL void reader_core::run_gossip(instant now) {
+  relay_part& relay = *relay_;
+  if (const cluster_id of = cluster_.in_gossip(); !relay.swim || relay.swim_of != of) {
+    relay.swim.emplace(of, options_.address, random_.next(), now, options_.gossip);
+    relay.swim_of = of;
+    relay.moved = relay.learnt = true;
+  }
+  if (std::exchange(relay.learnt, false)) {
+    std::vector<std::string> members = book_.members();
+    relay.swim->set_members(members.empty() ? options_.sources : std::move(members));
+  }
+  const gossip::source self = offer();
+  relay.swim->describe(self.prefix, self.depth, self.room);
+  if (source_ && std::exchange(relay.moved, false)) relay.swim->meet(source_->address);
+  if (now >= relay.swim->next_tick()) relay.swim->tick(now);
+  for (gossip::envelope& e : relay.swim->take_outgoing()) owner_.gossip(std::move(e));
+}
+
+}  // namespace confman::readers

@@ -1,0 +1,145 @@
+#pragma once
+
+#include <string>
+#include <utility>
+
+#include "confman/api/map/limits.hpp"
+#include "confman/detail/reader/feed_items.hpp"
+#include "confman/detail/reader/mirror.hpp"
+#include "confman/detail/reader/state_file.hpp"
+#include "confman/detail/wire/crc32c.hpp"
+
+namespace confman::readers {
+
+namespace file_format {
+
+inline constexpr std::string_view magic = "CFMREADR";
+inline constexpr std::uint32_t newest = 1;
+inline constexpr std::size_t block_head_bytes = 9;  // checksum, size, whether it is the last
+
+struct header {
+  cluster_identity cluster;
+  std::string prefix;
+  version at;
+  std::uint64_t hash = 0;
+
+  template <class Archive>
+  void serialize(Archive& archive) {
+    archive(cluster, prefix, at, hash);
+  }
+};
+
+// `block` begins with room for its head.
+inline void seal(std::string& block, bool last) {
+  detail::store_integer(block.data() + 4, static_cast<std::uint32_t>(block.size() - block_head_bytes));
+  block[8] = last ? 1 : 0;
+  detail::store_integer(block.data(), crc32c(std::string_view(block).substr(4)));
+}
+
+class block_reader {
+ public:
+  block_reader(const file_supply& read, const std::string& path) : read_(read), path_(path) {}
+
+  [[nodiscard]] failure damaged(const std::string& why) const {
+    return {errc::snapshot_damaged,
+            "the saved state '" + path_ + "' is corrupt before byte " + std::to_string(offset_) + ": " + why +
+                "; the reader starts without the saved state and will overwrite the file"};
+  }
+  [[nodiscard]] failure take(std::size_t size) {
+    bytes.resize(size);
+    const result<std::size_t> got = read_(bytes);
+    if (!got) return got.error();
+    offset_ += *got;
+    return *got == size ? failure() : damaged("it ends too early");
+  }
+  [[nodiscard]] failure next() {
+    if (failure failed = take(block_head_bytes)) return failed;
+    const auto checksum = detail::load_integer<std::uint32_t>(bytes.data());
+    const auto size = detail::load_integer<std::uint32_t>(bytes.data() + 4);
+    const std::uint32_t of_head = crc32c(std::string_view(bytes).substr(4));
+    last = bytes[8] != 0;
+    if (size > max_page_bytes) return damaged("a block is too large");
+    if (failure failed = take(size)) return failed;
+    return crc32c(bytes, of_head) == checksum ? failure() : damaged("a checksum doesn't match");
+  }
+  [[nodiscard]] result<header> read_header() {
+    if (failure failed = take(magic.size() + 4)) return failed;
+    if (!bytes.starts_with(magic)) return damaged("it is not a reader's state file");
+    if (const auto written = detail::load_integer<std::uint32_t>(bytes.data() + magic.size());
+        written != newest)
+      return failure(errc::format_unsupported, "the saved state '" + path_ + "' has version " +
+                                                   std::to_string(written) +
+                                                   ", which this program can't read; the reader starts "
+                                                   "without the saved state and will overwrite the file");
+    if (failure failed = next()) return failed;
+    header h;
+    bounded_reader in(bytes);
+    in(h);
+    if (!in.complete() || last || !h.at.index || h.at.index > highest_index)
+      return damaged("the header is invalid");
+    return h;
+  }
+
+  std::string bytes;
+  bool last = false;
+
+ private:
+  const file_supply& read_;
+  const std::string& path_;
+  std::uint64_t offset_ = 0;
+};
+
+}  // namespace file_format
+
+CONFMAN_DECL failure write_state(const state_to_save& what, const file_sink& write) {
+  std::string block(file_format::magic);
+  bounded_writer out(block);
+  out(file_format::newest);
+  if (failure failed = write(block)) return failed;
+  block.assign(file_format::block_head_bytes, '\0');
+  out(file_format::header{what.cluster, what.prefix, what.state.at(), what.state.state_hash()});
+  file_format::seal(block, false);
+  if (failure failed = write(block)) return failed;
+  page_writer pages(std::nullopt, what.state, "");
+  for (bool last = false; !last;) {
+    block.resize(file_format::block_head_bytes);
+    last = pages.write(block, max_page_bytes);
+    file_format::seal(block, last);
+    if (failure failed = write(block)) return failed;
+  }
+  return {};
+}
+
+CONFMAN_DECL result<saved_state> read_state(const file_supply& read, const std::string& path,
+                                            std::string_view prefix, std::size_t max_bytes) {
+  file_format::block_reader blocks(read, path);
+  result<file_format::header> head = blocks.read_header();
+  if (!head) return head.error();
+  if (!prefix.starts_with(head->prefix))
+    return failure(errc::bad_option,
+                   "the saved state '" + path + "' covers only the prefix " + detail::quoted(head->prefix) +
+                       ", but this reader needs " + detail::quoted(prefix) +
+                       "; the reader starts without the saved state and will overwrite the file");
+  state_builder built;
+  page_reader items;
+  std::vector<change> changes;
+  std::string last_key;
+  std::uint64_t hash = 0;
+  while (!blocks.last) {
+    if (failure failed = blocks.next()) return failed;
+    changes.clear();
+    if (failure failed = items.read(blocks.bytes, max_bytes, changes))
+      return failed.code == errc::state_full ? failed : blocks.damaged(failed.what);
+    for (const change& c : changes) {
+      if (c.kind != change_kind::put || c.key() <= last_key || c.at.index > head->at.index)
+        return blocks.damaged("a key is out of order or otherwise invalid");
+      last_key = c.key();
+      hash += c.entry->content_hash();
+      if (c.key().starts_with(prefix)) built.add(*c.entry);
+    }
+  }
+  if (items.unfinished() || hash != head->hash) return blocks.damaged("the keys don't match their hash");
+  return saved_state{std::move(head->cluster), std::string(prefix), built.finish(head->at)};
+}
+
+}  // namespace confman::readers

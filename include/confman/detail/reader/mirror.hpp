@@ -1,0 +1,81 @@
+// A reader's copy of the map. It is a map_state, so reads, watches and settings are those of a member.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "confman/detail/map/map_state.hpp"
+#include "confman/detail/map/state_loader.hpp"
+#include "confman/detail/reader/feed_items.hpp"
+#include "confman/detail/reader/feed_messages.hpp"
+
+namespace confman::readers {
+
+// Builds a whole state beside the one that is being read. Not thread-safe.
+class state_builder {
+ public:
+  // Precondition: its key isn't there yet, and a record_cache or record_builder has made it.
+  CONFMAN_DECL void add(const record& r);
+  [[nodiscard]] std::uint64_t hash() const noexcept { return state_->hash; }
+  [[nodiscard]] std::uint64_t bytes() const noexcept { return state_->record_bytes; }
+  // Once.
+  [[nodiscard]] CONFMAN_DECL loaded_map finish(version at);
+
+ private:
+  std::unique_ptr<detail::loaded_state> state_ = std::make_unique<detail::loaded_state>();
+};
+
+// Publishes a delivery when its last page has come and its hash is right, so that readers see only states
+// that the cluster had, and never an older one than before.
+//
+// Threads: map() as any map_reader; everything else on one thread, the writer's.
+class mirror {
+ public:
+  // `max_bytes`: the most memory that the keys may take.
+  CONFMAN_DECL mirror(std::string prefix, history_limits history, std::size_t max_bytes);
+  CONFMAN_DECL ~mirror();
+
+  [[nodiscard]] map_reader& map() noexcept { return state_; }
+  [[nodiscard]] std::uint64_t revision() const noexcept { return state_.applied().index.value(); }
+  // Changes when a key does.
+  [[nodiscard]] std::uint64_t hash() const noexcept { return hash_; }
+  // 0: no delivery is under way.
+  [[nodiscard]] CONFMAN_DECL std::uint32_t next_page() const noexcept;
+
+  // Page 0 begins a delivery. After an error nothing of the delivery is kept. Errors: bad_frame; state_full;
+  // history_lost (the source's past isn't this mirror's).
+  [[nodiscard]] CONFMAN_DECL failure take(const feed_page& page);
+  // Gives up the delivery under way.
+  CONFMAN_DECL void abandon() noexcept;
+  // Precondition: the state has only keys of the prefix, and isn't older than this one.
+  CONFMAN_DECL void adopt(loaded_map&& state);
+  // Frees some of what was replaced. Returns after how long to go on, if something is left.
+  [[nodiscard]] CONFMAN_DECL std::optional<duration> collect();
+
+ private:
+  struct delivery;
+
+  [[nodiscard]] CONFMAN_DECL failure take_items(const feed_page& page);
+  [[nodiscard]] CONFMAN_DECL static failure merge(delivery& d, const change& c);
+  CONFMAN_DECL static void keep_until(delivery& d, std::optional<std::string_view> key);
+  [[nodiscard]] CONFMAN_DECL failure finish_changes(delivery& d);
+  [[nodiscard]] CONFMAN_DECL failure finish_state(delivery& d);
+
+  map_state state_;
+  const std::string prefix_;
+  const std::size_t max_bytes_;
+  std::uint64_t hash_ = 0;
+  std::uint64_t bytes_ = 0;  // of the records
+  std::unique_ptr<delivery> delivery_;
+};
+
+}  // namespace confman::readers
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/detail/reader/impl/mirror.ipp"
+#endif

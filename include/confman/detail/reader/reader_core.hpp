@@ -1,0 +1,259 @@
+// A whole reader without I/O: its mirror, the choice of a source, its age, and for a relay its own readers
+// and its part in the gossip.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "confman/detail/gossip/swim.hpp"
+#include "confman/detail/reader/feed_source.hpp"
+#include "confman/detail/reader/mirror.hpp"
+#include "confman/detail/reader/source_book.hpp"
+#include "confman/detail/reader/state_file.hpp"
+#include "confman/event.hpp"
+
+namespace confman::readers {
+
+struct core_options {
+  std::vector<std::string> sources;  // addresses of members or relays; at least one
+  std::string cluster;               // empty: that of the first of `sources` to answer
+  std::string prefix = "/";          // what validate_key() accepts
+  // How long a source may hold a request, 1 ms to 1 min. The other times of a search are multiples of it, so
+  // all readers of a cluster should have the same, and no shorter one than their sources.
+  duration heartbeat = std::chrono::milliseconds(200);
+  duration patience = std::chrono::seconds(5);  // for a first answer, and for each further page
+  // If no fresh source has answered after this time, the reader takes its saved state, or any source's.
+  duration start_patience = std::chrono::milliseconds(500);
+  std::optional<duration> save_every;  // at most, and only after a change; none: the state isn't saved
+  history_limits history;
+  std::size_t max_state_bytes = std::size_t{4} << 30;  // that the keys may take
+
+  std::string address;  // where others reach this reader; not empty: it is a relay
+  source_options relay;
+  gossip::swim_options gossip;
+};
+
+enum class reader_event : std::uint8_t {
+  source_taken,   // info: the first one, or another
+  source_lost,    // warning: its connection broke, it fell silent, or it sent what can't be used
+  no_source,      // warning, once until there is a source again: the failure says what the last one said
+  stale,          // warning, once until the state is fresh again: the source itself is cut off or lags
+  from_disk,      // warning: the saved state was published
+  other_history,  // error: wrong_cluster or history_lost. The cluster was restored or founded anew
+  save_failed,    // warning, once until a save succeeds
+};
+
+// No function may call back before it returns. Only a relay calls those of source_owner, and gossip().
+class reader_owner : public source_owner {
+ public:
+  // Connect. The core numbers these links; they have nothing to do with those of a relay's readers.
+  virtual void dial(link_id source, const std::string& address) = 0;
+  // Send, when the connection is there. A link has one request at a time. Call on_answer() or on_lost().
+  virtual void ask(link_id source, feed_request&& what) = 0;
+  // Not called after on_lost(). What still comes of the link is ignored.
+  virtual void close(link_id source) = 0;
+  // Give it to on_gossip() there, and the answer, if any, to on_gossip() here. It may get lost.
+  virtual void gossip(gossip::envelope&& what) = 0;
+  // Call save_state() on another thread, then on_saved(). There is one at a time.
+  virtual void save(state_to_save&& what) = 0;
+  // Events that are no failure have only a text.
+  virtual void report(reader_event what, severity level, const failure& why) = 0;
+
+ protected:
+  ~reader_owner() = default;
+};
+
+struct core_status {
+  std::string source;       // its address; empty: there is none
+  std::uint32_t depth = 0;  // 1: a member feeds this reader; 0: nobody does
+  std::uint64_t revision = 0;
+  bool from_disk = false;  // the state is the saved one, and no source has confirmed it
+  bool caught_up = false;  // the age is known, or was
+  // The map has every write that had ended by then: the age is the time since. It never goes back.
+  std::optional<instant> fresh_as_of;
+  cluster_identity cluster;
+  std::size_t readers = 0;  // that this relay feeds
+  failure problem;          // why there is no fresh source; nothing while there is one
+};
+
+// The first answer from an address in core_options::sources pins the reader's cluster, even if it is a
+// refusal. Any other address may have passed to another cluster, so its answers must match the pin.
+//
+// A reader never goes back. So if its cluster is restored or founded anew, it keeps its state, reports
+// other_history and grows old. After a restart it takes the new cluster's state, whatever it had saved.
+//
+// Threads: map() as any map_reader; everything else on one thread. `now` never goes back, and should count
+// the time in which the machine was suspended. Any call may move next_time() and change the status.
+class reader_core {
+ public:
+  // `seed` differs between processes. The owner must outlive this.
+  CONFMAN_DECL reader_core(core_options options, reader_owner& owner, std::uint64_t seed);
+  CONFMAN_DECL ~reader_core();
+  reader_core(const reader_core&) = delete;
+  reader_core& operator=(const reader_core&) = delete;
+
+  // Empty, at revision 0, until the first state is published. It lives as long as this.
+  [[nodiscard]] map_reader& map() noexcept { return mirror_.map(); }
+
+  // Before start(), on a relay: replaces options.address, for one that has only now learnt its port.
+  void listen_at(std::string address) { options_.address = std::move(address); }
+  // Once, before any other input. `saved`: from load_state(), with the prefix of the options.
+  CONFMAN_DECL void start(instant now, std::optional<saved_state> saved = std::nullopt);
+  // Closes the links to sources, tells the gossip, ends the watches, and ignores all later input. Returns
+  // what is still to be saved. You close the connections of a relay's readers.
+  CONFMAN_DECL std::optional<state_to_save> stop();
+
+  // --- from sources
+  CONFMAN_DECL void on_answer(link_id source, const feed_answer& answer, instant now);
+  // The connection couldn't be made, was refused, or has ended.
+  CONFMAN_DECL void on_lost(link_id source, const failure& why, instant now);
+  // The addresses of members, as sources have named them.
+  [[nodiscard]] std::vector<std::string> members() const { return book_.members(); }
+
+  // --- to a relay: as those of member_feed
+  CONFMAN_DECL void on_request(link_id reader, feed_request request, instant now);
+  CONFMAN_DECL void on_gone(link_id reader);
+  [[nodiscard]] CONFMAN_DECL std::optional<gossip::message> on_gossip(const gossip::message& m, instant now);
+
+  CONFMAN_DECL void on_saved(const failure& outcome, instant now);
+  CONFMAN_DECL void on_time(instant now);
+  // When to call on_time(); more often does no harm.
+  [[nodiscard]] CONFMAN_DECL instant next_time() const noexcept;
+
+  [[nodiscard]] CONFMAN_DECL core_status status() const;
+  // These parts of the status are cheap enough for each call.
+  [[nodiscard]] const cluster_identity& cluster() const noexcept { return cluster_; }
+  [[nodiscard]] std::uint64_t revision() const noexcept { return mirror_.revision(); }
+  [[nodiscard]] std::optional<instant> fresh_as_of() const noexcept { return fresh_as_of_; }
+  // Null unless this is a relay that has a state.
+  [[nodiscard]] CONFMAN_DECL const gossip::swim* relays() const noexcept;
+
+ private:
+  struct link {
+    link_id id = 0;
+    std::string address;
+    std::uint64_t number = 0;  // of the request under way
+    instant asked{0};
+    instant given_up{0};  // of a candidate
+    instant expected{0};  // of a candidate: it is overdue from then on
+    urgency need = urgency::if_room;
+    int patient = 1;       // see patient_
+    bool first = true;     // that request is the first of the link
+    bool overdue = false;  // of a candidate: another was asked in its place
+  };
+  // Why this reader looks for a source, from the least pressing to the most.
+  enum class reason : std::uint8_t { none, deep, crowded, stale, lost };
+  struct search {
+    reason why = reason::none;
+    std::size_t asked = 0;  // in this round
+    unsigned rounds = 0;    // that are over
+    instant resumes{0};
+  };
+  // From the source's last answer.
+  struct source_news {
+    std::vector<std::uint64_t> path;
+    bool stale = false;
+    bool crowded = false;
+    bool adrift = false;
+  };
+  struct relay_part {
+    feed_source source;
+    std::optional<gossip::swim> swim{};  // once the cluster is known
+    cluster_id swim_of{};
+    bool moved = false;    // the swim hasn't been told of the source
+    bool learnt = false;   // nor of the members in the book
+    bool changed = false;  // the readers have not been told of the revision
+    bool stale = false;
+  };
+
+  // The source, and what it sends.
+  CONFMAN_DECL void hear_source(const feed_answer& answer, instant now);
+  CONFMAN_DECL failure take_page(const feed_answer& answer, instant now);
+  CONFMAN_DECL void observe(const link& from, const feed_answer& answer, instant now) noexcept;
+  CONFMAN_DECL void on_published(instant now);
+  CONFMAN_DECL void lose_source(const failure& why, bool close);
+  CONFMAN_DECL void ask(link& to, bool first, instant now);
+  CONFMAN_DECL void learn_from(const link& from, const feed_answer& answer, instant now);
+  [[nodiscard]] CONFMAN_DECL bool is_fresh(const feed_answer& answer) const noexcept;
+  [[nodiscard]] CONFMAN_DECL failure objection(const link& from, const feed_answer& answer,
+                                               instant now) const;
+  CONFMAN_DECL void note(const failure& why);
+  // The cluster.
+  [[nodiscard]] CONFMAN_DECL bool is_configured(const std::string& address) const noexcept;
+  [[nodiscard]] CONFMAN_DECL bool may_pin(const std::string& address) const noexcept;
+  CONFMAN_DECL void pin(const link& from, const feed_answer& answer);
+  [[nodiscard]] CONFMAN_DECL std::error_code other_cluster_code(const std::string& address) const;
+  [[nodiscard]] CONFMAN_DECL instant silent_at() const noexcept;
+  // The search for another.
+  CONFMAN_DECL void hear_candidate(link from, const feed_answer& answer, instant now);
+  [[nodiscard]] CONFMAN_DECL bool is_better(const feed_answer& answer, instant now) const noexcept;
+  CONFMAN_DECL void take_source(link from, const feed_answer& answer, instant now);
+  [[nodiscard]] CONFMAN_DECL reason why_search(instant now) const noexcept;
+  CONFMAN_DECL void look_around(instant now);
+  CONFMAN_DECL bool ask_another(bool nobody_pending, instant now);
+  CONFMAN_DECL void end_round(instant now);
+  CONFMAN_DECL void age_candidates(instant now);
+  CONFMAN_DECL void dismiss_candidates(instant now);
+  [[nodiscard]] CONFMAN_DECL std::size_t asks_in_a_round() const noexcept;
+  [[nodiscard]] CONFMAN_DECL int slowness() const noexcept;
+  [[nodiscard]] CONFMAN_DECL bool is_deep() const noexcept;
+  [[nodiscard]] CONFMAN_DECL instant search_due(instant now) const noexcept;
+  // The rest, after each input.
+  CONFMAN_DECL void settle(instant now);
+  CONFMAN_DECL void start_from_disk(instant now);
+  CONFMAN_DECL void keep_house(instant now);
+  CONFMAN_DECL void run_relay(instant now);
+  CONFMAN_DECL void run_gossip(instant now);
+  [[nodiscard]] CONFMAN_DECL gossip::source offer() const;
+  [[nodiscard]] CONFMAN_DECL std::vector<gossip::source> others(std::string_view prefix);
+  [[nodiscard]] CONFMAN_DECL bool unsaved() const noexcept;
+  [[nodiscard]] CONFMAN_DECL duration about(duration time);
+
+  core_options options_;
+  reader_owner& owner_;
+  random_source random_;
+  const std::uint64_t relay_number_;  // 0: no relay
+  mirror mirror_;
+  source_book book_;
+  gossip::phi_accrual silence_;
+  std::unique_ptr<relay_part> relay_;
+
+  bool running_ = false;
+  instant due_ = instant::max();
+  cluster_identity cluster_;
+  std::string pinned_by_;  // the configured address that named cluster_; empty if none has
+  std::optional<instant> fresh_as_of_;
+  instant advanced_{0};  // when the mirror got its revision
+  bool from_disk_ = false;
+  failure problem_;
+  bool told_no_source_ = false, told_stale_ = false, told_other_history_ = false, told_save_failed_ = false;
+
+  std::optional<link> source_;
+  source_news news_;
+  bool silent_ = false;  // the source is suspect, and stays until another one answers
+  bool ever_fed_ = false;
+  int patient_ = 1;  // the patience with candidates is so many times that of the options
+  std::vector<link> candidates_;
+  search search_;
+  std::uint64_t last_number_ = 0;  // of links and requests
+  instant next_sample_{0}, next_climb_{0}, next_search_ = instant::min();
+
+  std::optional<saved_state> saved_;  // not published yet
+  instant started_{0};
+  std::optional<std::uint64_t> saved_hash_;  // of the state in the file, or on its way there
+  bool saving_ = false;
+  instant next_save_{0};
+  instant next_collect_ = instant::max();
+};
+
+}  // namespace confman::readers
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/detail/reader/impl/reader_core.ipp"
+#include "confman/detail/reader/impl/source_search.ipp"
+#endif

@@ -1,0 +1,96 @@
+// A reader's last good state as a file. docs/format/readers.md is the layout in words.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "confman/api/map/map_view.hpp"
+#include "confman/detail/map/state_loader.hpp"
+#include "confman/detail/reader/feed_messages.hpp"
+#include "confman/storage/file_system.hpp"
+
+namespace confman::readers {
+
+inline constexpr std::string_view state_file_name = "reader.state";
+
+// May go to any thread, and outlive the reader.
+struct state_to_save {
+  cluster_identity cluster;
+  std::string prefix;
+  map_snapshot state;
+};
+
+struct saved_state {
+  cluster_identity cluster;
+  std::string prefix;
+  loaded_map state;
+};
+
+// The file's bytes, from the first to the last. `read` fills all of its argument unless the file ends, and
+// tells how much that was.
+using file_sink = std::function<failure(std::string_view bytes)>;
+using file_supply = std::function<result<std::size_t>(std::span<char> into)>;
+[[nodiscard]] CONFMAN_DECL failure write_state(const state_to_save& what, const file_sink& write);
+[[nodiscard]] CONFMAN_DECL result<saved_state> read_state(const file_supply& read, const std::string& path,
+                                                          std::string_view prefix, std::size_t max_bytes);
+
+// Replaces the file in `directory`: after a crash there is the old one or the new one. Blocks; any thread.
+// The directory must exist, and nobody else may save there: lock it. Errors: those of the file system.
+template <file_system FileSystem>
+[[nodiscard]] failure save_state(FileSystem& fs, const std::string& directory, const state_to_save& what) {
+  const std::string path = directory + '/' + std::string(state_file_name), draft = path + ".new";
+  const auto write_draft = [&]() -> failure {
+    auto file = fs.open_file(draft, open_mode::create);
+    if (!file) return file.error();
+    if (failure failed = fs.resize(*file, 0)) return failed;
+    std::uint64_t offset = 0;
+    const failure failed = write_state(what, [&](std::string_view bytes) {
+      offset += bytes.size();
+      return fs.write(*file, offset - bytes.size(), std::span<const std::string_view>(&bytes, 1));
+    });
+    return failed ? failed : fs.sync(*file);
+  };
+  if (failure failed = write_draft()) {
+    (void)fs.remove(draft);  // it may be what fills the disk
+    return failed;
+  }
+  if (failure failed = fs.rename(draft, path)) return failed;
+  return fs.sync_directory(directory);
+}
+
+// The keys of `prefix` in the file; nothing if there is no file. Blocks. Errors, after each of which a reader
+// can start without the file: those of the file system; snapshot_damaged; format_unsupported; state_full
+// (above `max_bytes`); bad_option (the file is of a narrower or another prefix).
+template <file_system FileSystem>
+[[nodiscard]] result<std::optional<saved_state>> load_state(FileSystem& fs, const std::string& directory,
+                                                            std::string_view prefix, std::size_t max_bytes) {
+  const result<std::vector<std::string>> names = fs.list_directory(directory);
+  if (!names) return names.error();
+  bool there = false;
+  for (const std::string& name : *names) there = there || name == state_file_name;
+  if (!there) return std::optional<saved_state>();
+  const std::string path = directory + '/' + std::string(state_file_name);
+  auto file = fs.open_file(path, open_mode::existing);
+  if (!file) return file.error();
+  std::uint64_t offset = 0;
+  const auto supply = [&](std::span<char> into) {
+    result<std::size_t> got = fs.read(*file, offset, into);
+    if (got) offset += *got;
+    return got;
+  };
+  result<saved_state> found = read_state(supply, path, prefix, max_bytes);
+  if (!found) return found.error();
+  return std::optional<saved_state>(*std::move(found));
+}
+
+}  // namespace confman::readers
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/detail/reader/impl/state_file.ipp"
+#endif

@@ -1,0 +1,53 @@
+// Who a client is, and what it may do. No I/O.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "confman/client_access.hpp"
+#include "confman/config.hpp"
+#include "confman/detail/protocol/protocol.hpp"
+#include "confman/transport/security.hpp"
+
+namespace confman::service {
+
+struct caller {
+  std::string role;                     // empty: a plain client
+  std::string actor;                    // for notes: "role" or "role/name"; empty: a plain client
+  const client_role* rights = nullptr;  // part of the options
+};
+
+// `certificate`: null for a plain client. `access` must outlive the result. Errors: not_allowed,
+// bad_certificate.
+[[nodiscard]] CONFMAN_DECL result<caller> identify(const client_access& access,
+                                                   const tls_identity* certificate);
+
+// Nothing if the caller may ask for this. Errors: not_allowed; key_* and bad_command, since rights can be
+// judged only of keys that can exist.
+[[nodiscard]] CONFMAN_DECL failure authorize(const caller& who, const protocol::request_body& asked);
+
+// Nothing if there is a key that the caller may write. `what` it wants: "have a session". Errors:
+// not_allowed.
+[[nodiscard]] CONFMAN_DECL failure authorize_any_write(const caller& who, const std::string& what);
+
+// Whether the caller may know about all keys together, as their hash does.
+[[nodiscard]] CONFMAN_DECL bool sees_everything(const caller& who);
+
+// A session's id is a revision, which anybody can guess. So a client gets a proof with it: a keyed hash of id
+// and role. The key is a member's incarnation, a random number that all members know and clients don't. So
+// any member can check the proof, as long as that member belongs to the cluster.
+[[nodiscard]] CONFMAN_DECL std::uint64_t prove_session(const configuration& members, std::string_view role,
+                                                       std::uint64_t id);
+[[nodiscard]] CONFMAN_DECL bool is_proven(const configuration& members, std::string_view role,
+                                          const protocol::session_name& session);
+
+// SipHash-2-4, by Aumasson and Bernstein.
+[[nodiscard]] CONFMAN_DECL std::uint64_t sip_hash(std::uint64_t key0, std::uint64_t key1,
+                                                  std::string_view bytes) noexcept;
+
+}  // namespace confman::service
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/detail/service/impl/access.ipp"
+#endif

@@ -1,0 +1,243 @@
+#pragma once
+
+#include <algorithm>
+#include <array>
+#include <bit>
+#include <vector>
+
+#include "confman/detail/service/access.hpp"
+#include "confman/detail/wire/archive.hpp"
+
+namespace confman::service {
+
+// The rights that each kind of request needs.
+class judge {
+ public:
+  explicit judge(const caller& who) noexcept : who_(who) {}
+
+  failure operator()(const protocol::get& r) const { return need(read, r.key, one_key); }
+  failure operator()(const protocol::history& r) const { return need(read, r.key, one_key); }
+  failure operator()(const protocol::list& r) const { return need(read, or_all(r.prefix), prefix); }
+  failure operator()(const protocol::diff& r) const { return need(read, or_all(r.prefix), prefix); }
+  failure operator()(const protocol::revert& r) const {
+    return need(read, r.what, r.what.ends_with('/') ? prefix : one_key);
+  }
+  failure operator()(const protocol::watch& r) const {
+    for (const std::string& key : r.what.keys)
+      if (failure refused = need(read, key, one_key)) return refused;
+    for (const std::string& begins : r.what.prefixes)
+      if (failure refused = need(read, begins, prefix)) return refused;
+    return {};
+  }
+  failure operator()(const protocol::write& r) const {
+    if (failure refused = need(write, r.key, one_key)) return refused;
+    const bool compares = r.kind == command_kind::compare_exchange || r.kind == command_kind::compare_erase;
+    return compares ? need(read, r.key, one_key) : failure();
+  }
+  failure operator()(const protocol::commit& r) const {
+    detail::transaction_reader reader(r.items);
+    for (detail::transaction_item item; reader.next(item);)
+      if (failure refused = of_item(item)) return refused;
+    if (reader.damaged())
+      return {errc::bad_command,
+              "the transaction was not applied, because it is truncated or corrupt: check which program "
+              "sends it"};
+    return {};
+  }
+  // A lock's queue is the keys below it.
+  failure operator()(const protocol::lock& r) const { return below(write, r.key); }
+  failure operator()(const protocol::holder& r) const {
+    return below(write, r.key) ? below(read, r.key) : failure();
+  }
+
+  failure operator()(const protocol::open_session&) const { return has_sessions(); }
+  failure operator()(const protocol::keep_session&) const { return has_sessions(); }
+  failure operator()(const protocol::close_session&) const { return has_sessions(); }
+
+  failure operator()(const protocol::change_members&) const { return administers("change the members"); }
+  failure operator()(const protocol::transfer_leadership&) const {
+    return administers("transfer leadership");
+  }
+  failure operator()(const protocol::take_snapshot&) const { return administers("take a snapshot"); }
+  failure operator()(const protocol::backup&) const { return administers("take a backup"); }
+
+  failure operator()(const protocol::gossip&) const {
+    return who_.rights->relay ? failure() : refusal("be a relay", "relay");
+  }
+  // The prefix is inside of its messages: the service asks for it as for that of a list.
+  failure operator()(const protocol::feed&) const { return {}; }
+
+  // Named one by one: a new kind of request doesn't compile until it has a rule.
+  failure operator()(const protocol::hello&) const { return {}; }
+  failure operator()(const protocol::ping&) const { return {}; }
+  failure operator()(const protocol::more&) const { return {}; }
+  failure operator()(const protocol::cancel&) const { return {}; }
+  failure operator()(const protocol::renew_lock&) const { return {}; }
+  failure operator()(const protocol::status&) const { return {}; }
+
+  [[nodiscard]] failure writes_anywhere(const std::string& what) const {
+    return who_.rights->write.empty() ? refusal(what + ": it has no write permission", "write") : failure();
+  }
+
+ private:
+  enum right { read, write };
+  enum reach { one_key, prefix };
+
+  // The prefix "/billing" has "/billing2", too, so the path "/billing" doesn't grant it.
+  [[nodiscard]] static bool grants(std::string_view path, std::string_view text, reach how) noexcept {
+    if (path.empty() || !text.starts_with(path)) return false;
+    if (path.ends_with('/')) return true;
+    return text.size() == path.size() ? how == one_key : text[path.size()] == '/';
+  }
+  [[nodiscard]] static std::string_view or_all(std::string_view begins) noexcept {
+    return begins.empty() ? "/" : begins;
+  }
+
+  [[nodiscard]] failure need(right which, std::string_view text, reach how) const {
+    if (failure wrong = validate_key(text)) return wrong;
+    const std::vector<std::string>& paths = which == read ? who_.rights->read : who_.rights->write;
+    for (const std::string& path : paths)
+      if (grants(path, text, how)) return {};
+    const std::string verb = which == read ? "read" : "write";
+    std::string may = paths.empty() ? "nothing" : "only ";
+    constexpr std::size_t named = 5;
+    for (std::size_t i = 0; i < std::min(paths.size(), named); ++i)
+      may += (i == 0 ? "" : ", ") + detail::quoted(paths[i]);
+    if (paths.size() > named) may += " and " + std::to_string(paths.size() - named) + " more";
+    if (how == prefix && std::find(paths.begin(), paths.end(), text) != paths.end())
+      may += " (end the prefix with '/' to stay within the permitted keys)";
+    return refusal(verb + (how == prefix ? " all keys that begin with " : " ") + detail::quoted(text) +
+                       ": it may " + verb + " " + may,
+                   verb);
+  }
+  [[nodiscard]] failure below(right which, const std::string& key) const {
+    if (failure wrong = validate_key(key)) return wrong;
+    return need(which, key + "/", prefix);
+  }
+  [[nodiscard]] failure of_item(const detail::transaction_item& item) const {
+    if (item.expects()) return need(read, item.key, one_key);
+    if (item.kind == detail::item_kind::owner)
+      return {errc::not_allowed,
+              "a client can't use owned_by(), because only members can hold leases (live_session): remove "
+              "the owned_by() call, or take a lock instead"};
+    if (item.kind == detail::item_kind::note || item.kind == detail::item_kind::otherwise) return {};
+    return need(write, item.key, item.kind == detail::item_kind::erase_below ? prefix : one_key);
+  }
+  [[nodiscard]] failure has_sessions() const { return writes_anywhere("write, take locks or open sessions"); }
+  [[nodiscard]] failure administers(const char* what) const {
+    return who_.rights->administer ? failure() : refusal(what, "administer");
+  }
+  [[nodiscard]] failure refusal(const std::string& what, const std::string& field) const {
+    if (who_.role.empty())
+      return {errc::not_allowed,
+              "a client without a certificate may not " + what +
+                  "; use a certificate, or grant the permission in options.clients.plain->" + field};
+    return {errc::not_allowed,
+            "role " + detail::quoted(who_.role) + " may not " + what +
+                "; use another certificate, or grant the permission in options.clients.roles[\"" + who_.role +
+                "\"]." + field};
+  }
+
+  const caller& who_;
+};
+
+CONFMAN_DECL result<caller> identify(const client_access& access, const tls_identity* certificate) {
+  if (!access.enabled)
+    return failure(errc::not_allowed,
+                   "this member doesn't accept client connections: use another member, or set "
+                   "options.clients.enabled on this member");
+  if (certificate == nullptr) {
+    // Never destroyed: a member may still serve while the process ends.
+    static const client_role* const everything = new client_role(client_role::everything());
+    return caller{{}, {}, access.plain ? &*access.plain : everything};
+  }
+  if (certificate->member)
+    return failure(
+        errc::not_allowed,
+        "the certificate belongs to " + to_string(*certificate) +
+            ", but clients need a role, and a member's certificate has no role: use a client certificate");
+  const auto found = access.roles.find(certificate->role);
+  if (found == access.roles.end())
+    return failure(errc::not_allowed,
+                   "this member has no role named " + detail::quoted(certificate->role) +
+                       ": use another certificate, or add the role to options.clients.roles");
+  caller who{certificate->role, certificate->role, &found->second};
+  if (!certificate->name.empty()) who.actor += "/" + certificate->name;
+  if (const char* const wrong = detail::wrong_note(who.actor, {}))
+    return failure(
+        errc::bad_certificate,
+        std::string(
+            "the certificate's role and name can't be recorded as an actor (the author of a write): ") +
+            wrong);
+  return who;
+}
+
+CONFMAN_DECL failure authorize(const caller& who, const protocol::request_body& asked) {
+  return std::visit(judge(who), asked);
+}
+
+CONFMAN_DECL failure authorize_any_write(const caller& who, const std::string& what) {
+  return judge(who).writes_anywhere(what);
+}
+
+CONFMAN_DECL bool sees_everything(const caller& who) {
+  const std::vector<std::string>& paths = who.rights->read;
+  return who.rights->administer || std::find(paths.begin(), paths.end(), "/") != paths.end();
+}
+
+// --- sessions
+
+CONFMAN_DECL std::uint64_t sip_hash(std::uint64_t key0, std::uint64_t key1, std::string_view bytes) noexcept {
+  std::array<std::uint64_t, 4> v{key0 ^ 0x736f6d6570736575, key1 ^ 0x646f72616e646f6d,
+                                 key0 ^ 0x6c7967656e657261, key1 ^ 0x7465646279746573};
+  const auto mix = [&v](int rounds) {
+    while (rounds-- != 0) {
+      v[1] = std::rotl(v[1], 13) ^ (v[0] += v[1]);
+      v[3] = std::rotl(v[3], 16) ^ (v[2] += v[3]);
+      v[0] = std::rotl(v[0], 32);
+      v[1] = std::rotl(v[1], 17) ^ (v[2] += v[1]);
+      v[3] = std::rotl(v[3], 21) ^ (v[0] += v[3]);
+      v[2] = std::rotl(v[2], 32);
+    }
+  };
+  const auto absorb = [&](const char* eight) {
+    const auto word = detail::load_integer<std::uint64_t>(eight);
+    v[3] ^= word;
+    mix(2);
+    v[0] ^= word;
+  };
+  std::array<char, 8> last{};
+  last[7] = static_cast<char>(bytes.size());
+  for (; bytes.size() >= 8; bytes.remove_prefix(8)) absorb(bytes.data());
+  bytes.copy(last.data(), bytes.size());
+  absorb(last.data());
+  v[2] ^= 0xff;
+  mix(4);
+  return v[0] ^ v[1] ^ v[2] ^ v[3];
+}
+
+// By the order of the members' ids. Before a leader has bound any directory there is one, without a secret.
+[[nodiscard]] inline std::vector<std::uint64_t> proofs(const configuration& members, std::string_view role,
+                                                       std::uint64_t id) {
+  std::vector<std::uint64_t> all;
+  std::string text;
+  bounded_writer{text}(id, role);
+  for (const node_id each : members.ids())
+    if (const incarnation_id secret = members.find_member(each)->incarnation)
+      all.push_back(sip_hash(secret.value(), each.value(), text));
+  if (all.empty()) all.push_back(sip_hash(0, 0, text));
+  return all;
+}
+
+CONFMAN_DECL std::uint64_t prove_session(const configuration& members, std::string_view role,
+                                         std::uint64_t id) {
+  return proofs(members, role, id).front();
+}
+
+CONFMAN_DECL bool is_proven(const configuration& members, std::string_view role,
+                            const protocol::session_name& session) {
+  const std::vector<std::uint64_t> all = proofs(members, role, session.id);
+  return std::find(all.begin(), all.end(), session.proof) != all.end();
+}
+
+}  // namespace confman::service

@@ -1,0 +1,193 @@
+// Feeds and gossip, at a member's port and at a relay's.
+#pragma once
+
+#include <asio/steady_timer.hpp>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "confman/detail/async/host_post.hpp"
+#include "confman/detail/reader/member_feed.hpp"
+#include "confman/detail/service/reader_desk.hpp"
+#include "confman/detail/service/requests.hpp"
+
+namespace confman::service {
+
+// It lasts as long as its connection, under an id that no request can have.
+class reader_desk::fed_reader final : public task {
+ public:
+  static constexpr std::uint64_t task_id = 0;
+
+  fed_reader(connection& of, reader_desk& at) : task(of, task_id), link(++at.last_link_), desk_(at) {
+    desk_.links_.emplace(link, this);
+  }
+  ~fed_reader() override {
+    desk_.links_.erase(link);
+    // Later: a connection may end while the desk answers it.
+    (void)detail::post_to_host(desk_.executor_, [weak = desk_.weak_from_this(), gone = link] {
+      if (const auto desk = weak.lock(); desk && !desk->finished_) desk->on_gone(gone);
+    });
+  }
+  void look(clock::time_point) override {}
+  [[nodiscard]] std::shared_ptr<connection> client() const { return client_.shared_from_this(); }
+
+  const readers::link_id link;
+  std::uint64_t request = 0;  // that waits for its answer; 0: none
+
+ private:
+  reader_desk& desk_;
+};
+
+CONFMAN_DECL void reader_desk::ask(const order& o, readers::feed_request&& request) {
+  auto fed = std::static_pointer_cast<fed_reader>(o.client.find(fed_reader::task_id));
+  if (!fed) o.client.add(fed = std::make_shared<fed_reader>(o.client, *this));
+  if (fed->request != 0)
+    return o.refuse(
+        {errc::busy, "a reader's request is already pending on this connection: send one at a time"});
+  fed->request = o.id;
+  on_request(fed->link, std::move(request));
+}
+
+CONFMAN_DECL void reader_desk::deliver(readers::link_id link, const readers::feed_answer& what) {
+  const auto found = links_.find(link);
+  if (found == links_.end() || found->second->request == 0) return;
+  const std::uint64_t id = std::exchange(found->second->request, 0);
+  const std::shared_ptr<connection> client = found->second->client();
+  client->guard([&] { client->send({id, true, {}, protocol::carried_answer{encode(what)}}); });
+}
+
+CONFMAN_DECL void reader_desk::dismiss(readers::link_id link) {
+  const auto found = links_.find(link);
+  if (found == links_.end()) return;
+  const std::shared_ptr<connection> client = found->second->client();
+  client->guard([&] {
+    client->dismiss({errc::timed_out,
+                     "the reader stopped requesting changes (it may be paused or overloaded), or a relay "
+                     "needed its connection slot; a running reader reconnects by itself"});
+  });
+}
+
+// Made for the first reader: a member without any has no watch and no timer for them.
+class member_desk final : public reader_desk, private readers::member_owner {
+ public:
+  explicit member_desk(server& at) : reader_desk(at.executor), home_(at), timer_(at.executor) {}
+
+  void begin() {
+    const auto changed = [executor = executor_, work = guarded([](member_desk& self) {
+                                                  self.feed_->on_change(feed_time());
+                                                })] { (void)detail::post_to_host(executor, work); };
+    feed_.emplace(home_.source.state(),
+                  readers::cluster_identity{home_.settings.cluster, home_.map().cluster()},
+                  source_options_of(home_.settings.clients), static_cast<member_owner&>(*this), changed,
+                  draw_seed(), feed_time());
+  }
+
+ private:
+  // A handler that does `work` unless the desk has ended, and then sets the timer.
+  template <class Work>
+  [[nodiscard]] std::function<void()> guarded(Work work) {
+    return [weak = weak_from_this(), work] {
+      const auto self = std::static_pointer_cast<member_desk>(weak.lock());
+      if (!self || self->finished_) return;
+      work(*self);
+      self->set_timer();
+    };
+  }
+
+  void on_request(readers::link_id link, readers::feed_request&& request) override {
+    const readers::instant now = feed_time();
+    describe(now);
+    feed_->on_request(link, std::move(request), now);
+    set_timer();
+  }
+  void on_gone(readers::link_id link) override {
+    feed_->on_gone(link);
+    set_timer();
+  }
+  std::optional<gossip::message> on_gossip(const gossip::message& m) override {
+    return feed_->on_gossip(m, feed_time());
+  }
+  void finish() override {
+    reader_desk::finish();
+    timer_.cancel();
+    feed_.reset();
+  }
+
+  void answer(readers::link_id link, readers::feed_answer&& what) override { deliver(link, what); }
+  void hang_up(readers::link_id link) override { dismiss(link); }
+  void prove() override {
+    if (home_.ended()) return;
+    home_.map().read_barrier(linearizable, [weak = weak_from_this()](std::error_code code) {
+      if (const auto self = std::static_pointer_cast<member_desk>(weak.lock()))
+        self->guarded([code](member_desk& desk) { desk.feed_->on_proof(!code, feed_time()); })();
+    });
+  }
+
+  void describe(readers::instant now) {
+    if (now < describe_at_) return;
+    describe_at_ = now + std::chrono::milliseconds(200);
+    const node_status status = home_.source.status();
+    std::vector<std::string> others;
+    for (const node_id id : status.members.ids())
+      if (id != status.id) others.push_back(status.members.find_member(id)->address);
+    // A member that is alone has nobody to send its readers to.
+    const bool leads = status.role == role::leader && !others.empty();
+    feed_->describe(leads, std::move(others));
+  }
+
+  // The timer is only ever brought forward: most deadlines move on before they are reached.
+  void set_timer() {
+    const readers::instant due = feed_->next_time(), now = feed_time();
+    if (due >= timer_due_) return;
+    timer_due_ = due;
+    timer_.expires_after(std::max(due, now) - now);
+    timer_.async_wait([work = guarded([](member_desk& self) {
+                         self.timer_due_ = readers::instant::max();
+                         self.feed_->on_time(feed_time());
+                       })](std::error_code replaced) {
+      if (!replaced) work();
+    });
+  }
+
+  server& home_;
+  std::optional<readers::member_feed> feed_;
+  asio::steady_timer timer_;
+  readers::instant timer_due_ = readers::instant::max();
+  readers::instant describe_at_ = readers::instant::min();
+};
+
+// Errors: stopped.
+[[nodiscard]] inline result<reader_desk*> desk_of(server& home) {
+  if (home.ended()) return failure(errc::stopped, "it is shutting down");
+  if (!home.readers) {
+    if (!home.map().cluster()) return failure(errc::stopped, "it is still starting");
+    const auto made = std::make_shared<member_desk>(home);
+    made->begin();
+    home.readers = made;
+  }
+  return home.readers.get();
+}
+
+CONFMAN_DECL void carry_out(const order& o, protocol::feed&& r) {
+  result<readers::feed_request> asked = readers::decode_request(r.bytes);
+  if (!asked) return o.refuse(asked.error());
+  const caller& who = o.client.who();
+  if (failure refused = authorize(who, protocol::list{asked->prefix})) return o.refuse(std::move(refused));
+  if (failure refused = asked->offer || asked->relay != 0 ? authorize(who, protocol::gossip{}) : failure())
+    return o.refuse(std::move(refused));
+  const result<reader_desk*> desk = desk_of(o.client.home);
+  if (!desk) return o.refuse(desk.error());
+  (*desk)->ask(o, *std::move(asked));
+}
+
+CONFMAN_DECL void carry_out(const order& o, protocol::gossip&& r) {
+  const result<gossip::message> heard = gossip::decode(r.bytes);
+  if (!heard) return o.refuse(heard.error());
+  const result<reader_desk*> desk = desk_of(o.client.home);
+  if (!desk) return o.refuse(desk.error());
+  const std::optional<gossip::message> reply = (*desk)->on_gossip(*heard);
+  o.answer(protocol::carried_answer{reply ? encode(*reply) : std::string()});
+}
+
+}  // namespace confman::service

@@ -1,0 +1,267 @@
+// Rights, the requests that are answered at once, and those of administrators.
+#pragma once
+
+#include <algorithm>
+#include <string>
+#include <type_traits>
+#include <utility>
+#include <variant>
+
+#include "confman/detail/service/requests.hpp"
+
+namespace confman::service {
+
+template <class Request, std::size_t I = 0>
+[[nodiscard]] constexpr std::size_t kind_of() noexcept {
+  if constexpr (std::is_same_v<Request, std::variant_alternative_t<I, protocol::request_body>>)
+    return I;
+  else
+    return kind_of<Request, I + 1>();
+}
+
+// The incarnations are the keys of sessions' proofs.
+[[nodiscard]] inline node_status status_for(const server& home, const caller& who) {
+  node_status now = home.map().status();
+  configuration& all = now.members;
+  if (!who.rights->administer)
+    for (std::vector<member>* const some : {&all.incoming, &all.outgoing, &all.learners, &all.learners_next})
+      for (member& each : *some) each.incarnation = {};
+  return now;
+}
+
+// By these digests a client of any role notices a cluster that was founded anew, and learns no key.
+inline void digest_incarnations(configuration& all) {
+  for (std::vector<member>* const some : {&all.incoming, &all.outgoing, &all.learners, &all.learners_next})
+    for (member& each : *some)
+      if (each.incarnation)
+        each.incarnation = incarnation_id(sip_hash(each.incarnation.value(), each.id.value(), "welcome") | 1);
+}
+
+CONFMAN_DECL result<protocol::welcome> make_welcome(server& home, const caller& who,
+                                                    const protocol::hello& hello) {
+  const options& o = home.settings;
+  if (hello.oldest > protocol::newest_version || hello.newest < protocol::oldest_version)
+    return failure(
+        errc::protocol_mismatch,
+        "the client speaks versions " + std::to_string(hello.oldest) + " to " + std::to_string(hello.newest) +
+            " of the client protocol, but this member (confman " CONFMAN_VERSION_STRING ") speaks " +
+            std::to_string(protocol::oldest_version) + " to " + std::to_string(protocol::newest_version) +
+            ": upgrade whichever is older");
+  // A relay that knows no name yet leaves this to its feed, which compares the clusters, too.
+  if (!hello.cluster.empty() && hello.cluster != o.cluster && !(home.is_relay() && o.cluster.empty()))
+    return failure(errc::wrong_cluster,
+                   "the client wants cluster " + detail::quoted(hello.cluster) +
+                       (home.is_relay() ? ", but this is a relay of " : ", but this is a member of ") +
+                       (o.cluster.empty() ? "an unnamed cluster" : detail::quoted(o.cluster)) +
+                       ": correct the address or the cluster name");
+  node_status now = home.source.status();
+  digest_incarnations(now.members);
+  protocol::welcome w;
+  w.version = std::min(hello.newest, protocol::newest_version);
+  w.member = node_id(o.self);
+  w.leader = now.leader;
+  w.cluster = o.cluster;
+  if (!home.is_relay()) w.id = home.map().cluster();
+  w.build = CONFMAN_VERSION_STRING;
+  w.role = who.role;
+  w.ready = home.source.ready();
+  w.members = std::move(now.members);
+  w.max_value_bytes = o.max_value_bytes;
+  w.max_requests = o.clients.max_requests_per_connection;
+  w.max_request_bytes = o.clients.max_request_bytes_per_connection;
+  w.election_timeout_ms = static_cast<std::uint64_t>(o.election_timeout.count());
+  w.request_timeout_ms = static_cast<std::uint64_t>(o.request_timeout.count());
+  w.idle_timeout_ms = static_cast<std::uint64_t>(o.clients.idle_timeout.count());
+  return w;
+}
+
+CONFMAN_DECL failure check_size(const options& o, const caller& who, std::size_t kind, std::size_t bytes) {
+  const bool writes = kind == kind_of<protocol::write>(), commits = kind == kind_of<protocol::commit>();
+  const std::size_t payload = writes ? o.max_value_bytes : commits ? max_transaction_bytes : 0;
+  if (bytes <= protocol::request_overhead_bytes) return {};
+  if (bytes <= payload + protocol::request_overhead_bytes)
+    return authorize_any_write(who, "send a write or transaction of " + std::to_string(bytes) + " bytes");
+  return {errc::value_too_large,
+          "the request has " + std::to_string(bytes) + " bytes, but " +
+              (writes ? "a value may have at most " + std::to_string(payload) + " (options.max_value_bytes)"
+               : commits ? "a transaction may have at most " + std::to_string(payload)
+                         : "a request of this type may have at most " +
+                               std::to_string(protocol::request_overhead_bytes)) +
+              ": nothing was done; split it into smaller requests"};
+}
+
+CONFMAN_DECL result<call_pointer> order::begin_call() const {
+  if (client.home.ended()) return failure(errc::stopped);
+  if (failure full = client.lacks(resource::requests)) return full;
+  client.home.share.charge(cost_of_call);
+  return std::make_shared<call>(call{client.shared_from_this(), id, client.take(resource::requests, 1),
+                                     client.take(resource::request_bytes, bytes)});
+}
+
+CONFMAN_DECL void order::when_fresh(const protocol::freshness& fresh,
+                                    std::function<void(const failure&)> then) const {
+  using level = protocol::freshness::level;
+  served_map& map = client.home.map();
+  if (fresh.kind == level::local ||
+      (fresh.kind == level::at_least && map.state().revision() >= fresh.token.index.value()))
+    return then({});
+  const result<call_pointer> waits = begin_call();
+  if (!waits) return then(waits.error());
+  const bool by_majority = fresh.kind == level::linearizable;
+  map.read_barrier(
+      by_majority ? linearizable : at_least(fresh.token),
+      [waiting = *waits, by_majority, then = std::move(then)](std::error_code code) {
+        waiting->client->guard([&] {
+          if (code != errc::timed_out) return then(code ? failure(code, code.message()) : failure());
+          then({code,
+                by_majority
+                    ? "the read was not confirmed by a majority in time: check that the members are running "
+                      "and can reach each other. A local read needs no majority, but may return stale data"
+                    : "this member has not reached the requested revision in time: try another member"});
+        });
+      });
+}
+
+// --- the connection's own
+
+inline void carry_out(const order& o, protocol::hello&&) {
+  o.client.dismiss(
+      {errc::bad_frame,
+       "a second protocol handshake (hello) arrived on one connection: check which program sends it"});
+}
+
+inline void carry_out(const order& o, protocol::ping&&) {
+  served_source& map = o.client.home.source;
+  node_status now = map.status();
+  digest_incarnations(now.members);
+  o.answer(
+      protocol::pong{now.leader, map.state().revision(), map.ready(), protocol::directories_of(now.members)});
+}
+
+inline void carry_out(const order& o, protocol::more&& r) {
+  if (const std::shared_ptr<task> stream = o.client.find(o.id)) stream->allow(r.answers);
+}
+
+inline void carry_out(const order& o, protocol::cancel&&) {
+  o.client.remove(o.id);
+}
+
+// --- reads of one entry
+
+inline void carry_out(const order& o, protocol::get&& r) {
+  o.when_fresh(r.fresh, [o, key = std::move(r.key), revision = r.revision](const failure& stale) {
+    if (stale) return o.refuse(stale);
+    const map_reader& state = o.client.home.map().state();
+    const result<map_snapshot> then = revision ? state.at(*revision) : state.snapshot();
+    if (!then) return o.refuse(then.error());
+    o.answer(protocol::value_answer{then->get(key).value_or(map_entry()), then->at()});
+  });
+}
+
+inline void carry_out(const order& o, protocol::holder&& r) {
+  o.when_fresh(r.fresh, [o, key = std::move(r.key)](const failure& stale) {
+    if (stale) return o.refuse(stale);
+    server& home = o.client.home;
+    const map_snapshot now = home.map().state().snapshot();
+    o.answer(protocol::value_answer{home.holders.of(now, key).value_or(map_entry()), now.at()});
+  });
+}
+
+inline void carry_out(const order& o, protocol::status&& r) {
+  const server& home = o.client.home;
+  const map_reader& state = home.map().state();
+  const bool sees = sees_everything(o.client.who());
+  const result<map_snapshot> then = r.hash_at && sees ? state.at(*r.hash_at) : state.snapshot();
+  if (!then) return o.refuse(then.error());
+  protocol::status_answer told;
+  told.node = status_for(home, o.client.who());
+  told.cluster = home.settings.cluster;
+  told.build = CONFMAN_VERSION_STRING;
+  told.ready = home.map().ready();
+  told.state_hash = sees ? then->state_hash() : 0;
+  told.hash_revision = then->revision();
+  told.keys = then->size();
+  told.oldest_revision = state.oldest_revision();
+  told.metrics = home.map().measure();
+  told.plain_beyond_loopback = home.counters.plain_beyond_loopback.load();
+  o.answer(std::move(told));
+}
+
+// --- the cluster
+
+CONFMAN_DECL void tell_of_administration(const connection& client, const std::string& what) {
+  client.home.map().report({severity::info, event_kind::client, {}, client.name() + " asks to " + what});
+}
+
+// "remove node 2, make node 4 a voter"
+[[nodiscard]] inline std::string changes_in_words(const protocol::change_members& r) {
+  using action = member_change::action;
+  constexpr std::size_t named = 16;
+  std::string text;
+  for (std::size_t i = 0; i < std::min(r.changes.size(), named); ++i) {
+    const action what = r.changes[i].what;
+    text += i == 0 ? "" : ", ";
+    text += what == action::remove ? "remove" : what == action::update ? "update" : "make";
+    text += " node " + std::to_string(r.changes[i].who.id.value());
+    text += what == action::add_voter ? " a voter" : what == action::add_learner ? " a learner" : "";
+  }
+  return text + (r.changes.size() > named ? " and more" : "") + (r.forced ? ", by force" : "");
+}
+
+// Calls begin(done), and tells the log who has asked for it.
+template <class Begin>
+void administer(const order& o, const std::string& what, Begin begin) {
+  const result<call_pointer> waits = o.begin_call();
+  if (!waits) return o.refuse(waits.error());
+  tell_of_administration(o.client, what);
+  begin([waiting = *waits, what](const failure& error, version at) {
+    waiting->client->guard([&] {
+      const node_status now = waiting->client->home.map().status();
+      const member* const leader = now.members.find_member(now.leader);
+      const bool is_bare = error && error.what == error.code.message();
+      waiting->answer(is_bare ? failure(error.code, "can't " + what + ": " + error.what) : error,
+                      protocol::cluster_answer{at, now.leader, leader ? leader->address : ""});
+    });
+  });
+}
+
+inline void carry_out(const order& o, protocol::change_members&& r) {
+  administer(o, "change the members: " + changes_in_words(r), [&](served_map::cluster_done done) {
+    o.client.home.map().change_members(std::move(r.changes), r.forced, std::move(done));
+  });
+}
+
+inline void carry_out(const order& o, protocol::transfer_leadership&& r) {
+  const std::string to = r.to ? " to node " + std::to_string(r.to.value()) : "";
+  administer(o, "transfer leadership" + to, [&](served_map::cluster_done done) {
+    o.client.home.map().transfer_leadership(r.to, std::move(done));
+  });
+}
+
+inline void carry_out(const order& o, protocol::take_snapshot&&) {
+  administer(o, "take a snapshot",
+             [&](served_map::cluster_done done) { o.client.home.map().take_snapshot({}, std::move(done)); });
+}
+
+CONFMAN_DECL void serve(connection& client, protocol::request&& asked, std::size_t bytes) {
+  const bool refers =
+      asked.body.index() == kind_of<protocol::more>() || asked.body.index() == kind_of<protocol::cancel>();
+  if (!refers && (asked.id == 0 || client.find(asked.id)))
+    return client.dismiss(
+        {errc::bad_frame,
+         "a request has the id " + std::to_string(asked.id) +
+             ", but an id must be nonzero and not already in use: check which program sends the request"});
+  const std::size_t kind = asked.body.index();
+  if (client.home.is_relay() && kind > kind_of<protocol::cancel>() && kind != kind_of<protocol::feed>() &&
+      kind != kind_of<protocol::gossip>())
+    return client.refuse(
+        asked.id,
+        {errc::not_allowed, "this is a relay, which serves only readers: connect to a member instead"});
+  const bool writes = std::holds_alternative<protocol::write>(asked.body) ||
+                      std::holds_alternative<protocol::commit>(asked.body);
+  const order o{client, asked.id, bytes, writes};
+  if (failure refused = authorize(client.who(), asked.body)) return o.refuse(std::move(refused));
+  std::visit([&o](auto& body) { carry_out(o, std::move(body)); }, asked.body);
+}
+
+}  // namespace confman::service

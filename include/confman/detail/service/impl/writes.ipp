@@ -1,0 +1,274 @@
+// Writes, transactions and sessions of clients, and how they come to bear the client's name.
+#pragma once
+
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "confman/detail/map/watch.hpp"
+#include "confman/detail/service/requests.hpp"
+
+namespace confman::service {
+
+// Without TLS all clients have one role, and need no proof. If there is one, it shows that the session is
+// this cluster's: a cluster that was founded anew gives the same ids again.
+[[nodiscard]] inline failure check_session(connection& client, const protocol::session_name& session) {
+  if (session.id == 0 || (!client.home.settings.tls && session.proof == 0)) return {};
+  if (session.id == client.proven.id && session.proof == client.proven.proof) return {};
+  if (!is_proven(client.home.map().status().members, client.who().role, session))
+    return {errc::session_expired, "session " + std::to_string(session.id) +
+                                       " can't be used: it belongs to another role or cluster, or the member "
+                                       "that opened it has left the cluster. Open a new session"};
+  client.proven = session;
+  return {};
+}
+
+// A client's write on its way. The time share counts it while it lives, to tell it from others' writes.
+class client_write {
+ public:
+  [[nodiscard]] static result<std::shared_ptr<client_write>> begin(const order& o,
+                                                                   const protocol::session_name& session) {
+    if (failure foreign = check_session(o.client, session)) return foreign;
+    result<call_pointer> waits = o.begin_call();
+    if (!waits) return waits.error();
+    return std::make_shared<client_write>(*std::move(waits), o.bytes);
+  }
+  client_write(call_pointer waits, std::size_t bytes) noexcept : call_(std::move(waits)) {
+    time_share& share = client().home.share;
+    share.begin_write(bytes > max_piece_bytes ? bytes / max_piece_bytes + 2 : 1);
+    share.charge(cost_of_call + cost_of_bytes(std::min<std::size_t>(bytes, 4096)));  // larger ones have paid
+  }
+  client_write(client_write&&) = delete;
+  ~client_write() { client().home.share.end_write(); }
+
+  [[nodiscard]] connection& client() const noexcept { return *call_->client; }
+  void answer(failure error, protocol::answer_body body) const {
+    call_->answer(std::move(error), std::move(body));
+  }
+  // `subject`: "key '/a'".
+  void answer(std::error_code code, const std::string& subject, const apply_result& done) const {
+    answer(code ? failure(code, subject + ": " + code.message()) : failure(), protocol::write_answer{done});
+  }
+
+ private:
+  call_pointer call_;
+};
+using write_pointer = std::shared_ptr<client_write>;
+
+[[nodiscard]] inline once token_of(const protocol::once_token& token) noexcept {
+  return {token.session.id, token.sequence, token.acknowledged};
+}
+
+// The map refuses the same, but gives a write's caller the code alone.
+[[nodiscard]] inline failure check_token(const protocol::once_token& t) {
+  if (t.session.id == 0 ? t.sequence == 0 : t.sequence != 0 && t.acknowledged <= t.sequence) return {};
+  return {errc::bad_option, "the write has invalid session data: session " + std::to_string(t.session.id) +
+                                ", sequence " + std::to_string(t.sequence) + ", acknowledged " +
+                                std::to_string(t.acknowledged) +
+                                ". With a session, the sequence must be at least 1, and acknowledged must "
+                                "not exceed the sequence. Without a session (id 0), the sequence must be 0"};
+}
+
+inline void write_plainly(const write_pointer& waiting, const protocol::write& r) {
+  waiting->client().home.map().write(
+      r.kind, r.key, r.value, r.expected_revision, token_of(r.once),
+      [waiting, key = r.key](std::error_code code, const apply_result& done) {
+        waiting->client().guard(
+            [&] { waiting->answer(code, code ? "key " + detail::quoted(key) : "", done); });
+      });
+}
+
+// --- writes with a name. Only a transaction can have a note, and its answer lacks the key's former revision.
+
+// A key's modify revision, 0 if it wasn't there, as of some revision of the map.
+struct sighting {
+  std::uint64_t of_map = 0;
+  std::uint64_t of_key = 0;
+  std::uint64_t key_version = 0;
+  std::uint64_t created = 0;
+};
+[[nodiscard]] inline sighting sight(const map_reader& state, std::string_view key) {
+  const read_guard now = state.read();
+  const record* const found = now.find(key);
+  if (found == nullptr) return {now.revision()};
+  return {now.revision(), found->modify_revision(), found->key_version(), found->create_revision()};
+}
+
+// What the key's revision was just before the entry `revision`, by the watches' history. `known`: how the key
+// was at some earlier time.
+[[nodiscard]] inline std::optional<std::uint64_t> previous_by_changes(map_reader& state, std::string_view key,
+                                                                      std::optional<sighting> known,
+                                                                      std::uint64_t revision) {
+  watch_hub& hub = state.watches();
+  const sighting now = sight(state, key);
+  const std::uint64_t floor = hub.floor();
+  if (floor >= revision) return std::nullopt;
+  if (known && known->of_map < floor) known.reset();
+  const result<watch_id> added = hub.add(key, known ? known->of_map : floor, watch_limits(), [] {});
+  if (!added) return std::nullopt;
+  const change_batch batch = hub.take(*added);
+  hub.remove(*added);
+  std::optional<std::uint64_t> previous;
+  if (known) previous = known->of_key;
+  for (const change& c : batch.changes) {
+    if (c.key() != key) continue;
+    if (c.revision() < revision) {
+      previous = c.kind == change_kind::put ? c.revision() : 0;
+      continue;
+    }
+    // The first change from then on knows something of the time before it.
+    if (c.kind == change_kind::erase) return c.entry.modify_revision();
+    if (c.entry.key_version() <= 2) return c.entry.key_version() == 2 ? c.entry.create_revision() : 0;
+    return previous;
+  }
+  // Nothing has happened to the key since.
+  return batch.through >= now.of_map ? now.of_key : previous;
+}
+
+// The same by all that this member has. It has applied the entry. `earlier`: how the key was when the write
+// began; that is after the entry if a session has repeated its answer.
+[[nodiscard]] inline std::optional<std::uint64_t> find_previous(map_reader& state, std::string_view key,
+                                                                const sighting& earlier,
+                                                                std::uint64_t revision) {
+  const sighting now = sight(state, key);
+  const bool before = earlier.of_map < revision;
+  if (now.of_key != 0 && now.of_key < revision) return now.of_key;
+  if (now.created == revision) return 0;
+  if (before && now.of_key == revision && now.created == earlier.created &&
+      now.key_version == earlier.key_version + 1)
+    return earlier.of_key;
+  if (const auto found =
+          previous_by_changes(state, key, before ? std::optional(earlier) : std::nullopt, revision))
+    return found;
+  const result<map_snapshot> then = state.at(revision - 1);
+  if (!then) return std::nullopt;
+  const record* const was = then->find(key);
+  return was ? was->modify_revision() : 0;
+}
+
+// No key has this revision, so a comparison with it fails. A guess could pass for the truth.
+inline constexpr std::uint64_t forgotten_revision = ~std::uint64_t{0};
+
+inline void write_unnamed(const write_pointer& waiting, const protocol::write& r, errc why,
+                          const char* because) {
+  connection& client = waiting->client();
+  client.home.report(
+      severity::warning, event_kind::security, why,
+      client.name() + " writes " + detail::quoted(r.key) +
+          ". The write proceeds, but the client can't be recorded as the actor in the key's history: " +
+          because);
+  write_plainly(waiting, r);
+}
+
+inline void write_named(const write_pointer& waiting, const std::shared_ptr<const protocol::write>& r) {
+  const bool puts = r->kind == command_kind::put || r->kind == command_kind::compare_exchange;
+  const bool compares = r->kind == command_kind::compare_exchange || r->kind == command_kind::compare_erase;
+  transaction t;
+  t.note(waiting->client().who().actor, {});
+  if (compares) t.expect(r->key, r->expected_revision);
+  puts ? t.put(r->key, r->value) : t.erase(r->key);
+  if (t.problem())
+    return write_unnamed(waiting, *r, errc::value_too_large,
+                         "only values of less than 16 MiB can have audit metadata");
+  served_map& map = waiting->client().home.map();
+  const sighting earlier = sight(map.state(), r->key);
+  map.commit(
+      t, token_of(r->once), [waiting, r, earlier, compares](std::error_code code, const commit_result& c) {
+        server& home = waiting->client().home;
+        waiting->client().guard([&] {
+          if (code == errc::format_unsupported && !home.ended())
+            return write_unnamed(waiting, *r, errc::format_unsupported,
+                                 "recording the actor needs a transaction, and some members may not support "
+                                 "transactions; upgrade the older members, and start those that are down");
+          apply_result done;
+          done.at = c.at;
+          done.revision = c.revision;
+          if (!code || code == errc::compare_failed) {
+            done.previous_revision = !code && compares
+                                         ? r->expected_revision
+                                         : find_previous(home.map().state(), r->key, earlier, done.revision)
+                                               .value_or(forgotten_revision);
+            done.existed = done.previous_revision != 0;
+            done.replayed = earlier.of_map >= done.revision;
+          }
+          waiting->answer(code, code ? "key " + detail::quoted(r->key) : "", done);
+        });
+      });
+}
+
+CONFMAN_DECL void carry_out(const order& o, protocol::write&& r) {
+  if (r.kind == command_kind::erase || r.kind == command_kind::compare_erase) r.value.clear();
+  if (r.kind == command_kind::put || r.kind == command_kind::erase) r.expected_revision = 0;
+  if (failure wrong = validate_value(r.key, r.value.size(), o.client.home.settings.max_value_bytes))
+    return o.refuse(std::move(wrong));
+  if (failure wrong = check_token(r.once)) return o.refuse(std::move(wrong));
+  const result<write_pointer> waits = client_write::begin(o, r.once.session);
+  if (!waits) return o.refuse(waits.error());
+  if (o.client.who().actor.empty()) return write_plainly(*waits, r);
+  write_named(*waits, std::make_shared<const protocol::write>(std::move(r)));
+}
+
+CONFMAN_DECL void carry_out(const order& o, protocol::commit&& r) {
+  const result<transaction> t = transaction::decoded(r.items, o.client.who().actor);
+  if (!t) return o.refuse(t.error());
+  const result<write_pointer> waits = client_write::begin(o, r.once.session);
+  if (!waits) return o.refuse(waits.error());
+  // Each change is work for every member, and a directory may have thousands.
+  std::int64_t changes = 0;
+  detail::transaction_item item;
+  for (detail::transaction_reader reader(r.items); reader.next(item);)
+    changes += item.kind == detail::item_kind::erase_below ? 100 : 1;
+  o.client.home.share.charge(std::chrono::microseconds(3) * changes);
+  o.client.home.map().commit(
+      *t, token_of(r.once), [waiting = *waits](std::error_code code, const commit_result& done) {
+        waiting->client().guard([&] {
+          waiting->answer(code ? failure(code, done.what) : failure(), protocol::commit_answer{done});
+        });
+      });
+}
+
+// --- sessions
+
+CONFMAN_DECL void carry_out(const order& o, protocol::open_session&& r) {
+  if (r.time_to_live_ms < 1 || r.time_to_live_ms > max_session_ttl_ms)
+    return o.refuse({errc::bad_option, "a session's time to live is " + std::to_string(r.time_to_live_ms) +
+                                           " ms, which is out of range: choose 1 to " +
+                                           std::to_string(max_session_ttl_ms) + " ms (7 days)"});
+  const result<write_pointer> waits = client_write::begin(o, {});
+  if (!waits) return o.refuse(waits.error());
+  o.client.home.map().session(
+      command_kind::session_open, 0, to_time(r.time_to_live_ms),
+      [waiting = *waits](std::error_code code, const apply_result& done) {
+        connection& client = waiting->client();
+        client.guard([&] {
+          if (code) return waiting->answer({code, "no session was opened: " + code.message()}, {});
+          const std::uint64_t proof =
+              prove_session(client.home.map().status().members, client.who().role, done.revision);
+          waiting->answer({}, protocol::session_answer{{done.revision, proof}, done.at});
+        });
+      });
+}
+
+inline void change_session(const order& o, command_kind kind, const protocol::session_name& session) {
+  if (session.id == 0)
+    return o.refuse({errc::bad_option, "0 is not a valid session id: open a session first"});
+  const result<write_pointer> waits = client_write::begin(o, session);
+  if (!waits) return o.refuse(waits.error());
+  o.client.home.map().session(
+      kind, session.id, {},
+      [waiting = *waits, id = session.id](std::error_code code, const apply_result& done) {
+        waiting->client().guard([&] { waiting->answer(code, "session " + std::to_string(id), done); });
+      });
+}
+
+CONFMAN_DECL void carry_out(const order& o, protocol::keep_session&& r) {
+  change_session(o, command_kind::session_keep_alive, r.session);
+}
+
+CONFMAN_DECL void carry_out(const order& o, protocol::close_session&& r) {
+  change_session(o, command_kind::session_close, r.session);
+}
+
+}  // namespace confman::service

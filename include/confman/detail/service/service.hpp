@@ -1,0 +1,18 @@
+// The clients' service as a whole. Its parts call each other, so their bodies come after all declarations.
+#pragma once
+
+#include "confman/detail/service/connection.hpp"
+#include "confman/detail/service/requests.hpp"
+#include "confman/detail/service/server.hpp"
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/detail/map/map_state.hpp"  // has the bodies of map_reader
+#include "confman/detail/service/impl/connection.ipp"
+#include "confman/detail/service/impl/listings.ipp"
+#include "confman/detail/service/impl/locks.ipp"
+#include "confman/detail/service/impl/readers.ipp"
+#include "confman/detail/service/impl/requests.ipp"
+#include "confman/detail/service/impl/server.ipp"
+#include "confman/detail/service/impl/watches.ipp"
+#include "confman/detail/service/impl/writes.ipp"
+#endif

@@ -1,0 +1,102 @@
+// What a program can ask about all of its settings, without changing one.
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "confman/api/map/limits.hpp"
+#include "confman/detail/settings/impl/settings_book.ipp"
+#include "confman/detail/settings/setting_value.hpp"
+#include "confman/settings/settings.hpp"
+
+namespace confman {
+
+namespace detail {
+
+CONFMAN_DECL std::vector<std::shared_ptr<kept_value>> settings_book::in_use() const {
+  std::vector<std::shared_ptr<kept_value>> all;
+  for (const auto& [key, record] : records_)
+    for (const std::shared_ptr<kept_value>& value : record->values)
+      if (value->users != 0) all.push_back(value);
+  std::stable_sort(all.begin(), all.end(),
+                   [](const auto& one, const auto& other) { return one->key->key < other->key->key; });
+  return all;
+}
+
+CONFMAN_DECL std::string settings_book::undeclared(std::string_view key) const {
+  const std::string none = "no setting has the key " + detail::quoted(key) + ": ";
+  std::string nearest;
+  std::ptrdiff_t most_alike = -1;
+  for (const std::shared_ptr<kept_value>& value : in_use()) {
+    const std::string& known = value->key->key;
+    if (key.starts_with(known + "/"))  // a file makes a key of each field of a struct
+      return none + detail::quoted(known) +
+             " is a single setting, so write all its fields as one value, such as " +
+             value->key->masked(detail::quoted(value->value->text(*value->value->initial())));
+    const auto alike = std::mismatch(key.begin(), key.end(), known.begin(), known.end()).first - key.begin();
+    if (alike > most_alike) {
+      most_alike = alike;
+      nearest = known;
+    }
+  }
+  return none + (nearest.empty() ? "no settings are declared"
+                                 : "the most similar key is " + detail::quoted(nearest));
+}
+
+CONFMAN_DECL failure settings_book::check(std::string_view key, std::string_view text) const {
+  if (failure impossible = validate_key(key)) return impossible;
+  const lock guard(mutex_);
+  const auto known = records_.find(key);
+  // A copy, since the user's functions may add some.
+  const auto values = known != records_.end() ? known->second->values : decltype(key_record::values)();
+  bool declared = false;
+  for (const std::shared_ptr<kept_value>& value : values) {
+    if (value->users == 0) continue;
+    declared = true;
+    content read;
+    if (failure refused = read_text_of(*value->value, text, read)) return refused;
+  }
+  return declared ? failure() : failure(errc::bad_option, undeclared(key));
+}
+
+CONFMAN_DECL std::vector<std::pair<std::string, explanation>> settings_book::explain() const {
+  const lock guard(mutex_);
+  std::vector<std::pair<std::string, explanation>> all;
+  for (const std::shared_ptr<kept_value>& value : in_use())
+    all.emplace_back(value->key->key, explain(*value));
+  return all;
+}
+
+CONFMAN_DECL std::vector<std::string> settings_book::problems() const {
+  const lock guard(mutex_);
+  std::vector<std::string> all;
+  for (const std::shared_ptr<kept_value>& value : in_use()) {
+    if (value->refused) all.push_back(refusal(*value, audience::caller));
+    for (std::string& fault : faults_of(*value, audience::caller)) all.push_back(std::move(fault));
+  }
+  for (std::string& problem : all) problem = one_line(std::move(problem));
+  std::sort(all.begin(), all.end());
+  all.erase(std::unique(all.begin(), all.end()), all.end());
+  return all;
+}
+
+}  // namespace detail
+
+CONFMAN_DECL failure settings::check(std::string_view key, std::string_view text) const {
+  return book_->check(key, text);
+}
+
+CONFMAN_DECL std::vector<std::pair<std::string, explanation>> settings::explain() const {
+  return book_->explain();
+}
+
+CONFMAN_DECL std::vector<std::string> settings::problems() const {
+  return book_->problems();
+}
+
+}  // namespace confman

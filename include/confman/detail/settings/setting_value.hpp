@@ -1,0 +1,104 @@
+// A value of an unknown type, as the book of settings sees it.
+#pragma once
+
+#include <exception>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "confman/detail/settings/pins.hpp"
+#include "confman/error.hpp"
+#include "confman/settings/setting_key.hpp"
+
+namespace confman {
+
+class settings;
+struct explanation;
+
+namespace detail {
+
+// Inside a catch block: the text of the user's exception, which may be of any type.
+[[nodiscard]] inline std::string what_was_thrown() {
+  try {
+    throw;
+  } catch (const std::exception& thrown) {
+    return thrown.what();
+  } catch (...) {
+    return "an unknown exception";
+  }
+}
+
+// What the settings of one key, type and default share. The book calls all functions under its lock. Those
+// that run the user's code pass on nothing that it throws.
+class setting_value {
+ public:
+  using content = std::shared_ptr<const pinnable>;
+
+  setting_value() = default;
+  setting_value(const setting_value&) = delete;
+  setting_value& operator=(const setting_value&) = delete;
+  virtual ~setting_value() = default;
+
+  [[nodiscard]] virtual content initial() const noexcept = 0;
+  // Parses `text`. Null: it can't be read or the rules refuse it, and `why` has the reason.
+  [[nodiscard]] virtual content read(std::string_view text, std::string& why) const = 0;
+  // Why the rules refuse `value`; "" if they allow it.
+  [[nodiscard]] virtual std::string refuse(const pinnable& value) const = 0;
+  [[nodiscard]] virtual std::string text(const pinnable& value) const = 0;
+  // Whether they are equal; false also if they can't be compared.
+  [[nodiscard]] virtual bool same(const pinnable& one, const pinnable& other) const = 0;
+  // Readers get this one from now on.
+  virtual void show(const pinnable& value) noexcept = 0;
+  // No layer holds it any more, and readers don't find it.
+  virtual void give_up(content old) noexcept = 0;
+
+  // The book's part of it, which is there as long as this is.
+  struct kept_value* kept = nullptr;
+};
+
+// How a setting asks for its value.
+struct declaration {
+  const void* type;  // one address for each T
+  const char* environment;
+  bool secret;
+  void* details;  // its default and rules
+  bool (*is_like)(const setting_value& there, const void* details);
+  std::unique_ptr<setting_value> (*make)(void* details);
+};
+
+// The value for that key and declaration: one that is there, or a new one. release() it. Throws
+// std::bad_alloc.
+[[nodiscard]] CONFMAN_DECL setting_value& declare(settings& in, const setting_key& key,
+                                                  const declaration& what);
+CONFMAN_DECL void release(setting_value& value) noexcept;
+[[nodiscard]] CONFMAN_DECL explanation explain(const setting_value& value);
+// As the program names it: valid as long as the value.
+[[nodiscard]] CONFMAN_DECL std::string_view key_of(const setting_value& value) noexcept;
+
+// Keeps its default and its rules, though no setting may use it any more.
+[[nodiscard]] CONFMAN_DECL std::shared_ptr<const setting_value> keep(const setting_value& value);
+// Parses `text` into `read` as the settings of `value` would, without changing them. Errors: bad_value.
+[[nodiscard]] CONFMAN_DECL failure read_text_of(const setting_value& value, std::string_view text,
+                                                setting_value::content& read);
+// The text `now` with as few changes as make its settings read `fresh` from it: see update_json().
+// Errors, only if `whole` is false: bad_value, because fields that this program doesn't know would be lost.
+[[nodiscard]] CONFMAN_DECL result<std::string> renew_text_of(const setting_value& value, std::string_view now,
+                                                             std::string_view before,
+                                                             const std::string& fresh, bool whole);
+// The failure that says why not.
+[[nodiscard]] CONFMAN_DECL failure refuse_text_of(const setting_value& value, std::string_view text,
+                                                  const std::string& why);
+
+// From now on `value` has this one, until end_override() with the same `id`. Calls the followers.
+CONFMAN_DECL void begin_override(setting_value& value, const void* id, setting_value::content with);
+CONFMAN_DECL void end_override(setting_value& value, const void* id) noexcept;
+
+// Ends the process with a sentence: a setting was read before its constructor ran.
+[[noreturn, gnu::cold]] CONFMAN_DECL void read_too_early() noexcept;
+
+}  // namespace detail
+}  // namespace confman
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/detail/settings/impl/settings.ipp"
+#endif

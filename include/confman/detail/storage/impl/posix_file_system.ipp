@@ -1,0 +1,385 @@
+#pragma once
+
+#include "confman/storage/file_system.hpp"
+
+#if !defined(_WIN32)
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <sys/uio.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <filesystem>
+#include <system_error>
+
+#include "confman/detail/platform/path.hpp"
+#include "confman/detail/platform/posix_files.hpp"
+#include "confman/detail/storage/real_disks.hpp"
+
+namespace confman {
+
+namespace detail {
+
+inline std::string disk_advice(int error) {
+  if (posix_files::cannot_lock(error))
+    return "this file system can't lock files (it may be a network share): put the directory on a local file "
+           "system";
+  switch (error) {
+    case ENOSPC:
+    case EDQUOT:
+      return "free up space on this file system (or raise the quota), then restart the member";
+    case EACCES:
+    case EPERM:
+    case EBADF:  // a write gets this if open_file() fell back to reading
+      return "give the user that runs this process read and write permission for that path";
+    case EROFS:
+      return std::string("the file system is mounted read-only: find out why (") + posix_files::system_log +
+             "), remount it, then restart the member";
+    case ENOENT:
+      return "the file or directory is missing: check the configured data directory";
+    case ENOTDIR:
+      return "part of the path is a file, not a directory: choose another data directory";
+    case EMFILE:
+      return "raise the limit of open files (ulimit -n)";
+    case ENFILE:
+      return std::string(
+                 "the system-wide limit of open files is reached: find the process that has too many files "
+                 "open, or raise ") +
+             posix_files::limit_of_all_files + " (sysctl)";
+    case EIO:
+      return std::string("the disk reports an error: check it (") + disk_tools +
+             ") and replace it if necessary";
+    default:
+      return "check the file system and its disk, then restart the member";
+  }
+}
+
+inline failure disk_failure(const char* operation, const std::string& path, int error) {
+  return {errc::storage_failed, std::string(operation) + " " + path + ": " +
+                                    std::generic_category().message(error) + "; " + disk_advice(error)};
+}
+
+inline failure disk_failure(const char* operation, const std::string& path, std::uint64_t offset, int error) {
+  return disk_failure(operation, at_offset(path, offset), error);
+}
+
+// Writes every piece, whatever the kernel takes at a time. `pieces` is consumed.
+inline failure write_all(int descriptor, const std::string& path, std::uint64_t offset, iovec* pieces,
+                         std::size_t count) {
+  while (count != 0) {
+    if (pieces->iov_len == 0) {  // a write of nothing would look like a full disk
+      ++pieces, --count;
+      continue;
+    }
+    const ssize_t written = posix_files::write_some(descriptor, pieces, count, static_cast<off_t>(offset));
+    if (written < 0 && errno == EINTR) continue;
+    if (written < 0) return disk_failure("write", path, offset, errno);
+    if (written == 0) return disk_failure("write", path, offset, ENOSPC);
+    offset += static_cast<std::uint64_t>(written);
+    auto left = static_cast<std::size_t>(written);
+    for (; count != 0 && left >= pieces->iov_len; ++pieces, --count) left -= pieces->iov_len;
+    if (left != 0) {
+      pieces->iov_base = static_cast<char*>(pieces->iov_base) + left;
+      pieces->iov_len -= left;
+    }
+  }
+  return {};
+}
+
+inline bool no_space(int error) noexcept {
+  return error == ENOSPC || error == EDQUOT;
+}
+
+inline bool no_writing(int error) noexcept {
+  return error == EACCES || error == EPERM || error == EROFS;
+}
+
+inline bool no_descriptor(int error) noexcept {
+  return error == EMFILE || error == ENFILE;
+}
+
+// Opens `name`, which begins at the directory `at` unless it is absolute, or sets errno. Waits for a free
+// descriptor where this thread has the patience.
+inline int open_patiently(const char* operation, const std::string& path, int at, const std::string& name,
+                          int flags) {
+  for (;;) {
+    int descriptor = ::openat(at, name.c_str(), flags | O_CLOEXEC, 0600);
+    // A server that has closed its standard streams may go on writing to them: never into a file of ours.
+    if (descriptor >= 0 && descriptor <= STDERR_FILENO) {
+      const int above = ::fcntl(descriptor, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
+      const int error = errno;
+      ::close(std::exchange(descriptor, above));
+      errno = error;
+    }
+    if (descriptor >= 0) return descriptor;
+    const int error = errno;
+    if (error == EINTR) continue;
+    if (no_descriptor(error) && descriptor_patience::wait(disk_failure(operation, path, error))) continue;
+    errno = error;
+    return -1;
+  }
+}
+
+// Versions up to 0.2.0 left a file's mode to the umask. A failure is no reason to refuse the directory: the
+// file may be another user's, or the file system may have no modes.
+inline void make_private(int directory, const std::string& name) {
+  struct stat info {};
+  if (::fstatat(directory, name.c_str(), &info, AT_SYMLINK_NOFOLLOW) != 0) return;
+  if (!S_ISREG(info.st_mode) || (info.st_mode & 0077) == 0) return;
+  // fchmodat() would follow a link that has taken the file's place meanwhile.
+  const int file = ::openat(directory, name.c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+  if (file < 0) return;
+  (void)::fchmod(file, info.st_mode & 0700);
+  ::close(file);
+}
+
+inline bool holds_more_than(const std::string& directory, const std::string& name) {
+  std::error_code unreadable;
+  for (const auto& entry : std::filesystem::directory_iterator(directory, unreadable))
+    if (entry.path().filename() != name) return true;
+  return false;
+}
+
+}  // namespace detail
+
+CONFMAN_DECL posix_file_system::file::~file() {
+  if (descriptor_ < 0) return;
+  // Closing alone would leave the lock with a child that was forked meanwhile and still has the descriptor;
+  // and such a child must not take it from this process (flock(2)).
+  if (locked_by_ != 0 && locked_by_ == ::getpid()) (void)::flock(descriptor_, LOCK_UN);
+  ::close(descriptor_);
+}
+
+// A data directory holds all values, so only the user of this process may read it.
+CONFMAN_DECL failure posix_file_system::make_directory(const std::string& path) {
+  return make_directory(path, 0700);
+}
+
+CONFMAN_DECL failure posix_file_system::make_directory(const std::string& path, unsigned mode) {
+  struct stat info {};
+  if (::stat(path.c_str(), &info) == 0)
+    return S_ISDIR(info.st_mode) ? failure{} : detail::disk_failure("make directory", path, ENOTDIR);
+  const std::string parent = detail::parent_directory(path);
+  if (parent != path && parent != "." && parent != "/")
+    if (failure f = make_directory(parent, 0777)) return f;
+  if (::mkdir(path.c_str(), static_cast<mode_t>(mode)) != 0 && errno != EEXIST)
+    return detail::disk_failure("make directory", path, errno);
+  return sync_directory(parent);
+}
+
+CONFMAN_DECL result<std::vector<std::string>> posix_file_system::list_directory(const std::string& path) {
+  const std::shared_ptr<const file> locked = locked_.find(detail::without_slashes(path));
+  const int descriptor =
+      detail::open_patiently("list directory", path, locked ? locked->descriptor() : AT_FDCWD,
+                             locked ? "." : path, O_RDONLY | O_DIRECTORY);
+  if (descriptor < 0) return detail::disk_failure("list directory", path, errno);
+  DIR* directory = ::fdopendir(descriptor);
+  if (directory == nullptr) {
+    const int error = errno;
+    ::close(descriptor);
+    return detail::disk_failure("list directory", path, error);
+  }
+  std::vector<std::string> names;
+  errno = 0;
+  while (const dirent* found = ::readdir(directory)) {
+    const std::string_view name = found->d_name;
+    if (name != "." && name != "..") names.emplace_back(name);
+    errno = 0;
+  }
+  const int error = errno;
+  ::closedir(directory);
+  if (error != 0) return detail::disk_failure("list directory", path, error);
+  return names;
+}
+
+CONFMAN_DECL failure posix_file_system::sync_directory(const std::string& path) {
+  return locked_.sync_directory(path, [&path](const file* held) -> decltype(locked_)::directory_sync {
+    file opened;
+    if (held == nullptr) {
+      const int descriptor =
+          detail::open_patiently("open directory", path, AT_FDCWD, path, O_RDONLY | O_DIRECTORY);
+      if (descriptor < 0) return {detail::disk_failure("open directory", path, errno)};
+      opened = file(descriptor, path);
+    }
+    const int error = detail::posix_files::sync_names((held ? *held : opened).descriptor());
+    if (error == 0) return {};
+    return {detail::disk_failure("sync directory", path, error),
+            detail::posix_files::cannot_sync_names(error)};
+  });
+}
+
+CONFMAN_DECL posix_file_system::place posix_file_system::place_of(const std::string& path) const {
+  std::shared_ptr<const file> directory = locked_.find(detail::parent_directory(path));
+  if (!directory) return {nullptr, AT_FDCWD, path};
+  const int descriptor = directory->descriptor();
+  return {std::move(directory), descriptor, detail::split_path(path).second};
+}
+
+CONFMAN_DECL result<posix_file_system::file> posix_file_system::open_file(const std::string& path,
+                                                                          open_mode mode) {
+  const place where = place_of(path);
+  const auto open = [&](int flags) {
+    return detail::open_patiently("open", path, where.at, where.name, flags);
+  };
+  int descriptor = open(O_RDWR | (mode == open_mode::create ? O_CREAT : 0));
+  // Outside of a locked directory the library only reads the files that exist, and a backup may be read-only.
+  // Without O_NONBLOCK a named pipe would wait for a writer.
+  if (descriptor < 0 && mode == open_mode::existing && !where.directory && detail::no_writing(errno))
+    descriptor = open(O_RDONLY | O_NONBLOCK);
+  if (descriptor < 0) return detail::disk_failure("open", path, errno);
+  return file(descriptor, path);
+}
+
+CONFMAN_DECL failure posix_file_system::rename(const std::string& from, const std::string& to) {
+  const place old_place = place_of(from), new_place = place_of(to);
+  if (::renameat(old_place.at, old_place.name.c_str(), new_place.at, new_place.name.c_str()) != 0)
+    return detail::disk_failure("rename", from + " to " + to, errno);
+  return {};
+}
+
+CONFMAN_DECL failure posix_file_system::rename_new(const std::string& from, const std::string& to) {
+  const place old_place = place_of(from), new_place = place_of(to);
+  if (::linkat(old_place.at, old_place.name.c_str(), new_place.at, new_place.name.c_str(), 0) == 0) {
+    if (failure ignored = remove(from)) ignored.what.clear();
+    return {};
+  }
+  if (errno == EEXIST) return {errc::bad_option, to + " exists already"};
+  return rename(from, to);  // a file system without links
+}
+
+CONFMAN_DECL failure posix_file_system::remove(const std::string& path) {
+  const place where = place_of(path);
+  if (::unlinkat(where.at, where.name.c_str(), 0) != 0) return detail::disk_failure("remove", path, errno);
+  return {};
+}
+
+CONFMAN_DECL result<posix_file_system::file> posix_file_system::lock(const std::string& path) {
+  const std::string parent = detail::parent_directory(path), name = detail::split_path(path).second;
+  const int held = detail::open_patiently("open directory", parent, AT_FDCWD, parent, O_RDONLY | O_DIRECTORY);
+  if (held < 0) return detail::disk_failure("open directory", parent, errno);
+  const auto directory = std::make_shared<file>(held, parent);
+  // In that directory, whatever the path leads to by now.
+  int descriptor = detail::open_patiently("open", path, held, name, O_RDWR);
+  const bool made = descriptor < 0 && errno == ENOENT;
+  if (made) descriptor = detail::open_patiently("open", path, held, name, O_RDWR | O_CREAT);
+  if (descriptor < 0) return detail::disk_failure("open", path, errno);
+  file opened(descriptor, path);
+  if (::flock(descriptor, LOCK_EX | LOCK_NB) != 0)
+    return errno == EWOULDBLOCK ? detail::directory_in_use(path) : detail::disk_failure("lock", path, errno);
+  // The directory itself, too: somebody may have removed the file as a leftover, and its process still runs.
+  // Not every file system can do that; and on an empty directory the lock is the host's own.
+  if (::flock(held, LOCK_EX | LOCK_NB) == 0) {
+    directory->locked_by_ = ::getpid();
+  } else if (errno == EWOULDBLOCK && made && detail::holds_more_than(parent, name)) {
+    (void)::unlinkat(held, name.c_str(), 0);
+    return detail::directory_in_use(parent);
+  }
+  // The host may change its working directory.
+  opened.path_ = detail::absolute_path(path);
+  // Or get another root (chroot(2)): the path goes on from this one.
+  if (const int root = detail::open_patiently("open directory", "/", AT_FDCWD, "/", O_RDONLY | O_DIRECTORY);
+      root >= 0)
+    opened.root_ = std::make_shared<file>(root, "/");
+  locked_.hold(parent, directory);
+  opened.directory_ = directory;
+  opened.locked_by_ = ::getpid();
+  if (const result<std::vector<std::string>> names = list_directory(parent))
+    for (const std::string& each : *names)
+      if (detail::holds_values(each)) detail::make_private(held, each);
+  return opened;
+}
+
+CONFMAN_DECL failure posix_file_system::check_place(const file& lock, const std::string& name) const {
+  struct stat ours {
+  }, there{};
+  const int directory = lock.directory_->descriptor();
+  if (::fstat(directory, &ours) != 0) return {};
+  const std::string path = detail::parent_directory(lock.path());
+  const bool from_root = lock.root_ && path.rfind('/', 0) == 0 && path != "/";
+  const bool found = ::fstatat(from_root ? lock.root_->descriptor() : AT_FDCWD,
+                               path.c_str() + (from_root ? 1 : 0), &there, 0) == 0;
+  const bool same = found && there.st_ino == ours.st_ino && there.st_dev == ours.st_dev;
+  if (same && ::fstatat(directory, name.c_str(), &there, 0) == 0) return {};
+  // A disk that can't tell will show in other ways.
+  if ((!found || same) && errno != ENOENT && errno != ENOTDIR && errno != ESTALE) return {};
+  return detail::directory_lost(path);
+}
+
+CONFMAN_DECL result<std::uint64_t> posix_file_system::size(file& f) {
+  struct stat info {};
+  if (::fstat(f.descriptor(), &info) != 0) return detail::disk_failure("get the size of", f.path(), errno);
+  return static_cast<std::uint64_t>(info.st_size);
+}
+
+CONFMAN_DECL result<std::size_t> posix_file_system::read(file& f, std::uint64_t offset,
+                                                         std::span<char> into) {
+  std::size_t done = 0;
+  while (done != into.size()) {
+    const std::size_t part = std::min(into.size() - done, detail::posix_files::most_bytes_at_once);
+    const ssize_t got = ::pread(f.descriptor(), into.data() + done, part, static_cast<off_t>(offset + done));
+    if (got < 0 && errno == EINTR) continue;
+    if (got < 0) return detail::disk_failure("read", f.path(), offset + done, errno);
+    if (got == 0) break;
+    done += static_cast<std::size_t>(got);
+  }
+  return done;
+}
+
+CONFMAN_DECL failure posix_file_system::write(file& f, std::uint64_t offset,
+                                              std::span<const std::string_view> pieces) {
+  std::array<iovec, 64> few;  // enough for nearly every batch, without an allocation
+  for (std::size_t first = 0; first < pieces.size();) {
+    const std::size_t count = std::min(few.size(), pieces.size() - first);
+    std::uint64_t bytes = 0;
+    for (std::size_t i = 0; i < count; ++i) {
+      const std::string_view piece = pieces[first + i];
+      few[i] = {const_cast<char*>(piece.data()), piece.size()};
+      bytes += piece.size();
+    }
+    if (failure error = detail::write_all(f.descriptor(), f.path(), offset, few.data(), count)) return error;
+    offset += bytes;
+    first += count;
+  }
+  return {};
+}
+
+CONFMAN_DECL failure posix_file_system::zero_fill(file& f, std::uint64_t offset, std::uint64_t bytes) {
+  // In small writes: one write makes one folio of the page cache where the file system has large ones, and
+  // each later write and sync in it goes through all of its blocks.
+  static const std::array<char, 16 * 1024> zeros{};
+  while (bytes != 0) {
+    const std::size_t part = std::min<std::uint64_t>(zeros.size(), bytes);
+    iovec piece = {const_cast<char*>(zeros.data()), part};
+    if (failure error = detail::write_all(f.descriptor(), f.path(), offset, &piece, 1)) return error;
+    offset += part;
+    bytes -= part;
+  }
+  return {};
+}
+
+CONFMAN_DECL failure posix_file_system::resize(file& f, std::uint64_t bytes) {
+  if (::ftruncate(f.descriptor(), static_cast<off_t>(bytes)) != 0)
+    return detail::disk_failure("resize", f.path(), bytes, errno);
+  return {};
+}
+
+CONFMAN_DECL failure posix_file_system::sync(file& f) {
+  // No retry, not even on EINTR: after a failure the kernel may have dropped the dirty pages.
+  const int error = detail::posix_files::sync_data(f.descriptor());
+  if (error == 0) return locked_.file_synced(f.path());
+  return locked_.file_not_synced(f.path(), detail::disk_failure("sync", f.path(), error),
+                                 detail::no_space(error));
+}
+
+CONFMAN_DECL failure posix_file_system::sync_gently(file& f) {
+  return detail::sync_and_rest(*this, f);
+}
+
+}  // namespace confman
+
+#endif

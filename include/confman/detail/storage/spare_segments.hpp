@@ -1,0 +1,188 @@
+// Files that are ready to become a log's next segment: made beforehand, or freed and kept.
+#pragma once
+
+#include <algorithm>
+#include <atomic>
+#include <cstdint>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "confman/detail/storage/log_format.hpp"
+#include "confman/storage/file_system.hpp"
+#include "confman/storage/log_options.hpp"
+
+namespace confman {
+
+// How far the preparation of the next segment has come.
+enum class preparation {
+  nothing_to_do,  // one is ready, or none can be made now
+  ahead,          // of what is written to the active segment: it may rest
+  behind,
+};
+
+// Used by log<FileSystem>, on its thread. Another thread may call prepare() and wanted() meanwhile.
+//
+// A segment's blocks are written once before it is used, since a write that allocates blocks takes a commit
+// of the file system's journal with each sync. They are filled and synced in small steps: whoever syncs tens
+// of megabytes at once holds up every other sync of that disk for as long. No rule of durability hangs on it:
+// log_directory::create_segment() syncs the file again.
+template <file_system FileSystem>
+class spare_segments {
+ public:
+  static constexpr std::string_view prefix = "spare-";
+
+  spare_segments(FileSystem& fs, std::string directory, const log_options& options)
+      : fs_(&fs), directory_(std::move(directory)), options_(options), wanted_(options.prepare_ahead) {}
+
+  [[nodiscard]] std::string path(std::uint64_t number) const {
+    return directory_ + '/' + log_format::numbered_name(prefix, number);
+  }
+
+  // The path of a file of `capacity` bytes that is free for use; makes what is missing.
+  [[nodiscard]] result<std::string> take(std::uint64_t capacity) {
+    written(0);
+    if (capacity != options_.segment_bytes) return make_large(capacity);
+    for (;;) {
+      if (const auto number = take_ready()) return path(*number);
+      const std::lock_guard lock(filling_mutex_);
+      if (!any_ready())
+        if (failure f = step(hurried_steps * step_bytes())) return f;
+    }
+  }
+
+  // Takes a file that is no segment any more, or removes it. Its old frames never pass for new ones, see
+  // docs/format/log.md, so that nothing is filled again.
+  [[nodiscard]] failure keep_or_remove(const std::string& segment, std::uint64_t capacity) {
+    if (capacity != options_.segment_bytes || count_ready() >= options_.recycled_segments)
+      return fs_->remove(segment);
+    const std::uint64_t number = next_++;
+    if (failure f = fs_->rename(segment, path(number))) return f;
+    add_ready(number);
+    return {};
+  }
+
+  // So much of the active segment is written.
+  void written(std::uint64_t bytes) noexcept { written_.store(bytes, std::memory_order_relaxed); }
+
+  // prepare() has something to do.
+  [[nodiscard]] bool wanted() const noexcept { return wanted_.load(std::memory_order_relaxed); }
+
+  // Why prepare() has failed since the last call of this, if it did.
+  [[nodiscard]] failure take_trouble() {
+    const std::lock_guard lock(filling_mutex_);
+    return std::exchange(trouble_, {});
+  }
+
+  // Fills and syncs the next small part of a segment, if none is ready. A failure (a full disk) is not one of
+  // the log: nothing is tried again until the segment is needed, unless there was no file to begin with.
+  preparation prepare() {
+    const std::lock_guard lock(filling_mutex_);
+    if (!wanted()) return preparation::nothing_to_do;
+    if (failure f = step(step_bytes())) {
+      trouble_ = std::move(f);
+      return preparation::nothing_to_do;
+    }
+    if (!wanted()) return preparation::nothing_to_do;
+    // A quarter faster than the log grows, so that it is ready in time.
+    const std::uint64_t log = written_.load(std::memory_order_relaxed);
+    return filled_ < log + log / 4 ? preparation::behind : preparation::ahead;
+  }
+
+ private:
+  using file = typename FileSystem::file;
+
+  // Of one fill, each followed by a sync: measured, appends beside it hardly notice.
+  [[nodiscard]] std::uint64_t step_bytes() const noexcept {
+    return std::clamp<std::uint64_t>(options_.segment_bytes / 64, 512, std::uint64_t{256} << 10);
+  }
+
+  // As much at a time when a batch waits for the segment: measured, it is there in a third of the time.
+  static constexpr std::uint64_t hurried_steps = 16;
+
+  // ---- what is ready; never waits for the disk, so that who frees segments doesn't wait for who fills one
+
+  [[nodiscard]] std::size_t count_ready() {
+    const std::lock_guard lock(ready_mutex_);
+    return ready_.size();
+  }
+  [[nodiscard]] bool any_ready() { return count_ready() != 0; }
+  void add_ready(std::uint64_t number) {
+    const std::lock_guard lock(ready_mutex_);
+    ready_.push_back(number);
+    wanted_ = false;
+  }
+  [[nodiscard]] std::optional<std::uint64_t> take_ready() {
+    const std::lock_guard lock(ready_mutex_);
+    if (ready_.empty()) return std::nullopt;
+    const std::uint64_t number = ready_.back();
+    ready_.pop_back();
+    wanted_ = options_.prepare_ahead && ready_.empty();
+    return number;
+  }
+
+  // ---- making one; under filling_mutex_
+
+  // Not filled: it is written once, in one piece, so that this would only double the work.
+  [[nodiscard]] result<std::string> make_large(std::uint64_t capacity) {
+    std::string made = path(next_++);
+    result<file> f = fs_->open_file(made, open_mode::create);
+    if (!f) return f.error();
+    if (failure e = fs_->resize(*f, capacity)) return e;
+    return made;
+  }
+
+  [[nodiscard]] failure step(std::uint64_t bytes) {
+    failure f = fill(std::min(bytes, options_.segment_bytes - filled_));
+    if (f && filling_) abandon();
+    return f;
+  }
+
+  [[nodiscard]] failure fill(std::uint64_t bytes) {
+    if (!filling_) {
+      if (filling_number_ == 0)
+        filling_number_ = next_++;  // the same one after a failure, which is told once
+      result<file> f = fs_->open_file(path(filling_number_), open_mode::create);
+      if (!f) return f.error();
+      filling_ = std::move(*f);
+    }
+    if (failure f = fs_->zero_fill(*filling_, filled_, bytes)) return f;
+    if (failure f = fs_->sync(*filling_)) return f;
+    filled_ += bytes;
+    if (filled_ < options_.segment_bytes) return {};
+    filling_.reset();
+    filled_ = 0;
+    add_ready(std::exchange(filling_number_, 0));
+    return {};
+  }
+
+  // Gives the space back; a failure here is of no consequence, the next open removes the file.
+  void abandon() {
+    filling_.reset();
+    if (failure ignored = fs_->remove(path(std::exchange(filling_number_, 0)))) ignored.what.clear();
+    filled_ = 0;
+    const std::lock_guard lock(ready_mutex_);
+    wanted_ = false;
+  }
+
+  FileSystem* fs_;
+  std::string directory_;
+  log_options options_;
+  std::atomic<std::uint64_t> next_{1};     // number of the next file
+  std::atomic<std::uint64_t> written_{0};  // bytes of the active segment
+  std::atomic<bool> wanted_;
+
+  std::mutex ready_mutex_;
+  std::vector<std::uint64_t> ready_;  // complete files
+
+  std::mutex filling_mutex_;          // held during a step
+  std::optional<file> filling_;       // while it grows
+  std::uint64_t filling_number_ = 0;  // 0: none was begun
+  std::uint64_t filled_ = 0;
+  failure trouble_;
+};
+
+}  // namespace confman

@@ -1,0 +1,146 @@
+#pragma once
+
+#include <algorithm>
+#include <asio/post.hpp>
+#include <exception>
+#include <new>
+#include <string_view>
+#include <system_error>
+#include <thread>
+#include <utility>
+
+#include "confman/detail/platform/detach_thread.hpp"
+#include "confman/detail/platform/remedies.hpp"
+#include "confman/detail/transport/name_lookup.hpp"
+#include "confman/detail/transport/quiet_thread.hpp"
+#include "confman/detail/transport/socket_calls.hpp"
+
+namespace confman::detail {
+
+CONFMAN_DECL name_lookup::name_lookup(asio::any_io_executor executor, host_lookup look_up)
+    : look_up_(look_up ? std::move(look_up) : host_lookup(look_up_host)), box_(std::make_shared<box>()) {
+  box_->executor = std::move(executor);
+}
+
+CONFMAN_DECL void name_lookup::ask(const std::string& host, std::weak_ptr<const void> owner, listener then) {
+  name& asked = names_[host];
+  // A look-up that hangs outlives many tries to connect, each of which has asked.
+  std::erase_if(asked.waiting, [](const waiter& one) { return one.owner.expired(); });
+  asked.waiting.push_back({std::move(owner), std::move(then)});
+  if (!std::exchange(asked.under_way, true)) begin(host);
+}
+
+CONFMAN_DECL std::optional<name_lookup::answer> name_lookup::ask_briefly(const std::string& host,
+                                                                         std::chrono::milliseconds patience) {
+  if (!std::exchange(names_[host].under_way, true)) begin(host);
+  std::unique_lock lock(box_->mutex);
+  const auto arrived = [&] { return box_->answers.count(host) != 0; };
+  if (!box_->filled.wait_for(lock, patience, arrived)) return std::nullopt;
+  return box_->answers.at(host);
+}
+
+CONFMAN_DECL host_addresses name_lookup::last_good(const std::string& host) const {
+  const auto found = names_.find(host);
+  return found == names_.end() ? host_addresses{} : found->second.good;
+}
+
+CONFMAN_DECL void name_lookup::stop() {
+  {
+    const std::lock_guard lock(box_->mutex);
+    box_->executor = {};
+    box_->answers.clear();
+  }
+  names_.clear();
+}
+
+// The function may be the host's: whatever it does, there are addresses then, or a reason.
+inline result<host_addresses> look_up_by(const host_lookup& look_up, const std::string& host) {
+  const std::string failed = "the host name '" + host + "' can't be looked up: ";
+  try {
+    result<host_addresses> found = look_up(host);
+    if (found ? !found->empty() : static_cast<bool>(found.error())) return found;
+    return failure(errc::bad_address, failed + "the lookup returned no address");
+  } catch (const std::exception& e) {
+    return failure(errc::bad_address, failed + e.what());
+  } catch (...) {
+    return failure(errc::bad_address,
+                   failed + "tcp_options.look_up threw an object that is not a std::exception");
+  }
+}
+
+CONFMAN_DECL void name_lookup::begin(const std::string& host) {
+  const std::weak_ptr<name_lookup> self = weak_from_this();
+  try {
+    detach_thread(start_quiet_thread([into = box_, self, look_up = look_up_, host] {
+      for (;;) {
+        try {
+          return put(into, self, host, look_up_by(look_up, host));
+        } catch (const std::bad_alloc&) {  // nobody else would ever answer for this name
+          std::this_thread::sleep_for(pause_without_memory);
+        }
+        if (self.expired()) return;
+      }
+    }));
+  } catch (const std::system_error& e) {
+    put(box_, self, host,
+        failure(e.code(),
+                "'" + host + "' can't be looked up, because no thread could be started: " + e.what()));
+  }
+}
+
+// On any thread. After stop() it touches nothing but the box.
+CONFMAN_DECL void name_lookup::put(const std::shared_ptr<box>& into, const std::weak_ptr<name_lookup>& owner,
+                                   const std::string& host, answer found) {
+  const std::lock_guard lock(into->mutex);
+  if (!into->executor) return;
+  into->answers.insert_or_assign(host, std::move(found));
+  into->filled.notify_all();
+  asio::post(into->executor, [owner] {
+    if (const auto self = owner.lock()) self->deliver();
+  });
+}
+
+CONFMAN_DECL void name_lookup::deliver() {
+  std::map<std::string, answer> answers;
+  {
+    const std::lock_guard lock(box_->mutex);
+    answers.swap(box_->answers);
+  }
+  for (const auto& [host, found] : answers) {
+    name& asked = names_[host];
+    asked.under_way = false;
+    if (found) asked.good = *found;
+    for (const waiter& one : std::exchange(asked.waiting, {}))
+      if (const auto alive = one.owner.lock()) one.then(found);
+  }
+}
+
+// getaddrinfo() reads 10.0.0.010 as 10.0.0.8 (inet_aton(3)). Whoever pads numbers means another machine.
+inline bool has_octal_number(std::string_view host) {
+  if (host.find_first_not_of("0123456789.") != std::string_view::npos) return false;
+  for (std::size_t begin = 0; begin < host.size();) {
+    const std::string_view part = host.substr(begin, host.find('.', begin) - begin);
+    const std::string_view digits = part.substr(std::min(part.find_first_not_of('0'), part.size()));
+    if (digits.size() < part.size() && (digits.size() > 1 || digits > "7")) return true;
+    begin += part.size() + 1;
+  }
+  return false;
+}
+
+CONFMAN_DECL result<host_addresses> look_up_host(const std::string& host) {
+  if (has_octal_number(host))
+    return failure(errc::bad_address, "the address '" + host +
+                                          "' has a number with a leading 0, which the system would read as "
+                                          "octal: write the address without leading zeros");
+  const result<host_addresses> all = ask_system_for(host);
+  if (!all)
+    return failure(all.error().code, "the host name '" + host + "' can't be looked up (" + all.error().what +
+                                         "): check its spelling and that a name server answers. See " +
+                                         remedy.hosts_file + " and " + remedy.name_servers);
+  host_addresses found;
+  for (const asio::ip::address& one : *all)
+    if (std::find(found.begin(), found.end(), one) == found.end()) found.push_back(one);
+  return found;
+}
+
+}  // namespace confman::detail

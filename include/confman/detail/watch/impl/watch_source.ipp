@@ -1,0 +1,145 @@
+#pragma once
+
+#include <asio/steady_timer.hpp>
+#include <chrono>
+#include <utility>
+
+#include "confman/detail/async/host_post.hpp"
+#include "confman/detail/watch/watch_source.hpp"
+
+namespace confman::detail {
+
+class watch_source::question final : public read_operation, public mail {
+ public:
+  question(std::weak_ptr<watch_source> who, step which) : who_(std::move(who)), which_(which) {}
+  void complete(std::error_code code) override {
+    const std::unique_ptr<question> own(this);
+    if (const auto self = who_.lock()) self->answered(which_, code);
+  }
+  void deliver(mail_receiver& to) override { to.accept(*this); }
+  void abandon() noexcept override { delete this; }
+  void discard() noexcept override { delete this; }
+
+ private:
+  std::weak_ptr<watch_source> who_;
+  step which_;
+};
+
+// What the host's executor still has to do for this watch. If it drops that, nothing else would tell the one
+// who waits, and who may own the watch.
+template <class Work>
+class watch_source::host_task {
+ public:
+  host_task(std::shared_ptr<watch_source> who, Work work) : who_(std::move(who)), work_(std::move(work)) {}
+  host_task(host_task&&) noexcept = default;
+  ~host_task() {
+    if (who_ && who_->map() != nullptr) who_->refuse(failure(errc::stopped));
+  }
+  void operator()(std::error_code = {}) {
+    const std::shared_ptr<watch_source> self = std::exchange(who_, nullptr);
+    if (!self->ended() && self->map() != nullptr) work_(*self);
+  }
+
+ private:
+  std::shared_ptr<watch_source> who_;
+  Work work_;
+};
+
+CONFMAN_DECL watch_source::~watch_source() = default;
+
+CONFMAN_DECL void watch_source::begin(std::string_view prefix, std::optional<std::uint64_t> after,
+                                      bool past_snapshots) {
+  map_reader* const from = map();
+  if (from == nullptr) return refuse(failure(errc::process_forked));
+  settle(from->watches().add(prefix, after, limits(), notification(), past_snapshots));
+}
+
+CONFMAN_DECL void watch_source::begin(const watch_options& what) {
+  refused_.through = what.after.value_or(0);
+  map_reader* const from = map();
+  if (from == nullptr) return refuse(failure(errc::process_forked));
+  if (what.after) asked_ = std::make_unique<const watch_options>(what);
+  result<watch_id> added = begin_watch(*from, what, limits(), notification());
+  if (added || added.error().code != errc::revision_in_future) return settle(added);
+  ask(step::catch_up);
+}
+
+CONFMAN_DECL void watch_source::end() noexcept {
+  ended_.store(true);
+  if (const watch_id id = this->id())
+    if (map_reader* const from = map()) from->watches().remove(id);
+}
+
+CONFMAN_DECL watch_batch watch_source::take() {
+  watch_batch batch;
+  map_reader* const from = map();
+  if (has_refused_.load(std::memory_order_acquire)) {
+    batch = refused_;
+  } else if (const watch_id id = this->id(); id && from != nullptr) {
+    from->watches().take(id, changes_at_once, batch);
+    // Such a consumer already has to handle a difference and `anew`, and would resume in the same way.
+    if (batch.error.code == errc::watch_lagged && asked_ && !asked_->every_change) resume(*from, batch);
+  }
+  if (batch.error && on_end_ && !ended()) std::exchange(on_end_, nullptr)(batch);
+  return batch;
+}
+
+// The consumer has taken the whole buffer by now, so a stalled one never holds more than that.
+CONFMAN_DECL void watch_source::resume(map_reader& from, watch_batch& last) {
+  watch_options what = *asked_;
+  what.after = refused_.through = last.through;
+  const watch_id lagged = id();
+  constexpr bool caught_up = true;
+  settle(begin_watch(from, what, limits(), notification(), caught_up));
+  from.watches().remove(lagged);
+  last.error = {};
+  last.more = true;
+}
+
+CONFMAN_DECL void watch_source::ask(step which) {
+  auto* const asked = new question(weak_from_this(), which);
+  if (which == step::catch_up) return when_ready(*asked);
+  if (const std::error_code refused = send(*asked)) asked->complete(refused);
+}
+
+CONFMAN_DECL void watch_source::answered(step which, std::error_code code) {
+  if (ended()) return;
+  if (which == step::confirm && code == errc::timed_out) return ask(step::confirm);  // no majority for now
+  if (which == step::confirm && code == errc::busy) return ask_later();
+  if (code) return refuse(failure(errc::stopped));  // whatever has ended the member
+  if (which == step::catch_up) return ask(step::confirm);
+  // Looking for what has changed may take long, so not here.
+  (void)post_to_host(
+      host(), host_task(shared_from_this(), [](watch_source& self) {
+        constexpr bool caught_up = true;
+        self.settle(begin_watch(*self.map(), *self.asked_, self.limits(), self.notification(), caught_up));
+      }));
+}
+
+CONFMAN_DECL void watch_source::ask_later() {
+  const auto pause = std::make_shared<asio::steady_timer>(host(), std::chrono::milliseconds(20));
+  pause->async_wait(host_task(shared_from_this(), [pause](watch_source& self) { self.ask(step::confirm); }));
+}
+
+CONFMAN_DECL watch_hub::notify_function watch_source::notification() {
+  return [weak = weak_from_this()] {
+    if (const auto self = weak.lock()) self->notified();
+  };
+}
+
+CONFMAN_DECL void watch_source::settle(const result<watch_id>& added) {
+  if (!added) return refuse(added.error());
+  id_.store(added->value());
+  if (ended_.load()) return end();  // meanwhile
+  notified();                       // of what the history held
+}
+
+CONFMAN_DECL void watch_source::refuse(failure why) {
+  map_reader* const from = map();
+  if (why.code == errc::compacted && from != nullptr) refused_.restart_at = from->revision();
+  refused_.error = std::move(why);
+  has_refused_.store(true, std::memory_order_release);
+  notified();
+}
+
+}  // namespace confman::detail

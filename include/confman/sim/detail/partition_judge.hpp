@@ -1,0 +1,106 @@
+// Knows what each group has executed, and holds every replica and every answer against it.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "confman/api/partition/shard_map.hpp"
+#include "confman/detail/map/map_state.hpp"
+#include "confman/sim/detail/partition_call.hpp"
+
+namespace confman::sim::partitions {
+
+// Executes each entry on a map of its own when the first replica does, and notes how the users' keys change.
+// It knows nothing of routing, sessions or two phases. The functions that are told something throw
+// broken_promise. Single-threaded.
+class judge {
+ public:
+  // For a cluster of so many partitions.
+  explicit judge(std::uint32_t partitions);
+
+  // This host leads the group.
+  void on_leader(group_id group, term_t term, node_id host);
+  // A replica has executed the entry.
+  void on_applied(node_id host, group_id group, const entry& e);
+  // A replica shows this state, however it came by it.
+  void on_state(node_id host, group_id group, const map_view& state) const;
+
+  // A plain get(key) on this host has read the partition at this revision.
+  void on_local_read(node_id host, partition_id partition, std::uint64_t revision);
+
+  // A call begins; its id must be next_id().
+  void on_call(call begun);
+  // The same call with its answer.
+  void on_answer(const call& ended);
+  // The process of this host has ended, and with it what its router has promised of local reads.
+  void on_crash(node_id host) {
+    told_on_.erase(host);
+    shown_on_.erase(host);
+  }
+  // All is settled: each transaction is whole or has left nothing.
+  void at_end() const;
+
+  // Returns a key of the partition that no client writes.
+  [[nodiscard]] const std::string& sample_key(partition_id partition) const { return samples_.at(partition); }
+  // The id for the next call.
+  [[nodiscard]] std::uint64_t next_id() const noexcept { return calls_.size() + 1; }
+  // All calls, by id.
+  [[nodiscard]] const std::deque<call>& calls() const noexcept { return calls_; }
+  // The last entry of the group that any replica has executed.
+  [[nodiscard]] std::uint64_t executed(group_id group) const;
+
+ private:
+  struct executed_entry {
+    chain_hash entry;
+    std::uint64_t state = 0;
+  };
+  struct group_record {
+    map_state map;
+    std::vector<executed_entry> entries;
+    std::map<std::string, std::uint64_t> keys;  // with their revisions
+    std::int64_t stamp = 0;
+  };
+  struct key_change {
+    std::uint64_t index = 0;
+    seen_key to;
+  };
+  // For keys: the entry of the newest change that somebody was told of.
+  using told_keys = std::map<std::string, std::uint64_t>;
+  struct call_record {
+    told_keys floor;                                             // of a read: what it must not be behind
+    std::vector<std::pair<std::string, std::uint64_t>> awaited;  // and which of owed_ it must see
+    told_keys effects;                                           // of a write: where it has put each key
+    std::size_t branch = 0;
+  };
+
+  void note_changes(group_record& record, partition_id partition, std::uint64_t index);
+  void note_effect(const seen_key& put);
+  [[nodiscard]] key_change state_at(const std::string& key, std::uint64_t index) const;
+  [[nodiscard]] std::uint64_t place_of(const call& c, const std::string& key) const;
+  void check_write(const call& c);
+  void check_unmet(const call& c) const;
+  void check_whole(const call& c, promise which) const;
+  [[nodiscard]] std::uint64_t floor_of(const call& read, const std::string& key) const;
+  void check_read(const call& c);
+  void tell(const call& c, const std::string& key, std::uint64_t index);
+
+  std::uint32_t partitions_;
+  std::vector<std::string> samples_;  // by partition
+  std::map<std::pair<group_id, term_t>, node_id> leaders_;
+  std::map<group_id, group_record> groups_;
+  std::map<std::string, std::vector<key_change>> changes_;
+  std::deque<call> calls_;
+  std::deque<call_record> records_;
+  told_keys told_;
+  std::map<node_id, told_keys> told_on_;
+  // Holds for each host and partition the newest revision that a caller has seen there.
+  std::map<node_id, std::map<partition_id, std::uint64_t>> shown_on_;
+  // Commits that were acknowledged while the key's partition had only their intent.
+  std::map<std::string, std::vector<std::uint64_t>> owed_;
+};
+
+}  // namespace confman::sim::partitions

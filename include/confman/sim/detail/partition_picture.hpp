@@ -1,0 +1,49 @@
+// How the hosts of a partitioned cluster stand at one moment, and whether that is how they should end up.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "confman/api/partition/shard_map.hpp"
+#include "confman/detail/partition/host_write.hpp"
+#include "confman/sim/detail/partition_call.hpp"
+
+namespace confman::sim::partitions {
+
+// One replica, as its host has it.
+struct replica_picture {
+  std::uint32_t generation = 0;
+  node_id leader;
+  configuration members;
+  std::uint64_t behind = 0;  // entries that another replica has executed, and this one hasn't
+  std::size_t reserved_keys = 0;
+  bool serves = false;
+  bool rests = false;
+};
+
+// A host that runs and belongs to the cluster.
+struct host_picture {
+  shard_map shards;
+  bool ready = false;
+  std::map<group_id, replica_picture> replicas;
+  std::set<replica_id> stored;  // in its log, or with files of snapshots
+  std::uint64_t log_bytes = 0;
+  std::size_t waiting = 0;  // calls
+};
+
+// The cluster, and what is asked of it.
+struct picture {
+  std::map<node_id, host_picture> hosts;
+  node_id down;           // a host that belongs to it and doesn't run; it should lead nothing
+  bool balanced = false;  // the last change was a rebalancing
+  std::uint64_t max_log_bytes = ~std::uint64_t{0};
+};
+
+// The first thing that isn't as it should be when no fault and no work has come for a while.
+[[nodiscard]] std::optional<broken_promise> unsettled(const picture& cluster);
+
+}  // namespace confman::sim::partitions

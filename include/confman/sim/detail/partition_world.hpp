@@ -1,0 +1,87 @@
+// A partitioned cluster in one thread and in virtual time: the real hosts, routers and disks, with faults.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "confman/detail/partition/host_options.hpp"
+#include "confman/sim/detail/partition_call.hpp"
+
+namespace confman::sim::partitions {
+
+// The faults of a world; a plan has some of these.
+enum trouble : unsigned {
+  crashes = 1,  // between two events, at an effect, or while a host recovers
+  power_losses = 2,
+  stops = 4,  // orderly ones
+  pauses = 8,
+  stalls = 16,  // of a disk
+  disk_errors = 32,
+  cuts = 64,  // of the network
+  clock_jumps = 128,
+  deaths = 256,  // a host is lost for ever, and replaced
+};
+
+// All that decides a run. Rates are in thousandths.
+struct plan {
+  static constexpr micros tick = 10'000;
+
+  std::uint64_t seed = 0;
+  unsigned founders = 3;
+  unsigned newcomers = 0;  // so many more hosts may join
+  host_options host;       // but for what tells one host from another
+  std::uint64_t segment_bytes = 4096;
+  micros sync_time = 1000;
+  micros pump_delay = 0;
+
+  micros latency = 500;
+  micros jitter = 0;
+  bool in_order = true;
+  unsigned loss = 0;
+  unsigned duplication = 0;
+  unsigned replay = 0;  // messages that come again much later
+
+  unsigned drift = 0;  // of the hosts' ticks
+  micros skew = 0;     // of their times of day
+
+  unsigned troubles = 0;
+  micros trouble_interval = 1'000'000;  // on average
+  micros change_interval = 0;           // of the operator's calls; 0: there are none
+  unsigned clients = 3;
+  micros think_time = 100'000;
+  unsigned large_values = 0;  // those that travel in pieces
+  unsigned rounds = 2;        // each has a busy time and an idle one
+
+  // For tests of the world itself.
+  bool forgetful_disks = false;  // they only say that they sync
+  unsigned patience = 40;        // election timeouts, of a call that must not fail
+
+  // No fault, so no call may fail.
+  [[nodiscard]] bool gentle() const noexcept { return troubles == 0 && loss == 0; }
+  // The shortest election timeout.
+  [[nodiscard]] micros timeout() const noexcept { return tick * host.group.raft.election_ticks; }
+};
+
+// The plan of this seed.
+[[nodiscard]] plan draw_plan(std::uint64_t seed);
+// One line for a person.
+[[nodiscard]] std::string describe(const plan& p);
+
+// The outcome of a run.
+struct run_result {
+  std::optional<broken_promise> broken;
+  micros ended = 0;
+  std::vector<call> calls;  // for the checkers of histories
+  std::map<std::string, std::uint64_t> counts;
+  std::uint64_t digest = 0;  // of every message and its time: equal for equal plans
+};
+
+// Runs the world to its end, or to the first broken promise. `trace`, if set, gets a line for all that
+// happens.
+[[nodiscard]] run_result run(const plan& p, const std::function<void(const std::string&)>& trace = {});
+
+}  // namespace confman::sim::partitions

@@ -1,0 +1,53 @@
+// The storage of config_map: a segmented write-ahead log in a directory.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "confman/config.hpp"
+#include "confman/storage/concepts.hpp"
+#include "confman/storage/file_system.hpp"
+
+namespace confman {
+
+template <file_system FileSystem>
+class log;
+
+namespace detail {
+[[nodiscard]] CONFMAN_DECL result<std::unique_ptr<log<native_file_system>>> open_log(
+    const std::string& directory, const log_options& options, recovered_log& recovered);
+}
+
+// Durable. A log<native_file_system>, of which files that include this compile nothing. What the functions
+// do: storage/log.hpp.
+class file_storage {
+ public:
+  [[nodiscard]] static CONFMAN_DECL result<std::unique_ptr<file_storage>> open(const std::string& directory,
+                                                                               const log_options& options,
+                                                                               recovered_log& recovered);
+  CONFMAN_DECL explicit file_storage(std::unique_ptr<log<native_file_system>> own) noexcept;
+  file_storage(const file_storage&) = delete;
+  file_storage& operator=(const file_storage&) = delete;
+  CONFMAN_DECL ~file_storage();
+
+  [[nodiscard]] CONFMAN_DECL failure append(const write_batch& batch);
+  [[nodiscard]] CONFMAN_DECL failure sync();
+  [[nodiscard]] CONFMAN_DECL result<std::vector<entry>> read(log_index from, log_index last,
+                                                             std::size_t max_bytes);
+  [[nodiscard]] CONFMAN_DECL result<bool> maintain();
+  [[nodiscard]] CONFMAN_DECL std::uint64_t stored_bytes() const noexcept;
+
+ private:
+  std::unique_ptr<log<native_file_system>> own_;
+};
+
+static_assert(openable_storage<file_storage>);
+
+}  // namespace confman
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/detail/storage/impl/file_storage.ipp"
+#endif
