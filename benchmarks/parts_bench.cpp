@@ -21,7 +21,7 @@
 
 #include "confman/api/core/chain.hpp"
 #include "confman/confman.hpp"
-#include "confman/detail/node/intake.hpp"
+#include "confman/detail/node/batching_queue.hpp"
 #include "confman/storage/file_storage.hpp"
 #include "goal.hpp"
 #include "puts.hpp"
@@ -49,9 +49,9 @@ void require(const failure& problem) {
 
 // ---- submission
 
-struct letter final : mail {
+struct request final : node_request {
   [[nodiscard]] bool may_wait() const noexcept override { return true; }
-  void deliver(mail_receiver&) override {}
+  void deliver(request_receiver&) override {}
   void discard() noexcept override {}
   int opened = 0;
 };
@@ -60,36 +60,37 @@ constexpr std::size_t letters = 200'000;
 // CPU nanoseconds of all threads for each letter that `producers` threads submit to the thread of `queue`.
 template <class Submit>
 double submit_all(asio::io_context& queue, std::size_t producers, Submit submit) {
-  std::vector<std::vector<letter>> all(producers, std::vector<letter>(letters / producers));
+  std::vector<std::vector<request>> all(producers, std::vector<request>(letters / producers));
   queue.restart();
   auto work = asio::make_work_guard(queue);
   const double start = cpu_ns(CLOCK_PROCESS_CPUTIME_ID);
   std::thread consumer([&] { queue.run(); });
   std::vector<std::thread> threads;
-  for (std::vector<letter>& own : all)
+  for (std::vector<request>& own : all)
     threads.emplace_back([&] {
-      for (letter& one : own) submit(one);
+      for (request& one : own) submit(one);
     });
   for (std::thread& t : threads) t.join();
   work.reset();
   consumer.join();
   const double took = cpu_ns(CLOCK_PROCESS_CPUTIME_ID) - start;
-  for (const std::vector<letter>& own : all)
-    for (const letter& one : own) CONFMAN_ASSERT(one.opened == 1, "each letter arrives once");
+  for (const std::vector<request>& own : all)
+    for (const request& one : own) CONFMAN_ASSERT(one.opened == 1, "each letter arrives once");
   return took / letters;
 }
 
 void measure_submission(std::size_t producers) {
   asio::io_context queue(1);
   const auto strand = asio::make_strand(queue);
-  confman::detail::intake box(letters);
+  confman::detail::batching_queue box(letters);
   repeated posted, mailed;
   for (int round = 0; round < rounds; ++round) {
     posted.add(
-        submit_all(queue, producers, [&](letter& one) { asio::post(strand, [&one] { ++one.opened; }); }));
-    mailed.add(submit_all(queue, producers, [&](letter& one) {
-      if (box.push(one) == confman::detail::intake::pushed::wake_queue)
-        asio::post(queue, [&box] { box.take([](mail& taken) { ++static_cast<letter&>(taken).opened; }); });
+        submit_all(queue, producers, [&](request& one) { asio::post(strand, [&one] { ++one.opened; }); }));
+    mailed.add(submit_all(queue, producers, [&](request& one) {
+      if (box.push(one) == confman::detail::batching_queue::pushed::wake_queue)
+        asio::post(queue,
+                   [&box] { box.take([](node_request& taken) { ++static_cast<request&>(taken).opened; }); });
     }));
   }
   const std::string name = fmt::format("submission_from_{}", producers);

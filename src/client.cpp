@@ -6,7 +6,6 @@
 #include "confman/detail/client/impl/engine.ipp"
 #include "confman/detail/client/impl/engine_calls.ipp"
 #include "confman/detail/client/impl/engine_links.ipp"
-#include "confman/detail/client/impl/feed.ipp"
 #include "confman/detail/client/impl/handles.ipp"
 #include "confman/detail/client/impl/lock_call.ipp"
 #include "confman/detail/client/impl/member_link.ipp"
@@ -14,3 +13,4 @@
 #include "confman/detail/client/impl/options.ipp"
 #include "confman/detail/client/impl/paged_calls.ipp"
 #include "confman/detail/client/impl/plans.ipp"
+#include "confman/detail/client/impl/watch_stream.ipp"

@@ -2,7 +2,7 @@
 #include "confman/detail/group/group.hpp"
 #include "confman/detail/group/cluster_clock.hpp"
 #include "confman/detail/group/cluster_format.hpp"
-#include "confman/detail/group/disk_watch.hpp"
+#include "confman/detail/group/disk_monitor.hpp"
 #include "confman/detail/group/forwarding.hpp"
 #include "confman/detail/group/group_owner.hpp"
 #include "confman/detail/group/group_snapshots.hpp"
@@ -14,8 +14,8 @@
 #include "confman/detail/group/member_operations.hpp"
 #include "confman/detail/group/operation.hpp"
 #include "confman/detail/group/read_waiters.hpp"
-#include "confman/detail/group/snapshot_pace.hpp"
 #include "confman/detail/group/snapshot_transfer.hpp"
+#include "confman/detail/group/snapshot_trigger.hpp"
 
 #include "confman/detail/group/impl/cluster_clock.ipp"
 #include "confman/detail/group/impl/cluster_format.ipp"

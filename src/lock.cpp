@@ -3,4 +3,4 @@
 
 #include "confman/detail/features/locks/impl/lock.ipp"
 #include "confman/detail/features/locks/impl/lock_clients.ipp"
-#include "confman/detail/features/locks/impl/lock_desk.ipp"
+#include "confman/detail/features/locks/impl/lock_manager.ipp"

@@ -5,7 +5,7 @@
 #include "confman/detail/reader/member_feed.hpp"
 #include "confman/detail/reader/mirror.hpp"
 #include "confman/detail/reader/reader_core.hpp"
-#include "confman/detail/reader/source_book.hpp"
+#include "confman/detail/reader/source_list.hpp"
 #include "confman/detail/reader/state_file.hpp"
 
 #include "confman/detail/reader/impl/feed_items.ipp"
@@ -14,6 +14,6 @@
 #include "confman/detail/reader/impl/member_feed.ipp"
 #include "confman/detail/reader/impl/mirror.ipp"
 #include "confman/detail/reader/impl/reader_core.ipp"
-#include "confman/detail/reader/impl/source_book.ipp"
+#include "confman/detail/reader/impl/source_list.ipp"
 #include "confman/detail/reader/impl/source_search.ipp"
 #include "confman/detail/reader/impl/state_file.ipp"

@@ -8,5 +8,5 @@
 #include "confman/detail/partition/impl/route_texts.ipp"
 #include "confman/detail/partition/impl/route_writes.ipp"
 #include "confman/detail/partition/impl/transaction_coordinator.ipp"
-#include "confman/detail/partition/impl/transaction_finder.ipp"
 #include "confman/detail/partition/impl/transaction_records.ipp"
+#include "confman/detail/partition/impl/transaction_recovery.ipp"

@@ -17,7 +17,7 @@
 #include "confman/detail/settings/impl/json_value.ipp"
 #include "confman/detail/settings/impl/pins.ipp"
 #include "confman/detail/settings/impl/settings.ipp"
-#include "confman/detail/settings/impl/settings_book.ipp"
+#include "confman/detail/settings/impl/settings_registry.ipp"
 #include "confman/detail/settings/impl/settings_survey.ipp"
 #include "confman/detail/settings/impl/settings_writes.ipp"
 #include "confman/detail/settings/impl/value_text.ipp"

@@ -478,7 +478,7 @@ class any_config_map : public past_reads<any_config_map>,
   friend class live_settings<any_config_map>;
   friend class elected;
   friend class detail::reader_access;
-  friend class detail::working_desk;
+  friend class detail::lock_manager_impl;
   friend class detail::client_service;
 
   template <class CompletionToken>
@@ -509,7 +509,7 @@ class any_config_map : public past_reads<any_config_map>,
     return time_to_live.count() != 0 ? time_to_live : std::max(usual, 10 * options_.election_timeout);
   }
   // Made by the first call that needs it.
-  [[nodiscard]] CONFMAN_DECL std::shared_ptr<detail::lock_desk> locks();
+  [[nodiscard]] CONFMAN_DECL std::shared_ptr<detail::lock_manager> locks();
   CONFMAN_DECL failure attach_settings(settings& which, std::string_view below);
   // What is known about why the map ended with this code.
   [[nodiscard]] CONFMAN_DECL static failure reason(const any_node& node, std::error_code code);
@@ -518,7 +518,7 @@ class any_config_map : public past_reads<any_config_map>,
   [[nodiscard]] CONFMAN_DECL const std::shared_ptr<any_node>& node_that_calls() const;
   // How long a blocking call waits by its own clock. The queue ends the operation before that, with an error
   // that says more.
-  [[nodiscard]] CONFMAN_DECL std::chrono::milliseconds patience(std::size_t more_pieces = 0) const;
+  [[nodiscard]] CONFMAN_DECL std::chrono::milliseconds timeout(std::size_t more_pieces = 0) const;
   // Whether this thread may wait for the map, which goes on meanwhile; on one of the map's own it would wait
   // for itself.
   [[nodiscard]] CONFMAN_DECL bool may_block() const;

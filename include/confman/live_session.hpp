@@ -8,27 +8,27 @@
 #include <utility>
 
 #include "confman/config.hpp"
-#include "confman/detail/group/live_claim.hpp"
+#include "confman/detail/group/lease_state.hpp"
 #include "confman/detail/platform/fork_mark.hpp"
 
 namespace confman {
 
 namespace detail {
 
-class working_desk;
+class lock_manager_impl;
 struct lock_place;
 
 // What the copies of a handle share.
 class live_hold {
  public:
   // `wake`: has the map's queue look at what was given up.
-  live_hold(std::shared_ptr<live_claim> claim, std::function<void()> wake)
-      : claim_(std::move(claim)), wake_(std::move(wake)) {}
+  live_hold(std::shared_ptr<lease_state> lease, std::function<void()> wake)
+      : lease_(std::move(lease)), wake_(std::move(wake)) {}
   live_hold(const live_hold&) = delete;
   live_hold& operator=(const live_hold&) = delete;
   ~live_hold() { close(); }
 
-  [[nodiscard]] live_claim& claim() const noexcept { return *claim_; }
+  [[nodiscard]] lease_state& lease() const noexcept { return *lease_; }
   [[nodiscard]] bool forked() const noexcept { return process_.forked_since(); }
   // Whether the session lasts for `margin`; `promise` records the answer.
   [[nodiscard]] CONFMAN_DECL bool lasts(margin_promise& promise, boot_time margin) const noexcept;
@@ -36,7 +36,7 @@ class live_hold {
   CONFMAN_DECL void close() noexcept;
 
  private:
-  const std::shared_ptr<live_claim> claim_;
+  const std::shared_ptr<lease_state> lease_;
   const std::function<void()> wake_;
   const fork_mark process_;
   margin_promise promise_;  // of live_session::alive()
@@ -61,7 +61,7 @@ class live_session {
   // Whether it was ever opened.
   [[nodiscard]] explicit operator bool() const noexcept { return hold_ != nullptr; }
   // What map_entry::owner() says of its keys; 0: none.
-  [[nodiscard]] std::uint64_t id() const noexcept { return hold_ ? hold_->claim().id() : 0; }
+  [[nodiscard]] std::uint64_t id() const noexcept { return hold_ ? hold_->lease().id() : 0; }
   // Whether it is certainly there, and for `margin` more. Compares a clock, asks nobody, takes some 30 ns.
   // False (without a margin) is final, and comes before the cluster lets anybody else have its keys. True may
   // be outdated an instruction later: only what a transaction expects, or a fencing token, is sure. After
@@ -72,7 +72,7 @@ class live_session {
   [[nodiscard]] CONFMAN_DECL std::chrono::nanoseconds left() const noexcept;
   // What it was opened with; 0: it never was.
   [[nodiscard]] std::chrono::nanoseconds time_to_live() const noexcept {
-    return hold_ ? hold_->claim().time_to_live() : std::chrono::nanoseconds();
+    return hold_ ? hold_->lease().time_to_live() : std::chrono::nanoseconds();
   }
   // Ends it for all handles. Returns at once; the keys go a moment later.
   void close() const noexcept {
@@ -80,10 +80,10 @@ class live_session {
   }
 
   // What fencing tokens of this cluster are counted from.
-  [[nodiscard]] std::uint64_t fence_base() const noexcept { return hold_ ? hold_->claim().fence_base() : 0; }
+  [[nodiscard]] std::uint64_t fence_base() const noexcept { return hold_ ? hold_->lease().fence_base() : 0; }
 
  private:
-  friend class detail::working_desk;
+  friend class detail::lock_manager_impl;
   friend struct detail::lock_place;
   friend class elected;
 

@@ -43,7 +43,7 @@ struct lock_place {
   live_session session;
   std::string key;  // the place
   std::uint64_t revision = 0;
-  std::weak_ptr<lock_desk> desk;
+  std::weak_ptr<lock_manager> manager;
   std::thread::id taker;  // the thread whose blocking call got it, if any
   std::atomic<bool> released{false};
   mutable std::atomic<bool> margin_told{false};
@@ -53,14 +53,14 @@ struct lock_place {
   [[nodiscard]] bool is_held(std::chrono::nanoseconds margin) const noexcept {
     return session.hold_->lasts(promise, margin);
   }
-  void make_promise() const noexcept { promise.make(session.hold_->claim()); }
-  void end_promise() const noexcept { promise.end(session.hold_->claim()); }
+  void make_promise() const noexcept { promise.make(session.hold_->lease()); }
+  void end_promise() const noexcept { promise.end(session.hold_->lease()); }
 };
 
 // Decides which live session a lock shares, and who relies on that session.
 enum class lock_use : std::uint8_t {
   plain,     // shares its session with the host's other locks
-  election,  // has a session of its own, under which work runs: see live_claim::begin_work()
+  election,  // has a session of its own, under which work runs: see lease_state::begin_work()
   client,    // as `election`, for a client
 };
 
@@ -125,21 +125,21 @@ class held_lock {
 namespace detail {
 
 // What a map does for locks and announcements, on a thread of its own. Threads: any.
-class lock_desk : public part_of_map {
+class lock_manager : public part_of_map {
  public:
   // For a caller who waits, and needs an answer even if the member never gets ready: starts the desk's thread
   // now, or when the host's executor runs. Both throw std::system_error if there can be no thread.
   virtual void start() = 0;
-  virtual void start_with_host() = 0;
+  virtual void start_with_application() = 0;
   // The desk's thread calls `begin`, which starts another one: so that is on the same side of a fork.
   virtual void start_thread(std::function<void()> begin) = 0;
-  [[nodiscard]] virtual asio::any_io_executor host() const = 0;
+  [[nodiscard]] virtual asio::any_io_executor application() const = 0;
   [[nodiscard]] virtual std::uint64_t next_number() noexcept = 0;
   // `blocked` names the thread that waits for the answer. It is empty for an asynchronous call.
   virtual void ask(std::uint64_t number, std::string key, lock_options how, lock_use use,
                    completion<held_lock>& answer, std::thread::id blocked) = 0;
   virtual void cancel(std::uint64_t number) = 0;
-  // See live_claim::begin_work(); the work ends with the result.
+  // See lease_state::begin_work(); the work ends with the result.
   [[nodiscard]] virtual std::shared_ptr<void> begin_work(const lock_place& place) const = 0;
   // A place that nobody wants any more.
   virtual void leave(const lock_place& place) = 0;
@@ -150,20 +150,21 @@ class lock_desk : public part_of_map {
 
 struct initiate_lock {
   using executor_type = asio::any_io_executor;
-  std::shared_ptr<lock_desk> desk;
-  [[nodiscard]] executor_type get_executor() const { return desk->host(); }
+  std::shared_ptr<lock_manager> manager;
+  [[nodiscard]] executor_type get_executor() const { return manager->application(); }
 
   template <class Handler>
   void operator()(Handler&& handler, const std::string& key, const lock_options& how) const {
-    desk->start_with_host();
-    const std::uint64_t number = desk->next_number();
+    manager->start_with_application();
+    const std::uint64_t number = manager->next_number();
     auto& answer = make_cancellable<handler_completion<completion<held_lock>, std::decay_t<Handler>>>(
-        desk, without_effects, cancel_call{number}, std::forward<Handler>(handler), desk->host());
-    desk->ask(number, key, how, lock_use::plain, answer, {});
+        manager, without_effects, cancel_call{number}, std::forward<Handler>(handler),
+        manager->application());
+    manager->ask(number, key, how, lock_use::plain, answer, {});
   }
 };
 
-[[nodiscard]] CONFMAN_DECL held_lock lock_blocking(lock_desk& desk, std::string_view key,
+[[nodiscard]] CONFMAN_DECL held_lock lock_blocking(lock_manager& manager, std::string_view key,
                                                    const lock_options& how, failure& error);
 // Whether there can be such a lock.
 [[nodiscard]] CONFMAN_DECL failure check_lock_key(std::string_view key);
@@ -261,7 +262,7 @@ inline failure any_config_map::announce(std::string_view key, std::string_view v
   if (!wrong) wrong = check_time_to_live(settle_time_to_live(time_to_live));
   if (wrong) {
     wrong.what = "announce(" + detail::quoted(key) + "): " + wrong.what;
-    detail::tell_host(*node_, events_, wrong);  // few callers look at what this returns
+    detail::tell_application(*node_, events_, wrong);  // few callers look at what this returns
     return wrong;
   }
   if (locks()->forked()) return failure(errc::process_forked);
@@ -274,7 +275,7 @@ inline failure any_config_map::announce(std::string_view key, std::string_view v
 // Takes an announcement back. Returns at once. on_event hears of a key that can't be.
 inline void any_config_map::withdraw(std::string_view key) {
   if (const failure wrong = validate_key(key))
-    return detail::tell_host(*node_, events_, {wrong.code, "withdraw() had no effect: " + wrong.what});
+    return detail::tell_application(*node_, events_, {wrong.code, "withdraw() had no effect: " + wrong.what});
   locks()->withdraw(std::string(key));
 }
 
@@ -292,13 +293,13 @@ class term_of_office {
 
  private:
   friend class elected;
-  struct office;
-  term_of_office(std::shared_ptr<office> of, std::shared_ptr<const detail::lock_place> place)
-      : office_(std::move(of)),
+  struct election_task;
+  term_of_office(std::shared_ptr<election_task> of, std::shared_ptr<const detail::lock_place> place)
+      : election_(std::move(of)),
         place_(std::move(place)),
         fence_(place_->session.fence_base() + place_->revision) {}
 
-  std::shared_ptr<office> office_;
+  std::shared_ptr<election_task> election_;
   std::shared_ptr<const detail::lock_place> place_;
   std::uint64_t fence_;
 };

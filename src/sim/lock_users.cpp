@@ -10,7 +10,7 @@ namespace confman::sim {
 
 using confman::detail::item_kind;
 using confman::detail::lease_holder;
-using confman::detail::live_claim;
+using confman::detail::lease_state;
 
 // --- the account
 
@@ -71,9 +71,9 @@ struct lock_users::user {
 
   const unsigned number;
   dice own{0};
-  node* at = nullptr;                 // null: no process
-  std::shared_ptr<live_claim> claim;  // null: no session
-  lease_holder holder = lease_holder::host;
+  node* at = nullptr;                  // null: no process
+  std::shared_ptr<lease_state> claim;  // null: no session
+  lease_holder holder = lease_holder::application;
   std::unique_ptr<request> asked;
   std::uint64_t places = 0;  // that it has asked for
   unsigned lock = 0;
@@ -210,8 +210,8 @@ void lock_users::act(user& u) {
 void lock_users::open(user& u) {
   const micros shortest = world_.plan.tick * world_.plan.election_ticks;
   const std::uint64_t time_to_live = shortest * u.own.skewed(least_timeouts, most_timeouts) / 1000;
-  u.holder = u.own.chance(500) ? lease_holder::client : lease_holder::host;
-  u.claim = std::make_shared<live_claim>(std::chrono::milliseconds(time_to_live), u.holder);
+  u.holder = u.own.chance(500) ? lease_holder::client : lease_holder::application;
+  u.claim = std::make_shared<lease_state>(std::chrono::milliseconds(time_to_live), u.holder);
   u.asked->live = u.claim;
   const std::string who = confman::detail::pack_numbers(
       {u.at->core().options().incarnation.value(), detail::simulated_cluster.value()});

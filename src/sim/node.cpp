@@ -139,7 +139,7 @@ bool node::start() {
   log_.emplace(std::move(*opened));
   if (std::exchange(tail_hurt_, false)) disk_.accept_damage();
   // No simulated map is large enough for an index, so every second member gets one anyway.
-  const std::uint64_t indexed_from = id_.value() % 2 == 1 ? 2 : confman::detail::index_keeper::fewest_keys;
+  const std::uint64_t indexed_from = id_.value() % 2 == 1 ? 2 : confman::detail::index_writer::fewest_keys;
   map_.emplace(history_limits{settings_.watch_history_changes, settings_.watch_history_bytes,
                               settings_.replaced_bytes},
                settings_.max_sessions, newest_format, indexed_from);
@@ -155,8 +155,8 @@ bool node::start() {
   snapshot_begun_ = log_index{};
   newest_ready_ = newest ? newest->at.index : log_index{};
   const result<executed_entries> since =
-      execute_left(*log_, found, *map_, never_cancelled_,
-                   [this](const entry& e, const apply_result& result) { on_applied(e, result); });
+      replay_committed(*log_, found, *map_, never_cancelled_,
+                       [this](const entry& e, const apply_result& result) { on_applied(e, result); });
   if (!since) return refuse_start(since.error());
   if (dead()) return false;
   const group_options options = options_of_group(found);

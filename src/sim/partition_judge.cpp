@@ -64,9 +64,9 @@ judge::judge(std::uint32_t partitions) : partitions_(partitions), samples_(parti
 void judge::on_leader(group_id group, term_t term, node_id host) {
   const node_id first = leaders_.try_emplace({group, term}, host).first->second;
   if (first != host)
-    throw broken_promise(promise::one_leader,
-                         fmt::format("hosts {} and {} lead group {} in term {}", first.value(), host.value(),
-                                     group.value(), term.value()));
+    throw invariant_violation(promise::one_leader,
+                              fmt::format("hosts {} and {} lead group {} in term {}", first.value(),
+                                          host.value(), group.value(), term.value()));
 }
 
 void judge::on_applied(node_id host, group_id group, const entry& e) {
@@ -74,23 +74,23 @@ void judge::on_applied(node_id host, group_id group, const entry& e) {
   const std::uint64_t index = e.index.value();
   if (index <= record.entries.size() && record.entries[index - 1].entry == e.hash) return;
   if (index != record.entries.size() + 1)
-    throw broken_promise(
+    throw invariant_violation(
         promise::same_state,
         fmt::format("host {} executes an entry {} of group {} that doesn't continue the others'",
                     host.value(), index, group.value()));
   record.map.apply(e);
   record.map.publish();
   record.entries.push_back({e.hash, record.map.read().replica_hash()});
-  if (group != directory_group) note_changes(record, partition_of(group), index);
+  if (group != meta_group) note_changes(record, partition_of(group), index);
 }
 
 void judge::on_state(node_id host, group_id group, const map_view& state) const {
   const std::uint64_t index = state.revision();
   if (index == 0) return;
   if (index > executed(group) || groups_.at(group).entries[index - 1].state != state.replica_hash())
-    throw broken_promise(promise::same_state,
-                         fmt::format("host {} has a state of its own at entry {} of group {}", host.value(),
-                                     index, group.value()));
+    throw invariant_violation(promise::same_state,
+                              fmt::format("host {} has a state of its own at entry {} of group {}",
+                                          host.value(), index, group.value()));
 }
 
 std::uint64_t judge::executed(group_id group) const {
@@ -110,9 +110,9 @@ void judge::note_changes(group_record& record, partition_id partition, std::uint
     if (r.modify_revision() != index || is_reserved_key(r.key())) return true;
     const seen_key put{std::string(r.key()), index, std::string(r.value()), r.timestamp()};
     if (partition_of(put.key, partitions_) != partition)
-      throw broken_promise(promise::placed, fmt::format("{} is in partition {}", put.key, partition));
+      throw invariant_violation(promise::placed, fmt::format("{} is in partition {}", put.key, partition));
     if (put.stamp <= before)
-      throw broken_promise(promise::time_order, text_of(put) + " isn't later than the change before it");
+      throw invariant_violation(promise::time_order, text_of(put) + " isn't later than the change before it");
     record.stamp = put.stamp;
     note_effect(put);
     record.keys[put.key] = index;
@@ -131,11 +131,11 @@ void judge::note_effect(const seen_key& put) {
   if (id == 0 || id > calls_.size() || branch >= calls_[id - 1].branches.size() ||
       std::none_of(calls_[id - 1].branches[branch].edits.begin(), calls_[id - 1].branches[branch].edits.end(),
                    asked))
-    throw broken_promise(promise::one_effect, "nobody has asked for " + text_of(put));
+    throw invariant_violation(promise::one_effect, "nobody has asked for " + text_of(put));
   const call& c = calls_[id - 1];
   call_record& record = records_[id - 1];
   const auto fail = [&](promise which, const char* what) {
-    throw broken_promise(which, text_of(put) + what + describe(c));
+    throw invariant_violation(which, text_of(put) + what + describe(c));
   };
   if (c.end == call::outcome::refused || c.end == call::outcome::unmet)
     fail(promise::true_refusal, " was written after the end of ");
@@ -160,15 +160,16 @@ std::uint64_t judge::place_of(const call& c, const std::string& key) const {
   const partition_id partition = partition_of(key, partitions_);
   const std::uint64_t index = c.versions.changes_of(partition);
   if (index > executed(group_of(partition)))
-    throw broken_promise(promise::true_answer, "no replica is at the version of " + describe(c));
+    throw invariant_violation(promise::true_answer, "no replica is at the version of " + describe(c));
   return index;
 }
 
 void judge::on_local_read(node_id host, partition_id partition, std::uint64_t revision) {
   const std::uint64_t before = std::exchange(shown_on_[host][partition], revision);
   if (revision < before)
-    throw broken_promise(promise::fresh, fmt::format("get(key) on host {} reads partition {} at {}, after {}",
-                                                     host.value(), partition, revision, before));
+    throw invariant_violation(
+        promise::fresh, fmt::format("get(key) on host {} reads partition {} at {}, after {}", host.value(),
+                                    partition, revision, before));
 }
 
 void judge::on_call(call begun) {
@@ -194,15 +195,15 @@ void judge::on_answer(const call& ended) {
   const call& c = calls_[ended.id - 1] = ended;
   if (c.end == call::outcome::answered) return c.writes() ? check_write(c) : check_read(c);
   if (c.end != call::outcome::unknown && !records_[c.id - 1].effects.empty())
-    throw broken_promise(promise::true_refusal,
-                         records_[c.id - 1].effects.begin()->first + " was written by " + describe(c));
+    throw invariant_violation(promise::true_refusal,
+                              records_[c.id - 1].effects.begin()->first + " was written by " + describe(c));
   if (c.end == call::outcome::unmet && c.kind != route_kind::commit) check_unmet(c);
 }
 
 void judge::check_unmet(const call& c) const {
   const seen_key& e = c.branches[0].expected[0];
   if (state_at(e.key, place_of(c, e.key) - 1).to.revision == e.revision)
-    throw broken_promise(promise::true_answer, "the key was as expected by " + describe(c));
+    throw invariant_violation(promise::true_answer, "the key was as expected by " + describe(c));
 }
 
 void judge::check_whole(const call& c, promise which) const {
@@ -210,14 +211,14 @@ void judge::check_whole(const call& c, promise which) const {
   const std::size_t branch = c.end == call::outcome::answered ? c.branch : record.branch;
   for (const key_edit& e : c.branches[branch].edits)
     if (e.value && (record.branch != branch || !record.effects.contains(e.key)))
-      throw broken_promise(which, e.key + " was not written by " + describe(c));
+      throw invariant_violation(which, e.key + " was not written by " + describe(c));
 }
 
 void judge::check_write(const call& c) {
   if (c.branch >= c.branches.size())
-    throw broken_promise(promise::true_answer, "no such branch: " + describe(c));
+    throw invariant_violation(promise::true_answer, "no such branch: " + describe(c));
   if (c.time <= c.after)
-    throw broken_promise(promise::time_order, fmt::format("not after {}: {}", c.after, describe(c)));
+    throw invariant_violation(promise::time_order, fmt::format("not after {}: {}", c.after, describe(c)));
   const told_keys& effects = records_[c.id - 1].effects;
   if (c.kind != route_kind::commit || c.versions.entries().size() < 2) check_whole(c, promise::no_lost_write);
   for (const key_edit& e : c.branches[c.branch].edits) {
@@ -229,17 +230,17 @@ void judge::check_write(const call& c) {
     }
     const std::uint64_t index = effect->second;
     if (c.kind != route_kind::commit && place_of(c, e.key) != index)
-      throw broken_promise(promise::true_answer,
-                           fmt::format("{} was written at {} by {}", e.key, index, describe(c)));
+      throw invariant_violation(promise::true_answer,
+                                fmt::format("{} was written at {} by {}", e.key, index, describe(c)));
     if (c.time < state_at(e.key, index).to.stamp)
-      throw broken_promise(promise::time_order, e.key + " has a later time than " + describe(c));
+      throw invariant_violation(promise::time_order, e.key + " has a later time than " + describe(c));
     tell(c, e.key, index);
   }
   if (c.kind != route_kind::erase && c.kind != route_kind::compare_erase) return;
   const std::string& key = c.branches[0].edits[0].key;
   const key_change left = state_at(key, place_of(c, key));
   if (left.to.revision != 0)
-    throw broken_promise(promise::no_lost_write, "the key has outlived " + describe(c));
+    throw invariant_violation(promise::no_lost_write, "the key has outlived " + describe(c));
   tell(c, key, left.index);
 }
 
@@ -261,19 +262,20 @@ void judge::check_read(const call& c) {
     const std::uint64_t place = place_of(c, seen.key);
     const key_change truth = state_at(seen.key, place);
     if (seen != truth.to)
-      throw broken_promise(promise::true_answer, text_of(truth.to) + " is what was there for " + describe(c));
+      throw invariant_violation(promise::true_answer,
+                                text_of(truth.to) + " is what was there for " + describe(c));
     const std::uint64_t floor = floor_of(c, seen.key);
     if (place < floor)
-      throw broken_promise(promise::fresh,
-                           fmt::format("{} is from before {} in {}", seen.key, floor, describe(c)));
+      throw invariant_violation(promise::fresh,
+                                fmt::format("{} is from before {} in {}", seen.key, floor, describe(c)));
     if (c.time < seen.stamp)
-      throw broken_promise(promise::time_order, seen.key + " is later than " + describe(c));
+      throw invariant_violation(promise::time_order, seen.key + " is later than " + describe(c));
     tell(c, seen.key, truth.index);
     sum += number_in(seen.value);
   }
   // Transfers read their two accounts one by one, so whoever reads accounts together reads all.
   if (c.kind == route_kind::get_many && c.keys.front().starts_with(bank_prefix) && sum != 0)
-    throw broken_promise(promise::constant_sum, fmt::format("{} in {}", sum, describe(c)));
+    throw invariant_violation(promise::constant_sum, fmt::format("{} in {}", sum, describe(c)));
 }
 
 void judge::tell(const call& c, const std::string& key, std::uint64_t index) {

@@ -436,7 +436,7 @@ host_picture machine::portray() {
     here.state(replica.group)->read().for_each_prefix(reserved_prefix, [&](const record&) {
       return ++part.reserved_keys != 0;
     });
-    part.serves = replica.group == directory_group || here.serves(partition_of(replica.group));
+    part.serves = replica.group == meta_group || here.serves(partition_of(replica.group));
     part.rests = here.rests(replica.group);
   }
   for (const replica_id replica : process_->storage->replicas()) seen.stored.insert(replica);

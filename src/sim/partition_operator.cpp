@@ -113,15 +113,15 @@ void cluster_operator::finish_removals() {
       error = insist({shard_change::action::remove, 0, id});
     }
     if (error && error.code != errc::not_a_member)
-      throw broken_promise(promise::placed,
-                           fmt::format("host {} can't be removed: {}", id.value(), error.what));
+      throw invariant_violation(promise::placed,
+                                fmt::format("host {} can't be removed: {}", id.value(), error.what));
     if (dice_.chance(700)) hosts_[id.value() - 1].switch_off();
   }
 }
 
 void cluster_operator::rebalance() {
   if (const failure error = insist({}))
-    throw broken_promise(promise::spread, "no rebalancing: " + error.what);
+    throw invariant_violation(promise::spread, "no rebalancing: " + error.what);
 }
 
 }  // namespace confman::sim::partitions

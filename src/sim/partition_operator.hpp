@@ -20,7 +20,7 @@ class cluster_operator {
   void change_something();
   // A founder is lost for ever, if all groups can do without it. Another host takes its place.
   void lose_host();
-  // These wait, in a world without faults, and throw broken_promise if the change isn't done.
+  // These wait, in a world without faults, and throw invariant_violation if the change isn't done.
   void finish_removals();
   void rebalance();
 

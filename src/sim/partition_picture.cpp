@@ -10,7 +10,7 @@ namespace {
 void demand(bool good, promise which, node_id host, group_id group, const char* otherwise) {
   if (good) return;
   const std::string of = group ? fmt::format(", group {}", group.value()) : "";
-  throw broken_promise(which, fmt::format("host {}{}: {}", host.value(), of, otherwise));
+  throw invariant_violation(which, fmt::format("host {}{}: {}", host.value(), of, otherwise));
 }
 
 void check_leaders(const picture& cluster, node_id id, const host_picture& here) {
@@ -27,9 +27,9 @@ void check_hosts(const picture& cluster, node_id id, const host_picture& here) {
   const auto holds = [&](bool good, const char* otherwise) {
     demand(good, promise::placed, id, {}, otherwise);
   };
-  holds(here.replicas.contains(directory_group) && !here.shards.shards.empty(), "it has no shard map");
+  holds(here.replicas.contains(meta_group) && !here.shards.shards.empty(), "it has no shard map");
   holds(here.shards == cluster.hosts.begin()->second.shards, "its shard map is not the others'");
-  const configuration& members = here.replicas.at(directory_group).members;
+  const configuration& members = here.replicas.at(meta_group).members;
   const std::size_t hosts = cluster.hosts.size() + (cluster.down ? 1 : 0);
   holds(here.shards.find(id) && here.shards.hosts.size() == hosts,
         "the shard map has other hosts than there are");
@@ -101,7 +101,7 @@ void check_leftovers(const picture& cluster, node_id id, const host_picture& her
 
 }  // namespace
 
-std::optional<broken_promise> unsettled(const picture& cluster) {
+std::optional<invariant_violation> unsettled(const picture& cluster) {
   try {
     for (const auto& [id, here] : cluster.hosts) check_hosts(cluster, id, here);
     for (const auto& [id, here] : cluster.hosts) check_places(id, here);
@@ -111,7 +111,7 @@ std::optional<broken_promise> unsettled(const picture& cluster) {
     for (const auto& [id, here] : cluster.hosts)
       for (const auto& [group, replica] : here.replicas)
         demand(replica.rests, promise::rest, id, group, "it is awake");
-  } catch (const broken_promise& broken) {
+  } catch (const invariant_violation& broken) {
     return broken;
   }
   return {};

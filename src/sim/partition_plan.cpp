@@ -9,7 +9,7 @@ static host_options draw_host_options(dice& d) {
   host_options o;
   o.partitions = d.pick(2u, 3u, 4u, 5u, 8u);
   o.replicas = d.pick(3u, 3u, 3u, 3u, 3u, 1u, 2u, 5u);
-  o.directory_voters = d.pick(3u, 5u);
+  o.meta_voters = d.pick(3u, 5u);
   o.rebalance_on_join = d.chance(800);
   o.max_moves = d.pick(1u, 4u);
   o.rest_after = d.pick<tick_count>(2, 10, 20);

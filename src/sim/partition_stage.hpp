@@ -29,10 +29,11 @@ class stage {
   void pass(micros length) {
     const micros end = now() + length;
     while (!broken_ && !time_.empty() && time_.next_at() <= end) {
-      if (time_.taken() > most_events) throw broken_promise(promise::harness, "the hosts never stop working");
+      if (time_.taken() > most_events)
+        throw invariant_violation(promise::harness, "the hosts never stop working");
       time_.take()();
     }
-    if (broken_) throw broken_promise(*broken_);
+    if (broken_) throw invariant_violation(*broken_);
     time_.wait_until(end);
   }
 
@@ -41,7 +42,7 @@ class stage {
   void judged(Check&& check) {
     try {
       if (!broken_) check();
-    } catch (const broken_promise& broken) {
+    } catch (const invariant_violation& broken) {
       broken_ = broken;
     }
   }
@@ -67,7 +68,7 @@ class stage {
 
   timeline<std::function<void()>> time_;
   std::function<void(const std::string&)> trace_;
-  std::optional<broken_promise> broken_;
+  std::optional<invariant_violation> broken_;
 };
 
 // Messages travel as bytes, through the real codec.

@@ -36,7 +36,7 @@ class host_world {
     run_result outcome;
     try {
       live();
-    } catch (const broken_promise& broken) {
+    } catch (const invariant_violation& broken) {
       outcome.broken = broken;
     }
     outcome.ended = stage_.now();
@@ -79,7 +79,7 @@ class host_world {
     strike_resting_cluster();
     clients_.use_all_keys();
     settle();
-    stay_at_rest();
+    stay_quiesced();
     stage_.referee.at_end();
   }
 
@@ -158,17 +158,17 @@ class host_world {
     for (machine& m : hosts_) m.heal();
   }
 
-  std::optional<broken_promise> look(node_id down) {
+  std::optional<invariant_violation> look(node_id down) {
     picture cluster;
     cluster.down = down;
     cluster.balanced = balanced_;
     cluster.max_log_bytes = max_log_bytes();
     for (machine& m : hosts_) {
       if (!operator_.stays(m) || m.id() == down) continue;
-      if (!m.runs()) return broken_promise(promise::harness, "a host doesn't start");
+      if (!m.runs()) return invariant_violation(promise::harness, "a host doesn't start");
       cluster.hosts[m.id()] = m.portray();
     }
-    if (clients_.waiting()) return broken_promise(promise::served, "a call has outlived its deadline");
+    if (clients_.waiting()) return invariant_violation(promise::served, "a call has outlived its deadline");
     return unsettled(cluster);
   }
 
@@ -184,8 +184,8 @@ class host_world {
   void settle(node_id down = {}) {
     for (int waited = 0, good = 0; good < 3; ++waited) {
       stage_.pass(p_.timeout());
-      const std::optional<broken_promise> wrong = look(down);
-      if (wrong && waited >= patience) throw broken_promise(*wrong);
+      const std::optional<invariant_violation> wrong = look(down);
+      if (wrong && waited >= patience) throw invariant_violation(*wrong);
       good = wrong ? 0 : good + 1;
     }
     stage_.say("all is settled");
@@ -221,7 +221,7 @@ class host_world {
   }
 
   // Old messages may still come and wake a group, so it has a few tries.
-  void stay_at_rest() {
+  void stay_quiesced() {
     for (machine& m : hosts_)
       if (!operator_.stays(m)) m.switch_off();
     const auto work = [this] {
@@ -235,7 +235,7 @@ class host_world {
       stage_.pass(10 * p_.timeout());
       if (work() == before) return;
     }
-    throw broken_promise(promise::rest, "idle hosts go on working for their groups");
+    throw invariant_violation(promise::rest, "idle hosts go on working for their groups");
   }
 
   static constexpr int patience = 100;  // election timeouts

@@ -95,9 +95,9 @@ class setting_readers::program {
       all_.push_back({history::key_name(key), nullptr, 0});
     for (one& s : all_)
       s.value = std::make_unique<setting<std::string>>(own_, setting_key::dynamic(s.key), "", rules);
-    if (const failure refused = door_.attach(own_, source_))
+    if (const failure refused = binding_.attach(own_, source_))
       world.log.fail(invariant::harness, "settings follow no member: " + refused.what);
-    (void)door_.take_all();
+    (void)binding_.take_all();
   }
 
   [[nodiscard]] std::uint32_t run() const noexcept { return run_; }
@@ -105,7 +105,7 @@ class setting_readers::program {
   // The map has told of changes of this key, of one or of several.
   void read(std::uint32_t key, const setting_account& account) {
     one& s = all_[key];
-    (void)door_.take({s.key});
+    (void)binding_.take({s.key});
     const past_account::reach known{at_.map().oldest_revision(), at_.map().revision()};
     s.right_at = account.on_value(at_.id(), key, **s.value, known, s.right_at);
   }
@@ -121,7 +121,7 @@ class setting_readers::program {
   const std::uint32_t run_;
   const detail::member_source source_;
   confman::settings own_;
-  confman::detail::settings_door door_;
+  confman::detail::settings_binding binding_;
   std::vector<one> all_;
 };
 

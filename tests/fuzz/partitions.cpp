@@ -3,11 +3,11 @@
 #include <string>
 #include <vector>
 
-#include "confman/detail/partition/host_beat.hpp"
+#include "confman/detail/partition/coalesced_heartbeat.hpp"
 #include "confman/detail/partition/route_host.hpp"
 #include "confman/detail/partition/transaction_records.hpp"
-#include "confman/detail/partition/watch_feeds.hpp"
-#include "confman/detail/partition/watch_legs.hpp"
+#include "confman/detail/partition/watch_merger.hpp"
+#include "confman/detail/partition/watch_server.hpp"
 #include "fuzz/lone_host.hpp"
 #include "fuzz/target.hpp"
 
@@ -213,7 +213,7 @@ struct watching_host {
   }
   void take(detail::watch_message&& m) {
     if (auto* const answer = std::get_if<detail::watch_answer>(&m)) {
-      answer->feed += asked.feed;
+      answer->stream_id += asked.stream_id;
       answer->turn += asked.turn;
       legs.answered(node_id(2), std::move(*answer), now);
     } else {
@@ -240,9 +240,9 @@ struct watching_host {
   detail::replica_table replicas;
   detail::watch_question asked;  // of host 2, last
   bool delivered = false;
-  detail::watch_feeds feeds{
+  detail::watch_server feeds{
       node_id(1), replicas, {}, {[](node_id, detail::watch_answer&& a) { sendable(a); }, [](auto) {}}};
-  detail::watch_legs legs{
+  detail::watch_merger legs{
       node_id(1),
       replicas,
       1,
@@ -274,7 +274,7 @@ FUZZ_TARGET(hosts) {
   // A leader that says that the host has lost entries stops it, as it would stop a member.
   while (!in.empty() && one.groups->failed().code != errc::log_damaged) {
     const std::string_view piece = in.bytes(longest_message);
-    const result<detail::host_beat> beat = detail::decode_beat(piece);
+    const result<detail::coalesced_heartbeat> beat = detail::decode_beat(piece);
     fuzz::expect(!one.receive(0, piece) == static_cast<bool>(beat), "a host refuses what is no beat");
     if (beat) fuzz::expect(detail::encode_beat(*beat).view() == piece, "a beat has one encoding");
     one.pass(2);

@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "confman/detail/async/latch.hpp"
-#include "confman/detail/group/live_claim.hpp"
+#include "confman/detail/group/lease_state.hpp"
 #include "confman/detail/map/epoch.hpp"
 #include "confman/detail/platform/detach_thread.hpp"
 #include "confman/detail/platform/fork_mark.hpp"
@@ -188,15 +188,15 @@ TEST_CASE("readers of settings stay on their short path where the system has no 
 }
 
 TEST_CASE("work that begins as the map ends finds the claim lost, or keeps it") {
-  std::deque<live_claim> claims;
+  std::deque<lease_state> claims;
   for (int i = 0; i < 50'000; ++i) claims.emplace_back(1s).opened(1, 0);
-  std::vector<live_claim*> kept{&claims.front()};
+  std::vector<lease_state*> kept{&claims.front()};
   claims.front().begin_work();
-  std::atomic<live_claim*> next{kept.back()};
+  std::atomic<lease_state*> next{kept.back()};
   std::atomic<bool> began{false};
   std::thread worker([&] {
     began = true;
-    for (live_claim *last = nullptr, *claim = next; claim != nullptr; last = std::exchange(claim, next)) {
+    for (lease_state *last = nullptr, *claim = next; claim != nullptr; last = std::exchange(claim, next)) {
       if (claim == last) continue;
       claim->begin_work();
       if (claim->holds(1ms)) kept.push_back(claim);
@@ -204,7 +204,7 @@ TEST_CASE("work that begins as the map ends finds the claim lost, or keeps it") 
   });
   while (!began) std::this_thread::yield();
   std::size_t delay = 0;
-  for (live_claim& claim : claims) {
+  for (lease_state& claim : claims) {
     next = &claim;
     for (std::size_t i = ++delay % 200; i != 0; --i) (void)began.load();
     claim.give_up_unless_working();
@@ -212,7 +212,7 @@ TEST_CASE("work that begins as the map ends finds the claim lost, or keeps it") 
   next = nullptr;
   worker.join();
   std::size_t holding = 0;
-  for (live_claim& claim : claims) holding += claim.holds(1ms);
+  for (lease_state& claim : claims) holding += claim.holds(1ms);
   std::erase(kept, &claims.front());
   CHECK(holding == kept.size() + 1);
 }

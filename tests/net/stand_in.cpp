@@ -1,5 +1,5 @@
 // A queue whose thread waits for a disk: another thread goes on with it.
-#include "confman/detail/node/member/stand_in.hpp"
+#include "confman/detail/node/member/standby_thread.hpp"
 
 #include <doctest/doctest.h>
 
@@ -15,7 +15,7 @@
 namespace {
 
 using confman::detail::owned_context;
-using confman::detail::stand_in;
+using confman::detail::standby_thread;
 
 // Handlers run one at a time: none here has a lock.
 struct queue {
@@ -34,9 +34,9 @@ struct queue {
       if (turns.wait_for([&]() noexcept { until.wait(); })) return ended();
       asio::post(context.get_executor(), [this] {
         ended();
-        stand_in::hand_back();
+        standby_thread::hand_back();
       });
-      stand_in::leave();
+      standby_thread::leave();
     });
   }
   void ended() { ++over; }
@@ -57,7 +57,7 @@ struct queue {
   }
 
   owned_context context{"test queue", {}, 2};
-  stand_in turns{std::chrono::milliseconds(1)};
+  standby_thread turns{std::chrono::milliseconds(1)};
   int began = 0, over = 0;
 };
 

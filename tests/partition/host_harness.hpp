@@ -63,7 +63,7 @@ class test_host final : public host_owner {
     table->serve(partition, state);
   }
   void on_shard_map(const shard_map& map) override { table->set_shards(map); }
-  void on_rest(partition_id partition, bool rests) override { table->set_resting(partition, rests); }
+  void on_rest(partition_id partition, bool rests) override { table->set_quiesced(partition, rests); }
 
   const node_id id;
   host_cluster& cluster;

@@ -1,7 +1,7 @@
 // Replicas that move, and hosts that come and go.
 #include <doctest/doctest.h>
 
-#include "confman/detail/partition/host_beat.hpp"
+#include "confman/detail/partition/coalesced_heartbeat.hpp"
 #include "partition/host_callers.hpp"
 
 using namespace confman;
@@ -24,7 +24,7 @@ void short_logs(host_options& o) {
 }
 
 const configuration& hosts_of(host_cluster& c) {
-  return c[c.leader(directory_group)]->find(directory_group)->core().members();
+  return c[c.leader(meta_group)]->find(meta_group)->core().members();
 }
 
 }  // namespace
@@ -110,10 +110,10 @@ TEST_CASE("host: a founder that comes late gets its replicas, and no later one p
   c.crash(3);
   c.calm_down();
   const raft_core& leader = c[1]->find(group_of(0))->core();
-  message heir = leader.envelope(node_id(1), append_ok{leader.commit()});
-  heir.from = node_id(3);
-  heir.group = detail::replica_route{group_of(0), 1, 0}.packed();
-  CHECK(c.at(1).receive(std::move(heir)) == errc::wrong_incarnation);
+  message transferee = leader.envelope(node_id(1), append_ok{leader.commit()});
+  transferee.from = node_id(3);
+  transferee.group = detail::replica_route{group_of(0), 1, 0}.packed();
+  CHECK(c.at(1).receive(std::move(transferee)) == errc::wrong_incarnation);
   CHECK(!c.await(c.put(1, 1)));
   c.start(3);
   c.calm_down();
@@ -136,7 +136,7 @@ TEST_CASE("host: a replica that was dropped doesn't begin again at a restart") {
 TEST_CASE("host: a leader whose shard map is old doesn't undo a move") {
   called_cluster c({.hosts = 5, .partitions = 1});
   c.calm_down();
-  if (c.leader(directory_group) == node_id(2)) {
+  if (c.leader(meta_group) == node_id(2)) {
     c.crash(2);
     c.calm_down();
     c.start(2);
@@ -148,7 +148,7 @@ TEST_CASE("host: a leader whose shard map is old doesn't undo a move") {
   noted_change& first = c.begin(1, move_of(0, 3, 4));
   first.until_done = false;
   CHECK(!c.await(first));
-  c.loses = [](const message& m) { return m.to == node_id(2) && group_of(m) == directory_group; };
+  c.loses = [](const message& m) { return m.to == node_id(2) && group_of(m) == meta_group; };
   c.start(4);
   REQUIRE(c.run_until([&] { return !c[1]->shards().shards[0].moving; }));
   CHECK(!c.await(c.begin(1, move_of(0, 4, 5))));
@@ -219,18 +219,18 @@ TEST_CASE("host: one that joins gets its share, a few replicas at a time, and a 
 TEST_CASE("host: one that joins asks again after a restart, if the entry that named it was lost") {
   called_cluster c({.partitions = 1});
   c.calm_down();
-  const node_id leader = c.leader(directory_group);
+  const node_id leader = c.leader(meta_group);
   c.loses = [&](const message& m) { return m.from == leader && m.to != node_id(4); };
   c.start(4);
   const raft_options& own = c[4]->options().group.raft;
   CHECK(!c.at(leader).receive(
-      {own.cluster, directory_group, own.self, leader, own.incarnation, {}, join_request{"", true}}));
+      {own.cluster, meta_group, own.self, leader, own.incarnation, {}, join_request{"", true}}));
   c.settle();
-  REQUIRE(c[leader]->find(directory_group)->core().members().contains(node_id(4)));
+  REQUIRE(c[leader]->find(meta_group)->core().members().contains(node_id(4)));
   c.crash(4);
   c.isolate(leader.value());
   c.loses = nullptr;
-  REQUIRE(c.run_until([&] { return c.leader(directory_group) != leader; }));
+  REQUIRE(c.run_until([&] { return c.leader(meta_group) != leader; }));
   c.heal();
   c.start(4);
   c.calm_down();
@@ -249,7 +249,7 @@ TEST_CASE("host: one that was removed while it was down wakes nobody when it run
 }
 
 TEST_CASE("host: beyond the bound, hosts only learn the shard map") {
-  called_cluster c({.hosts = 4, .partitions = 2, .tune = [](host_options& o) { o.directory_voters = 3; }});
+  called_cluster c({.hosts = 4, .partitions = 2, .tune = [](host_options& o) { o.meta_voters = 3; }});
   c.start(5);
   c.calm_down();
   CHECK(hosts_of(c).incoming.size() == 3);
@@ -261,7 +261,7 @@ TEST_CASE("host: one that is drained keeps nothing and no vote, until it is resu
   called_cluster c({.hosts = 4, .partitions = 4});
   c.calm_down();
   for (partition_id p = 0; p < 4; ++p) c.put(p + 1, p);
-  const std::uint64_t id = c.leader(directory_group).value();
+  const std::uint64_t id = c.leader(meta_group).value();
   CHECK(!c.await(c.begin(id, host_change(shard_action::drain, id))));
   c.calm_down();
   CHECK(c[id]->replicas().size() == 1);
@@ -288,17 +288,17 @@ TEST_CASE("host: one that runs removes itself") {
 }
 
 TEST_CASE("host: a dead one is replaced, under a new id or, once it is removed, under its own") {
-  for (const std::uint64_t heir : {4u, 3u}) {
-    CAPTURE(heir);
+  for (const std::uint64_t transferee : {4u, 3u}) {
+    CAPTURE(transferee);
     called_cluster c({.partitions = 4});
     c.calm_down();
     for (partition_id p = 0; p < 4; ++p) CHECK(!c.await(c.put(1, p)));
     c.wipe(3);
-    if (heir == 4) c.start(4);
+    if (transferee == 4) c.start(4);
     CHECK(!c.await(c.begin(1, host_change(shard_action::remove, 3))));
     c[3].joins = true;
-    if (heir == 3) c.start(3);
-    REQUIRE(c.run_until([&] { return replicas_on(c[1]->shards(), node_id(heir)) == 4; }));
+    if (transferee == 3) c.start(3);
+    REQUIRE(c.run_until([&] { return replicas_on(c[1]->shards(), node_id(transferee)) == 4; }));
     c.calm_down();
     CHECK(hosts_of(c).incoming.size() == 3);
     c.check_placement();

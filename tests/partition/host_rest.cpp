@@ -1,7 +1,7 @@
 // Groups that rest and wake, and what they share: beats and writes.
 #include <doctest/doctest.h>
 
-#include "confman/detail/partition/host_beat.hpp"
+#include "confman/detail/partition/coalesced_heartbeat.hpp"
 #include "partition/host_callers.hpp"
 
 using namespace confman;
@@ -150,12 +150,12 @@ TEST_CASE("host: a group rests although a dead follower lacks entries that only 
 }
 
 TEST_CASE("host: a learner that was away is caught up, though it never asks for anything") {
-  called_cluster c({.hosts = 4, .partitions = 1, .tune = [](host_options& o) { o.directory_voters = 1; }});
+  called_cluster c({.hosts = 4, .partitions = 1, .tune = [](host_options& o) { o.meta_voters = 1; }});
   c.calm_down();
-  const node_id leader = c.leader(directory_group), learner(leader == node_id(4) ? 3 : 4);
+  const node_id leader = c.leader(meta_group), learner(leader == node_id(4) ? 3 : 4);
   c.isolate(learner.value());
   CHECK(!c.await(c.begin(leader.value(), {shard_change::action::lead, 0, node_id(2)})));
-  REQUIRE(c.run_until([&] { return c[leader]->rests(directory_group); }));
+  REQUIRE(c.run_until([&] { return c[leader]->rests(meta_group); }));
   c.heal();
   CHECK(c.run_until([&] { return c[learner]->shards().shards[0].leader == node_id(2); }, 50));
 }
@@ -305,14 +305,14 @@ TEST_CASE("host: after an orderly stop a host serves what it had, with no other 
 }
 
 TEST_CASE("host: a beat has these bytes, and no others are taken for one") {
-  const detail::host_beat beat{1,
-                               true,
-                               {2, 3},
-                               {4, 5},
-                               {{{group_id(6), term_t(7), log_index(8)}}},
-                               {{group_id(9), term_t(10), true, {}, 11, 12}},
-                               13,
-                               14};
+  const detail::coalesced_heartbeat beat{1,
+                                         true,
+                                         {2, 3},
+                                         {4, 5},
+                                         {{{group_id(6), term_t(7), log_index(8)}}},
+                                         {{group_id(9), term_t(10), true, {}, 11, 12}},
+                                         13,
+                                         14};
   const auto u64 = [](char low) { return std::string(1, low) + std::string(7, '\0'); };
   const std::string one("\1\0\0\0", 4);
   const std::string bytes = "\1" + u64(1) + "\1" + u64(2) + u64(3) + u64(4) + u64(5) + "\1" + one + u64(6) +

@@ -170,7 +170,7 @@ TEST_CASE("routed hosts: one that reaches few others knows the time when it is r
   c.hosts[5].clock_ahead = 3'600'000'000;
   c.hosts.loses = [&](const message& m) {
     return m.to == node_id(5) && std::holds_alternative<host_message>(m.body) &&
-           m.from != c.hosts.leader(directory_group);
+           m.from != c.hosts.leader(meta_group);
   };
   c.hosts.start(5);
   REQUIRE(c.hosts.run_until([&] { return c.hosts[5]->ready(); }));

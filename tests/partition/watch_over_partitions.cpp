@@ -7,8 +7,8 @@
 #include <thread>
 
 #include "confman/detail/map/map_state.hpp"
-#include "confman/detail/partition/watch_feeds.hpp"
-#include "confman/detail/partition/watch_legs.hpp"
+#include "confman/detail/partition/watch_merger.hpp"
+#include "confman/detail/partition/watch_server.hpp"
 
 using namespace confman;
 using namespace confman::detail;
@@ -24,9 +24,9 @@ class watched_hosts {
     map.shards.push_back({{{node_id(2)}, {node_id(3)}}, node_id(2)});
     for (std::uint64_t id = 1; id <= 3; ++id) {
       tables_[id].set_shards(map);
-      watch_feeds::hooks to{
+      watch_server::hooks to{
           [this, id](node_id host, watch_answer&& answer) { send(id, host.value(), std::move(answer)); },
-          [this, id](watch_feeds::name which) {
+          [this, id](watch_server::name which) {
             later_.emplace_back([=, this] { feeds(id).look(which, now_); });
           }};
       feeds_.try_emplace(id, node_id(id), tables_[id], watch_limits{}, std::move(to));
@@ -38,7 +38,7 @@ class watched_hosts {
   void watch(std::optional<std::uint64_t> after, bool every_change = false) {
     partitioned_watch_options what{{}, {"/"}, {}, every_change};
     if (after) what.after.emplace().raise(0, *after);
-    legs_.add(1, what, {}, now_);
+    merger_.add(1, what, {}, now_);
     run();
   }
   void put(const std::string& key, const std::string& value = "") {
@@ -78,7 +78,7 @@ class watched_hosts {
     tables_[1].set_shards(map);
     add_own_replica();
     catch_up(1);
-    legs_.look_again(now_);
+    merger_.look_again(now_);
   }
   void catch_up(std::uint64_t id) {
     stale.erase(id);
@@ -89,20 +89,20 @@ class watched_hosts {
   watch_hub& hub(std::uint64_t id) { return states_.at(id)->watches(); }
   replica_table& own_table() { return tables_[1]; }
   void run(std::chrono::milliseconds time = 0ms) {
-    for (const auto end = now_ + time;; now_ += watch_legs::pause) {
-      if (legs_.wants_ticks()) legs_.tick(now_);
+    for (const auto end = now_ + time;; now_ += watch_merger::pause) {
+      if (merger_.wants_ticks()) merger_.tick(now_);
       if (now_ >= next_check_) {
         next_check_ = now_ + watch_answer_interval;
-        legs_.check(now_);
+        merger_.check(now_);
       }
       for (auto& [id, each] : feeds_) each.tick(now_);
       for (; !later_.empty(); later_.pop_front()) later_.front()();
       if (now_ >= end) return;
     }
   }
-  void take() { legs_.taken(1, 0, now_); }
-  void end_watch() { legs_.remove(1); }
-  watch_feeds& feeds(std::uint64_t id) { return feeds_.at(id); }
+  void take() { merger_.taken(1, 0, now_); }
+  void end_watch() { merger_.remove(1); }
+  watch_server& feeds(std::uint64_t id) { return feeds_.at(id); }
 
   std::string keys;  // as they were told
   std::vector<partitioned_batch> batches;
@@ -122,7 +122,7 @@ class watched_hosts {
       largest_message = std::max(largest_message, bytes.size());
       watch_message got = *decode_watch_message(bytes.view());
       if (got.index() == 0) return feeds(to).ask(node_id(from), std::get<0>(got), now_);
-      legs_.answered(node_id(from), std::get<1>(std::move(got)), now_);
+      merger_.answered(node_id(from), std::get<1>(std::move(got)), now_);
     });
   }
   void deliver(partitioned_batch&& batch) {
@@ -137,8 +137,8 @@ class watched_hosts {
   std::deque<std::function<void()>> later_;
   std::map<std::uint64_t, replica_table> tables_;
   std::map<std::uint64_t, std::shared_ptr<map_state>> states_;
-  std::map<std::uint64_t, watch_feeds> feeds_;
-  watch_legs legs_{
+  std::map<std::uint64_t, watch_server> feeds_;
+  watch_merger merger_{
       node_id(1),
       tables_[1],
       0,
@@ -329,7 +329,7 @@ TEST_CASE("a watch warns once while it reaches no majority of the replicas, and 
 TEST_CASE("a watch of a resting replica on its own host sends no messages") {
   watched_hosts hosts;
   hosts.add_own_replica();
-  hosts.own_table().set_resting(0, true);
+  hosts.own_table().set_quiesced(0, true);
   hosts.watch(std::nullopt);
   hosts.run(30s);
   CHECK(hosts.remote_messages == 0);
@@ -370,7 +370,7 @@ TEST_CASE("a watch that began before its host had a replica reports only what ge
     hosts.run(300ms);
     CHECK(hosts.keys == "");
     hosts.catch_up(1);
-    hosts.run(watch_legs::pause);
+    hosts.run(watch_merger::pause);
     CHECK(hosts.keys == "/a");
     CHECK(hosts.feeds(2).size() == 0);
   }

@@ -374,9 +374,9 @@ TEST_CASE("feed: readers that lag take turns when their lists of changes would f
 }
 
 TEST_CASE("feed: a relay names the members of today, however many there were") {
-  source_book book({"m0"}, 1);
-  for (int i = 0; i < 12; ++i) book.learn({"m" + std::to_string(i), "", 0, 0});
-  CHECK(book.members().front() == "m11");
+  source_list known_sources({"m0"}, 1);
+  for (int i = 0; i < 12; ++i) known_sources.learn({"m" + std::to_string(i), "", 0, 0});
+  CHECK(known_sources.members().front() == "m11");
 }
 
 }  // namespace

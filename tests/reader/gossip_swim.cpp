@@ -240,9 +240,9 @@ TEST_CASE("swim: the table and each message are bounded, and a large table gets 
   }
   CHECK(other.table().size() == 201);
 
-  gossip::message errand = told({}, gossip::message_kind::probe_for);
-  errand.subject = "new:1";
-  for (int i = 0; i < 200; ++i) (void)full.receive(errand, 0s);
+  gossip::message indirect_probe = told({}, gossip::message_kind::probe_for);
+  indirect_probe.subject = "new:1";
+  for (int i = 0; i < 200; ++i) (void)full.receive(indirect_probe, 0s);
   CHECK(full.take_outgoing().size() == 64);
 }
 

@@ -20,7 +20,7 @@ constexpr node_id one{1}, two{2}, three{3};
 std::string verdict(const std::function<void()>& what) {
   try {
     what();
-  } catch (const broken_promise& broken) {
+  } catch (const invariant_violation& broken) {
     return name_of(broken.which());
   }
   return "kept";

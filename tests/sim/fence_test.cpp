@@ -19,7 +19,7 @@ namespace {
 using confman::command_kind;
 using confman::command_view;
 using confman::node_id;
-using confman::detail::live_claim;
+using confman::detail::lease_state;
 using namespace confman::sim;
 
 // Three members, to which nothing happens but what the test does.
@@ -44,20 +44,20 @@ class stage final : private confman::write_operation {
     for (const event& e : n.resume()) world_.time.schedule(0, e);
   }
 
-  std::shared_ptr<live_claim> open(node& at) {
+  std::shared_ptr<lease_state> open(node& at) {
     command_view opening;
     opening.kind = command_kind::live_open;
     opening.time_to_live_ms = 10'000;
     const std::string who =
         confman::detail::pack_numbers({at.incarnation().value(), at.core().options().cluster.value()});
     opening.value = who;
-    auto claim = std::make_shared<live_claim>(std::chrono::milliseconds(opening.time_to_live_ms));
+    auto claim = std::make_shared<lease_state>(std::chrono::milliseconds(opening.time_to_live_ms));
     live = claim;
     write(at, world_.clients.begin(at.id(), call_kind::live, 0), opening);
     return claim;
   }
   // Returns the fence that goes with the place.
-  std::uint64_t stand_in_line(node& at, const live_claim& session, const std::string& place) {
+  std::uint64_t stand_in_line(node& at, const lease_state& session, const std::string& place) {
     const history::call_id call = world_.clients.begin(at.id(), call_kind::live, 0);
     confman::transaction t;
     const std::string items = t.owned_by(session.id()).put(place, world_.clients.value_of(call)).encoded();
@@ -124,7 +124,7 @@ std::string story_of_a_pause(std::uint64_t seed) {
   const auto of_a = members.open(a), of_b = members.open(b);
   const std::uint64_t fence_a = members.stand_in_line(a, *of_a, "/lock/0/a");
   const std::uint64_t fence_b = members.stand_in_line(b, *of_b, "/lock/0/b");
-  const auto asks = [](const node& at, live_claim& session) {
+  const auto asks = [](const node& at, lease_state& session) {
     return std::string("still_held() is ") + (session.holds(at.boot_time()) ? "true" : "false");
   };
   shared_report plain{false}, fenced{true};

@@ -115,7 +115,7 @@ TEST_CASE(
     std::chrono::milliseconds longest{};
     for (; o.now < dawn + 80s; o.step()) longest = std::max(longest, o.waits);
     CHECK(o.dials <= 3 * 61);
-    CHECK(longest <= 3 * member_roster::trial_patience + 50ms);
+    CHECK(longest <= 3 * member_roster::trial_timeout + 50ms);
     CHECK(o.roster.explain().code == errc::unreachable);
 
     o.alive = three().addresses[seed % 3];
@@ -240,7 +240,7 @@ TEST_CASE("client: a cluster is the same one as long as it has a directory that 
   CHECK(roster.identify(second, {11, 21}, true) == is::replaced);  // the first was a leftover
   CHECK(roster.identify(first, {11, 22}, true) == is::same);       // one was wiped, and has joined again
   CHECK(roster.identify(first, {21}, false) == is::same);          // a member that is behind
-  roster.note_directories({11, 23, 31});
+  roster.note_incarnations({11, 23, 31});
   CHECK(roster.identify(first, {23, 31}, true) == is::same);  // and then the client's own has left
   CHECK(roster.identify(first, {24}, false) == is::unknown);
   CHECK(roster.identify(first, {24}, true) == is::replaced);  // with fewer members

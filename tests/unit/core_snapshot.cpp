@@ -83,7 +83,7 @@ TEST_CASE("a restart that has executed what was left on the disk ends where the 
     const test_node c(1, bound_voters(3), {}, left);
     CHECK(c->applied() == log_index(std::max<std::uint64_t>(at, 12)));
     CHECK(c->log().last() == log.last());
-    if (at == 9) continue;  // see execute_left()
+    if (at == 9) continue;  // see replay_committed()
     left.snapshot->hash = chain_hash(1);
     CHECK(check_recovered(left).code == errc::log_diverged);
   }

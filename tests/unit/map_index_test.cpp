@@ -6,7 +6,7 @@
 #include <string>
 #include <thread>
 
-#include "confman/detail/map/index_keeper.hpp"
+#include "confman/detail/map/index_writer.hpp"
 #include "unit/map_replicas.hpp"
 
 using namespace confman;
@@ -105,7 +105,7 @@ TEST_CASE("index: filling in portions adds most keys, and each only once") {
   map_state map;
   put_indexed(map, keys, "v");
   const map_snapshot all = map.snapshot();
-  detail::index_keeper index;
+  detail::index_writer index;
   index.restart(keys, 1);
   for (std::size_t i = 0; i < keys; i += 3) index.replace(indexed_key(i), nullptr, all.find(indexed_key(i)));
   for (std::size_t done = 0; done < keys; done += 50) REQUIRE(index.fill(root_of(all), 50) == 50);
@@ -121,7 +121,7 @@ TEST_CASE("index: filling in portions adds most keys, and each only once") {
 }
 
 TEST_CASE("index: the writer leaves a large table to another thread, once no guard can use it") {
-  detail::index_keeper index;
+  detail::index_writer index;
   index.restart(100'000, 2);
   index.restart(0, 5);
   CHECK_FALSE(index.current());

@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
-#include "confman/detail/map/node_pool.hpp"
 #include "confman/detail/map/trie.hpp"
 #include "confman/detail/map/trie_editor.hpp"
+#include "confman/detail/map/trie_node_pool.hpp"
 #include "lib/effort.hpp"
 
 namespace {
@@ -26,7 +26,7 @@ struct keep_everything {
 };
 
 struct tree {
-  confman::detail::node_pool pool;
+  confman::detail::trie_node_pool pool;
   keep_everything retired;
   confman::detail::trie_editor<keep_everything> editor{pool, retired};
   std::uint64_t edit = 1;

@@ -10,15 +10,15 @@
 #include <utility>
 #include <vector>
 
-#include "confman/detail/node/intake.hpp"
+#include "confman/detail/node/batching_queue.hpp"
 
 namespace pace_test {
 
 using namespace std::chrono_literals;
-using confman::detail::batch_pace;
-using confman::detail::intake;
+using confman::detail::batching_queue;
+using confman::detail::group_commit;
 using std::chrono::microseconds;
-using moment = batch_pace::time_point;
+using moment = group_commit::time_point;
 
 // A member that answers each batch after the same time, and its callers.
 struct paced_member {
@@ -49,13 +49,13 @@ struct paced_member {
 
   microseconds round = 400us;
   bool callers_return = true;
-  batch_pace pace{0us};
+  group_commit pace{0us};
   moment now;
   std::multiset<moment> coming;
   std::vector<moment> queued;
   std::deque<moment> open;
   int batches = 0, writes = 0, delayed = 0;
-  batch_pace::duration longest_wait{};
+  group_commit::duration longest_wait{};
 };
 
 TEST_CASE("callers that write again at once come to share one round") {
@@ -71,7 +71,7 @@ TEST_CASE("callers that write again at once come to share one round") {
 
 TEST_CASE("no write waits where timers are as coarse as those of Windows") {
   paced_member m;
-  m.pace = batch_pace(15'625us);
+  m.pace = group_commit(15'625us);
   m.add_callers(8);
   m.run(100ms);
   CHECK(m.writes > 1000);
@@ -127,12 +127,12 @@ TEST_CASE("on long links a write doesn't wait for the round before it") {
   m.round = 30ms;
   m.add_callers(64);
   m.run(1s);
-  CHECK(m.longest_wait <= 2 * batch_pace::longest_round);
+  CHECK(m.longest_wait <= 2 * group_commit::longest_round);
   CHECK(m.delayed < m.writes / 20);
 }
 
 TEST_CASE("a writer isn't tied to a reader's pace where the rounds of other members never end") {
-  batch_pace pace{0us};
+  group_commit pace{0us};
   moment now;
   int held = 0;
   for (int write = 0; write < 3000; ++write) {
@@ -148,32 +148,32 @@ TEST_CASE("a writer isn't tied to a reader's pace where the rounds of other memb
   CHECK(held < 30);
 }
 
-struct letter final : confman::mail {
-  explicit letter(bool waits = true) : patient(waits) {}
+struct request final : confman::node_request {
+  explicit request(bool waits = true) : patient(waits) {}
   [[nodiscard]] bool may_wait() const noexcept override { return patient; }
-  void deliver(confman::mail_receiver&) override {}
+  void deliver(confman::request_receiver&) override {}
   void discard() noexcept override {}
   bool patient;
 };
 
 TEST_CASE("while writes are gathered the queue wakes up once") {
-  intake box(8);
-  box.pace() = batch_pace(0us);
+  batching_queue box(8);
+  box.pace() = group_commit(0us);
   const moment now;
   for (int i = 0; i < 20; ++i) box.pace().took(now, 3, false);
   box.pace().observe(now, 0, 0);
   REQUIRE(box.hold(now).has_value());
-  letter first, second, third, read(false);
-  std::vector<confman::mail*> pushed{&first}, taken;
-  CHECK(box.push(first) == intake::pushed::queued);
+  request first, second, third, read(false);
+  std::vector<confman::node_request*> pushed{&first}, taken;
+  CHECK(box.push(first) == batching_queue::pushed::queued);
   SUBCASE("for the last of them") {
-    CHECK(box.push(second) == intake::pushed::queued);
-    CHECK(box.push(third) == intake::pushed::wake_queue);
+    CHECK(box.push(second) == batching_queue::pushed::queued);
+    CHECK(box.push(third) == batching_queue::pushed::wake_queue);
     CHECK_FALSE(box.hold(now).has_value());
     pushed = {&first, &second, &third};
   }
   SUBCASE("for a letter that can't wait") {
-    CHECK(box.push(read) == intake::pushed::wake_queue);
+    CHECK(box.push(read) == batching_queue::pushed::wake_queue);
     CHECK_FALSE(box.hold(now).has_value());
     pushed = {&first, &read};
   }
@@ -181,9 +181,9 @@ TEST_CASE("while writes are gathered the queue wakes up once") {
     CHECK(box.holds());
     CHECK_FALSE(box.hold(box.pace().deadline()).has_value());
   }
-  box.take([&](confman::mail& m) { taken.push_back(&m); });
+  box.take([&](confman::node_request& m) { taken.push_back(&m); });
   CHECK(taken == pushed);
-  CHECK(box.push(first) == intake::pushed::wake_queue);
+  CHECK(box.push(first) == batching_queue::pushed::wake_queue);
 }
 
 }  // namespace pace_test

@@ -6,7 +6,7 @@
 #include <memory>
 #include <string>
 
-#include "confman/detail/node/cluster_claim.hpp"
+#include "confman/detail/node/expected_cluster.hpp"
 #include "confman/options.hpp"
 #include "confman/storage/memory_file_system.hpp"
 
@@ -21,7 +21,7 @@ const members one{{1, "a:1"}}, three{{1, "a:1"}, {2, "b:1"}, {3, "c:1"}},
 // A node's start as far as the cluster is concerned, on a directory that stays.
 struct starts {
   struct node_options {
-    cluster_claim cluster;
+    expected_cluster cluster;
     std::string directory = "/data";
     struct {
       cluster_id cluster;

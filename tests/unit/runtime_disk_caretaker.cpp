@@ -42,7 +42,7 @@ TEST_CASE("that the next segment can't be made is told once for each reason, and
   storage_without_space storage;
   std::vector<std::string> told;
   {
-    const confman::disk_caretaker<storage_without_space> caretaker(
+    const confman::segment_preallocator<storage_without_space> preallocator(
         storage, [&](const confman::failure& what, bool ends) {
           told.push_back(what.what);
           CHECK_FALSE(ends);
@@ -56,6 +56,6 @@ TEST_CASE("that the next segment can't be made is told once for each reason, and
 
 TEST_CASE("without memory no segment is prepared, and the process goes on") {
   storage_without_memory storage;
-  const confman::disk_caretaker<storage_without_memory> caretaker(storage, {});
+  const confman::segment_preallocator<storage_without_memory> preallocator(storage, {});
   storage.asked.get_future().wait();
 }

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "confman/detail/disk/execute_left.hpp"
+#include "confman/detail/disk/replay_committed.hpp"
 #include "map_entries.hpp"
 
 using namespace map_test;
@@ -67,10 +67,11 @@ TEST_CASE("the state goes on behind the snapshot up to the end of what was left"
     whole.publish();
     const recovered_log found = found_with(disk.all, held, 40, map);
     std::vector<std::uint64_t> applied;
-    const auto done = execute_left(disk, found, map, never, [&](const entry& e, const apply_result& outcome) {
-      applied.push_back(e.index.value());
-      CHECK_FALSE(outcome.code);
-    });
+    const auto done =
+        replay_committed(disk, found, map, never, [&](const entry& e, const apply_result& outcome) {
+          applied.push_back(e.index.value());
+          CHECK_FALSE(outcome.code);
+        });
     REQUIRE(done);
     CHECK(done->count == 40 - held);
     CHECK(applied.size() == 40 - held);
@@ -86,7 +87,7 @@ TEST_CASE("a snapshot of another history isn't gone on with") {
   recovered_log found = found_with(disk.all, 10, 40, map);
   found.snapshot->hash = chain_hash(1);
   const auto ignore = [](const entry&, const apply_result&) {};
-  const auto refused = execute_left(disk, found, map, never, ignore);
+  const auto refused = replay_committed(disk, found, map, never, ignore);
   REQUIRE_FALSE(refused);
   CHECK(refused.error().code == errc::log_diverged);
   CHECK(refused.error().what.find("log entry 10") != std::string::npos);
@@ -98,8 +99,8 @@ TEST_CASE("a start that is given up reads no further") {
   map_state map;
   std::atomic<bool> cancelled{false};
   const recovered_log found = found_with(disk.all, 0, 40, map);
-  const auto given_up =
-      execute_left(disk, found, map, cancelled, [&](const entry&, const apply_result&) { cancelled = true; });
+  const auto given_up = replay_committed(disk, found, map, cancelled,
+                                         [&](const entry&, const apply_result&) { cancelled = true; });
   REQUIRE_FALSE(given_up);
   CHECK(given_up.error().code == errc::stopped);
   CHECK(disk.reads == 1);

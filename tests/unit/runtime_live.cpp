@@ -23,8 +23,8 @@ constexpr auto one_tick = 10ms;
 
 // Opens a live session, as the runtime does.
 struct opening final : write_operation {
-  explicit opening(std::chrono::milliseconds time_to_live, lease_holder holder = lease_holder::host)
-      : claim(std::make_shared<confman::detail::live_claim>(time_to_live, holder)) {
+  explicit opening(std::chrono::milliseconds time_to_live, lease_holder holder = lease_holder::application)
+      : claim(std::make_shared<confman::detail::lease_state>(time_to_live, holder)) {
     deadline = 1'000'000;
     live = claim;
   }
@@ -36,7 +36,7 @@ struct opening final : write_operation {
       claim->opened(r.revision, r.previous_revision);
     live.reset();
   }
-  std::shared_ptr<confman::detail::live_claim> claim;
+  std::shared_ptr<confman::detail::lease_state> claim;
   std::error_code ended = errc::timed_out;
 };
 
@@ -53,7 +53,7 @@ struct live_cluster : driven_cluster {
     }
   }
   std::unique_ptr<opening> open(std::uint64_t at, std::chrono::milliseconds time_to_live = 10s,
-                                lease_holder holder = lease_holder::host) {
+                                lease_holder holder = lease_holder::application) {
     auto o = std::make_unique<opening>(time_to_live, holder);
     (*this)[at]->submit(*o);
     for (int i = 0; i < 100 && o->ended; ++i) pass(one_tick);
@@ -344,12 +344,13 @@ TEST_CASE("an unmarked session ends at a restart if it owns keys that no client'
 
 TEST_CASE("the mark never makes a holder trust its session for longer than the cluster keeps it") {
   for (const std::uint64_t ms : {std::uint64_t{1}, std::uint64_t{2}, max_live_ttl_ms - 1, max_live_ttl_ms})
-    for (const lease_holder holder : {lease_holder::host, lease_holder::client}) {
-      confman::detail::live_claim claim(std::chrono::milliseconds(ms), holder);
+    for (const lease_holder holder : {lease_holder::application, lease_holder::client}) {
+      confman::detail::lease_state claim(std::chrono::milliseconds(ms), holder);
       claim.opened(1, 0);
       CHECK(claim.until() <= std::chrono::milliseconds(claim.marked_ms()));
       CHECK(claim.marked_ms() <= max_live_ttl_ms);
-      CHECK(confman::detail::is_marked_for_host(claim.marked_ms()) == (holder == lease_holder::host));
+      CHECK(confman::detail::is_marked_for_application(claim.marked_ms()) ==
+            (holder == lease_holder::application));
     }
 }
 

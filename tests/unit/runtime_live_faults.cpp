@@ -25,7 +25,7 @@ struct live_write final : write_operation {
     c.value = value;
     c.author = at.options.raft.self;
     if (kind == command_kind::live_open) {
-      live = claim = std::make_shared<confman::detail::live_claim>(3s);
+      live = claim = std::make_shared<confman::detail::lease_state>(3s);
       c.time_to_live_ms = 3000;
     }
     command = encode(c);
@@ -36,7 +36,7 @@ struct live_write final : write_operation {
     if (live && !code) claim->opened(r.revision, r.previous_revision);
     live.reset();
   }
-  std::shared_ptr<confman::detail::live_claim> claim;
+  std::shared_ptr<confman::detail::lease_state> claim;
   std::error_code ended = errc::timed_out;
 };
 

@@ -21,7 +21,7 @@
 #include "confman/detail/monitor/event_line.hpp"
 #include "confman/detail/node/blocking_operation.hpp"
 #include "confman/detail/node/initiate.hpp"
-#include "confman/detail/node/member/node.hpp"
+#include "confman/detail/node/member/member_node.hpp"
 #include "confman/storage/memory_file_system.hpp"
 #include "confman/storage/memory_storage.hpp"
 #include "lib/in_child.hpp"
@@ -37,7 +37,7 @@ struct no_transport {
   void stop() {}
   void send(message&&) {}
 };
-using lone_node = node<no_transport, memory_storage>;
+using lone_node = member_node<no_transport, memory_storage>;
 
 std::shared_ptr<lone_node> make_node(const asio::any_io_executor& host, const failure& invalid = {}) {
   node_options o;
@@ -92,9 +92,9 @@ class pool_executor {
   host_pool* pool_;
 };
 
-struct test_letter final : mail {
+struct test_letter final : node_request {
   explicit test_letter(std::function<void()> then) : on_delivery(std::move(then)) {}
-  void deliver(mail_receiver&) override { on_delivery(); }
+  void deliver(request_receiver&) override { on_delivery(); }
   void discard() noexcept override { discarded = true; }
   std::function<void()> on_delivery;
   bool discarded = false;

@@ -51,18 +51,18 @@ int entries_with(driven& d, std::string_view value) {
 }
 
 // What large_write asks of a node: a queue of letters, and a group at its other end.
-struct fake_node final : mail_receiver {
+struct fake_node final : request_receiver {
   explicit fake_node(driven& group) : target(&group) {}
 
-  std::deque<mail*> letters;
+  std::deque<node_request*> letters;
   driven* target;
   std::uint64_t uploads = 100;
 
-  void send_always(mail& m) { letters.push_back(&m); }
+  void send_always(node_request& m) { letters.push_back(&m); }
   std::uint64_t next_upload() { return ++uploads; }
   bool deliver() {
     if (letters.empty()) return false;
-    mail* const m = letters.front();
+    node_request* const m = letters.front();
     letters.pop_front();
     m->deliver(*this);
     return true;

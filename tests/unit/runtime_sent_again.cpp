@@ -552,13 +552,13 @@ TEST_CASE("of writes that are equal to the microsecond each gets an entry of its
   SUBCASE("not one that an answer has named") {
     CHECK(s.apply(*b, 11) == nullptr);
     CHECK(s.writes.take(second) == b.get());
-    CHECK(s.writes.claim(log_index(11), *b));
+    CHECK(s.writes.adopt(log_index(11), *b));
     CHECK(s.writes.doubt().empty());
     CHECK(s.writes.end_term().never == std::vector<write_operation*>{a.get()});
   }
   SUBCASE("not one that an answer has named before it was applied") {
     CHECK(s.writes.take(second) == b.get());
-    CHECK(s.writes.claim(log_index(11), *b));
+    CHECK(s.writes.adopt(log_index(11), *b));
     CHECK(s.writes.doubt().empty());
     CHECK(s.apply(*b, 11, true) == nullptr);
     CHECK(s.writes.end_term().never == std::vector<write_operation*>{a.get()});
@@ -567,10 +567,10 @@ TEST_CASE("of writes that are equal to the microsecond each gets an entry of its
     CHECK(s.writes.doubt().empty());
     CHECK(s.apply(*b, 11) == a.get());
     CHECK(s.writes.take(second) == b.get());
-    CHECK_FALSE(s.writes.claim(log_index(11), *b));
+    CHECK_FALSE(s.writes.adopt(log_index(11), *b));
     CHECK(s.writes.size() == 1);
     CHECK(s.writes.take(first) == b.get());
-    CHECK(s.writes.claim(log_index(12), *b));
+    CHECK(s.writes.adopt(log_index(12), *b));
   }
 }
 

@@ -17,7 +17,7 @@ using namespace confman;
 namespace {
 
 // Its member is busy at first.
-class busy_source final : public detail::watch_source, private mail_receiver {
+class busy_source final : public detail::watch_source, private request_receiver {
  public:
   explicit busy_source(asio::io_context& io) : io_(io) {}
 
@@ -32,7 +32,7 @@ class busy_source final : public detail::watch_source, private mail_receiver {
   [[nodiscard]] watch_limits limits() const override { return {}; }
   [[nodiscard]] asio::any_io_executor host() const noexcept override { return io_.get_executor(); }
   void when_ready(read_operation& who) override { who.complete({}); }
-  [[nodiscard]] std::error_code send(mail& read) override {
+  [[nodiscard]] std::error_code send(node_request& read) override {
     if (answers.at(asked) == errc::busy) return answers[asked++];
     read.deliver(*this);
     return {};

@@ -52,15 +52,15 @@ void put_variable(const char* name, const char* value) {
 struct attached {
   settings all;
   test_source map;
-  confman::detail::settings_door door;
+  confman::detail::settings_binding binding;
 
   attached() {
-    REQUIRE_FALSE(door.attach(all, map));
-    door.call(door.take_all());
+    REQUIRE_FALSE(binding.attach(all, map));
+    binding.call(binding.take_all());
   }
   void put(const std::string& text) {
     map.put("/key", text);
-    door.call(door.take({"/key"}));
+    binding.call(binding.take({"/key"}));
   }
 };
 

@@ -290,9 +290,9 @@ TEST_CASE("a key that can't exist below the map's directory has no value, and is
     test_source map;
     map.below = "/prod";
     map.keys = {{"billing", {"7", 1}}};  // which is /prodbilling
-    confman::detail::settings_door door;
-    REQUIRE_FALSE(door.attach(s, map));
-    door.call(door.take_all());
+    confman::detail::settings_binding binding;
+    REQUIRE_FALSE(binding.attach(s, map));
+    binding.call(binding.take_all());
     CHECK(*bad == 2);
     const setting<long> later{s, confman::setting_key::dynamic("billing"), 2};
     CHECK(*later == 2);
@@ -308,9 +308,9 @@ TEST_CASE("a refused value is named by its key in the map") {
   test_source map;
   map.below = "/prod";
   map.keys = {{"/n", {"many", 1}}};
-  confman::detail::settings_door door;
-  REQUIRE_FALSE(door.attach(s, map));
-  door.call(door.take_all());
+  confman::detail::settings_binding binding;
+  REQUIRE_FALSE(binding.attach(s, map));
+  binding.call(binding.take_all());
   CHECK(names(s.problems(), "was rejected for '/prod/n'"));
   CHECK(names(map.told, "was rejected for '/prod/n'"));
 }
@@ -379,15 +379,15 @@ TEST_CASE("the values of a map come at once when it has caught up, and stay when
   const setting<std::string> text{s, "/text", "old"};
   CHECK_FALSE(s.set("/b", "6"));
   {
-    confman::detail::settings_door door, second;
-    REQUIRE_FALSE(door.attach(s, map));
+    confman::detail::settings_binding binding, second;
+    REQUIRE_FALSE(binding.attach(s, map));
     CHECK(second.attach(s, map).code == errc::bad_option);
     CHECK(s.set("/a", "9").code == errc::bad_option);
     const setting<int> early{s, "/a", 0};
     CHECK(*early == 0);
     int called = 0;
     const auto follows = a.follow([&](int) { ++called; });
-    door.call(door.take_all());
+    binding.call(binding.take_all());
     CHECK(called == 2);  // at the beginning, and once for all that the map knew
     CHECK(*a == 1);
     CHECK(*b == 5);  // which has no such key
@@ -397,10 +397,10 @@ TEST_CASE("the values of a map come at once when it has caught up, and stay when
     CHECK(*late == 0);
 
     map.keys = {{"/a", {"two", 12}}, {"/late", {"3", 13}}};
-    door.call(door.take({"/a", "/text", "/late", "/unknown"}));
+    binding.call(binding.take({"/a", "/text", "/late", "/unknown"}));
     CHECK(*a == 1);
     CHECK(names(s.problems(), "two"));
-    door.call(door.take({"/a"}));
+    binding.call(binding.take({"/a"}));
     CHECK(map.told.size() == 1);
     CHECK(names(map.told, "a value was rejected for '/a': it is not a whole number"));
     CHECK(names(map.told, "The setting keeps its last valid value"));
@@ -423,30 +423,30 @@ TEST_CASE("a source that lags behind gives settings only what is newer than thei
   {
     test_source map;
     map.keys = {{"/known", {"2", 20}}, {"/erased", {"2", 2}}, {"/old", {"2", 20}}};
-    confman::detail::settings_door door;
-    REQUIRE_FALSE(door.attach(s, map));
-    door.call(door.take_all());
+    confman::detail::settings_binding binding;
+    REQUIRE_FALSE(binding.attach(s, map));
+    binding.call(binding.take_all());
     map.keys.erase("/erased");
     map.revision = 21;
-    door.call(door.take({"/erased"}));
+    binding.call(binding.take({"/erased"}));
     CHECK(*erased == 0);
   }
   test_source map;
   map.keys = {{"/old", {"1", 10}}, {"/erased", {"2", 2}}, {"/new", {"3", 22}}};
-  confman::detail::settings_door door;
-  REQUIRE_FALSE(door.attach(s, map));
-  door.call(door.take_newer());
+  confman::detail::settings_binding binding;
+  REQUIRE_FALSE(binding.attach(s, map));
+  binding.call(binding.take_newer());
   CHECK(*known == 2);
   CHECK(*erased == 0);
   CHECK(*old == 2);
   CHECK(*fresh == 3);
   const setting<long> later{s, "/old", 0};
   CHECK(*later == 1);
-  door.call(door.take_all());
+  binding.call(binding.take_all());
   CHECK(*known == 0);
   CHECK(*old == 1);
   map.keys["/old"].first = "5";
-  door.call(door.take_newer());  // too late
+  binding.call(binding.take_newer());  // too late
   CHECK(*old == 1);
 }
 
@@ -459,9 +459,9 @@ TEST_CASE("a member that starts while a key holds a bad value looks back for the
   map.erase("/erased");
   map.put("/erased", "x");
   map.put("/never", "y");
-  confman::detail::settings_door door;
-  REQUIRE_FALSE(door.attach(s, map));
-  door.call(door.take_all());
+  confman::detail::settings_binding binding;
+  REQUIRE_FALSE(binding.attach(s, map));
+  binding.call(binding.take_all());
   CHECK(*n == 5);
   CHECK(n.explain().revision == 2);
   CHECK(n.explain().refused == "'10': the maximum is 9");
@@ -483,15 +483,15 @@ TEST_CASE("a good value between two looks at the map isn't missed because a bad 
   const setting<int> n{s, "/n", 0};
   test_source map;
   map.put("/n", "1");
-  confman::detail::settings_door door;
-  REQUIRE_FALSE(door.attach(s, map));
-  door.call(door.take_all());
+  confman::detail::settings_binding binding;
+  REQUIRE_FALSE(binding.attach(s, map));
+  binding.call(binding.take_all());
   map.put("/n", "2");
   map.put("/n", "x");
-  door.call(door.take({"/n"}));
+  binding.call(binding.take({"/n"}));
   CHECK(*n == 2);
   map.erase("/n");
   map.put("/n", "y");
-  door.call(door.take({"/n"}));
+  binding.call(binding.take({"/n"}));
   CHECK(*n == 0);  // as for those who saw it erased
 }

@@ -14,8 +14,8 @@
 namespace confman {
 
 namespace detail {
-class settings_book;
-class settings_door;
+class settings_registry;
+class settings_binding;
 }  // namespace detail
 
 // What a setting's value comes from. A later one wins over those before it.
@@ -68,8 +68,8 @@ class settings {
   [[nodiscard]] CONFMAN_DECL std::vector<std::string> problems() const;
 
  private:
-  friend class detail::settings_door;
-  std::shared_ptr<detail::settings_book> book_;
+  friend class detail::settings_binding;
+  std::shared_ptr<detail::settings_registry> registry_;
 };
 
 }  // namespace confman

@@ -69,15 +69,15 @@ concept file_system =
 
 // While one lives, opening a file on this thread waits for a free descriptor instead of failing for want of
 // one: a host that has none left for a moment has no bad disk.
-class descriptor_patience {
+class descriptor_timeout {
  public:
   // wait(why) rests a moment and says whether to try again. Must outlive this.
   using waiting = std::function<bool(const failure& why)>;
 
-  explicit descriptor_patience(const waiting& wait) noexcept : before_(std::exchange(current(), &wait)) {}
-  descriptor_patience(const descriptor_patience&) = delete;
-  descriptor_patience& operator=(const descriptor_patience&) = delete;
-  ~descriptor_patience() { current() = before_; }
+  explicit descriptor_timeout(const waiting& wait) noexcept : before_(std::exchange(current(), &wait)) {}
+  descriptor_timeout(const descriptor_timeout&) = delete;
+  descriptor_timeout& operator=(const descriptor_timeout&) = delete;
+  ~descriptor_timeout() { current() = before_; }
 
   // Whether to try again; at once false on a thread without patience.
   [[nodiscard]] static bool wait(const failure& why) { return current() != nullptr && (*current())(why); }

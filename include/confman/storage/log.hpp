@@ -39,7 +39,7 @@ class log {
   [[nodiscard]] static result<log> open(FileSystem& fs, std::string directory, const log_options& options,
                                         recovered_log& out) {
     log opened(fs, std::move(directory), options);
-    if (failure f = opened.directory_.claim()) return f;
+    if (failure f = opened.directory_.lock_exclusively()) return f;
     out = {};
     if (failure f = opened.recover(out)) return f;
     return result<log>(std::move(opened));

@@ -13,7 +13,7 @@
 namespace confman {
 
 namespace detail {
-class client_feed;
+class watch_stream;
 struct client_lease;
 }  // namespace detail
 
@@ -23,11 +23,11 @@ struct client_lease;
 class client_watch {
  public:
   client_watch() noexcept = default;
-  explicit client_watch(std::shared_ptr<detail::client_feed> feed) noexcept : feed_(std::move(feed)) {}
+  explicit client_watch(std::shared_ptr<detail::watch_stream> stream) noexcept : stream_(std::move(stream)) {}
   client_watch(client_watch&&) noexcept = default;
   client_watch& operator=(client_watch&& other) noexcept {
     cancel();
-    feed_ = std::move(other.feed_);
+    stream_ = std::move(other.stream_);
     return *this;
   }
   ~client_watch() { cancel(); }
@@ -35,14 +35,14 @@ class client_watch {
   // Ends the watch as the destructor does; does nothing without one. May be called from within on_change.
   CONFMAN_DECL void cancel() noexcept;
   // Whether there is a watch to end; it may have ended by itself, with an error in its last batch.
-  [[nodiscard]] explicit operator bool() const noexcept { return feed_ != nullptr; }
+  [[nodiscard]] explicit operator bool() const noexcept { return stream_ != nullptr; }
 
   // Blocks until a member has begun the watch, for up to request_timeout, and returns the revision after
   // which it tells of changes. Errors: the one with which the watch has ended instead; stopped.
   [[nodiscard]] CONFMAN_DECL result<std::uint64_t> wait_until_begun() const;
 
  private:
-  std::shared_ptr<detail::client_feed> feed_;
+  std::shared_ptr<detail::watch_stream> stream_;
 };
 
 // A lock that a client has: what held_lock is to a map, with the same rules for the fence. One member holds

@@ -70,7 +70,7 @@ struct recovered_log {
   // (installed, log not reset yet) or the log far ahead of it.
   std::optional<snapshot_meta> snapshot;
   // Between base and the entries. The caller executes them before it makes a raft_core of this: see
-  // execute_left().
+  // replay_committed().
   std::optional<left_entries> left;
 
   // The place before `entries`.

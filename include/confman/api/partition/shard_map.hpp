@@ -20,7 +20,7 @@ inline constexpr std::uint32_t max_hosts = 256;
 inline constexpr std::uint32_t max_generation = (1u << 23) - 1;
 
 // The group that replicates the shard map. Every host has a replica of it.
-inline constexpr group_id directory_group{1};
+inline constexpr group_id meta_group{1};
 // A partition is one group for ever.
 [[nodiscard]] constexpr group_id group_of(partition_id partition) noexcept {
   return group_id(std::uint64_t{partition} + 2);

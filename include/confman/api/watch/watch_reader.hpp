@@ -12,8 +12,8 @@
 #include "confman/api/map/watch_options.hpp"
 #include "confman/api/watch/watch_handle.hpp"
 #include "confman/config.hpp"
+#include "confman/detail/async/application_post.hpp"
 #include "confman/detail/async/completion.hpp"
-#include "confman/detail/async/host_post.hpp"
 #include "confman/detail/async/owned_context.hpp"
 #include "confman/detail/node/any_node.hpp"
 
@@ -99,7 +99,7 @@ class handler_wait final : public batch_wait, public handler_owner<handler_wait<
 
   void post(waiting_call&& call) override {
     const auto executor = this->bound_.executor();  // This object may be destroyed during the post.
-    (void)post_to_host(executor, std::move(call));
+    (void)post_to_application(executor, std::move(call));
   }
   void complete(std::error_code code, watch_batch&& batch) override {
     // The work guards end before the call, because the handler may destroy the map and its context.

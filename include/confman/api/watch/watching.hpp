@@ -24,7 +24,8 @@ namespace detail {
 class event_gate;
 
 // Tells on_event and on_log of a mistake in a call that can't return one.
-CONFMAN_DECL void tell_host(const any_node& node, const std::shared_ptr<event_gate>& events, failure mistake);
+CONFMAN_DECL void tell_application(const any_node& node, const std::shared_ptr<event_gate>& events,
+                                   failure mistake);
 
 // Returns the function that tells on_event and on_log when the watch `name` ends with an error. It does
 // nothing after an orderly stop, or once the map has destroyed `quota`.
@@ -104,7 +105,7 @@ class watching {
   }
   void doubt(std::string_view prefix) const {
     if (failure mistake = detail::doubt_prefix(prefix))
-      detail::tell_host(*self().node_, self().events_, std::move(mistake));
+      detail::tell_application(*self().node_, self().events_, std::move(mistake));
   }
   // What can be no key ends such a watch with an error, which says enough.
   void doubt(const watch_options& what) const {

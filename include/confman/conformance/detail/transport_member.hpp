@@ -122,7 +122,8 @@ class transport_member {
   [[nodiscard]] static failure begin(Transport& transport, node_id self, transport_handlers handlers) {
     if constexpr (listening_transport<Transport>) {
       if (failure f = transport.listen()) return f;
-      transport.start(transport_witness::cluster, transport_witness::directory_of(self), std::move(handlers));
+      transport.start(transport_witness::cluster, transport_witness::incarnation_of(self),
+                      std::move(handlers));
     } else {
       transport.start(std::move(handlers));
     }

@@ -36,7 +36,7 @@ namespace confman::conformance::detail {
 class transport_witness {
  public:
   static constexpr cluster_id cluster{7};
-  [[nodiscard]] static incarnation_id directory_of(node_id member) {
+  [[nodiscard]] static incarnation_id incarnation_of(node_id member) {
     return incarnation_id(1000 + member.value());
   }
 
@@ -47,7 +47,7 @@ class transport_witness {
   }
   // A message that isn't numbered: see samples().
   [[nodiscard]] static message sample(node_id from, node_id to, message_body body) {
-    return {cluster, group_id(1), from, to, directory_of(from), sample_term, std::move(body)};
+    return {cluster, group_id(1), from, to, incarnation_of(from), sample_term, std::move(body)};
   }
 
   void received(node_id self, const message& m) {
@@ -127,7 +127,7 @@ class transport_witness {
   [[nodiscard]] static message numbered(node_id from, node_id to, lane l, std::uint64_t number) {
     static const shared_bytes block = shared_bytes::copy(std::string(2048, 'b'));
     const shared_bytes payload = block.slice(0, (number * 37) % block.size());
-    message m{cluster, group_id(1), from, to, directory_of(from), numbered_term, {}};
+    message m{cluster, group_id(1), from, to, incarnation_of(from), numbered_term, {}};
     if (l == lane::urgent) m.body = heartbeat{log_index(1), number};
     if (l == lane::ordinary) m.body = forward_request{number, payload};
     if (l == lane::bulk) m.body = snapshot_piece{{}, 1, ~std::uint64_t{0}, number, payload};

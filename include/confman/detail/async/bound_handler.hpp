@@ -15,7 +15,7 @@
 #include <utility>
 
 #include "confman/config.hpp"
-#include "confman/detail/async/host_post.hpp"
+#include "confman/detail/async/application_post.hpp"
 
 namespace confman::detail {
 
@@ -63,7 +63,7 @@ template <class Executor>
 
 template <class Executor>
 void post_call(const Executor& executor, handler_call& call) noexcept {
-  (void)post_to_host(executor, posted_call(call));
+  (void)post_to_application(executor, posted_call(call));
 }
 CONFMAN_DECL void post_call(const asio::any_io_executor& executor, handler_call& call) noexcept;
 

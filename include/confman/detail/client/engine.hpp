@@ -117,12 +117,12 @@ using call_pointer = std::shared_ptr<client_call>;
 
 // Whatever happens only changes the state and asks for a turn(), which looks at all links and calls, and does
 // what is due. Functions of the user's never run on its thread.
-class client_engine final : public client_door,
+class client_engine final : public client_dispatcher,
                             public member_link::listener,
                             public std::enable_shared_from_this<client_engine> {
  public:
-  // `calls`: the context of `host`, if that is the client's own.
-  CONFMAN_DECL client_engine(client_options o, asio::any_io_executor host,
+  // `calls`: the context of `application`, if that is the client's own.
+  CONFMAN_DECL client_engine(client_options o, asio::any_io_executor application,
                              std::shared_ptr<owned_context> calls);
 
   // --- any thread ---
@@ -158,7 +158,7 @@ class client_engine final : public client_door,
   CONFMAN_DECL void take_back(client_call& call, client_time now);
   CONFMAN_DECL void saw(version at);
   // Runs where the client's callbacks run.
-  CONFMAN_DECL void call_host(std::function<void()> work) noexcept;
+  CONFMAN_DECL void call_application(std::function<void()> work) noexcept;
   // Tells client_options.on_log.
   CONFMAN_DECL void log(severity how, const failure& what, event_kind kind = event_kind::client);
 
@@ -257,7 +257,7 @@ class client_engine final : public client_door,
   cluster_id pinned_id_;
 
   // The thread's.
-  asio::any_io_executor host_;
+  asio::any_io_executor application_;
   std::string cluster_;
   cluster_id cluster_id_;
   member_roster roster_;

@@ -51,7 +51,7 @@ class member_roster {
   // The next member is dialed beside one that has been dialed, or has had no leader, for so long.
   static constexpr std::chrono::milliseconds next_member{250};
   // Calls wait so long for a member whose breaker is half open; the try itself goes on.
-  static constexpr std::chrono::milliseconds trial_patience{500};
+  static constexpr std::chrono::milliseconds trial_timeout{500};
 
   CONFMAN_DECL member_roster(const client_options& o, std::uint64_t seed);
 
@@ -82,7 +82,7 @@ class member_roster {
   [[nodiscard]] CONFMAN_DECL identity identify(known_member& at,
                                                const std::vector<std::uint64_t>& directories, bool fit);
   // The client's cluster has these data directories, or has had them.
-  CONFMAN_DECL void note_directories(const std::vector<std::uint64_t>& directories);
+  CONFMAN_DECL void note_incarnations(const std::vector<std::uint64_t>& directories);
   [[nodiscard]] bool knows_cluster() const noexcept { return !directories_.empty(); }
   // Forgets addresses that nobody needs any more.
   CONFMAN_DECL void tidy(client_time now);

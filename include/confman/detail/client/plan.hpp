@@ -11,7 +11,7 @@
 namespace confman::detail {
 
 // Users' threads see this part of a client's engine. Any thread may call it, even after the client's end.
-class client_door {
+class client_dispatcher {
  public:
   // Returns the id for a new call. Pending calls are sent in the order of their ids.
   [[nodiscard]] virtual std::uint64_t next_number() noexcept = 0;
@@ -19,19 +19,20 @@ class client_door {
   virtual void cancel(std::uint64_t number) noexcept = 0;
 
  protected:
-  ~client_door() = default;
+  ~client_dispatcher() = default;
 };
 
 // A plan owns copies of the call's arguments, because a completion token may defer the start.
 template <class Result>
 struct client_plan {
-  std::function<void(client_door&, std::uint64_t number, completion<Result>&)> start;  // It is called once.
+  std::function<void(client_dispatcher&, std::uint64_t number, completion<Result>&)>
+      start;  // It is called once.
   bool has_effect = false;
 };
 
 struct initiate_call {
   using executor_type = asio::any_io_executor;
-  std::shared_ptr<client_door> door;
+  std::shared_ptr<client_dispatcher> dispatcher;
   executor_type executor;
   [[nodiscard]] executor_type get_executor() const noexcept { return executor; }
 
@@ -39,7 +40,7 @@ struct initiate_call {
   // NOLINTNEXTLINE(performance-unnecessary-value-param): the handler may destroy the caller's plan
   void operator()(Handler&& handler, client_plan<Result> plan) const {
     // The handler may destroy this object, on another thread, before plan.start() returns.
-    const std::shared_ptr<client_door> to = door;
+    const std::shared_ptr<client_dispatcher> to = dispatcher;
     const std::uint64_t number = to->next_number();
     // The client's own thread does the work, so only the handler's executor is kept busy.
     using handler_type = std::decay_t<Handler>;

@@ -59,18 +59,18 @@ struct full_status : member_status {
 
 // This is a client's store for update_steps.
 struct client_update_store {
-  using target_type = client_door;
+  using target_type = client_dispatcher;
   using result_type = apply_result;
   static constexpr bool has_replica = false;
 
   initiate_call start;
 
   template <class Handler>
-  void read(const std::shared_ptr<client_door>&, const std::string& key, Handler& handler) const {
+  void read(const std::shared_ptr<client_dispatcher>&, const std::string& key, Handler& handler) const {
     initiate_call{start}(std::move(handler), plan_get(key, linearizable));
   }
   template <class Handler>
-  void write(const std::shared_ptr<client_door>&, const std::string& key, const planned_update& plan,
+  void write(const std::shared_ptr<client_dispatcher>&, const std::string& key, const planned_update& plan,
              Handler& handler) const {
     initiate_call{start}(std::move(handler), plan_edit(key, plan));
   }

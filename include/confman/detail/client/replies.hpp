@@ -59,11 +59,11 @@ template <class Result>
 // make(engine, number, shared_reply<Result>) begins the call.
 template <class Result, class Make>
 [[nodiscard]] client_plan<Result> plan_by(Make make, bool has_effect = false) {
-  return {
-      [make = std::move(make)](client_door& door, std::uint64_t number, completion<Result>& reply) mutable {
-        make(static_cast<client_engine&>(door), number, shared_reply<Result>(reply));
-      },
-      has_effect};
+  return {[make = std::move(make)](client_dispatcher& dispatcher, std::uint64_t number,
+                                   completion<Result>& reply) mutable {
+            make(static_cast<client_engine&>(dispatcher), number, shared_reply<Result>(reply));
+          },
+          has_effect};
 }
 
 // This struct describes a call that has a single response.

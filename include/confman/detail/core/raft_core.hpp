@@ -340,8 +340,8 @@ class raft_core {
   [[nodiscard]] bool speaks_for(const member& voter) const noexcept;
   [[nodiscard]] bool may_be_newer(const message& m) const;
   [[nodiscard]] log_index acknowledged(const member& m) const noexcept;
-  void note_directory(progress& peer, incarnation_id incarnation, bool acknowledges);
-  std::error_code check_directory(const member& sender, const message& m);
+  void note_incarnation(progress& peer, incarnation_id incarnation, bool acknowledges);
+  std::error_code check_incarnation(const member& sender, const message& m);
   [[nodiscard]] std::optional<configuration> bind_electors(const votes& granted) const;
   void bind_answered();
 
@@ -395,7 +395,7 @@ class raft_core {
   write_window writes_;
   std::variant<follower_role, pre_candidate_role, candidate_role, leader_role> role_;
   node_id leader_;
-  incarnation_id voted_directory_;  // the data directory that has our vote; 0: not known, since a restart
+  incarnation_id voted_incarnation_;  // the data directory that has our vote; 0: not known, since a restart
   node_id refused_by_;
   std::optional<contradiction> contradicted_;
   log_index applied_;       // executed by the state machine
@@ -427,8 +427,8 @@ class raft_core {
 }  // namespace confman
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/core/impl/directories.ipp"
 #include "confman/detail/core/impl/election.ipp"
+#include "confman/detail/core/impl/incarnations.ipp"
 #include "confman/detail/core/impl/leadership.ipp"
 #include "confman/detail/core/impl/membership.ipp"
 #include "confman/detail/core/impl/raft_core.ipp"

@@ -83,7 +83,7 @@ class state_visitor {
 // of a write, apart from its distance to those that are durable.
 template <class Visitor>
 void raft_core::visit_state(Visitor& visit) const {
-  visit(state_, log_, configurations_, writes_, role_.index(), leader_, voted_directory_, refused_by_,
+  visit(state_, log_, configurations_, writes_, role_.index(), leader_, voted_incarnation_, refused_by_,
         applied_, apply_handed_, uncommitted_bytes_, heartbeat_elapsed_, refused_behind_);
   // Two missed leaders and more are the same, see may_campaign().
   visit(std::min<std::uint32_t>(missed_leaders_, 2));

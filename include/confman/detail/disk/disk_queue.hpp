@@ -39,16 +39,16 @@ namespace confman {
 //
 // Storage: wants_preparation(), prepare() and check_place(), callable beside its other functions, see log.
 template <class Storage>
-class disk_caretaker {
+class segment_preallocator {
  public:
   // tell(what, ends) is called on that thread: the directory is gone (`ends`, at most once), or the next
   // segment can't be made yet. `storage` must outlive this. Throws std::system_error if there can be no more
   // threads.
-  disk_caretaker(Storage& storage, std::function<void(const failure& what, bool ends)> tell)
+  segment_preallocator(Storage& storage, std::function<void(const failure& what, bool ends)> tell)
       : storage_(storage), tell_(std::move(tell)), thread_([this] { run(); }) {}
-  disk_caretaker(const disk_caretaker&) = delete;
-  disk_caretaker& operator=(const disk_caretaker&) = delete;
-  ~disk_caretaker() {
+  segment_preallocator(const segment_preallocator&) = delete;
+  segment_preallocator& operator=(const segment_preallocator&) = delete;
+  ~segment_preallocator() {
     {
       const std::lock_guard lock(mutex_);
       ended_ = true;
@@ -133,7 +133,7 @@ class disk_caretaker {
 };
 
 // Storage: append(const write_batch&) and sync(), see storage/concepts.hpp. One write at a time. A
-// disk_caretaker does the work that a log can have done on another thread. A Batch of another type
+// segment_preallocator does the work that a log can have done on another thread. A Batch of another type
 // has seq and empty(), too.
 template <class Storage, class Batch = write_batch>
 class disk_queue {
@@ -277,7 +277,7 @@ class disk_queue {
     }
     thread_.reset();  // with what it never began: its completions own the node, which owns this
     const std::lock_guard alone(using_);
-    caretaker_.reset();
+    preallocator_.reset();
     if (storage_ && !last.empty() && !gone_)
       (void)caught("to write to the log", [&] { return append_and_sync(last); });
     // Leaves a note that the last batch was synced: damage to it while the node is down can't pass for a torn
@@ -294,13 +294,13 @@ class disk_queue {
  private:
   static constexpr bool has_care = requires(Storage & s) { s.prepare_beside(); };
   struct no_care {};
-  using caretaker = std::conditional_t<has_care, disk_caretaker<Storage>, no_care>;
+  using preallocator = std::conditional_t<has_care, segment_preallocator<Storage>, no_care>;
 
   void take_care() {
     if constexpr (has_care) {
       storage_->prepare_beside();
-      caretaker_ = std::make_unique<caretaker>(*storage_,
-                                               [this](const failure& what, bool ends) { tell(what, ends); });
+      preallocator_ = std::make_unique<preallocator>(
+          *storage_, [this](const failure& what, bool ends) { tell(what, ends); });
     }
   }
 
@@ -342,19 +342,19 @@ class disk_queue {
       return lost_;
     }
     bool told = false;
-    const descriptor_patience::waiting wait = [&](const failure& why) {
+    const descriptor_timeout::waiting wait = [&](const failure& why) {
       if (!std::exchange(told, true))
         tell({why.code, "writes are paused until this process has a free file descriptor again: " + why.what},
              false);
       std::unique_lock lock(waiting_mutex_);
       return !waiting_.wait_for(lock, std::chrono::milliseconds(20), [this] { return impatient_; });
     };
-    const descriptor_patience patient(wait);
+    const descriptor_timeout patient(wait);
     const std::lock_guard alone(using_);
     if (!storage_) return failure(errc::stopped);
     failure error = caught("to write to the log", [&] { return append_and_sync(batch); });
     if constexpr (has_care) {
-      if (caretaker_) caretaker_->wrote();
+      if (preallocator_) preallocator_->wrote();
       // Without its directory any step may be the one that fails.
       if (error)
         if (failure lost = storage_->check_place()) return lost;
@@ -394,8 +394,8 @@ class disk_queue {
   std::mutex waiting_mutex_;
   std::condition_variable waiting_;
   bool impatient_ = false;
-  std::unique_ptr<caretaker> caretaker_;       // from open() on
-  std::unique_ptr<asio::thread_pool> thread_;  // likewise
+  std::unique_ptr<preallocator> preallocator_;  // from open() on
+  std::unique_ptr<asio::thread_pool> thread_;   // likewise
 };
 
 }  // namespace confman

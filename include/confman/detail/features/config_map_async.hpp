@@ -73,9 +73,9 @@ write_result any_config_map::update(std::string_view key, Change change) {
 namespace detail {
 
 [[nodiscard]] CONFMAN_DECL live_session hold_live(std::weak_ptr<any_node> node,
-                                                  std::shared_ptr<live_claim> claim);
+                                                  std::shared_ptr<lease_state> lease);
 // The result of an attempt to open `session`: that session, or an empty one if the attempt has failed.
-[[nodiscard]] CONFMAN_DECL live_session opened_live(live_session session, live_claim& claim,
+[[nodiscard]] CONFMAN_DECL live_session opened_live(live_session session, lease_state& lease,
                                                     std::error_code code, const apply_result& answer);
 
 template <class Handler>
@@ -101,12 +101,12 @@ class initiate_live : public initiation<any_node> {
 
   template <class Handler>
   void operator()(Handler&& handler, std::chrono::milliseconds time_to_live, std::error_code refused,
-                  lease_holder holder = lease_holder::host) const {
+                  lease_holder holder = lease_holder::application) const {
     // A time that was refused may be too long to count in nanoseconds.
-    auto claim = std::make_shared<live_claim>(refused ? std::chrono::milliseconds() : time_to_live, holder);
+    auto lease = std::make_shared<lease_state>(refused ? std::chrono::milliseconds() : time_to_live, holder);
     auto* operation = make<handler_live<std::decay_t<Handler>>, cancel_wait>(
-        with_effects, std::forward<Handler>(handler), hold_live(node_, claim));
-    operation->live = std::move(claim);
+        with_effects, std::forward<Handler>(handler), hold_live(node_, lease));
+    operation->live = std::move(lease);
     if (refused) return refuse(*operation, refused);
     submit(operation);
   }

@@ -17,7 +17,7 @@
 
 #include "confman/api/map/limits.hpp"
 #include "confman/api/watch/watch_handle.hpp"
-#include "confman/detail/async/host_post.hpp"
+#include "confman/detail/async/application_post.hpp"
 #include "confman/detail/features/config_map_events.hpp"
 #include "confman/detail/map/map_reader.hpp"
 #include "confman/detail/node/any_node.hpp"
@@ -30,16 +30,16 @@ namespace confman::detail {
 // Doesn't keep that executor busy.
 class ready_callback final : public read_operation {
  public:
-  ready_callback(asio::any_io_executor host, std::function<void(std::error_code)> then)
-      : host_(std::move(host)), then_(std::move(then)) {}
+  ready_callback(asio::any_io_executor application, std::function<void(std::error_code)> then)
+      : application_(std::move(application)), then_(std::move(then)) {}
   void complete(std::error_code code) override {
     const std::unique_ptr<ready_callback> own(this);
-    (void)post_to_host(host_, [then = std::move(then_), code] { then(code); });
+    (void)post_to_application(application_, [then = std::move(then_), code] { then(code); });
   }
   void abandon() noexcept override { delete this; }
 
  private:
-  const asio::any_io_executor host_;
+  const asio::any_io_executor application_;
   std::function<void(std::error_code)> then_;
 };
 
@@ -57,9 +57,9 @@ class attached_settings final : public settings_source,
         limit_(limit),
         late_(node_->executor()) {}
 
-  [[nodiscard]] failure attach(const settings& to) { return door_.attach(to, *this); }
+  [[nodiscard]] failure attach(const settings& to) { return binding_.attach(to, *this); }
 
-  [[nodiscard]] bool leads_to(const setting_value& value) const noexcept { return door_.leads_to(value); }
+  [[nodiscard]] bool leads_to(const setting_value& value) const noexcept { return binding_.leads_to(value); }
   [[nodiscard]] std::string whole_key(std::string_view key) const override {
     return below_ + std::string(key);
   }
@@ -71,7 +71,7 @@ class attached_settings final : public settings_source,
       late_.expires_after(limit_);
       late_.async_wait([weak = weak_from_this()](std::error_code cancelled) {
         const auto self = cancelled ? nullptr : weak.lock();
-        if (self) settings_door::call(self->door_.take_newer());  // from this member's last snapshot
+        if (self) settings_binding::call(self->binding_.take_newer());  // from this member's last snapshot
       });
     }
     node_->when_ready(*new ready_callback(node_->executor(), [weak = weak_from_this()](std::error_code code) {
@@ -86,7 +86,7 @@ class attached_settings final : public settings_source,
     const std::uint64_t revision = node_->map().revision();
     if (ended_ || (follows_ && revision == taken_)) return;
     taken_ = revision;
-    setting_calls due = door_.take_all();
+    setting_calls due = binding_.take_all();
     if (!std::exchange(follows_, true)) {
       late_.cancel();
       auto on_change = [weak = weak_from_this()](const change_batch& batch) {
@@ -96,7 +96,7 @@ class attached_settings final : public settings_source,
                            watch_target::of<change_batch>(*node_, std::move(on_change), context_));
     }
     if (!due.empty())
-      (void)post_to_host(node_->executor(), [due = std::move(due)] { settings_door::call(due); });
+      (void)post_to_application(node_->executor(), [due = std::move(due)] { settings_binding::call(due); });
   }
 
   void end() noexcept {
@@ -106,11 +106,11 @@ class attached_settings final : public settings_source,
       late_.cancel();
       watch_.cancel();
     }
-    door_.end();
+    binding_.end();
   }
 
   // In a child process, where the map isn't: its settings may follow another.
-  void leave_behind() noexcept { door_.end(); }
+  void leave_behind() noexcept { binding_.end(); }
 
   [[nodiscard]] std::unique_ptr<moment> now() const override {
     return std::make_unique<snapshot_below>(node_->map().snapshot(), below_);
@@ -121,9 +121,9 @@ class attached_settings final : public settings_source,
   [[nodiscard]] failure validate(std::string_view key) const override { return validate_key(whole_key(key)); }
   void tell(const std::string& problem) const override {
     if (node_->forked()) return;
-    (void)post_to_host(node_->executor(), [events = events_, what = failure(errc::bad_value, problem)] {
-      events->report(what);
-    });
+    (void)post_to_application(
+        node_->executor(),
+        [events = events_, what = failure(errc::bad_value, problem)] { events->report(what); });
   }
 
  private:
@@ -155,7 +155,7 @@ class attached_settings final : public settings_source,
     std::vector<std::string_view> keys;
     keys.reserve(batch.changes.size());
     for (const change& c : batch.changes) keys.push_back(c.key().substr(below_.size()));
-    settings_door::call(door_.take(keys));
+    settings_binding::call(binding_.take(keys));
     // After a gap all of them are read anew; after any other error there are no more changes.
     if (batch.error.code != errc::compacted && batch.error.code != errc::watch_lagged) return;
     {
@@ -170,7 +170,7 @@ class attached_settings final : public settings_source,
   const std::shared_ptr<event_gate> events_;
   const std::string below_;  // without the slash at its end, with which the settings' keys begin
   const std::chrono::milliseconds limit_;
-  settings_door door_;
+  settings_binding binding_;
   std::mutex mutex_;  // guards everything below
   asio::steady_timer late_;
   watch_handle watch_;

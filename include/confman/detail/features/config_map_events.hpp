@@ -34,7 +34,7 @@ class event_gate {
 
   // A failure that doesn't come from the node, for both. Called where they may run.
   void report(const failure& what) {
-    event logged = event_of(event_source::host, what);
+    event logged = event_of(event_source::application, what);
     counts_.count(logged);
     if (on_log_) pass(std::move(logged));
     if (on_event_) pass(what);

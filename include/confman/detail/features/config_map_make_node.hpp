@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "confman/detail/features/config_map_node.hpp"
-#include "confman/detail/node/member/node.hpp"
+#include "confman/detail/node/member/member_node.hpp"
 #include "confman/detail/storage/log_traits.hpp"
 
 namespace confman::detail {
@@ -19,11 +19,11 @@ std::shared_ptr<any_node> make_node(node_plan<Transport, Storage>&& plan) {
   node_options o = translate(plan.o);
   o.own_callbacks = plan.own_callbacks;
   if constexpr (std::same_as<Storage, file_storage>)
-    return std::make_shared<node<Transport, log<native_file_system>>>(std::move(plan.host), std::move(o),
-                                                                      std::move(plan.make_transport));
+    return std::make_shared<member_node<Transport, log<native_file_system>>>(
+        std::move(plan.application), std::move(o), std::move(plan.make_transport));
   else
-    return std::make_shared<node<Transport, Storage>>(
-        std::move(plan.host), std::move(o), std::move(plan.make_transport), std::move(plan.storage));
+    return std::make_shared<member_node<Transport, Storage>>(
+        std::move(plan.application), std::move(o), std::move(plan.make_transport), std::move(plan.storage));
 }
 
 }  // namespace confman::detail

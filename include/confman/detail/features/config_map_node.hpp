@@ -23,7 +23,7 @@ using transport_maker = std::function<std::unique_ptr<Transport>(asio::any_io_ex
 // `own_callbacks`: the host has no executor, its callbacks run on a thread of the map's own.
 template <class Transport, class Storage>
 struct node_plan {
-  asio::any_io_executor host;
+  asio::any_io_executor application;
   const options& o;
   bool own_callbacks;
   transport_maker<Transport> make_transport;
@@ -36,16 +36,16 @@ template <class Transport, class Storage>
 [[nodiscard]] std::shared_ptr<any_node> make_node(node_plan<Transport, Storage>&& plan);
 
 template <class Transport, class Storage>
-[[nodiscard]] std::shared_ptr<any_node> make_node_of(asio::any_io_executor host, const options& o,
+[[nodiscard]] std::shared_ptr<any_node> make_node_of(asio::any_io_executor application, const options& o,
                                                      bool own_callbacks, transport_maker<Transport> make) {
   if constexpr (std::same_as<Transport, tcp_transport> && std::same_as<Storage, file_storage>) {
-    return make_node<Transport, Storage>({std::move(host), o, own_callbacks, std::move(make), {}});
+    return make_node<Transport, Storage>({std::move(application), o, own_callbacks, std::move(make), {}});
   } else {
     const auto behind = [make = std::move(make)](asio::any_io_executor queue) {
       return std::make_unique<transport_behind<Transport>>(make(std::move(queue)));
     };
     return make_node<any_transport, any_storage<storage_traits<Storage>::blocks>>(
-        {std::move(host), o, own_callbacks, behind, any_traits_of<Storage>()});
+        {std::move(application), o, own_callbacks, behind, any_traits_of<Storage>()});
   }
 }
 

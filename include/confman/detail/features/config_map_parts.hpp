@@ -88,15 +88,15 @@ class part_of_map {
 [[nodiscard]] CONFMAN_DECL result<prepared_write> prepare_revocation(const options& o,
                                                                      std::uint64_t live_session_id);
 
-class lock_desk;
-class working_desk;
+class lock_manager;
+class lock_manager_impl;
 class client_service;
 class reader_access;
 class event_gate;
 class blocking_read;
 
 // Throws std::system_error if there can be no thread for the desk.
-CONFMAN_DECL void lock_for_client(const std::shared_ptr<lock_desk>& desk,
+CONFMAN_DECL void lock_for_client(const std::shared_ptr<lock_manager>& manager,
                                   const std::shared_ptr<service::lock_order>& order);
 
 }  // namespace confman::detail

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "confman/config.hpp"
-#include "confman/detail/async/host_post.hpp"
+#include "confman/detail/async/application_post.hpp"
 #include "confman/error.hpp"
 
 namespace confman {
@@ -55,14 +55,14 @@ class settings_of_map {
 
 // The handler takes the error alone; without one the settings have the cluster's values before it is called.
 struct finish_ready {
-  asio::any_io_executor host;
+  asio::any_io_executor application;
   std::weak_ptr<settings_of_map> followers;  // the node owns the operation, and they own the node
 
   template <class Bound>
   void operator()(Bound bound, std::error_code code) const {
     const auto all = followers.lock();
     if (code || !all || !all->any()) return Bound::post(std::move(bound), code);
-    (void)post_to_host(host, [bound = std::move(bound), weak = followers]() mutable {
+    (void)post_to_application(application, [bound = std::move(bound), weak = followers]() mutable {
       if (const auto still = weak.lock()) still->follow();
       Bound::post(std::move(bound), std::error_code());
     });

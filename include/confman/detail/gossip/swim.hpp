@@ -83,7 +83,7 @@ class swim {
     bool excused = false;  // its time was extended once
   };
   // A probe for another relay.
-  struct errand {
+  struct indirect_probe {
     std::string target, asker;
     std::uint64_t sequence = 0;  // the asker's
     instant until;
@@ -116,7 +116,7 @@ class swim {
   std::vector<std::string> members_, round_;  // round_: whom this round has yet to probe
   std::string to_meet_;
   std::map<std::uint64_t, probe> probes_;
-  std::map<std::uint64_t, errand> errands_;
+  std::map<std::uint64_t, indirect_probe> indirect_probes_;
   std::vector<envelope> outgoing_;
   std::uint64_t sequence_;
   instant now_, next_period_;

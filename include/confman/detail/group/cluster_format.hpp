@@ -21,11 +21,11 @@ namespace confman {
 // rules.
 class cluster_format {
  public:
-  // `reads`: the newest format of this node. `patience`: what a member said counts for that many
+  // `reads`: the newest format of this node. `timeout`: what a member said counts for that many
   // ticks, more than an idle follower may be silent (raft_core::answer_due). `assured`: every member
   // reads it, whether it has said so or not.
-  cluster_format(format_number reads, tick_count patience, format_number assured = oldest_format)
-      : reads_(reads), patience_(patience), assured_(assured), wanted_(unasked()) {}
+  cluster_format(format_number reads, tick_count timeout, format_number assured = oldest_format)
+      : reads_(reads), timeout_(timeout), assured_(assured), wanted_(unasked()) {}
 
   // A member of the cluster spoke: see message::reads.
   CONFMAN_DECL void heard(node_id from, format_number reads, tick_count now);
@@ -85,7 +85,7 @@ class cluster_format {
   void note_lead(const raft_core& core);
 
   format_number reads_;
-  tick_count patience_;
+  tick_count timeout_;
   format_number assured_;
   tick_count next_ = 0;
   format_number told_ = oldest_format;  // what the owner was told last

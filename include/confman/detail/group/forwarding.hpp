@@ -76,7 +76,7 @@ class forwarded_writes {
                                                       bool answered);
   // The answer to `operation` names the entry at this place, which is applied. False: an equal write was told
   // of that entry, and the answer to that one's request is this one's.
-  [[nodiscard]] CONFMAN_DECL bool claim(log_index place, write_operation& operation);
+  [[nodiscard]] CONFMAN_DECL bool adopt(log_index place, write_operation& operation);
   // The answers to all that was sent may be lost. Returns those that the log has given already.
   [[nodiscard]] CONFMAN_DECL std::vector<answered_write> doubt();
   // The entries up to `at` were not seen here: what was sent before may be among them.

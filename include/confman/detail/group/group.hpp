@@ -10,7 +10,7 @@
 #include "confman/detail/core/raft_core.hpp"
 #include "confman/detail/group/cluster_clock.hpp"
 #include "confman/detail/group/cluster_format.hpp"
-#include "confman/detail/group/disk_watch.hpp"
+#include "confman/detail/group/disk_monitor.hpp"
 #include "confman/detail/group/founding_guard.hpp"
 #include "confman/detail/group/group_owner.hpp"
 #include "confman/detail/group/group_snapshots.hpp"
@@ -152,7 +152,7 @@ class group {
   [[nodiscard]] std::size_t waiting_writes() const noexcept { return writes_.waiting(); }
   [[nodiscard]] std::size_t waiting_reads() const noexcept { return reads_.size(); }
   [[nodiscard]] bool write_in_flight() const noexcept { return write_in_flight_; }
-  [[nodiscard]] const disk_watch& disk() const noexcept { return disk_; }
+  [[nodiscard]] const disk_monitor& disk() const noexcept { return disk_; }
   [[nodiscard]] const std::optional<snapshot_file>& newest_snapshot() const noexcept {
     return snapshots_.newest();
   }
@@ -255,7 +255,7 @@ class group {
   tick_count now_ = 0;
   bool write_in_flight_ = false;
   bool writes_held_ = false;
-  disk_watch disk_;
+  disk_monitor disk_;
   bool stopped_ = false;
   failure failed_;
   // what was last reported

@@ -7,7 +7,7 @@
 
 #include "confman/api/map/command.hpp"
 #include "confman/detail/core/ready.hpp"
-#include "confman/detail/group/live_claim.hpp"
+#include "confman/detail/group/lease_state.hpp"
 #include "confman/detail/group/snapshot_transfer.hpp"
 #include "confman/detail/map/map_state.hpp"
 #include "confman/detail/map/state_loader.hpp"

@@ -11,8 +11,8 @@
 #include "confman/detail/core/raft_core.hpp"
 #include "confman/detail/group/group_owner.hpp"
 #include "confman/detail/group/member_operations.hpp"
-#include "confman/detail/group/snapshot_pace.hpp"
 #include "confman/detail/group/snapshot_transfer.hpp"
+#include "confman/detail/group/snapshot_trigger.hpp"
 #include "confman/detail/map/map_state.hpp"
 #include "confman/detail/map/state_loader.hpp"
 
@@ -21,7 +21,7 @@ namespace confman {
 // When a snapshot is taken, and how much of the log is kept behind it for followers that are a little late.
 struct snapshot_policy {
   // Another snapshot is taken when so much was applied since the last one. A large state waits for more, see
-  // snapshot_pace.
+  // snapshot_trigger.
   std::uint64_t log_bytes = std::uint64_t{256} << 20;
   std::uint64_t log_entries = 1'000'000;
   std::uint64_t tail_bytes = std::uint64_t{32} << 20;  // kept in the log before the snapshot's place
@@ -137,7 +137,7 @@ class group_snapshots {
   void send(node_id to, message_body body) { owner_.send(core_.envelope(to, std::move(body))); }
 
   snapshot_policy policy_;
-  snapshot_pace pace_;
+  snapshot_trigger pace_;
   raft_core& core_;
   group_owner& owner_;
   map_state& map_;

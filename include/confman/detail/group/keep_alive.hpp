@@ -13,7 +13,7 @@
 #include "confman/config.hpp"
 #include "confman/detail/core/raft_core.hpp"
 #include "confman/detail/group/group_owner.hpp"
-#include "confman/detail/group/live_claim.hpp"
+#include "confman/detail/group/lease_state.hpp"
 #include "confman/detail/group/operation.hpp"
 #include "confman/detail/map/map_state.hpp"
 
@@ -59,7 +59,7 @@ class keep_alive {
                           const live_options& options);
 
   // A session of this process is being opened. Before its command is submitted.
-  CONFMAN_DECL void add(std::shared_ptr<detail::live_claim> claim);
+  CONFMAN_DECL void add(std::shared_ptr<detail::lease_state> lease);
   // Gives up all sessions but those under which work runs.
   CONFMAN_DECL void give_up_all();
   // After give_up_all(): the cluster has yet to end or to revoke a session of this process.
@@ -104,12 +104,12 @@ class keep_alive {
   const log_index recovered_;  // the end of the log that the earlier runs have left
   const std::shared_ptr<std::atomic<bool>> news_ = std::make_shared<std::atomic<bool>>(true);
   struct begun {
-    std::shared_ptr<detail::live_claim> claim;
+    std::shared_ptr<detail::lease_state> lease;
     std::uint64_t after;  // its id will be above this
   };
   std::vector<begun> opening_;
-  std::map<std::uint64_t, std::shared_ptr<detail::live_claim>> open_;
-  std::map<std::uint64_t, detail::boot_time> lost_;  // live_claim::relied_on_until() of this run's sessions
+  std::map<std::uint64_t, std::shared_ptr<detail::lease_state>> open_;
+  std::map<std::uint64_t, detail::boot_time> lost_;  // lease_state::relied_on_until() of this run's sessions
   std::vector<std::uint64_t> unwanted_;
   std::vector<std::uint64_t> to_revoke_;
   std::optional<detail::boot_time> started_;  // the earlier runs were over at this time

@@ -26,9 +26,9 @@ namespace confman {
 // may be apart, has passed since its process was heard. A leader that has stood still has counted no ticks,
 // so it hears first what has arrived meanwhile. A new leader has heard nobody, and gives each the whole time
 // again. Free of I/O; belongs to a group and follows its rules.
-class live_times {
+class lease_expiry {
  public:
-  live_times(raft_core& core, const group_owner& owner, const map_state& map, const live_options& options)
+  lease_expiry(raft_core& core, const group_owner& owner, const map_state& map, const live_options& options)
       : core_(core), owner_(owner), map_(map), options_(options) {}
 
   CONFMAN_DECL void lead();
@@ -46,7 +46,7 @@ class live_times {
   [[nodiscard]] CONFMAN_DECL tick_count next_in() const noexcept;
 
   // How many ticks after the last word of its process a session ends.
-  [[nodiscard]] CONFMAN_DECL tick_count patience(std::uint64_t time_to_live_ms) const noexcept;
+  [[nodiscard]] CONFMAN_DECL tick_count timeout(std::uint64_t time_to_live_ms) const noexcept;
 
  private:
   static constexpr tick_count never = ~tick_count{0};
@@ -95,7 +95,7 @@ class live_sessions {
         map_(map) {}
 
   // A session of this process is being opened: returns the command that does it.
-  [[nodiscard]] CONFMAN_DECL shared_bytes begin(const std::shared_ptr<detail::live_claim>& claim);
+  [[nodiscard]] CONFMAN_DECL shared_bytes begin(const std::shared_ptr<detail::lease_state>& lease);
   void give_up_all() { own_.give_up_all(); }
   void stop() { own_.stop(); }
   [[nodiscard]] bool any_given_up() const { return own_.any_given_up(); }
@@ -127,7 +127,7 @@ class live_sessions {
   read_waiters& reads_;
   group_writes& writes_;
   keep_alive own_;
-  live_times times_;
+  lease_expiry times_;
   std::vector<asked> waiting_;        // there was no room for their reads
   std::vector<asked> confirmed_;      // to be answered
   std::set<std::uint64_t> revoking_;  // sessions whose revocation is in flight

@@ -9,7 +9,7 @@
 #include "confman/api/core/ids.hpp"
 #include "confman/api/core/shared_bytes.hpp"
 #include "confman/api/map/command.hpp"
-#include "confman/detail/group/live_claim.hpp"
+#include "confman/detail/group/lease_state.hpp"
 
 namespace confman {
 
@@ -28,7 +28,7 @@ class write_operation {
   bool repeatable = false;
   // Opens a live session: the group makes the command, if there is none, and this is what the process may
   // believe from the answer on. The operation tells it: opened(), or give_up() if there is none.
-  std::shared_ptr<detail::live_claim> live;
+  std::shared_ptr<detail::lease_state> live;
   // The group's: an earlier try may be applied, so that no later failure means "certainly not applied".
   bool in_doubt = false;
   // The group's: its place among the writes that were submitted, which keep their order.

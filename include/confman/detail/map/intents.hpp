@@ -24,7 +24,7 @@ namespace detail {
 // The key that locks `key`, and the one that locks all keys below `directory`. The last three bytes of the
 // longest keys don't fit, so such keys share a lock.
 [[nodiscard]] CONFMAN_DECL std::string lock_key(std::string_view key);
-[[nodiscard]] CONFMAN_DECL std::string directory_lock_key(std::string_view directory);
+[[nodiscard]] CONFMAN_DECL std::string prefix_lock_key(std::string_view directory);
 
 // Whether there is any reserved key. Costs less than a lookup.
 [[nodiscard]] CONFMAN_DECL bool has_reserved_keys(trie_ref root) noexcept;

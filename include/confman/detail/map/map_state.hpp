@@ -15,19 +15,19 @@
 #include "confman/api/map/map_view.hpp"
 #include "confman/config.hpp"
 #include "confman/detail/map/epoch.hpp"
-#include "confman/detail/map/index_keeper.hpp"
+#include "confman/detail/map/index_writer.hpp"
 #include "confman/detail/map/later_state.hpp"
 #include "confman/detail/map/live_table.hpp"
 #include "confman/detail/map/log_clock.hpp"
 #include "confman/detail/map/map_capture.hpp"
 #include "confman/detail/map/map_history.hpp"
 #include "confman/detail/map/map_reader.hpp"
-#include "confman/detail/map/node_pool.hpp"
 #include "confman/detail/map/reclaimer.hpp"
 #include "confman/detail/map/record_builder.hpp"
 #include "confman/detail/map/record_cache.hpp"
 #include "confman/detail/map/session_table.hpp"
 #include "confman/detail/map/trie_editor.hpp"
+#include "confman/detail/map/trie_node_pool.hpp"
 #include "confman/detail/map/upload_table.hpp"
 #include "confman/detail/map/watch.hpp"
 
@@ -69,7 +69,7 @@ class discarded_memory {
  private:
   friend class map_state;
   std::vector<map_entry> records_;
-  std::vector<std::unique_ptr<detail::node_pool>> pools_;
+  std::vector<std::unique_ptr<detail::trie_node_pool>> pools_;
   std::vector<std::unique_ptr<detail::session_table>> sessions_;
   std::vector<std::shared_ptr<const void>> history_;
   std::vector<std::shared_ptr<const void>> indexes_;
@@ -103,7 +103,7 @@ class map_state : public map_reader {
   // `indexed_from`: with so many keys the map gets an index; only the simulator wants one for a few keys.
   CONFMAN_DECL explicit map_state(history_limits history = {}, std::size_t session_limit = max_sessions,
                                   format_number reads = newest_format,
-                                  std::uint64_t indexed_from = detail::index_keeper::fewest_keys);
+                                  std::uint64_t indexed_from = detail::index_writer::fewest_keys);
   // Precondition: no guard is left. Snapshots and entries may outlive the map. Watches aren't notified: call
   // watches().close() before.
   ~map_state() = default;
@@ -247,7 +247,7 @@ class map_state : public map_reader {
 
   watch_hub watches_;
   detail::map_history history_;
-  detail::index_keeper index_;
+  detail::index_writer index_;
   next_version next_;
   detail::log_clock clock_;
   detail::later_state extra_;

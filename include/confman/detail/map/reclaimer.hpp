@@ -10,10 +10,10 @@
 
 #include "confman/config.hpp"
 #include "confman/detail/map/epoch.hpp"
-#include "confman/detail/map/node_pool.hpp"
 #include "confman/detail/map/published_state.hpp"
 #include "confman/detail/map/record_cache.hpp"
 #include "confman/detail/map/trie_node.hpp"
+#include "confman/detail/map/trie_node_pool.hpp"
 
 namespace confman::detail {
 
@@ -28,7 +28,7 @@ namespace confman::detail {
 class reclaimer {
  public:
   reclaimer(record_cache& records, epoch_domain& epochs) : records_(records), epochs_(epochs) {
-    pools_.push_back({0, std::make_unique<node_pool>()});
+    pools_.push_back({0, std::make_unique<trie_node_pool>()});
   }
   reclaimer(const reclaimer&) = delete;
   reclaimer& operator=(const reclaimer&) = delete;
@@ -45,13 +45,13 @@ class reclaimer {
   // The same for a replacement of the whole state: the tree of `old` isn't used any more, the next one's
   // nodes live in `pool`. Precondition: nothing was retired since the last call.
   CONFMAN_DECL void replaced(const published_state* old, std::uint64_t epoch,
-                             std::unique_ptr<node_pool> pool);
+                             std::unique_ptr<trie_node_pool> pool);
 
   // Of the current generation.
-  [[nodiscard]] node_pool& pool() noexcept { return *pools_.back().pool; }
+  [[nodiscard]] trie_node_pool& pool() noexcept { return *pools_.back().pool; }
   [[nodiscard]] std::uint64_t generation() const noexcept { return pools_.back().generation; }
   // Pools of which nothing is in use any more, to be destroyed on any thread.
-  [[nodiscard]] std::vector<std::unique_ptr<node_pool>>& empty_pools() noexcept { return empty_pools_; }
+  [[nodiscard]] std::vector<std::unique_ptr<trie_node_pool>>& empty_pools() noexcept { return empty_pools_; }
   // Nodes and versions of all generations.
   [[nodiscard]] CONFMAN_DECL std::size_t blocks_in_use() const noexcept;
   [[nodiscard]] CONFMAN_DECL std::size_t bytes_in_use() const noexcept;
@@ -97,7 +97,7 @@ class reclaimer {
   };
   struct generation_pool {
     std::uint64_t generation;
-    std::unique_ptr<node_pool> pool;
+    std::unique_ptr<trie_node_pool> pool;
   };
 
   CONFMAN_DECL std::size_t collect_pinned(std::size_t& work);
@@ -112,12 +112,12 @@ class reclaimer {
   CONFMAN_DECL bool keep_or_free(trie_ref gone, pinned_list::iterator younger, std::uint64_t generation);
   CONFMAN_DECL void free_thing(trie_ref gone, std::uint64_t generation) noexcept;
   CONFMAN_DECL void free_state(const published_state* state) noexcept;
-  CONFMAN_DECL node_pool& pool_of(std::uint64_t generation) noexcept;
+  CONFMAN_DECL trie_node_pool& pool_of(std::uint64_t generation) noexcept;
 
   record_cache& records_;
   epoch_domain& epochs_;
   std::vector<generation_pool> pools_;  // oldest generation first
-  std::vector<std::unique_ptr<node_pool>> empty_pools_;
+  std::vector<std::unique_ptr<trie_node_pool>> empty_pools_;
   std::deque<trie_ref> waiting_;  // oldest first; the bags say where each publication's part ends
   std::deque<bag> bags_;
   std::size_t bagged_ = 0;                          // how many of waiting_ are in a bag

@@ -10,7 +10,7 @@
 
 #include "confman/api/map/record.hpp"
 #include "confman/config.hpp"
-#include "confman/detail/map/node_pool.hpp"
+#include "confman/detail/map/trie_node_pool.hpp"
 #include "confman/detail/platform/prefetch.hpp"
 
 namespace confman::detail {

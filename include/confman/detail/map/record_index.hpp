@@ -23,7 +23,7 @@ namespace confman::detail {
 //   2. The writer frees a record that was in the index, and the table itself, only after the guards of that
 //      time have ended. Snapshots have no guard, so they must not use the index.
 //
-// This class refers to the table; index_keeper owns it.
+// This class refers to the table; index_writer owns it.
 class record_index {
  public:
   // One cache line. The fields are plain and accessed atomically, so that zeroed memory is an empty

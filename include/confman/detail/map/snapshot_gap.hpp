@@ -9,7 +9,7 @@
 
 #include "confman/api/map/difference.hpp"
 #include "confman/api/map/map_view.hpp"
-#include "confman/detail/map/watch_feed.hpp"
+#include "confman/detail/map/watch_buffer.hpp"
 
 namespace confman::detail {
 

@@ -17,12 +17,12 @@
 #include "confman/detail/map/later_state.hpp"
 #include "confman/detail/map/live_table.hpp"
 #include "confman/detail/map/log_clock.hpp"
-#include "confman/detail/map/node_pool.hpp"
 #include "confman/detail/map/record_builder.hpp"
 #include "confman/detail/map/record_cache.hpp"
 #include "confman/detail/map/session_table.hpp"
 #include "confman/detail/map/state_format.hpp"
 #include "confman/detail/map/trie_editor.hpp"
+#include "confman/detail/map/trie_node_pool.hpp"
 #include "confman/detail/map/upload_table.hpp"
 #include "confman/error.hpp"
 
@@ -63,7 +63,7 @@ struct loaded_state {
   live_table live;
   record_cache records;
   nothing_retired retire;
-  std::unique_ptr<node_pool> pool = std::make_unique<node_pool>();
+  std::unique_ptr<trie_node_pool> pool = std::make_unique<trie_node_pool>();
   trie_editor<nothing_retired> tree{*pool, retire};
 };
 

@@ -7,9 +7,9 @@
 #include <string_view>
 
 #include "confman/config.hpp"
-#include "confman/detail/map/node_pool.hpp"
 #include "confman/detail/map/trie.hpp"
 #include "confman/detail/map/trie_node.hpp"
+#include "confman/detail/map/trie_node_pool.hpp"
 #include "confman/detail/platform/prefetch.hpp"
 
 namespace confman::detail {
@@ -21,7 +21,7 @@ namespace confman::detail {
 template <class Retire>
 class trie_editor {
  public:
-  trie_editor(node_pool& pool, Retire& retire) noexcept : pool_(&pool), retire_(retire) {}
+  trie_editor(trie_node_pool& pool, Retire& retire) noexcept : pool_(&pool), retire_(retire) {}
   trie_editor(const trie_editor&) = delete;
   trie_editor& operator=(const trie_editor&) = delete;
 
@@ -38,7 +38,7 @@ class trie_editor {
 
   // Lets go of the tree, which someone else frees, and goes on with another one whose nodes live in `pool`
   // and have edit ids below the running one.
-  void replace(node_pool& pool, trie_ref root, std::size_t node_bytes) noexcept {
+  void replace(trie_node_pool& pool, trie_ref root, std::size_t node_bytes) noexcept {
     pool_ = &pool;
     root_ = root;
     node_bytes_ = node_bytes;
@@ -228,7 +228,7 @@ class trie_editor {
     link(height_, trie_ref(node));
   }
 
-  node_pool* pool_;
+  trie_node_pool* pool_;
   Retire& retire_;
   trie_ref root_{};
   std::uint64_t edit_ = 0;

@@ -21,7 +21,7 @@
 #include "confman/api/map/limits.hpp"
 #include "confman/api/map/map_view.hpp"
 #include "confman/config.hpp"
-#include "confman/detail/map/watch_feed.hpp"
+#include "confman/detail/map/watch_buffer.hpp"
 #include "confman/detail/map/watch_selection.hpp"
 #include "confman/error.hpp"
 
@@ -124,8 +124,8 @@ class watch_hub {
  private:
   using watch_pointer = std::shared_ptr<detail::watch_entry>;
   using watch_list = std::vector<watch_pointer>;
-  using feed = detail::watch_feed;
-  using feed_pointer = std::shared_ptr<feed>;
+  using buffer = detail::watch_buffer;
+  using buffer_pointer = std::shared_ptr<buffer>;
 
   struct text_hash {
     using is_transparent = void;
@@ -134,7 +134,8 @@ class watch_hub {
     }
   };
   // By prefix or key; there are several of one where the limits differ, or what else they have.
-  using feed_index = std::unordered_map<std::string, std::vector<feed_pointer>, text_hash, std::equal_to<>>;
+  using buffer_index =
+      std::unordered_map<std::string, std::vector<buffer_pointer>, text_hash, std::equal_to<>>;
   using selection = detail::watch_selection;
 
   CONFMAN_DECL result<watch_id> add(watch_pointer w, std::optional<std::uint64_t> after);
@@ -143,10 +144,10 @@ class watch_hub {
   CONFMAN_DECL void join(const watch_pointer& w);
   CONFMAN_DECL void join_early(std::uint64_t before);
   CONFMAN_DECL void leave(const watch_pointer& w);
-  // To those that `feeds` has for this text, which is the change's key or the beginning of it.
-  CONFMAN_DECL void offer(const feed_index& feeds, std::string_view text, const detail::kept_change& c,
+  // To those that `buffers` has for this text, which is the change's key or the beginning of it.
+  CONFMAN_DECL void offer(const buffer_index& buffers, std::string_view text, const detail::kept_change& c,
                           std::vector<watch_list>& to_notify);
-  CONFMAN_DECL void offer(feed& f, const detail::kept_change& c, std::vector<watch_list>& to_notify);
+  CONFMAN_DECL void offer(buffer& f, const detail::kept_change& c, std::vector<watch_list>& to_notify);
   // how(keys) says how; a watch from `spared` on, that hasn't joined yet, goes on.
   CONFMAN_DECL void end_all(const std::function<detail::watch_ending(const selection&)>& how,
                             std::uint64_t spared, std::vector<watch_list>& to_notify);
@@ -156,8 +157,8 @@ class watch_hub {
   // Calls visit(feeds): those that the index has for one prefix or key each.
   template <class Visitor>
   void for_each_group(Visitor&& visit);
-  CONFMAN_DECL std::vector<feed_pointer>& group_of(const selection::part& part);
-  CONFMAN_DECL void unlink(const feed_pointer& f);
+  CONFMAN_DECL std::vector<buffer_pointer>& group_of(const selection::part& part);
+  CONFMAN_DECL void unlink(const buffer_pointer& f);
   CONFMAN_DECL void trim_history();
   CONFMAN_DECL void forget_oldest();
   CONFMAN_DECL void notify(std::vector<watch_list>&& lists);
@@ -181,9 +182,9 @@ class watch_hub {
   watch_list early_;
   // The feeds of watches that haven't ended, by prefix, by its length: a change costs one look per length in
   // use. A feed of several prefixes and keys stands at each.
-  std::map<std::size_t, feed_index> by_length_;
-  feed_index by_key_;
-  std::vector<feed_pointer> over_;  // feeds that a change has left without a watch
+  std::map<std::size_t, buffer_index> by_length_;
+  buffer_index by_key_;
+  std::vector<buffer_pointer> over_;  // feeds that a change has left without a watch
   runner elsewhere_;
 };
 

@@ -19,13 +19,13 @@ enum class event_source : std::uint8_t {
   transport,
   group,
   disk,
-  host,  // options, settings, locks, callbacks
-  end,   // why the member ends
+  application,  // options, settings, locks, callbacks
+  end,          // why the member ends
 };
 
 [[nodiscard]] inline event_kind kind_of(event_source source, std::error_code code) noexcept {
   if (source == event_source::end) return event_kind::life;
-  if (source == event_source::host) return event_kind::host;
+  if (source == event_source::application) return event_kind::host;
   if (source == event_source::disk) return event_kind::disk;
   if (code == errc::bad_certificate || code == errc::tls_mismatch || code == errc::not_allowed)
     return event_kind::security;

@@ -31,7 +31,7 @@ class event_line : public std::enable_shared_from_this<event_line> {
 
   // Neither blocks. Dropped after silence(), and while max_waiting events wait for a host that takes none;
   // but what only on_log gets never takes the place of a failure.
-  void report(const failure& what, event_source source = event_source::host) {
+  void report(const failure& what, event_source source = event_source::application) {
     add({event_of(source, what), true});
   }
   void log(event what) { add({std::move(what), false}); }

@@ -81,14 +81,14 @@ class round_trips {
   time_point asked_at_;
 };
 
-class follower_watch {
+class follower_monitor {
  public:
   using time_point = alarm::time_point;
 
   // A follower is lagging from a lag of so many election timeouts on, until it has stayed within one for two.
   static constexpr int lagging_from = 10;
 
-  follower_watch(node_id id, alarm::duration election_timeout, std::uint32_t election_ticks) noexcept
+  follower_monitor(node_id id, alarm::duration election_timeout, std::uint32_t election_ticks) noexcept
       : election_timeout_(election_timeout), election_ticks_(election_ticks), alarm_(2 * election_timeout) {
     figures_.id = id;
   }
@@ -195,7 +195,7 @@ class node_monitor {
 
  private:
   struct follower {
-    follower_watch watch;
+    follower_monitor watch;
     std::string name;
     event_pace pace;
   };
@@ -247,7 +247,7 @@ class node_monitor {
 
   snapshot_file snapshot_;
   std::chrono::seconds snapshot_time_{0};
-  event_pace snapshot_pace_;
+  event_pace snapshot_trigger_;
 
   mutable std::mutex mutex_;  // guards shown_; the queue reads its bounds without, since they never change
   metrics shown_;

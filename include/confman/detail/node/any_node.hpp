@@ -16,8 +16,8 @@
 #include "confman/config.hpp"
 #include "confman/detail/map/map_reader.hpp"
 #include "confman/detail/monitor/request_meter.hpp"
-#include "confman/detail/node/mail.hpp"
 #include "confman/detail/node/node_base.hpp"
+#include "confman/detail/node/node_request.hpp"
 #include "confman/error.hpp"
 #include "confman/metrics.hpp"
 
@@ -34,9 +34,9 @@ class any_node : public detail::node_base {
   [[nodiscard]] const watch_limits& limits_of_watches() const noexcept { return watch_limits_; }
 
   // Queues a request. After an error (stopped, busy or process_forked) the caller still owns the request.
-  [[nodiscard]] virtual std::error_code send(mail& request) = 0;
+  [[nodiscard]] virtual std::error_code send(node_request& request) = 0;
   // Queues a request that must not be refused, such as a cancellation. A forked child discards it.
-  virtual void send_always(mail& request) = 0;
+  virtual void send_always(node_request& request) = 0;
 
   // Returns the cluster id that the data directory stores, or 0 until the directory is open.
   [[nodiscard]] cluster_id cluster() const noexcept { return cluster_id(cluster_.load()); }

@@ -10,7 +10,7 @@
 #include "confman/detail/async/completion.hpp"
 #include "confman/detail/async/latch.hpp"
 #include "confman/detail/node/any_node.hpp"
-#include "confman/detail/node/mail.hpp"
+#include "confman/detail/node/node_request.hpp"
 
 namespace confman::detail {
 
@@ -55,10 +55,12 @@ template <class Blocking, class... Arguments>
 
 // This base class makes a blocking completion an `Operation` of a map.
 template <class Operation, class Result>
-class blocking_operation : public Operation, public mail, public blocking_completion<completion<Result>> {
+class blocking_operation : public Operation,
+                           public node_request,
+                           public blocking_completion<completion<Result>> {
  public:
   [[nodiscard]] bool may_wait() const noexcept override { return is_small_write<Operation>(*this); }
-  void deliver(mail_receiver& to) override { to.accept(*this); }
+  void deliver(request_receiver& to) override { to.accept(*this); }
   void discard() noexcept override { this->drop(errc::stopped); }
   void abandon() noexcept override {
     this->drop(std::is_same_v<Operation, write_operation> ? errc::outcome_unknown : errc::stopped);
@@ -90,7 +92,7 @@ class blocking_cluster final : public blocking_operation<cluster_operation, vers
 };
 
 // Any number of threads may wait for this operation, as they do for the end of a node.
-class blocking_read final : public read_operation, public mail {
+class blocking_read final : public read_operation, public node_request {
  public:
   rendezvous<std::error_code> answer;
 
@@ -103,7 +105,7 @@ class blocking_read final : public read_operation, public mail {
     const std::shared_ptr<void> self = std::move(self_);
     answer.set(code);
   }
-  void deliver(mail_receiver& to) override { to.accept(*this); }
+  void deliver(request_receiver& to) override { to.accept(*this); }
   void discard() noexcept override { complete(errc::stopped); }
   void abandon() noexcept override { complete(errc::stopped); }
 

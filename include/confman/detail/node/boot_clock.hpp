@@ -7,7 +7,7 @@
 #include <cstdint>
 
 #include "confman/api/core/ids.hpp"
-#include "confman/detail/group/live_claim.hpp"
+#include "confman/detail/group/lease_state.hpp"
 #include "confman/detail/platform/time_since_boot.hpp"
 
 namespace confman::detail {

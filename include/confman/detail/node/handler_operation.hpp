@@ -5,18 +5,18 @@
 #include <utility>
 
 #include "confman/detail/async/completion.hpp"
-#include "confman/detail/node/mail.hpp"
+#include "confman/detail/node/node_request.hpp"
 
 namespace confman::detail {
 
 // This base class owns the user's handler. An operation owns itself until it is completed.
 template <class Self, class Operation, class Handler>
-class handler_operation : public Operation, public mail, public handler_owner<Self, Handler> {
+class handler_operation : public Operation, public node_request, public handler_owner<Self, Handler> {
  public:
   using handler_owner<Self, Handler>::handler_owner;
 
   [[nodiscard]] bool may_wait() const noexcept override { return is_small_write<Operation>(*this); }
-  void deliver(mail_receiver& to) override { to.accept(*this); }
+  void deliver(request_receiver& to) override { to.accept(*this); }
   void discard() noexcept override { (void)this->take(); }
   void abandon() noexcept override { (void)this->take(); }
 
@@ -91,18 +91,18 @@ class handler_cluster final
 };
 
 // This request wakes the Raft thread, so that it sees what other threads have changed.
-class wake_letter final : public mail {
+class wake_request final : public node_request {
  public:
-  void deliver(mail_receiver&) override { delete this; }
+  void deliver(request_receiver&) override { delete this; }
   void discard() noexcept override { delete this; }
 };
 
 // This request cancels an operation that is still pending.
-class cancel_letter final : public mail {
+class cancel_request final : public node_request {
  public:
-  explicit cancel_letter(std::uint64_t operation) : operation_(operation) {}
-  void deliver(mail_receiver& to) override {
-    const std::unique_ptr<cancel_letter> self(this);
+  explicit cancel_request(std::uint64_t operation) : operation_(operation) {}
+  void deliver(request_receiver& to) override {
+    const std::unique_ptr<cancel_request> self(this);
     to.accept_cancel(operation_);
   }
   void discard() noexcept override { delete this; }

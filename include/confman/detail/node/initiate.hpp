@@ -24,7 +24,7 @@ struct cancel_wait {
   std::uint64_t operation;
   template <class Node>
   void operator()(Node& node) const {
-    node.send_always(*new cancel_letter(operation));
+    node.send_always(*new cancel_request(operation));
   }
 };
 
@@ -69,10 +69,10 @@ class initiation {
   std::shared_ptr<Node> node_;
 };
 
-// Enqueues a write, as one entry or in pieces. `operation` and `letter` are the same object. If the node
+// Enqueues a write, as one entry or in pieces. `operation` and `posted` are the same object. If the node
 // refuses the write, this function counts the refusal and returns it, and does not complete the operation.
 [[nodiscard]] CONFMAN_DECL std::error_code send_write(const std::shared_ptr<any_node>& node,
-                                                      write_operation& operation, mail& letter,
+                                                      write_operation& operation, node_request& posted,
                                                       prepared_write&& write);
 template <class Operation>
 [[nodiscard]] std::error_code send_write(const std::shared_ptr<any_node>& node, Operation& operation,

@@ -9,7 +9,7 @@
 
 #include "confman/api/map/command.hpp"
 #include "confman/api/map/limits.hpp"
-#include "confman/detail/node/mail.hpp"
+#include "confman/detail/node/node_request.hpp"
 
 namespace confman::detail {
 
@@ -31,7 +31,7 @@ struct prepared_write {
 // Node: send_always(mail&), next_upload(), and accept() for what is delivered. Owns itself until it has
 // completed `user`.
 template <class Node>
-class large_write final : public write_operation, public mail {
+class large_write final : public write_operation, public node_request {
  public:
   // `upload`: a number that this node never uses twice.
   large_write(std::weak_ptr<Node> node, write_operation& user, prepared_write&& what, std::uint64_t upload)
@@ -40,7 +40,7 @@ class large_write final : public write_operation, public mail {
     prepare();
   }
 
-  void deliver(mail_receiver& to) override { to.accept(static_cast<write_operation&>(*this)); }
+  void deliver(request_receiver& to) override { to.accept(static_cast<write_operation&>(*this)); }
   void discard() noexcept override { end(); }
   void abandon() noexcept override { end(); }
 

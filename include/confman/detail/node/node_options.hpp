@@ -6,7 +6,7 @@
 #include <string>
 
 #include "confman/detail/group/group.hpp"
-#include "confman/detail/node/cluster_claim.hpp"
+#include "confman/detail/node/expected_cluster.hpp"
 #include "confman/detail/storage/snapshot_store.hpp"
 #include "confman/error.hpp"
 #include "confman/event.hpp"
@@ -19,7 +19,7 @@ struct node_options {
   group_options group;  // raft.cluster, group and self are set; incarnation and boot come from storage
   configuration members;
   std::string directory;
-  cluster_claim cluster;  // how the node tells which cluster its directory belongs to
+  expected_cluster cluster;  // how the node tells which cluster its directory belongs to
   log_options log;
   snapshot_options snapshots;
   bool snapshot_on_stop = false;

@@ -20,9 +20,9 @@
 #include "confman/detail/async/background_thread.hpp"
 #include "confman/detail/async/latch.hpp"
 #include "confman/detail/monitor/event_kinds.hpp"
+#include "confman/detail/node/asio_batching_queue.hpp"
 #include "confman/detail/node/node_base.hpp"
 #include "confman/detail/node/node_options.hpp"
-#include "confman/detail/node/paced_intake.hpp"
 #include "confman/detail/node/tick_clock.hpp"
 #include "confman/detail/platform/timer_step.hpp"
 #include "confman/detail/transport/optional_transport.hpp"
@@ -47,7 +47,7 @@ inline void set_identity(raft_options& raft, incarnation_id incarnation, std::ui
 }
 
 // This class decides when to disconnect removed members. It waits, so that they can learn of their removal.
-class peer_book {
+class peer_tracker {
  public:
   void set_members(const std::vector<node_id>& ids) {
     for (const node_id id : members_) removed_.emplace(id, 0);
@@ -75,7 +75,7 @@ class peer_book {
 };
 
 // This class schedules disk maintenance, which is due when the disk has become idle after a write.
-class disk_upkeep {
+class maintenance_timer {
  public:
   void wrote() noexcept { wanted_ = true; }
 
@@ -134,8 +134,8 @@ class raft_runtime {
   [[nodiscard]] Transport& transport() noexcept { return *transport_; }
   [[nodiscard]] Disk& disk() noexcept { return disk_; }
   [[nodiscard]] const Disk& disk() const noexcept { return disk_; }
-  [[nodiscard]] auto& intake() noexcept { return intake_; }
-  [[nodiscard]] const auto& intake() const noexcept { return intake_; }
+  [[nodiscard]] auto& batching_queue() noexcept { return intake_; }
+  [[nodiscard]] const auto& batching_queue() const noexcept { return intake_; }
   [[nodiscard]] background_thread& snapshot_thread() noexcept { return snapshot_thread_; }
   // This flag tells long work on other threads that the node is stopping.
   [[nodiscard]] const std::atomic<bool>& cancelled() const noexcept { return cancelled_; }
@@ -321,7 +321,7 @@ class raft_runtime {
 
  private:
   using state = node_base::state;
-  friend paced_intake<Request, raft_runtime>;
+  friend asio_batching_queue<Request, raft_runtime>;
 
   [[nodiscard]] node_base& base() const noexcept { return owner_; }
   [[nodiscard]] auto queue() const noexcept { return base().queue(); }
@@ -366,14 +366,14 @@ class raft_runtime {
 
   Owner& owner_;
   const node_options& options_;
-  paced_intake<Request, raft_runtime> intake_;
+  asio_batching_queue<Request, raft_runtime> intake_;
   std::atomic<bool> cancelled_{false};
   // open() creates the timer, because a forked child must not share its descriptors.
   std::optional<asio::steady_timer> timer_;
   std::optional<tick_clock> clock_;
   std::unique_ptr<Transport> transport_;
-  peer_book peers_;
-  disk_upkeep maintenance_;
+  peer_tracker peers_;
+  maintenance_timer maintenance_;
   tick_count next_two_leaders_report_ = 0;  // Every message from the other leader has this error.
   tick_count leaving_deadline_ = 0;
   bool pumping_ = false;

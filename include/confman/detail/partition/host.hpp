@@ -16,7 +16,7 @@ namespace confman {
 
 namespace detail {
 class host_groups;
-class shard_keeper;
+class shard_controller;
 }  // namespace detail
 
 // The group that a message between hosts is for; 0: a host_message. message::group holds more than that.
@@ -134,7 +134,7 @@ class host {
 
  private:
   std::unique_ptr<detail::host_groups> groups_;
-  std::unique_ptr<detail::shard_keeper> keeper_;
+  std::unique_ptr<detail::shard_controller> controller_;
 };
 
 }  // namespace confman

@@ -28,7 +28,7 @@ namespace confman::detail {
 // Makes a recovered_replica of the entries that a shared log gives at the start, with bounded memory.
 
 // Executes the committed entries as they come, and keeps only the newest of them and those that aren't known
-// to be committed: what log::open() and execute_left() do for a single group.
+// to be committed: what log::open() and replay_committed() do for a single group.
 class replica_replay {
  public:
   using listener = std::function<void(group_id, const entry&, const apply_result&)>;
@@ -152,7 +152,7 @@ class host_disk {
         job.what);
   }
 
-  // ---- the caretaker's thread, if there is one: what disk_caretaker needs, see storage/log.hpp
+  // ---- the caretaker's thread, if there is one: what segment_preallocator needs, see storage/log.hpp
 
   preparation prepare() { return log_.inner().prepare(); }
   [[nodiscard]] failure take_trouble() { return log_.inner().take_trouble(); }

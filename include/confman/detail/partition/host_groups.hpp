@@ -12,7 +12,7 @@
 #include "confman/clock/hybrid_clock.hpp"
 #include "confman/config.hpp"
 #include "confman/detail/group/group.hpp"
-#include "confman/detail/partition/host_beat.hpp"
+#include "confman/detail/partition/coalesced_heartbeat.hpp"
 #include "confman/detail/partition/host_options.hpp"
 #include "confman/detail/partition/host_owner.hpp"
 
@@ -62,7 +62,7 @@ class hosted_replica final : private group_owner {
 
   [[nodiscard]] const raft_core& core() const noexcept { return raft.core(); }
   [[nodiscard]] bool leads() const noexcept { return core().role() == role::leader; }
-  [[nodiscard]] bool is_directory() const noexcept { return id.group == directory_group; }
+  [[nodiscard]] bool is_directory() const noexcept { return id.group == meta_group; }
   // By its own configuration.
   [[nodiscard]] CONFMAN_DECL bool votes() const noexcept;
   // For what it sends to `follower` as the leader.
@@ -73,7 +73,7 @@ class hosted_replica final : private group_owner {
   std::shared_ptr<map_state> map;
   bool due = false;       // it is in the list of those to pump
   bool held = false;      // the same, of those that wait for the disk to be free
-  bool resting = false;   // else it is in the list of those awake
+  bool quiesced = false;  // else it is in the list of those awake
   bool changed = true;    // the listener hasn't heard of it yet
   bool serving = false;   // see host::serves()
   bool leaving = false;   // by the shard map
@@ -122,18 +122,18 @@ struct host_peer {
   std::optional<host_time::distance> clock;  // by its latest beat
 
   // The groups that it leads and lets rest. A beat that names this list stands for a heartbeat of each.
-  std::vector<rest_mark> theirs;
+  std::vector<quiesced_group> theirs;
   rest_list_id theirs_id;
   std::uint64_t boot = 0;
   tick_count proved_at = 0;
   bool doubted = true;  // the list wasn't named for too long: nothing rests by it
 
   // The same the other way round.
-  std::vector<rest_mark> mine;
+  std::vector<quiesced_group> mine;
   std::uint64_t mine_number = 0;
   bool has_mine = false;
 
-  std::vector<group_pulse> pulses;  // for the next beat
+  std::vector<group_heartbeat> group_beats;  // for the next beat
 };
 
 // Follows the rules of host, whose work it does but for the shard map.
@@ -180,7 +180,7 @@ class host_groups {
   }
   // The same for other inputs.
   group& touch(hosted_replica& r) {
-    if (r.resting) wake(r);
+    if (r.quiesced) wake(r);
     if (!std::exchange(r.due, true)) due_.push_back(&r);
     return r.raft;
   }
@@ -214,7 +214,7 @@ class host_groups {
   [[nodiscard]] CONFMAN_DECL host_write commit_notes() const;
 
   host_listener* listener = nullptr;
-  bool news = true;       // for the shard_keeper: of the directory, of a leader, or of a peer
+  bool news = true;       // for the shard_controller: of the directory, of a leader, or of a peer
   bool stopping = false;  // this host hands its groups over
   bool stopped = false;
   failure failed;
@@ -240,8 +240,8 @@ class host_groups {
   host_peer* meet(node_id id);
   void follow(const configuration& hosts);
   std::error_code receive_beat(const message& m, std::string_view bytes);
-  void hear(node_id id, host_peer& p, const message& m, host_beat& beat);
-  void take_list(node_id id, host_peer& p, std::vector<rest_mark>&& marks);
+  void hear(node_id id, host_peer& p, const message& m, coalesced_heartbeat& beat);
+  void take_list(node_id id, host_peer& p, std::vector<quiesced_group>&& marks);
   void watch_peers();
   void compare_clocks(std::optional<host_time::distance> hearsay);
   [[nodiscard]] host_time::distance since_boot() const {
@@ -250,9 +250,9 @@ class host_groups {
   void wake_led_with(node_id id);
   CONFMAN_DECL void wake(hosted_replica& r);
   void remind(hosted_replica& r);
-  [[nodiscard]] bool leader_may_rest(const hosted_replica& r);
-  [[nodiscard]] bool follower_may_rest(const hosted_replica& r) const;
-  void let_rest();
+  [[nodiscard]] bool leader_may_quiesce(const hosted_replica& r);
+  [[nodiscard]] bool follower_may_quiesce(const hosted_replica& r) const;
+  void quiesce_idle_groups();
   void make_lists();
   void send_beats(bool in_turn);
   // Ticks of the groups' clock.
@@ -261,7 +261,7 @@ class host_groups {
   }
   // An idle host beats less often than a leader would, so its silence counts from so much later.
   [[nodiscard]] tick_count grace() const noexcept { return idle_beat_ - raft().heartbeat_ticks; }
-  [[nodiscard]] tick_count patience() const noexcept { return raft().election_ticks + grace(); }
+  [[nodiscard]] tick_count timeout() const noexcept { return raft().election_ticks + grace(); }
 
   const host_options options_;
   host_owner& owner_;
@@ -270,8 +270,8 @@ class host_groups {
   tick_count now_;
   tick_count beat_at_ = 0;  // when all peers got one last
   std::uint64_t sequence_ = 0;
-  bool in_turn_ = true;       // one has begun since the last round
-  bool pulses_wait_ = false;  // for some peer
+  bool in_turn_ = true;           // one has begun since the last round
+  bool heartbeats_wait_ = false;  // for some peer
   bool lists_stale_ = false;
   host_time time_;
   std::map<node_id, host_peer> peers_;
@@ -291,6 +291,6 @@ class host_groups {
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/partition/impl/host_groups.ipp"
+#include "confman/detail/partition/impl/host_quiescing.ipp"
 #include "confman/detail/partition/impl/host_replica.ipp"
-#include "confman/detail/partition/impl/host_rest.ipp"
 #endif

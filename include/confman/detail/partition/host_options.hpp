@@ -17,13 +17,13 @@ struct host_options {
   // a group that joins is given.
   configuration founders;
   // These two count only when this host founds the cluster; later the shard map says.
-  std::uint32_t partitions = 64;       // 1 to max_partitions
-  std::uint32_t replicas = 3;          // 1 to max_replicas
-  std::uint32_t directory_voters = 5;  // so many hosts vote in the directory, the others learn
-  bool rebalance_on_join = true;       // a new host gets its share by itself
-  std::uint32_t max_moves = 4;         // replicas that this host fills at a time, as their leader
-  tick_count rest_after = 20;          // a group rests when its leader had no work for so long; 0: never
-  history_limits history;              // of the state of each replica that the host makes
+  std::uint32_t partitions = 64;  // 1 to max_partitions
+  std::uint32_t replicas = 3;     // 1 to max_replicas
+  std::uint32_t meta_voters = 5;  // so many hosts vote in the directory, the others learn
+  bool rebalance_on_join = true;  // a new host gets its share by itself
+  std::uint32_t max_moves = 4;    // replicas that this host fills at a time, as their leader
+  tick_count rest_after = 20;     // a group rests when its leader had no work for so long; 0: never
+  history_limits history;         // of the state of each replica that the host makes
 };
 
 // A change of the shard map, on any host. Same rules as write_operation.

@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "confman/api/core/hard_state.hpp"
-#include "confman/detail/group/snapshot_pace.hpp"
 #include "confman/detail/group/snapshot_transfer.hpp"
+#include "confman/detail/group/snapshot_trigger.hpp"
 #include "confman/detail/map/map_state.hpp"
 
 namespace confman {

@@ -29,7 +29,7 @@ inline constexpr std::string_view decision_prefix = "/\xffo";
 // A transaction's intent in one partition. Its locks are there as long as it is.
 struct intent_record {
   partition_id home = 0;  // has the decision
-  tick_count patience = 0;
+  tick_count timeout = 0;
   std::string_view items;  // of all branches, with their notes
 };
 
@@ -37,7 +37,7 @@ struct intent_record {
 // no intent left.
 struct decision_record {
   std::optional<std::uint32_t> branch;  // that was committed; nothing: undecided
-  tick_count patience = 0;
+  tick_count timeout = 0;
   std::vector<partition_id> others;  // beside its home
 };
 

@@ -21,15 +21,15 @@ inline constexpr std::chrono::milliseconds watch_answer_interval{1000};
 
 // Each question gets one answer, and the next one is asked when that has been dealt with.
 struct watch_question {
-  std::uint64_t feed = 0;  // the asker's name for it, never used twice
-  std::uint64_t turn = 0;  // 0 begins the feed
-  bool ends = false;       // the feed isn't needed any more; there is no answer
+  std::uint64_t stream_id = 0;  // the asker's name for it, never used twice
+  std::uint64_t turn = 0;       // 0 begins the feed
+  bool ends = false;            // the feed isn't needed any more; there is no answer
   // In turn 0:
   partition_id partition = 0;
   watch_options what{};
 };
 
-enum class feed_fate : std::uint8_t {
+enum class stream_fate : std::uint8_t {
   goes_on,
   in_part,    // the next answers have the rest of this batch
   gone,       // this host can't go on after this batch; another one may
@@ -37,9 +37,9 @@ enum class feed_fate : std::uint8_t {
 };
 
 struct watch_answer {
-  std::uint64_t feed = 0;
+  std::uint64_t stream_id = 0;
   std::uint64_t turn = 0;
-  feed_fate fate = feed_fate::goes_on;
+  stream_fate fate = stream_fate::goes_on;
   bool taken = false;   // `batch` is from a replica; else its `through` says nothing
   watch_batch batch{};  // changes, before, through, from_snapshot and anew
 };

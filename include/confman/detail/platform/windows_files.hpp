@@ -72,18 +72,18 @@ DWORD repeat_for(std::chrono::milliseconds limit, Attempt&& attempt, Passing&& p
 
 // Virus scanners, indexers and backup programs open each new file for a moment. A failure would stop the
 // node, so it waits for them.
-inline constexpr std::chrono::seconds patience_with_others{5};
+inline constexpr std::chrono::seconds timeout_with_others{5};
 
 template <class Attempt>
 DWORD outlast_others(Attempt&& attempt) {
-  return repeat_for(patience_with_others, attempt, held_by_another);
+  return repeat_for(timeout_with_others, attempt, held_by_another);
 }
 
 // The same for a change of a name. Windows answers "access denied" if the file to be replaced is open, or if
 // the one to be removed is mapped.
 template <class Attempt>
 DWORD outlast_denials(Attempt&& attempt) {
-  return repeat_for(patience_with_others, attempt,
+  return repeat_for(timeout_with_others, attempt,
                     [](DWORD error) { return held_by_another(error) || error == ERROR_ACCESS_DENIED; });
 }
 

@@ -83,7 +83,7 @@ struct welcome {
 };
 
 // The incarnations of those members that are bound to a data directory.
-[[nodiscard]] inline std::vector<std::uint64_t> directories_of(const configuration& members) {
+[[nodiscard]] inline std::vector<std::uint64_t> incarnations_of(const configuration& members) {
   std::vector<std::uint64_t> bound;
   for (const node_id id : members.ids())
     if (const incarnation_id its = members.find_member(id)->incarnation) bound.push_back(its.value());

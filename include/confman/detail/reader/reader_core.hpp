@@ -13,7 +13,7 @@
 #include "confman/detail/gossip/swim.hpp"
 #include "confman/detail/reader/feed_source.hpp"
 #include "confman/detail/reader/mirror.hpp"
-#include "confman/detail/reader/source_book.hpp"
+#include "confman/detail/reader/source_list.hpp"
 #include "confman/detail/reader/state_file.hpp"
 #include "confman/event.hpp"
 
@@ -26,9 +26,9 @@ struct core_options {
   // How long a source may hold a request, 1 ms to 1 min. The other times of a search are multiples of it, so
   // all readers of a cluster should have the same, and no shorter one than their sources.
   duration heartbeat = std::chrono::milliseconds(200);
-  duration patience = std::chrono::seconds(5);  // for a first answer, and for each further page
+  duration timeout = std::chrono::seconds(5);  // for a first answer, and for each further page
   // If no fresh source has answered after this time, the reader takes its saved state, or any source's.
-  duration start_patience = std::chrono::milliseconds(500);
+  duration first_timeout = std::chrono::milliseconds(500);
   std::optional<duration> save_every;  // at most, and only after a change; none: the state isn't saved
   history_limits history;
   std::size_t max_state_bytes = std::size_t{4} << 30;  // that the keys may take
@@ -113,7 +113,7 @@ class reader_core {
   // The connection couldn't be made, was refused, or has ended.
   CONFMAN_DECL void on_lost(link_id source, const failure& why, instant now);
   // The addresses of members, as sources have named them.
-  [[nodiscard]] std::vector<std::string> members() const { return book_.members(); }
+  [[nodiscard]] std::vector<std::string> members() const { return known_sources_.members(); }
 
   // --- to a relay: as those of member_feed
   CONFMAN_DECL void on_request(link_id reader, feed_request request, instant now);
@@ -219,7 +219,7 @@ class reader_core {
   random_source random_;
   const std::uint64_t relay_number_;  // 0: no relay
   mirror mirror_;
-  source_book book_;
+  source_list known_sources_;
   gossip::phi_accrual silence_;
   std::unique_ptr<relay_part> relay_;
 

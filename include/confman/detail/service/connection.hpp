@@ -97,7 +97,7 @@ class task : public std::enable_shared_from_this<task> {
 // doesn't take its answers nothing is read, so that TCP holds it back. Threads: the server's.
 class connection : public std::enable_shared_from_this<connection> {
  public:
-  CONFMAN_DECL connection(server& at, door::ticket ticket);
+  CONFMAN_DECL connection(server& at, connection_limiter::ticket ticket);
 
   // --- for the server ---
 
@@ -124,7 +124,7 @@ class connection : public std::enable_shared_from_this<connection> {
 
   // busy, if so much more would pass a bound.
   [[nodiscard]] CONFMAN_DECL failure lacks(resource what, std::size_t amount = 1) const;
-  [[nodiscard]] claim take(resource what, std::size_t amount) noexcept {
+  [[nodiscard]] quota_guard take(resource what, std::size_t amount) noexcept {
     return {used_, home.used, what, amount};
   }
   // How much of keys and values to put into one answer of a stream.
@@ -171,14 +171,14 @@ class connection : public std::enable_shared_from_this<connection> {
   CONFMAN_DECL void close() noexcept;
   [[nodiscard]] bool serves() const noexcept { return state_ == state::greeting || state_ == state::open; }
 
-  door::ticket ticket_;
+  connection_limiter::ticket ticket_;
   detail::stream stream_;
   asio::ip::tcp::endpoint peer_;
   caller who_;
   usage used_;
 
   request_reader reader_;
-  claim unread_ = take(resource::request_bytes, 0);
+  quota_guard unread_ = take(resource::request_bytes, 0);
   std::size_t since_progress_ = 0;  // bytes of the request that is arriving
 
   std::string sending_;  // doesn't change until all of it is sent
@@ -186,7 +186,7 @@ class connection : public std::enable_shared_from_this<connection> {
   std::string next_;  // behind that
   std::list<protocol::answer>
       held_;  // behind that, until there is room: they share their values with the map
-  claim unsent_ = take(resource::answer_bytes, 0);
+  quota_guard unsent_ = take(resource::answer_bytes, 0);
 
   std::map<std::uint64_t, std::shared_ptr<task>> tasks_;
   std::list<std::weak_ptr<task>> scheduled_;

@@ -37,8 +37,8 @@ inline constexpr std::chrono::microseconds cost_of_call{10};
 struct call {
   std::shared_ptr<connection> client;  // first: the claims refer to it
   std::uint64_t id;
-  claim count;
-  claim bytes;
+  quota_guard count;
+  quota_guard bytes;
 
   void answer(failure error, protocol::answer_body body) const {
     client->send({id, true, std::move(error), std::move(body)});
@@ -47,7 +47,7 @@ struct call {
 using call_pointer = std::shared_ptr<call>;
 
 // One request that its client has the rights for.
-struct order {
+struct request_context {
   connection& client;
   std::uint64_t id;
   std::size_t bytes;
@@ -79,24 +79,24 @@ struct order {
 CONFMAN_DECL void tell_of_administration(const connection& client, const std::string& what);
 
 // impl/writes.ipp
-CONFMAN_DECL void carry_out(const order& o, protocol::write&& r);
-CONFMAN_DECL void carry_out(const order& o, protocol::commit&& r);
-CONFMAN_DECL void carry_out(const order& o, protocol::open_session&& r);
-CONFMAN_DECL void carry_out(const order& o, protocol::keep_session&& r);
-CONFMAN_DECL void carry_out(const order& o, protocol::close_session&& r);
+CONFMAN_DECL void handle(const request_context& o, protocol::write&& r);
+CONFMAN_DECL void handle(const request_context& o, protocol::commit&& r);
+CONFMAN_DECL void handle(const request_context& o, protocol::open_session&& r);
+CONFMAN_DECL void handle(const request_context& o, protocol::keep_session&& r);
+CONFMAN_DECL void handle(const request_context& o, protocol::close_session&& r);
 // impl/listings.ipp
-CONFMAN_DECL void carry_out(const order& o, protocol::list&& r);
-CONFMAN_DECL void carry_out(const order& o, protocol::history&& r);
-CONFMAN_DECL void carry_out(const order& o, protocol::diff&& r);
-CONFMAN_DECL void carry_out(const order& o, protocol::revert&& r);
-CONFMAN_DECL void carry_out(const order& o, protocol::backup&& r);
+CONFMAN_DECL void handle(const request_context& o, protocol::list&& r);
+CONFMAN_DECL void handle(const request_context& o, protocol::history&& r);
+CONFMAN_DECL void handle(const request_context& o, protocol::diff&& r);
+CONFMAN_DECL void handle(const request_context& o, protocol::revert&& r);
+CONFMAN_DECL void handle(const request_context& o, protocol::backup&& r);
 // impl/watches.ipp
-CONFMAN_DECL void carry_out(const order& o, protocol::watch&& r);
+CONFMAN_DECL void handle(const request_context& o, protocol::watch&& r);
 // impl/readers.ipp
-CONFMAN_DECL void carry_out(const order& o, protocol::feed&& r);
-CONFMAN_DECL void carry_out(const order& o, protocol::gossip&& r);
+CONFMAN_DECL void handle(const request_context& o, protocol::feed&& r);
+CONFMAN_DECL void handle(const request_context& o, protocol::gossip&& r);
 // impl/locks.ipp
-CONFMAN_DECL void carry_out(const order& o, protocol::lock&& r);
-CONFMAN_DECL void carry_out(const order& o, protocol::renew_lock&& r);
+CONFMAN_DECL void handle(const request_context& o, protocol::lock&& r);
+CONFMAN_DECL void handle(const request_context& o, protocol::renew_lock&& r);
 
 }  // namespace confman::service

@@ -21,7 +21,7 @@
 #include "confman/api/map/watch_options.hpp"
 #include "confman/config.hpp"
 #include "confman/detail/map/lock_queue.hpp"
-#include "confman/detail/service/door.hpp"
+#include "confman/detail/service/connection_limiter.hpp"
 #include "confman/detail/service/served_map.hpp"
 #include "confman/error.hpp"
 #include "confman/options.hpp"
@@ -121,15 +121,15 @@ class usage {
 };
 
 // An amount that counts for one connection and for all, as long as this lives. Both must outlive it.
-class claim {
+class quota_guard {
  public:
-  claim(usage& one, usage& all, resource what, std::size_t amount = 0) noexcept
+  quota_guard(usage& one, usage& all, resource what, std::size_t amount = 0) noexcept
       : one_(one[what]), all_(all[what]) {
     set(amount);
   }
-  claim(claim&& other) noexcept
+  quota_guard(quota_guard&& other) noexcept
       : one_(other.one_), all_(other.all_), amount_(std::exchange(other.amount_, 0)) {}
-  ~claim() { set(0); }
+  ~quota_guard() { set(0); }
 
   void set(std::size_t amount) noexcept {
     one_ += amount - amount_;
@@ -181,7 +181,7 @@ struct bound {
 }
 
 class connection;
-class reader_desk;
+class feed_server;
 
 using clock = std::chrono::steady_clock;
 
@@ -195,14 +195,14 @@ class server {
   // `directory`: the data directory, as an absolute path.
   CONFMAN_DECL server(const executor_type& on, served_map& of, const options& given,
                       const std::string& directory, connection_counters& counts);
-  // Of a relay: it serves nothing but feeds and gossip, by `desk`.
-  CONFMAN_DECL server(const executor_type& on, served_source& of, std::shared_ptr<reader_desk> desk,
+  // Of a relay: it serves nothing but feeds and gossip, by `feeds`.
+  CONFMAN_DECL server(const executor_type& on, served_source& of, std::shared_ptr<feed_server> feeds,
                       const options& given, connection_counters& counts);
   server(server&&) = delete;
   CONFMAN_DECL ~server();
 
   // Owns the descriptor.
-  CONFMAN_DECL void accept(native_socket descriptor, door::ticket ticket);
+  CONFMAN_DECL void accept(native_socket descriptor, connection_limiter::ticket ticket);
   // Call it between handlers. Returns how long the thread has to rest.
   [[nodiscard]] CONFMAN_DECL std::chrono::nanoseconds rest();
   // The map is asked for nothing that waits any more.
@@ -217,7 +217,7 @@ class server {
   const options& settings;
   connection_counters& counters;
   std::string backup_folder;
-  std::shared_ptr<reader_desk> readers;  // of a member: null until the first one comes
+  std::shared_ptr<feed_server> readers;  // of a member: null until the first one comes
   usage used;
   time_share share;
   detail::lock_holders holders;
@@ -268,7 +268,7 @@ class server {
   std::size_t handshakes_ = 0;
   std::multimap<clock::time_point, std::shared_ptr<client_lock>> left_locks_;
   usage of_the_gone_;
-  claim left_locks_claim_{of_the_gone_, used, resource::locks};
+  quota_guard left_locks_quota_{of_the_gone_, used, resource::locks};
   asio::steady_timer timer_;
   clock::time_point settled_at_;
   std::chrono::nanoseconds settled_use_;

@@ -1,5 +1,5 @@
 // The side of `settings` to which a map is attached. A change takes this way: the watch of attached_settings,
-// settings_door::take(), settings_book::replicate(), and setting_value::show(), which publishes it to
+// settings_binding::take(), settings_registry::replicate(), and setting_value::show(), which publishes it to
 // readers.
 #pragma once
 
@@ -18,7 +18,7 @@ class settings;
 
 namespace confman::detail {
 
-class settings_book;
+class settings_registry;
 class setting_value;
 class followed_call;
 
@@ -59,7 +59,7 @@ using setting_calls = std::vector<std::shared_ptr<followed_call>>;
 
 // Keeps a source attached to settings, which may be destroyed before. Thread safety: any thread, but for
 // attach().
-class settings_door {
+class settings_binding {
  public:
   // Errors: bad_option, they follow another source.
   [[nodiscard]] CONFMAN_DECL failure attach(const settings& to, const settings_source& source);
@@ -76,18 +76,18 @@ class settings_door {
   CONFMAN_DECL void end() noexcept;
   // Whether it was attached to the settings of that value.
   [[nodiscard]] CONFMAN_DECL bool leads_to(const setting_value& value) const noexcept;
-  ~settings_door() { end(); }
+  ~settings_binding() { end(); }
 
-  settings_door() = default;
-  settings_door(const settings_door&) = delete;
-  settings_door& operator=(const settings_door&) = delete;
+  settings_binding() = default;
+  settings_binding(const settings_binding&) = delete;
+  settings_binding& operator=(const settings_binding&) = delete;
 
-  [[nodiscard]] CONFMAN_DECL static settings_book& book_of(const settings& which) noexcept;
+  [[nodiscard]] CONFMAN_DECL static settings_registry& registry_of(const settings& which) noexcept;
   // A setting of settings::of_process() that follows nothing, as a sentence for people; "" if there is none.
   [[nodiscard]] CONFMAN_DECL static std::string left_alone();
 
  private:
-  std::shared_ptr<settings_book> book_;
+  std::shared_ptr<settings_registry> registry_;
   const settings_source* source_ = nullptr;
 };
 

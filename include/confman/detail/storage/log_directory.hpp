@@ -33,7 +33,7 @@ class log_directory {
         spares_(std::make_unique<spare_segments<FileSystem>>(fs, path_, options)) {}
 
   // Locks the directory and checks or creates its identity. Changes nothing in a directory that isn't ours.
-  [[nodiscard]] failure claim() {
+  [[nodiscard]] failure lock_exclusively() {
     if (failure f = check_options()) return f;
     if (failure f = fs_->make_directory(path_)) return f;
     if (result<bool> ours = read_identity(); !ours) return ours.error();

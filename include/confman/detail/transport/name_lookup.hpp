@@ -40,7 +40,7 @@ class name_lookup : public std::enable_shared_from_this<name_lookup> {
   CONFMAN_DECL void ask(const std::string& host, std::weak_ptr<const void> owner, listener then);
   // The same for a caller that can wait a moment. Nothing: it is still under way.
   [[nodiscard]] CONFMAN_DECL std::optional<answer> ask_briefly(const std::string& host,
-                                                               std::chrono::milliseconds patience);
+                                                               std::chrono::milliseconds timeout);
   // What the last successful look-up found; empty if there was none.
   [[nodiscard]] CONFMAN_DECL host_addresses last_good(const std::string& host) const;
   CONFMAN_DECL void stop();

@@ -14,8 +14,8 @@
 #include <thread>
 #include <vector>
 
+#include "confman/detail/transport/tcp_acceptor.hpp"
 #include "confman/detail/transport/tcp_context.hpp"
-#include "confman/detail/transport/tcp_entrance.hpp"
 #include "confman/transport/address.hpp"
 
 namespace confman::detail {
@@ -38,7 +38,7 @@ class tcp_listener : public std::enable_shared_from_this<tcp_listener> {
   // Errors: address_in_use, bad_address; the system's, if there can be no thread.
   [[nodiscard]] CONFMAN_DECL failure listen();
   // Gives connections that may be members' to `accepted` from now on.
-  CONFMAN_DECL void start(tcp_entrance::member_handler accepted);
+  CONFMAN_DECL void start(tcp_acceptor::member_handler accepted);
   // The port is free when this returns.
   CONFMAN_DECL void stop();
   // listen() succeeded.
@@ -60,24 +60,24 @@ class tcp_listener : public std::enable_shared_from_this<tcp_listener> {
     std::thread thread;
   };
 
-  [[nodiscard]] failure make_entrance();
+  [[nodiscard]] failure make_tcp_acceptor();
   [[nodiscard]] failure begin();
   [[nodiscard]] failure open_any(const host_addresses& found);
   [[nodiscard]] failure open_at(const asio::ip::tcp::endpoint& endpoint);
   [[nodiscard]] bool own_name() const;
   void look_up();
   void look_up_later(const failure& why);
-  void open_entrance();
+  void open_tcp_acceptor();
   void note_plain_text();
 
   std::shared_ptr<tcp_context> context_;
   host_port wanted_;
   asio::steady_timer timer_;
   std::unique_ptr<own_loop> loop_;  // null where the entrance runs on the transport's executor
-  std::shared_ptr<tcp_entrance> entrance_;
+  std::shared_ptr<tcp_acceptor> port_acceptor_;
   // As a pending accept would, this keeps the context of the transport's executor from running out of work.
   std::optional<asio::any_io_executor> expecting_;
-  std::list<tcp_entrance::gate> unopened_;  // listen, and the entrance doesn't have them yet
+  std::list<tcp_acceptor::gate> unopened_;  // listen, and the entrance doesn't have them yet
   std::vector<asio::ip::tcp::endpoint> places_;
   bool started_ = false;
   bool listening_ = false;

@@ -9,8 +9,8 @@
 #include <optional>
 #include <utility>
 
+#include "confman/detail/async/application_post.hpp"
 #include "confman/detail/async/bound_handler.hpp"
-#include "confman/detail/async/host_post.hpp"
 
 namespace confman::detail {
 
@@ -46,17 +46,18 @@ class watch_delivery : public std::enable_shared_from_this<watch_delivery<Batch>
 
   template <class Take>
   void post(Take take) noexcept {
-    const bool posted = post_to_host(executor_, [weak = this->weak_from_this(), own = std::move(take)] {
-      const std::shared_ptr<watch_delivery> self = weak.lock();
-      if (!self || self->ended_) return;
-      try {
-        self->deliver(own());
-      } catch (...) {
-        self->end_turn(own);
-        throw;
-      }
-      self->end_turn(own);
-    });
+    const bool posted =
+        post_to_application(executor_, [weak = this->weak_from_this(), own = std::move(take)] {
+          const std::shared_ptr<watch_delivery> self = weak.lock();
+          if (!self || self->ended_) return;
+          try {
+            self->deliver(own());
+          } catch (...) {
+            self->end_turn(own);
+            throw;
+          }
+          self->end_turn(own);
+        });
     if (!posted) release_executor();
   }
   void deliver(const std::optional<Batch>& batch) {

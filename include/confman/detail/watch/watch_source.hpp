@@ -37,7 +37,7 @@ class watch_source : public std::enable_shared_from_this<watch_source> {
 
   [[nodiscard]] bool ended() const noexcept { return ended_.load(std::memory_order_acquire); }
   // Where the map's callbacks run; in a child process that is another executor.
-  [[nodiscard]] virtual asio::any_io_executor host() const noexcept = 0;
+  [[nodiscard]] virtual asio::any_io_executor application() const noexcept = 0;
   // What there is, perhaps nothing. After an error that again. Only one thread may take at a time.
   [[nodiscard]] CONFMAN_DECL watch_batch take();
 
@@ -49,12 +49,12 @@ class watch_source : public std::enable_shared_from_this<watch_source> {
   // Completes `who` when this member has caught up, also if it doesn't run yet.
   virtual void when_ready(read_operation& who) = 0;
   // Hands a linearizable read to the member, or says why it can't be.
-  [[nodiscard]] virtual std::error_code send(mail& read) = 0;
+  [[nodiscard]] virtual std::error_code send(node_request& read) = 0;
 
  private:
   class question;
   template <class Work>
-  class host_task;
+  class application_task;
 
   // A watch after a revision that this member hasn't reached waits until it has what the cluster has. Then
   // either the revision is there, or this cluster has never had it.
@@ -92,9 +92,9 @@ class watch_at final : public Watch {
  private:
   [[nodiscard]] map_reader* map() noexcept override { return node_->forked() ? nullptr : &node_->map(); }
   [[nodiscard]] watch_limits limits() const override { return node_->limits_of_watches(); }
-  [[nodiscard]] asio::any_io_executor host() const noexcept override { return node_->executor(); }
+  [[nodiscard]] asio::any_io_executor application() const noexcept override { return node_->executor(); }
   void when_ready(read_operation& who) override { node_->when_run_and_ready(who); }
-  [[nodiscard]] std::error_code send(mail& read) override { return node_->send(read); }
+  [[nodiscard]] std::error_code send(node_request& read) override { return node_->send(read); }
 
   const std::shared_ptr<any_node> node_;
 };

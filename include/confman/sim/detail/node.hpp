@@ -11,7 +11,7 @@
 #include <variant>
 #include <vector>
 
-#include "confman/detail/disk/execute_left.hpp"
+#include "confman/detail/disk/replay_committed.hpp"
 #include "confman/detail/disk/snapshot_worker.hpp"
 #include "confman/detail/group/group.hpp"
 #include "confman/detail/map/map_state.hpp"

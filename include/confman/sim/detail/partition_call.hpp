@@ -38,10 +38,10 @@ enum class promise : std::uint8_t {
 [[nodiscard]] const char* name_of(promise which) noexcept;
 
 // A partitioned world throws this. Threads and lifetime: as std::runtime_error.
-class broken_promise : public std::runtime_error {
+class invariant_violation : public std::runtime_error {
  public:
   // `what`: what was seen.
-  broken_promise(promise which, const std::string& what)
+  invariant_violation(promise which, const std::string& what)
       : std::runtime_error(std::string(name_of(which)) + ": " + what), which_(which) {}
 
   // The promise that was broken.

@@ -16,7 +16,7 @@ namespace confman::sim::partitions {
 
 // Executes each entry on a map of its own when the first replica does, and notes how the users' keys change.
 // It knows nothing of routing, sessions or two phases. The functions that are told something throw
-// broken_promise. Single-threaded.
+// invariant_violation. Single-threaded.
 class judge {
  public:
   // For a cluster of so many partitions.

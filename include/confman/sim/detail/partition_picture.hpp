@@ -44,6 +44,6 @@ struct picture {
 };
 
 // The first thing that isn't as it should be when no fault and no work has come for a while.
-[[nodiscard]] std::optional<broken_promise> unsettled(const picture& cluster);
+[[nodiscard]] std::optional<invariant_violation> unsettled(const picture& cluster);
 
 }  // namespace confman::sim::partitions

@@ -73,7 +73,7 @@ struct plan {
 
 // The outcome of a run.
 struct run_result {
-  std::optional<broken_promise> broken;
+  std::optional<invariant_violation> broken;
   micros ended = 0;
   std::vector<call> calls;  // for the checkers of histories
   std::map<std::string, std::uint64_t> counts;

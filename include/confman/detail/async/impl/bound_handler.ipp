@@ -54,9 +54,9 @@ CONFMAN_DECL void post_call(const asio::any_io_executor& executor, handler_call&
   // An any_io_executor ignores allocators, and allocates twice for each call.
   using plain = asio::io_context::executor_type;
   if (executor.target_type() == typeid(plain))
-    (void)post_to_host(*executor.target<plain>(), call_in_its_room(call));
+    (void)post_to_application(*executor.target<plain>(), call_in_its_room(call));
   else
-    (void)post_to_host(executor, posted_call(call));
+    (void)post_to_application(executor, posted_call(call));
 }
 
 }  // namespace confman::detail

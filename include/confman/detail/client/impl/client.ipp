@@ -7,9 +7,9 @@
 
 #include "confman/client.hpp"
 #include "confman/detail/client/engine.hpp"
-#include "confman/detail/client/feed.hpp"
 #include "confman/detail/client/impl/plans.ipp"
 #include "confman/detail/client/replies.hpp"
+#include "confman/detail/client/watch_stream.hpp"
 #include "confman/detail/platform/fork_mark.hpp"
 #include "confman/detail/settings/setting_value.hpp"
 
@@ -208,11 +208,11 @@ CONFMAN_DECL client_watch client::begin_watch(watch_options what,
                                               bool derives_erases) {
   if (owned_) (void)owned_->start();
   return client_watch(
-      detail::start_calling_feed(engine_, std::move(what), std::move(delivery), derives_erases));
+      detail::start_callback_stream(engine_, std::move(what), std::move(delivery), derives_erases));
 }
 
 CONFMAN_DECL watch_reader client::watch(const watch_options& what) {
-  return {detail::start_pulled_feed(engine_, what, executor_), owned_};
+  return {detail::start_pulled_stream(engine_, what, executor_), owned_};
 }
 
 CONFMAN_DECL client_lock client::lock(std::string_view key, const lock_options& how, error_out error) {

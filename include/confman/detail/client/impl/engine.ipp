@@ -9,8 +9,8 @@
 #include <thread>
 #include <utility>
 
+#include "confman/detail/async/application_post.hpp"
 #include "confman/detail/async/caught.hpp"
-#include "confman/detail/async/host_post.hpp"
 #include "confman/detail/client/engine.hpp"
 #include "confman/detail/platform/detach_thread.hpp"
 #include "confman/detail/transport/quiet_thread.hpp"
@@ -31,13 +31,13 @@ struct client_engine::log_gate {
   return {errc::stopped, "the client was destroyed"};
 }
 
-CONFMAN_DECL client_engine::client_engine(client_options o, asio::any_io_executor host,
+CONFMAN_DECL client_engine::client_engine(client_options o, asio::any_io_executor application,
                                           std::shared_ptr<owned_context> calls)
     : calls_context_(std::move(calls)),
       log_(std::make_shared<log_gate>(std::exchange(o.on_log, nullptr))),
       options_(std::move(o)),
       bad_options_(validate(options_)),
-      host_(std::move(host)),
+      application_(std::move(application)),
       cluster_(options_.cluster),
       roster_(bad_options_ ? client_options() : options_, std::random_device()()) {}
 
@@ -88,13 +88,14 @@ CONFMAN_DECL void client_engine::with(std::uint64_t number, std::function<void(c
   if (forked()) return;  // a thread of the parent may have held the mutex
   const std::lock_guard lock(mutex_);
   if (closed_ || !started_) return;
-  (void)post_to_host(context_.get_executor(), [self = shared_from_this(), number, work = std::move(work)] {
-    const auto found = self->calls_.find(number);
-    if (found == self->calls_.end()) return;
-    const call_pointer call = found->second;
-    work(*call);
-    self->ask_for_turn();
-  });
+  (void)post_to_application(context_.get_executor(),
+                            [self = shared_from_this(), number, work = std::move(work)] {
+                              const auto found = self->calls_.find(number);
+                              if (found == self->calls_.end()) return;
+                              const call_pointer call = found->second;
+                              work(*call);
+                              self->ask_for_turn();
+                            });
 }
 
 CONFMAN_DECL void client_engine::hear_of(std::vector<std::string> members) {
@@ -142,7 +143,7 @@ CONFMAN_DECL void client_engine::close() {
     if (started_)
       asio::post(context_.get_executor(), [self = shared_from_this()] { self->begin_closing(); });
     else
-      host_ = {};
+      application_ = {};
   }
   const bool here = context_.running_in_this_thread();
   context_.finish();
@@ -199,11 +200,12 @@ CONFMAN_DECL void client_engine::run(asio::io_context& context, const std::weak_
   }
 }
 
-CONFMAN_DECL void client_engine::call_host(std::function<void()> work) noexcept {
+CONFMAN_DECL void client_engine::call_application(std::function<void()> work) noexcept {
   try {
-    if (host_ && (!calls_context_ || calls_context_->start())) asio::post(host_, std::move(work));
+    if (application_ && (!calls_context_ || calls_context_->start()))
+      asio::post(application_, std::move(work));
   } catch (...) {
-    return;  // as post_to_host(): the host's trouble must not end the client
+    return;  // as post_to_application(): the host's trouble must not end the client
   }
 }
 
@@ -212,8 +214,8 @@ CONFMAN_DECL void client_engine::log(severity how, const failure& what, event_ki
   ++log_->waiting;
   const bool of_security =
       what.code == errc::bad_certificate || what.code == errc::tls_mismatch || what.code == errc::not_allowed;
-  call_host([gate = log_,
-             told = event{how, of_security ? event_kind::security : kind, what.code, one_line(what.what)}] {
+  call_application([gate = log_, told = event{how, of_security ? event_kind::security : kind, what.code,
+                                              one_line(what.what)}] {
     --gate->waiting;
     const std::lock_guard lock(gate->mutex);
     try {
@@ -326,7 +328,7 @@ CONFMAN_DECL void client_engine::shut_down() {
   while (!links_.empty()) drop(*link_pointer(links_.begin()->second));
   if (timer_) timer_->cancel();
   if (names_) names_->stop();
-  host_ = {};
+  application_ = {};
 }
 
 }  // namespace confman::detail

@@ -64,7 +64,7 @@ CONFMAN_DECL void client_engine::welcomed(member_link& from, const protocol::wel
   using identity = member_roster::identity;
   const bool named = who.from == known_member::origin::named;
   const identity is =
-      named ? identity::same : roster_.identify(who, protocol::directories_of(welcome.members), fit);
+      named ? identity::same : roster_.identify(who, protocol::incarnations_of(welcome.members), fit);
   if (is == identity::twin)
     return on_lost(from, {errc::wrong_cluster,
                           "it belongs to another cluster with the same name as the cluster that this client "
@@ -133,7 +133,7 @@ CONFMAN_DECL void client_engine::on_answer(member_link& from, protocol::answer&&
     return welcomed(from, *welcome, now);
   if (const auto* const pong = std::get_if<protocol::pong>(&answer.body)) {
     if (!heard(from, pong->leader && pong->ready, now)) return;
-    if (from.of_cluster) roster_.note_directories(pong->directories);
+    if (from.of_cluster) roster_.note_incarnations(pong->directories);
   }
   if (const auto* const status = std::get_if<protocol::status_answer>(&answer.body);
       status && !answer.error) {

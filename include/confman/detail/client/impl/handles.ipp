@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "confman/api/client/handles.hpp"
-#include "confman/detail/client/feed.hpp"
 #include "confman/detail/client/replies.hpp"
+#include "confman/detail/client/watch_stream.hpp"
 #include "confman/detail/node/boot_clock.hpp"
 
 namespace confman {
@@ -36,17 +36,17 @@ inline void doubt_margin(client_lease& lease, std::chrono::nanoseconds margin) n
 }  // namespace detail
 
 CONFMAN_DECL void client_watch::cancel() noexcept {
-  if (const std::shared_ptr<detail::client_feed> feed = std::move(feed_)) feed->end();
+  if (const std::shared_ptr<detail::watch_stream> stream = std::move(stream_)) stream->end();
 }
 
 CONFMAN_DECL result<std::uint64_t> client_watch::wait_until_begun() const {
-  if (!feed_) return failure(errc::stopped, "this handle has no watch: it was cancelled or moved from");
-  return feed_->wait_until_begun();
+  if (!stream_) return failure(errc::stopped, "this handle has no watch: it was cancelled or moved from");
+  return stream_->wait_until_begun();
 }
 
 CONFMAN_DECL bool client_lock::still_held(std::chrono::nanoseconds margin) const noexcept {
   if (!lease_ || lease_->engine->forked()) return false;
-  if (lease_->promise.holds(lease_->claim, detail::boot_now(), margin)) return true;
+  if (lease_->promise.holds(lease_->state, detail::boot_now(), margin)) return true;
   detail::doubt_margin(*lease_, margin);
   return false;
 }
@@ -67,8 +67,8 @@ CONFMAN_DECL void client_lock::release() noexcept {
   const std::shared_ptr<detail::client_lease> lease = std::move(lease_);
   if (!lease) return;
   lease->released = true;
-  lease->promise.end(lease->claim);
-  lease->claim.give_up();
+  lease->promise.end(lease->state);
+  lease->state.give_up();
   detail::client_engine* const engine = lease->engine.get();
   engine->with(lease->number, [engine](detail::client_call& call) {
     call.left_to_expire = false;

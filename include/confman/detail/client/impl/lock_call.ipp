@@ -8,8 +8,8 @@
 #include "confman/api/client/handles.hpp"
 #include "confman/api/node/lock_options.hpp"
 #include "confman/detail/async/longest_wait.hpp"
-#include "confman/detail/client/feed.hpp"
 #include "confman/detail/client/replies.hpp"
+#include "confman/detail/client/watch_stream.hpp"
 #include "confman/detail/node/boot_clock.hpp"
 
 namespace confman::detail {
@@ -56,24 +56,24 @@ class lock_call final : public client_call {
   void fail(client_engine& engine, failure why) override {
     if (!held) return reply_(std::move(why));
     // Without its connection the member keeps its promise.
-    if (why.code != errc::unreachable) lease_->claim.give_up();
+    if (why.code != errc::unreachable) lease_->state.give_up();
     if (why.code != errc::stopped) warn(engine);
   }
 
   void client_ends() override {
-    if (held && lease_->claim.give_up_unless_working()) left_to_expire = false;
+    if (held && lease_->state.give_up_unless_working()) left_to_expire = false;
   }
 
   client_time look_after(client_engine& engine, client_time now) override {
     client_time next = client_time::max();
     if (held) {
       const boot_time boot = boot_now();
-      if (!lease_->claim.holds(boot)) {
+      if (!lease_->state.holds(boot)) {
         left_to_expire = false;
         engine.fail(*this, {errc::session_expired, "the lock is lost: its lease was not renewed in time"});
         return next;
       }
-      const boot_time left = lease_->claim.until() - boot;
+      const boot_time left = lease_->state.until() - boot;
       if (left <= risky_) warn(engine);
       next = now + (warned_ ? left : left - risky_);
     }
@@ -102,7 +102,7 @@ class lock_call final : public client_call {
     const boot_time left = until - boot_now();
     renew_at_ = std::max(renew_at_, now + left / 4);
     if (held) {
-      lease_->claim.confirmed(until);
+      lease_->state.confirmed(until);
       warned_ = warned_ && left <= risky_;
     } else if (left > risky_) {
       grant(engine, until);
@@ -115,9 +115,9 @@ class lock_call final : public client_call {
     lease_->number = number;
     lease_->lock = std::get<protocol::lock>(request).key;
     lease_->granted = *granted_;
-    lease_->claim.sent(until);
-    lease_->claim.opened(0, 0);
-    if (at_risk_) lease_->promise.make(lease_->claim);
+    lease_->state.sent(until);
+    lease_->state.opened(0, 0);
+    if (at_risk_) lease_->promise.make(lease_->state);
     held = left_to_expire = true;
     repeatable = false;
     deadline = client_time::max();
@@ -127,7 +127,7 @@ class lock_call final : public client_call {
 
   void warn(client_engine& engine) {
     if (std::exchange(warned_, true) || !at_risk_) return;
-    engine.call_host([lease = lease_, at_risk = at_risk_] {
+    engine.call_application([lease = lease_, at_risk = at_risk_] {
       if (!lease->released) at_risk();
     });
   }

@@ -144,13 +144,13 @@ CONFMAN_DECL member_roster::identity member_roster::identify(known_member& at,
       m.breaker = circuit_breaker(threshold_);
     }
   }
-  note_directories(directories);
+  note_incarnations(directories);
   seen_at_work_ = seen_at_work_ || fit;
   at.ours = true;
   return other ? identity::replaced : identity::same;
 }
 
-CONFMAN_DECL void member_roster::note_directories(const std::vector<std::uint64_t>& directories) {
+CONFMAN_DECL void member_roster::note_incarnations(const std::vector<std::uint64_t>& directories) {
   constexpr std::size_t most = 256;  // any one of the present members is enough
   for (const std::uint64_t directory : directories) {
     std::erase(directories_, directory);
@@ -237,11 +237,11 @@ CONFMAN_DECL bool member_roster::worth_waiting_for(const known_member& m, client
     case known_member::link::none:
       return !m.breaker.open(now);
     case known_member::link::dialing:
-      return m.breaker.closed() || now - m.dialed_at < trial_patience;
+      return m.breaker.closed() || now - m.dialed_at < trial_timeout;
     case known_member::link::connected:
       if (!m.leaderless_since) return !m.breaker.open(now);
       // Old news is asked for anew before any call fails by it.
-      return now - *m.leaderless_since < request_timeout_ || now - m.heard_at > trial_patience;
+      return now - *m.leaderless_since < request_timeout_ || now - m.heard_at > trial_timeout;
     case known_member::link::silent:
       break;
   }

@@ -54,7 +54,7 @@ CONFMAN_DECL void raft_core::become_candidate(bool transfer) {
   release_reads();
   ++state_.term;
   state_.vote = options_.self;
-  voted_directory_ = options_.incarnation;
+  voted_incarnation_ = options_.incarnation;
   leader_ = node_id{};
   reset_election_timer();
   role_.emplace<candidate_role>();
@@ -132,7 +132,7 @@ CONFMAN_DECL std::error_code raft_core::on_pre_vote_response(const message& m,
 // leader of the term. The disk doesn't say which directory has the vote, so a restarted voter doesn't repeat
 // its grant; the candidate then counts one vote less.
 CONFMAN_DECL std::error_code raft_core::on_vote_request(const message& m, const vote_request& body) {
-  const bool repeated = state_.vote == m.from && voted_directory_ && voted_directory_ == m.incarnation;
+  const bool repeated = state_.vote == m.from && voted_incarnation_ && voted_incarnation_ == m.incarnation;
   const bool free = (!state_.vote || repeated) && !leader_;
   if (free && !up_to_date(body.last)) refused_behind_ = true;
   if (!free || !up_to_date(body.last)) {
@@ -140,7 +140,7 @@ CONFMAN_DECL std::error_code raft_core::on_vote_request(const message& m, const 
     return {};
   }
   state_.vote = m.from;
-  voted_directory_ = m.incarnation;
+  voted_incarnation_ = m.incarnation;
   election_elapsed_ = 0;
   send_when_durable(m.from, vote_response{true, m.incarnation});
   return {};

@@ -138,7 +138,7 @@ CONFMAN_DECL std::error_code raft_core::check_envelope(const message& m) const {
 CONFMAN_DECL std::error_code raft_core::check_sender(const message& m) {
   if (const std::error_code error = check_envelope(m)) return error;
   if (m.term > highest_term) return errc::bad_command;
-  if (const member* sender = members().find_member(m.from)) return check_directory(*sender, m);
+  if (const member* sender = members().find_member(m.from)) return check_incarnation(*sender, m);
   return detail::heard_from_strangers(m.body) ? std::error_code{} : errc::unknown_peer;
 }
 
@@ -243,22 +243,22 @@ CONFMAN_DECL std::uint32_t raft_core::quiet_ticks() const noexcept {
   if (trims) return 1;
   const std::uint32_t beat = left(heartbeat_elapsed_, options_.heartbeat_ticks);
   if (const auto* self = std::get_if<leader_role>(&role_)) return std::min(beat, quiet_ticks(*self));
-  const std::uint32_t patience = left(election_elapsed_, election_timeout_);
-  return leader_ && follower_reads_.waiting() ? std::min(beat, patience) : patience;
+  const std::uint32_t timeout = left(election_elapsed_, election_timeout_);
+  return leader_ && follower_reads_.waiting() ? std::min(beat, timeout) : timeout;
 }
 
 // A leader has work between heartbeats, too: it looks after a transfer, asks followers that give no news,
 // notices that one has become silent, and looks for a better leader.
 CONFMAN_DECL std::uint32_t raft_core::quiet_ticks(const leader_role& self) const noexcept {
-  const std::uint32_t patience = options_.election_ticks;
-  std::uint32_t quiet = left(self.period_elapsed, patience);
+  const std::uint32_t timeout = options_.election_ticks;
+  std::uint32_t quiet = left(self.period_elapsed, timeout);
   for (const progress& p : self.peers) {
     if (p.id == options_.self) continue;
     if (self.transfer_to || p.state == progress_state::snapshot) return 1;
-    if (p.probe_sent) quiet = std::min(quiet, left(p.probe_ticks, patience));
+    if (p.probe_sent) quiet = std::min(quiet, left(p.probe_ticks, timeout));
     if (p.asked && !is_silent(p))
       quiet =
-          std::min(quiet, std::max(left(p.unheard_ticks, 2 * patience), left(p.unanswered_ticks, patience)));
+          std::min(quiet, std::max(left(p.unheard_ticks, 2 * timeout), left(p.unanswered_ticks, timeout)));
   }
   return quiet;
 }

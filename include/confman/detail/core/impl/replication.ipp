@@ -132,7 +132,7 @@ CONFMAN_DECL std::error_code raft_core::on_append_ok(const message& m, const app
   progress* peer = self ? self->find(m.from) : nullptr;
   if (!peer || body.match > log_.last_index()) return peer ? errc::bad_command : std::error_code{};
   peer->hear();
-  note_directory(*peer, m.incarnation, true);
+  note_incarnation(*peer, m.incarnation, true);
   peer->verify = false;
   const bool news = body.match > peer->match;
   if (news) peer->match = body.match;
@@ -152,7 +152,7 @@ CONFMAN_DECL std::error_code raft_core::on_append_reject(const message& m, const
   progress* peer = self ? self->find(m.from) : nullptr;
   if (!peer) return {};
   peer->hear();
-  note_directory(*peer, m.incarnation, false);
+  note_incarnation(*peer, m.incarnation, false);
   // The follower's log is empty, and it asks whether it was its own data directory that acknowledged what we
   // count on.
   if (!body.rejected && peer->match) send(m.from, refused{m.incarnation});

@@ -8,7 +8,7 @@
 #include "confman/config_map.hpp"
 #include "confman/detail/features/config_map_events.hpp"
 #include "confman/detail/map/watch.hpp"
-#include "confman/detail/node/cluster_claim.hpp"
+#include "confman/detail/node/expected_cluster.hpp"
 #include "confman/detail/node/node_options.hpp"
 #include "confman/detail/platform/path.hpp"
 #include "confman/detail/transport/connection_counters.hpp"

@@ -28,11 +28,11 @@ namespace detail {
   });
 }
 
-CONFMAN_DECL void tell_host(const any_node& node, const std::shared_ptr<event_gate>& events,
-                            failure mistake) {
+CONFMAN_DECL void tell_application(const any_node& node, const std::shared_ptr<event_gate>& events,
+                                   failure mistake) {
   if (node.forked()) return;
-  (void)post_to_host(node.executor(),
-                     [events, mistake = std::move(mistake)] { events->report_mistake(mistake); });
+  (void)post_to_application(node.executor(),
+                            [events, mistake = std::move(mistake)] { events->report_mistake(mistake); });
 }
 
 CONFMAN_DECL watch_end_function report_watch_end(std::weak_ptr<any_node> node,
@@ -51,7 +51,7 @@ CONFMAN_DECL watch_end_function report_watch_end(std::weak_ptr<any_node> node,
     }
     failure ended = watch_ended(name, why, last.through);
     if (!limit->admit(ended.what, std::chrono::steady_clock::now())) return;
-    (void)post_to_host(of->executor(), [events, ended = std::move(ended)] {
+    (void)post_to_application(of->executor(), [events, ended = std::move(ended)] {
       if (const std::shared_ptr<event_gate> gate = events.lock()) gate->report(ended);
     });
   };
@@ -234,7 +234,7 @@ CONFMAN_DECL void any_config_map::read_barrier(consistency freshness, std::error
   operation->keep(operation);
   error = node_->send(*operation);
   if (error) return operation->release();
-  error = operation->answer.wait_for(patience(), errc::timed_out);
+  error = operation->answer.wait_for(timeout(), errc::timed_out);
 }
 
 CONFMAN_DECL std::optional<map_entry> any_config_map::get(std::string_view key, consistency freshness,
@@ -271,7 +271,7 @@ CONFMAN_DECL detail::call_outcome<version> any_config_map::cluster_blocking(
   }
   if (const std::error_code refused = node_->send(*operation))
     operation->finish({refused, refused.message()}, {});
-  auto done = has_deadline ? operation->wait_for(patience(), errc::outcome_unknown) : operation->wait();
+  auto done = has_deadline ? operation->wait_for(timeout(), errc::outcome_unknown) : operation->wait();
   if (done.error && done.error.what.empty())
     done.error.what =
         done.error.code == errc::stopped
@@ -292,7 +292,7 @@ CONFMAN_DECL detail::call_outcome<write_result> any_config_map::run_blocking(
     node_->count_refused_write(why.code);
     return {std::move(why)};
   }
-  const std::chrono::milliseconds limit = patience(write->value.size() / max_piece_bytes);
+  const std::chrono::milliseconds limit = timeout(write->value.size() / max_piece_bytes);
   const auto operation = detail::make_blocking<detail::blocking_write>();
   operation->id = node_->next_operation();
   if (const std::error_code refused = detail::send_write(node_, *operation, *std::move(write)))
@@ -438,7 +438,7 @@ CONFMAN_DECL write_result any_config_map::write_blocking(command_kind kind, std:
   return done.value;
 }
 
-CONFMAN_DECL std::chrono::milliseconds any_config_map::patience(std::size_t more_pieces) const {
+CONFMAN_DECL std::chrono::milliseconds any_config_map::timeout(std::size_t more_pieces) const {
   return options_.request_timeout * static_cast<std::int64_t>(more_pieces + 1) +
          std::chrono::milliseconds(500);
 }
@@ -456,21 +456,21 @@ CONFMAN_DECL failure any_config_map::attach_settings(settings& which, std::strin
 
 namespace detail {
 
-CONFMAN_DECL live_session hold_live(std::weak_ptr<any_node> node, std::shared_ptr<live_claim> claim) {
-  return live_session(std::make_shared<live_hold>(std::move(claim), [node = std::move(node)] {
+CONFMAN_DECL live_session hold_live(std::weak_ptr<any_node> node, std::shared_ptr<lease_state> lease) {
+  return live_session(std::make_shared<live_hold>(std::move(lease), [node = std::move(node)] {
     const std::shared_ptr<any_node> n = node.lock();
     if (!n) return;
     try {
-      n->send_always(*new wake_letter());
+      n->send_always(*new wake_request());
     } catch (const std::bad_alloc&) {  // NOLINT(bugprone-empty-catch): the queue looks at its next tick
     }
   }));
 }
 
-CONFMAN_DECL live_session opened_live(live_session session, live_claim& claim, std::error_code code,
+CONFMAN_DECL live_session opened_live(live_session session, lease_state& lease, std::error_code code,
                                       const apply_result& answer) {
   if (!code) {
-    claim.opened(answer.revision, answer.previous_revision);
+    lease.opened(answer.revision, answer.previous_revision);
     return session;
   }
   session.close();
@@ -507,18 +507,18 @@ CONFMAN_DECL live_session any_config_map::open_live(std::chrono::milliseconds ti
   error = check_time_to_live(time_to_live).code;
   if (!error && !may_block()) error = errc::would_deadlock;
   if (error) return node_->count_refused_write(error), live_session();
-  const auto claim = std::make_shared<detail::live_claim>(time_to_live);
-  const live_session session = detail::hold_live(node_, claim);
+  const auto lease = std::make_shared<detail::lease_state>(time_to_live);
+  const live_session session = detail::hold_live(node_, lease);
   const auto operation = detail::make_blocking<detail::blocking_write>();
   operation->id = node_->next_operation();
-  operation->live = claim;
+  operation->live = lease;
   if (const std::error_code refused = node_->send(*operation)) {
     node_->count_refused_write(refused);
     operation->finish({refused, {}}, {});
   }
-  const auto done = operation->wait_for(patience(), errc::outcome_unknown);
+  const auto done = operation->wait_for(timeout(), errc::outcome_unknown);
   error = done.error.code;
-  return detail::opened_live(session, *claim, error, done.value);
+  return detail::opened_live(session, *lease, error, done.value);
 }
 
 }  // namespace confman

@@ -37,16 +37,16 @@ class client_service final : public part_of_map,
   client_service(any_config_map& map, std::shared_ptr<connection_counters> counters)
       : map_(map),
         directory_(from_here(map.options_.directory)),
-        door_(map.options_.clients.max_connections, std::move(counters)) {}
+        limiter_(map.options_.clients.max_connections, std::move(counters)) {}
 
   // On the thread that accepts. Owns the descriptor.
   void take(native_socket descriptor) noexcept {
     try {
-      service::door::ticket ticket = door_.enter(descriptor);
+      service::connection_limiter::ticket ticket = limiter_.enter(descriptor);
       if (ticket.place && hand_over(descriptor, ticket)) return;
       if (!ticket.place) turn_away(descriptor, ticket.refusal);
     } catch (const std::exception&) {  // no memory, or no thread: the next client tries again
-      door_.counters().count_refusal(errc::busy);
+      limiter_.counters().count_refusal(errc::busy);
     }
     close_descriptor(descriptor);
   }
@@ -77,10 +77,10 @@ class client_service final : public part_of_map,
 
  private:
   // Work for the member's thread.
-  class errand final : public mail {
+  class posted_task final : public node_request {
    public:
-    explicit errand(std::function<void()> work) : work_(std::move(work)) {}
-    void deliver(mail_receiver&) override { std::unique_ptr<errand>(this)->work_(); }
+    explicit posted_task(std::function<void()> work) : work_(std::move(work)) {}
+    void deliver(request_receiver&) override { std::unique_ptr<posted_task>(this)->work_(); }
     void discard() noexcept override { delete this; }
 
    private:
@@ -100,7 +100,7 @@ class client_service final : public part_of_map,
     }
   };
 
-  [[nodiscard]] bool hand_over(native_socket descriptor, service::door::ticket& ticket) {
+  [[nodiscard]] bool hand_over(native_socket descriptor, service::connection_limiter::ticket& ticket) {
     const std::lock_guard lock(mutex_);
     if (ended_) return false;
     if (!started_) started_ = context_.start([this](asio::io_context& loop) { serve(loop); });
@@ -108,7 +108,7 @@ class client_service final : public part_of_map,
       try {
         if (!server_)
           server_.emplace(context_.get_executor(), static_cast<service::served_map&>(*this), map_.options_,
-                          directory_, door_.counters());
+                          directory_, limiter_.counters());
       } catch (const std::exception&) {
         close_descriptor(descriptor);
         throw;
@@ -120,7 +120,7 @@ class client_service final : public part_of_map,
 
   // Without the service's thread. A client that speaks TLS would misread plain text.
   void turn_away(native_socket descriptor, const failure& why) const {
-    door_.counters().count_refusal(why.code);
+    limiter_.counters().count_refusal(why.code);
     if (map_.options_.tls) return;
     std::string bytes;
     protocol::append_answer(bytes, {0, true, why, {}});
@@ -133,7 +133,7 @@ class client_service final : public part_of_map,
       try {
         if (loop.run_one() == 0) return;
       } catch (const std::exception&) {  // it has cost one connection, for a lack of memory or descriptors
-        door_.counters().count_refusal(errc::busy);
+        limiter_.counters().count_refusal(errc::busy);
       }
       const std::chrono::nanoseconds rest = server_ ? server_->rest() : std::chrono::nanoseconds();
       if (rest.count() == 0) continue;
@@ -187,7 +187,7 @@ class client_service final : public part_of_map,
   // By way of the member's thread. The first lock starts the locks' thread, which would inherit this one's
   // priority and pass it on to the host's work in an office.
   void lock(std::shared_ptr<service::lock_order> order) override {
-    map_.node_->send_always(*new errand([weak = weak_from_this(), order = std::move(order)] {
+    map_.node_->send_always(*new posted_task([weak = weak_from_this(), order = std::move(order)] {
       const std::shared_ptr<client_service> self = weak.lock();
       if (!self) return;
       const std::lock_guard held(self->mutex_);
@@ -213,7 +213,7 @@ class client_service final : public part_of_map,
 
   any_config_map& map_;
   const std::string directory_;
-  service::door door_;
+  service::connection_limiter limiter_;
   std::mutex mutex_;  // guards the two flags
   std::condition_variable ending_;
   bool started_ = false;  // doesn't change after end()

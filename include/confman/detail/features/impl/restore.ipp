@@ -10,7 +10,7 @@
 
 #include "confman/config_map.hpp"
 #include "confman/detail/disk/snapshot_worker.hpp"
-#include "confman/detail/node/cluster_claim.hpp"
+#include "confman/detail/node/expected_cluster.hpp"
 #include "confman/detail/storage/snapshot_backup.hpp"
 #include "confman/restore.hpp"
 

@@ -11,7 +11,7 @@ namespace detail {
 
 inline constexpr std::size_t helpers = 3;  // asked when a probe gets no answer
 inline constexpr std::size_t news_per_message = 12;
-inline constexpr std::size_t max_errands = 64;
+inline constexpr std::size_t max_indirect_probes = 64;
 inline constexpr std::size_t last_probes_per_period = 8;
 inline constexpr std::size_t farewells = 4;
 inline constexpr std::size_t table_bytes = max_message_bytes - 2048;  // the rest is for the head
@@ -183,15 +183,19 @@ CONFMAN_DECL void swim::on_ack(const message& m, instant now) {
     if (at->second.last) table_.renew(m.subject, now);
     probes_.erase(at);
   }
-  if (const auto at = errands_.find(m.sequence); at != errands_.end() && at->second.target == m.subject) {
+  if (const auto at = indirect_probes_.find(m.sequence);
+      at != indirect_probes_.end() && at->second.target == m.subject) {
     send(at->second.asker, message_kind::ack, at->second.sequence, m.subject);
-    errands_.erase(at);
+    indirect_probes_.erase(at);
   }
 }
 
 CONFMAN_DECL void swim::on_probe_for(const message& m, instant now) {
-  if (m.from.empty() || !table_.health_of(m.subject) || errands_.size() >= detail::max_errands) return;
-  errands_[++sequence_] = {m.subject, m.from, m.sequence, now + options_.period * detail::longest_round_trip};
+  if (m.from.empty() || !table_.health_of(m.subject) ||
+      indirect_probes_.size() >= detail::max_indirect_probes)
+    return;
+  indirect_probes_[++sequence_] = {m.subject, m.from, m.sequence,
+                                   now + options_.period * detail::longest_round_trip};
   send(m.subject, message_kind::probe, sequence_, m.subject);
 }
 
@@ -226,7 +230,7 @@ CONFMAN_DECL void swim::begin_period(instant now) {
   std::erase_if(probes_, [&](const auto& one) {
     return one.second.at == probe::stage::failed && now >= one.second.due;
   });
-  std::erase_if(errands_, [&](const auto& one) { return now >= one.second.until; });
+  std::erase_if(indirect_probes_, [&](const auto& one) { return now >= one.second.until; });
   announce();
   exchange_tables();
   judge_suspects(now);

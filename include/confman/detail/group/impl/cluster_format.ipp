@@ -14,7 +14,7 @@ CONFMAN_DECL format_number cluster_format::common(const configuration& members, 
   for (const node_id id : members.ids()) {
     if (id == self) continue;
     const auto found = heard_.find(id);
-    if (found == heard_.end() || now - found->second.at > patience_) return assured_;
+    if (found == heard_.end() || now - found->second.at > timeout_) return assured_;
     all = std::min(all, found->second.reads);
   }
   return all;
@@ -25,7 +25,7 @@ CONFMAN_DECL shared_bytes cluster_format::proposal(const raft_core& core, format
   if (written >= reads_ || now < next_ || !core.committed_in_term() || core.change_under_way()) return {};
   const format_number all = std::min(common(core.members(), core.options().self, now), wanted_);
   if (all <= written) return {};
-  next_ = now + patience_;
+  next_ = now + timeout_;
   command_view raise;
   raise.kind = command_kind::raise_format;
   raise.format = all;
@@ -35,7 +35,7 @@ CONFMAN_DECL shared_bytes cluster_format::proposal(const raft_core& core, format
 
 CONFMAN_DECL void cluster_format::raise(raft_core& core, format_number written, tick_count now) {
   now_ = now;
-  if (now - asked_ > patience_) wanted_ = unasked();
+  if (now - asked_ > timeout_) wanted_ = unasked();
   note_lead(core);
   shared_bytes command = proposal(core, written, now);
   if (command.empty()) return;
@@ -60,8 +60,7 @@ CONFMAN_DECL cluster_format::answer cluster_format::may_write(raft_core& core, f
   raise(core, written, now_);
   if (raised_in_ == core.term() && raised_to_ >= needed) return answer::yes;
   const lacking members = who_lacks(core, needed);
-  if (members.old.empty() && (members.silent.empty() || now_ - leads_since_ <= patience_))
-    return answer::soon;
+  if (members.old.empty() && (members.silent.empty() || now_ - leads_since_ <= timeout_)) return answer::soon;
   wanted_ = unasked();  // who is refused hasn't closed the way back to an older build
   return answer::no;
 }
@@ -73,7 +72,7 @@ CONFMAN_DECL cluster_format::lacking cluster_format::who_lacks(const raft_core& 
   for (const node_id id : core.members().ids()) {
     if (id == core.options().self) continue;
     const auto said = heard_.find(id);
-    const bool silent = said == heard_.end() || now_ - said->second.at > patience_;
+    const bool silent = said == heard_.end() || now_ - said->second.at > timeout_;
     if (!silent && said->second.reads >= needed) continue;
     std::string& list = silent ? found.silent : found.old;
     list += (list.empty() ? "" : ", ") + std::to_string(id.value());

@@ -38,7 +38,7 @@ CONFMAN_DECL write_operation* forwarded_writes::applied(const entry& e, const ap
   return nullptr;
 }
 
-CONFMAN_DECL bool forwarded_writes::claim(log_index place, write_operation& operation) {
+CONFMAN_DECL bool forwarded_writes::adopt(log_index place, write_operation& operation) {
   const auto other = told_.find(place);
   if (other == told_.end() || other->second.command != operation.command) {
     // Answers come in the order of their entries, so the one that is looked for is mostly the first.

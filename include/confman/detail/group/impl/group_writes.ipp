@@ -266,7 +266,7 @@ CONFMAN_DECL void group_writes::answered(write_operation& operation, const forwa
       // A leader of an older build can't say more than the code.
       if (decoded->code == errc::format_unsupported && operation.why.empty())
         operation.why = cluster_format::blame(core_.leader(), newest_format);
-      if (!forwarded_.claim(decoded->at.index, operation)) return;
+      if (!forwarded_.adopt(decoded->at.index, operation)) return;
       // The caller may read here as soon as it is told, and must see its write, or the one that it lost
       // against.
       if (core_.applied() >= decoded->at.index) return operation.complete(decoded->code, *decoded);

@@ -18,16 +18,16 @@ CONFMAN_DECL keep_alive::keep_alive(const raft_core& core, const group_owner& ow
       recovered_(core.log().last_index()),
       number_(first_request(core.options().boot, core.options().incarnation)) {}
 
-CONFMAN_DECL void keep_alive::add(std::shared_ptr<detail::live_claim> claim) {
-  claim->tells(news_);
-  opening_.push_back({std::move(claim), map_.applied().index.value()});
+CONFMAN_DECL void keep_alive::add(std::shared_ptr<detail::lease_state> lease) {
+  lease->tells(news_);
+  opening_.push_back({std::move(lease), map_.applied().index.value()});
 }
 
 CONFMAN_DECL void keep_alive::give_up_all() {
   stopping_ = true;
   settle();
-  for (const begun& b : opening_) b.claim->give_up_unless_working();
-  for (const auto& [id, claim] : open_) claim->give_up_unless_working();
+  for (const begun& b : opening_) b.lease->give_up_unless_working();
+  for (const auto& [id, lease] : open_) lease->give_up_unless_working();
   settle();
   (void)news_->exchange(true, std::memory_order_release);
 }
@@ -45,8 +45,8 @@ CONFMAN_DECL void keep_alive::stop() {
   if (!options_.relied_on_until) return;
   detail::boot_time last{};
   for (const auto& [id, until] : lost_) last = std::max(last, until);
-  for (const auto& [id, claim] : open_)
-    if (detail::is_marked_for_host(claim->marked_ms())) last = std::max(last, claim->until());
+  for (const auto& [id, lease] : open_)
+    if (detail::is_marked_for_application(lease->marked_ms())) last = std::max(last, lease->until());
   for (std::int64_t known = *options_.relied_on_until; known < last.count();)
     if (options_.relied_on_until->compare_exchange_weak(known, last.count())) return;
 }
@@ -63,38 +63,38 @@ CONFMAN_DECL bool keep_alive::is_relied_on(const detail::live_session_row& s) co
 // A client's session owns only places in the queue of one lock, and those are in one directory. That test
 // recognizes many unmarked sessions that a host of release 0.2.0 has left.
 CONFMAN_DECL bool keep_alive::may_be_a_clients(const detail::live_session_row& s) const {
-  if (detail::is_marked_for_host(s.time_to_live_ms)) return false;
-  const auto directory_of = [](std::string_view key) { return key.substr(0, key.rfind('/')); };
+  if (detail::is_marked_for_application(s.time_to_live_ms)) return false;
+  const auto parent_key_of = [](std::string_view key) { return key.substr(0, key.rfind('/')); };
   const detail::live_table::keys& keys = map_.live().keys_of(s.id);
-  return keys.empty() || directory_of(*keys.begin()) == directory_of(*keys.rbegin());
+  return keys.empty() || parent_key_of(*keys.begin()) == parent_key_of(*keys.rbegin());
 }
 
 // This process may continue to work after another one has opened the data directory. The revocation tells
 // that process not to end the session at once.
 CONFMAN_DECL bool keep_alive::needs_revocation_at_stop(const detail::live_session_row& s) const noexcept {
-  return stopping_ && !s.revoked && detail::is_marked_for_host(s.time_to_live_ms);
+  return stopping_ && !s.revoked && detail::is_marked_for_application(s.time_to_live_ms);
 }
 
 // Moves claims whose opening has ended to `open_`, and drops those that are lost or have no handle left.
 CONFMAN_DECL tick_count keep_alive::settle() {
   detail::boot_time slowest{};
   std::erase_if(opening_, [&](const begun& b) {
-    const std::shared_ptr<detail::live_claim>& claim = b.claim;
-    const detail::boot_time until = claim->until();
-    if (until.count() == 0 && claim.use_count() > 1) return false;
-    if (until.count() < 0 && claim->id() != 0) lost_.emplace(claim->id(), claim->relied_on_until());
+    const std::shared_ptr<detail::lease_state>& lease = b.lease;
+    const detail::boot_time until = lease->until();
+    if (until.count() == 0 && lease.use_count() > 1) return false;
+    if (until.count() < 0 && lease->id() != 0) lost_.emplace(lease->id(), lease->relied_on_until());
     if (until.count() > 0) {
-      open_.emplace(claim->id(), claim);
-      slowest = std::max(slowest, owner_.boot_time() - (until - claim->time_to_live()));
+      open_.emplace(lease->id(), lease);
+      slowest = std::max(slowest, owner_.boot_time() - (until - lease->time_to_live()));
       for (auto& asked : asked_) asked.second.for_all = false;
     }
     (void)news_->exchange(true, std::memory_order_release);
     return true;
   });
   std::erase_if(open_, [this](const auto& known) {
-    const auto& [id, claim] = known;
-    if (claim->until().count() >= 0 && claim.use_count() > 1) return false;
-    lost_.emplace(id, claim->relied_on_until());
+    const auto& [id, lease] = known;
+    if (lease->until().count() >= 0 && lease.use_count() > 1) return false;
+    lost_.emplace(id, lease->relied_on_until());
     return true;
   });
   return static_cast<tick_count>(slowest / options_.tick);
@@ -134,7 +134,7 @@ CONFMAN_DECL bool keep_alive::find_unwanted(tick_count now) {
 // With jitter, so that the processes of a cluster don't speak all at once for ever.
 CONFMAN_DECL tick_count keep_alive::period() const noexcept {
   detail::boot_time shortest = std::chrono::milliseconds(max_live_ttl_ms);
-  for (const auto& [id, claim] : open_) shortest = std::min(shortest, claim->time_to_live());
+  for (const auto& [id, lease] : open_) shortest = std::min(shortest, lease->time_to_live());
   const auto fifth = static_cast<tick_count>(std::max<std::int64_t>(shortest / options_.tick / 5, 2));
   return fifth - detail::hash_numbers(0, number_) % (fifth / 4 + 1);
 }

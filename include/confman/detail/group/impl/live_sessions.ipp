@@ -56,15 +56,15 @@ CONFMAN_DECL void live_sessions::revoke(std::uint64_t id, tick_count now) {
   writes_.submit(*write.release());
 }
 
-CONFMAN_DECL shared_bytes live_sessions::begin(const std::shared_ptr<detail::live_claim>& claim) {
-  claim->sent(owner_.boot_time());
-  own_.add(claim);
+CONFMAN_DECL shared_bytes live_sessions::begin(const std::shared_ptr<detail::lease_state>& lease) {
+  lease->sent(owner_.boot_time());
+  own_.add(lease);
   const raft_options& o = core_.options();
   const std::string value = detail::pack_numbers({o.incarnation.value(), o.cluster.value()});
   command_view open;
   open.kind = command_kind::live_open;
   open.value = value;
-  open.time_to_live_ms = claim->marked_ms();
+  open.time_to_live_ms = lease->marked_ms();
   open.author = o.self;
   open.timestamp = owner_.wall_time();
   return encode(open);
@@ -116,10 +116,10 @@ CONFMAN_DECL void live_sessions::proceed(tick_count now) {
 // Each new leader gives all sessions their whole time again: if none leads for so long, none ever ends.
 CONFMAN_DECL void live_sessions::watch_leaders(tick_count now) {
   const auto& all = *map_.live().image();
-  const tick_count patience = all.empty() ? 0 : times_.patience(all.front().time_to_live_ms);
-  if (now - led_since_ >= patience) restless_since_ = now;
+  const tick_count timeout = all.empty() ? 0 : times_.timeout(all.front().time_to_live_ms);
+  if (now - led_since_ >= timeout) restless_since_ = now;
   led_since_ = now;
-  if (now - restless_since_ <= 4 * patience) return;
+  if (now - restless_since_ <= 4 * timeout) return;
   restless_since_ = now;  // told again after as long
   owner_.on_event(
       {errc::no_leader,
@@ -138,7 +138,7 @@ CONFMAN_DECL void live_sessions::leadership(bool leads, tick_count now) {
 
 // A leader calls this at each heartbeat, so a gap of more than an election timeout is a pause of the process.
 // The gap doesn't count as time: keep-alives may have arrived that the leader has yet to read.
-CONFMAN_DECL tick_count live_times::read_clock() {
+CONFMAN_DECL tick_count lease_expiry::read_clock() {
   const detail::boot_time time = owner_.boot_time();
   if (time - looked_at_ > options_.tick * static_cast<std::int64_t>(core_.options().election_ticks))
     stood_still_ += time - looked_at_;
@@ -146,14 +146,14 @@ CONFMAN_DECL tick_count live_times::read_clock() {
   return time_at(time);
 }
 
-CONFMAN_DECL tick_count live_times::next_in() const noexcept {
+CONFMAN_DECL tick_count lease_expiry::next_in() const noexcept {
   if (next_ == never) return never;
   const tick_count now = time_at(owner_.boot_time());
   // The group's ticks may be longer than those here.
   return now < next_ ? std::max<tick_count>(options_.shortest(next_ - now), 1) : 1;
 }
 
-CONFMAN_DECL void live_times::lead() {
+CONFMAN_DECL void lease_expiry::lead() {
   leads_ = true;
   looked_at_ = owner_.boot_time();
   const tick_count now = read_clock();
@@ -163,7 +163,7 @@ CONFMAN_DECL void live_times::lead() {
   follow(now);  // also what was revoked before
 }
 
-CONFMAN_DECL void live_times::lose_leadership() noexcept {
+CONFMAN_DECL void lease_expiry::lose_leadership() noexcept {
   leads_ = false;
   heard_.clear();
   revoked_.clear();
@@ -172,7 +172,7 @@ CONFMAN_DECL void live_times::lose_leadership() noexcept {
   next_ = never;
 }
 
-CONFMAN_DECL void live_times::heard(incarnation_id directory, const std::vector<std::uint64_t>& given_up) {
+CONFMAN_DECL void lease_expiry::heard(incarnation_id directory, const std::vector<std::uint64_t>& given_up) {
   const tick_count now = read_clock();
   heard_[directory] = now;
   for (const std::uint64_t id : given_up) {
@@ -183,21 +183,21 @@ CONFMAN_DECL void live_times::heard(incarnation_id directory, const std::vector<
   }
 }
 
-CONFMAN_DECL std::vector<std::uint64_t> live_times::alive(incarnation_id directory) const {
+CONFMAN_DECL std::vector<std::uint64_t> lease_expiry::alive(incarnation_id directory) const {
   std::vector<std::uint64_t> ids;
   for (const detail::live_session_row& s : *map_.live().image())
     if (s.directory == directory && !s.revoked && !ending_.contains(s.id)) ids.push_back(s.id);
   return ids;
 }
 
-CONFMAN_DECL tick_count live_times::patience(std::uint64_t time_to_live_ms) const noexcept {
+CONFMAN_DECL tick_count lease_expiry::timeout(std::uint64_t time_to_live_ms) const noexcept {
   const std::uint64_t longest = options_.longest(time_to_live_ms * 1000);
   // One tick had begun when the process was heard, and one is for what was rounded off.
   return longest / static_cast<std::uint64_t>(options_.tick.count()) + 2;
 }
 
 // An entry that opens a session counts as a keep-alive of its process.
-CONFMAN_DECL void live_times::follow(tick_count now) {
+CONFMAN_DECL void lease_expiry::follow(tick_count now) {
   seen_ = map_.live().changes();
   const auto& all = *map_.live().image();
   for (auto s = all.rbegin(); s != all.rend() && s->id > newest_; ++s) heard_[s->directory] = now;
@@ -212,13 +212,13 @@ CONFMAN_DECL void live_times::follow(tick_count now) {
 }
 
 // A session that was revoked has had its last confirmation before that.
-CONFMAN_DECL tick_count live_times::last_word(const detail::live_session_row& s) const {
+CONFMAN_DECL tick_count lease_expiry::last_word(const detail::live_session_row& s) const {
   if (const auto since = revoked_.find(s.id); since != revoked_.end()) return since->second;
   const auto spoke = heard_.find(s.directory);
   return spoke == heard_.end() ? leads_since_ : spoke->second;
 }
 
-CONFMAN_DECL void live_times::end_due() {
+CONFMAN_DECL void lease_expiry::end_due() {
   if (!leads_) return;
   if (map_.live().size() == 0 && seen_ == map_.live().changes()) {
     next_ = never;
@@ -232,7 +232,7 @@ CONFMAN_DECL void live_times::end_due() {
   std::size_t keys = 0;
   for (const detail::live_session_row& s : *map_.live().image()) {
     if (ending_.contains(s.id)) continue;
-    const tick_count at = given_up_.contains(s.id) ? now : last_word(s) + patience(s.time_to_live_ms);
+    const tick_count at = given_up_.contains(s.id) ? now : last_word(s) + timeout(s.time_to_live_ms);
     if (at > now) {
       next_ = std::min(next_, at);
       continue;
@@ -248,7 +248,7 @@ CONFMAN_DECL void live_times::end_due() {
   if (!due.empty() && !propose(due)) next_ = now + 1;
 }
 
-CONFMAN_DECL bool live_times::propose(const std::vector<std::uint64_t>& ids) {
+CONFMAN_DECL bool lease_expiry::propose(const std::vector<std::uint64_t>& ids) {
   const std::string value = detail::pack_numbers(ids);
   command_view end;
   end.kind = command_kind::live_end;

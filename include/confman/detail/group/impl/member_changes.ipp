@@ -123,13 +123,13 @@ CONFMAN_DECL failure missed_members::explain(const raft_core& core, const detail
                                              tick_count now) const {
   if (failure abstains = founding.explain()) return abstains;
   const configuration& members = core.members();
-  const tick_count patience = 4 * tick_count{core.options().election_ticks};
-  const std::vector<member> missed = silent(members, core.options().self, now, patience);
+  const tick_count timeout = 4 * tick_count{core.options().election_ticks};
+  const std::vector<member> missed = silent(members, core.options().self, now, timeout);
   if (missed.empty() || core.leader()) return {};
   const std::string names = names_of(missed);
   const auto refuses = [&](const member& m) {  // it does so each time that this node calls
     const auto at = refused_.find(m.id);
-    return at != refused_.end() && now - at->second <= 5 * patience;
+    return at != refused_.end() && now - at->second <= 5 * timeout;
   };
   if (std::any_of(missed.begin(), missed.end(), refuses))
     return {errc::no_leader,

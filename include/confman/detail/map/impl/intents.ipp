@@ -20,7 +20,7 @@ inline constexpr std::string_view of_directories = "/\xffp";
 }
 
 // Of the locks of directories above `key`, and with `below` also of those below it.
-[[nodiscard]] inline std::uint64_t oldest_of_directories(trie_ref root, std::string_view key, bool below) {
+[[nodiscard]] inline std::uint64_t oldest_of_prefixes(trie_ref root, std::string_view key, bool below) {
   std::uint64_t oldest = 0;
   scan(root, of_directories, {}, [&](const record& lock) {
     const std::string_view directory = lock.key().substr(of_directories.size());
@@ -37,7 +37,7 @@ CONFMAN_DECL std::string lock_key(std::string_view key) {
   return std::string(intent_locks::of_keys).append(intent_locks::cut(key));
 }
 
-CONFMAN_DECL std::string directory_lock_key(std::string_view directory) {
+CONFMAN_DECL std::string prefix_lock_key(std::string_view directory) {
   return std::string(intent_locks::of_directories).append(intent_locks::cut(directory));
 }
 
@@ -56,11 +56,11 @@ CONFMAN_DECL std::uint64_t oldest_lock(trie_ref root, std::string_view key) {
   if (!has_reserved_keys(root)) return 0;
   const record* const own = find_record(root, lock_key(key));
   return intent_locks::older(own ? own->modify_revision() : 0,
-                             intent_locks::oldest_of_directories(root, key, false));
+                             intent_locks::oldest_of_prefixes(root, key, false));
 }
 
 CONFMAN_DECL std::uint64_t oldest_lock_below(trie_ref root, std::string_view prefix) {
-  std::uint64_t oldest = intent_locks::oldest_of_directories(root, prefix, true);
+  std::uint64_t oldest = intent_locks::oldest_of_prefixes(root, prefix, true);
   scan(root, lock_key(prefix), {}, [&](const record& lock) {
     oldest = intent_locks::older(oldest, lock.modify_revision());
     return true;

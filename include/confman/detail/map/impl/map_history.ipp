@@ -9,9 +9,9 @@
 #include "confman/detail/map/clear_batch.hpp"
 #include "confman/detail/map/content_hash.hpp"
 #include "confman/detail/map/map_history.hpp"
-#include "confman/detail/map/node_pool.hpp"
 #include "confman/detail/map/record_cache.hpp"
 #include "confman/detail/map/trie_editor.hpp"
+#include "confman/detail/map/trie_node_pool.hpp"
 
 namespace confman::detail {
 
@@ -84,7 +84,7 @@ class past_version {
 
   map_snapshot later_;
   map_history::part changes_;
-  node_pool pool_;
+  trie_node_pool pool_;
   published_state state_;
 };
 

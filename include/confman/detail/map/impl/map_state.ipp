@@ -14,7 +14,7 @@ namespace confman {
 
 namespace detail {
 
-[[nodiscard]] inline published_state* make_state(node_pool& pool) {
+[[nodiscard]] inline published_state* make_state(trie_node_pool& pool) {
   return ::new (pool.allocate(sizeof(published_state))) published_state();
 }
 
@@ -430,7 +430,7 @@ CONFMAN_DECL void map_state::adopt(loaded_map&& loaded) {
   next_ = {from.at, from.count, from.hash, from.record_bytes};
   records_created_ += from.count;
 
-  detail::node_pool& pool = *from.pool;
+  detail::trie_node_pool& pool = *from.pool;
   core_->garbage.replaced(old, epoch, std::move(from.pool));
   core_->tree.replace(pool, from.tree.root(), from.tree.node_bytes());
   from.tree.replace(pool, {}, 0);
@@ -457,7 +457,7 @@ CONFMAN_DECL void map_state::adopt(loaded_map&& loaded) {
 
 CONFMAN_DECL std::size_t map_state::growth(const command_view& command) noexcept {
   // Bytes that a new key adds to the tree nodes above it, on average.
-  constexpr std::size_t node_share = 32;
+  constexpr std::size_t trie_node_share = 32;
   if (command.kind == command_kind::transaction) return detail::largest_branch(command.value);
   std::size_t value = 0;
   if (command.kind == command_kind::upload_piece) {
@@ -468,7 +468,7 @@ CONFMAN_DECL std::size_t map_state::growth(const command_view& command) noexcept
   } else {
     value = command.value.size();
   }
-  return record::heap_bytes(sizeof(record) + command.key.size() + value) + node_share;
+  return record::heap_bytes(sizeof(record) + command.key.size() + value) + trie_node_share;
 }
 
 // Nodes count twice: their pool keeps about as much again, for the versions that are being made and read.

@@ -24,7 +24,7 @@ CONFMAN_DECL reclaimer::~reclaimer() {
   for (abandoned& tree : abandoned_) free_tree(tree, unlimited);
 }
 
-CONFMAN_DECL node_pool& reclaimer::pool_of(std::uint64_t generation) noexcept {
+CONFMAN_DECL trie_node_pool& reclaimer::pool_of(std::uint64_t generation) noexcept {
   auto at = pools_.end() - 1;
   while (at->generation != generation) --at;
   return *at->pool;
@@ -43,7 +43,7 @@ CONFMAN_DECL std::size_t reclaimer::bytes_in_use() const noexcept {
 }
 
 CONFMAN_DECL void reclaimer::replaced(const published_state* old, std::uint64_t epoch,
-                                      std::unique_ptr<node_pool> pool) {
+                                      std::unique_ptr<trie_node_pool> pool) {
   CONFMAN_ASSERT(waiting_.size() == bagged_, "a state is replaced between batches");
   abandoned_.push_back({old->generation, epoch, old->root, old->count, {}});
   superseded(old, epoch);
@@ -211,7 +211,7 @@ CONFMAN_DECL void reclaimer::free_thing(trie_ref gone, std::uint64_t generation)
 }
 
 CONFMAN_DECL void reclaimer::free_state(const published_state* state) noexcept {
-  node_pool& pool = pool_of(state->generation);
+  trie_node_pool& pool = pool_of(state->generation);
   state->~published_state();
   pool.free(const_cast<published_state*>(state), sizeof(published_state));
 }

@@ -22,10 +22,10 @@ struct watch_entry {
   std::uint64_t through = 0;         // no change up to here is missing in what was taken
   std::deque<kept_change> replayed;  // from the history: taken first
   bool past_snapshots = false;
-  bool full = false;                  // takes a watch_batch
-  std::unique_ptr<snapshot_gap> gap;  // taken second
-  std::shared_ptr<watch_feed> from;   // null: it hasn't joined one yet
-  std::uint64_t next = 0;             // the number of the change to go on with
+  bool full = false;                   // takes a watch_batch
+  std::unique_ptr<snapshot_gap> gap;   // taken second
+  std::shared_ptr<watch_buffer> from;  // null: it hasn't joined one yet
+  std::uint64_t next = 0;              // the number of the change to go on with
   std::shared_ptr<watch_ending> ended;
   std::uint64_t arming = 0;  // the list of its feed in which it stands, if that is still there
   std::size_t place = 0;     // where in that list
@@ -44,7 +44,7 @@ struct watch_entry {
 }
 
 // Whether a watch that goes on at `position` has no room for this change, which takes so many bytes.
-[[nodiscard]] inline bool is_full(const watch_feed& f, std::uint64_t position, const change& c,
+[[nodiscard]] inline bool is_full(const watch_buffer& f, std::uint64_t position, const change& c,
                                   std::size_t cost) {
   const std::uint64_t waiting = f.changes.end() - position;
   // All that waits came by one transaction, and this with it: they are delivered together or not at all. What
@@ -55,12 +55,12 @@ struct watch_entry {
          (f.changes.cost_from(position) + cost > f.limits.max_bytes && !(waiting == 0 && is_large(c)));
 }
 
-inline void drop_taken(watch_feed& f) {
+inline void drop_taken(watch_buffer& f) {
   f.changes.drop_before(f.positions.empty() ? f.changes.end() : f.positions.begin()->first);
 }
 
 // Ends the watches at `position`: they still get the changes before `last`.
-inline void end_watches(watch_feed& f, std::uint64_t position, std::uint64_t last, watch_ending how) {
+inline void end_watches(watch_buffer& f, std::uint64_t position, std::uint64_t last, watch_ending how) {
   const auto found = f.positions.find(position);
   how.rest = f.changes.part(position, last);
   how.unaware = found->second;
@@ -79,14 +79,14 @@ inline void notice_ending(watch_entry& w) {
 }
 
 inline void arm(const std::shared_ptr<watch_entry>& w) {
-  watch_feed& f = *w->from;
+  watch_buffer& f = *w->from;
   if (w->arming == f.arming) return;
   w->arming = f.arming;
   w->place = f.armed.size();
   f.armed.push_back(w);
 }
 inline void disarm(watch_entry& w) {
-  watch_feed& f = *w.from;
+  watch_buffer& f = *w.from;
   if (w.arming != f.arming) return;
   std::swap(f.armed[w.place], f.armed.back());
   f.armed[w.place]->place = w.place;
@@ -95,7 +95,7 @@ inline void disarm(watch_entry& w) {
 }
 
 // A watch goes on from one change to another, or nowhere (`to` null).
-inline void move_watch(watch_feed& f, std::uint64_t from, const std::uint64_t* to) {
+inline void move_watch(watch_buffer& f, std::uint64_t from, const std::uint64_t* to) {
   if (to) ++f.positions[*to];
   const auto old = f.positions.find(from);
   if (--old->second == 0) f.positions.erase(old);
@@ -159,15 +159,15 @@ inline void begin_anew(watch_entry& w, const map_snapshot& now) {
 
 template <class Visitor>
 void watch_hub::for_each_group(Visitor&& visit) {
-  for (auto& [length, feeds] : by_length_)
-    for (auto& [prefix, group] : feeds) visit(prefix, group);
+  for (auto& [length, buffers] : by_length_)
+    for (auto& [prefix, group] : buffers) visit(prefix, group);
   for (auto& [key, group] : by_key_) visit(key, group);
 }
 
 // Armed watches and their feed own each other.
 CONFMAN_DECL watch_hub::~watch_hub() {
-  for_each_group([](std::string_view, const std::vector<feed_pointer>& group) {
-    for (const feed_pointer& f : group) f->armed.clear();
+  for_each_group([](std::string_view, const std::vector<buffer_pointer>& group) {
+    for (const buffer_pointer& f : group) f->armed.clear();
   });
 }
 
@@ -246,13 +246,13 @@ CONFMAN_DECL std::error_code watch_hub::recall(std::string_view prefix, std::uin
   return {};
 }
 
-CONFMAN_DECL std::vector<watch_hub::feed_pointer>& watch_hub::group_of(const selection::part& part) {
+CONFMAN_DECL std::vector<watch_hub::buffer_pointer>& watch_hub::group_of(const selection::part& part) {
   return (part.one_key ? by_key_ : by_length_[part.text.size()])[part.text];
 }
 
 CONFMAN_DECL void watch_hub::join(const watch_pointer& w) {
-  const std::vector<feed_pointer>& group = group_of(w->what->parts().front());
-  const auto found = std::find_if(group.begin(), group.end(), [&](const feed_pointer& f) {
+  const std::vector<buffer_pointer>& group = group_of(w->what->parts().front());
+  const auto found = std::find_if(group.begin(), group.end(), [&](const buffer_pointer& f) {
     return f->full == w->full && *f->what == *w->what && f->limits.max_changes == w->limits.max_changes &&
            f->limits.max_bytes == w->limits.max_bytes;
   });
@@ -260,7 +260,7 @@ CONFMAN_DECL void watch_hub::join(const watch_pointer& w) {
     w->from = *found;
     w->what = w->from->what;  // one copy for all
   } else {
-    w->from = std::make_shared<feed>();
+    w->from = std::make_shared<buffer>();
     w->from->what = w->what;
     w->from->full = w->full;
     w->from->limits = w->limits;
@@ -344,12 +344,12 @@ CONFMAN_DECL void watch_hub::leave(const watch_pointer& w) {
   if (w->from->positions.empty()) unlink(w->from);
 }
 
-CONFMAN_DECL void watch_hub::unlink(const feed_pointer& f) {
-  const auto drop = [&f](feed_index& feeds, const std::string& text) {
-    const auto group = feeds.find(text);
-    if (group == feeds.end()) return;
+CONFMAN_DECL void watch_hub::unlink(const buffer_pointer& f) {
+  const auto drop = [&f](buffer_index& buffers, const std::string& text) {
+    const auto group = buffers.find(text);
+    if (group == buffers.end()) return;
     group->second.erase(std::remove(group->second.begin(), group->second.end(), f), group->second.end());
-    if (group->second.empty()) feeds.erase(group);
+    if (group->second.empty()) buffers.erase(group);
   };
   for (const selection::part& part : f->what->parts()) {
     if (part.one_key) {
@@ -363,10 +363,10 @@ CONFMAN_DECL void watch_hub::unlink(const feed_pointer& f) {
 
 CONFMAN_DECL void watch_hub::end_all(const std::function<detail::watch_ending(const selection&)>& how,
                                      std::uint64_t spared, std::vector<watch_list>& to_notify) {
-  std::multimap<std::string_view, const std::vector<feed_pointer>*> in_order;  // as in bridge()
+  std::multimap<std::string_view, const std::vector<buffer_pointer>*> in_order;  // as in bridge()
   for_each_group([&](std::string_view text, const auto& group) { in_order.emplace(text, &group); });
   for (const auto& [text, group] : in_order) {
-    for (const feed_pointer& f : *group) {
+    for (const buffer_pointer& f : *group) {
       while (!f->positions.empty())
         detail::end_watches(*f, f->positions.begin()->first, f->changes.end(), how(*f->what));
       to_notify.push_back(std::exchange(f->armed, {}));
@@ -422,12 +422,12 @@ CONFMAN_DECL void watch_hub::dispatch() {
     const std::lock_guard lock(mutex_);
     for (detail::kept_change& c : staged_) {
       if (!early_.empty()) join_early(c.revision());
-      for (const auto& [length, feeds] : by_length_) {
+      for (const auto& [length, buffers] : by_length_) {
         if (length > c.key().size()) break;
-        offer(feeds, c.key().substr(0, length), c, to_notify);
+        offer(buffers, c.key().substr(0, length), c, to_notify);
       }
       if (!by_key_.empty()) offer(by_key_, c.key(), c, to_notify);
-      for (const feed_pointer& f : over_) unlink(f);
+      for (const buffer_pointer& f : over_) unlink(f);
       over_.clear();
       history_bytes_ += detail::cost_of(c);
       history_.push_back(std::move(c));
@@ -456,7 +456,7 @@ CONFMAN_DECL watch_hub::watch_list watch_hub::bridge(const map_snapshot& before,
       }
       continue;
     }
-    const feed& f = *w->from;
+    const buffer& f = *w->from;
     if (w->arming == f.arming) to_notify.push_back(w);
     if (w->full && w->through == 0) {  // its client holds the state of no revision
       detail::begin_anew(*w, after);
@@ -508,18 +508,18 @@ CONFMAN_DECL void watch_hub::restart(const map_snapshot& before, const map_snaps
   notify(std::move(to_notify));
 }
 
-CONFMAN_DECL void watch_hub::offer(const feed_index& feeds, std::string_view text,
+CONFMAN_DECL void watch_hub::offer(const buffer_index& buffers, std::string_view text,
                                    const detail::kept_change& c, std::vector<watch_list>& to_notify) {
-  const auto found = feeds.find(text);
-  if (found == feeds.end()) return;
-  for (const feed_pointer& f : found->second) {
+  const auto found = buffers.find(text);
+  if (found == buffers.end()) return;
+  for (const buffer_pointer& f : found->second) {
     offer(*f, c, to_notify);
     if (f->positions.empty()) over_.push_back(f);
   }
 }
 
 // The watches that are furthest behind run out of room first, and all that stand at one place together.
-CONFMAN_DECL void watch_hub::offer(feed& f, const detail::kept_change& c,
+CONFMAN_DECL void watch_hub::offer(buffer& f, const detail::kept_change& c,
                                    std::vector<watch_list>& to_notify) {
   const std::size_t cost = detail::cost_of(c, f.full);
   while (!f.positions.empty()) {

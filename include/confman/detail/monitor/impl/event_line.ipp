@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <asio/io_context.hpp>
 
-#include "confman/detail/async/host_post.hpp"
+#include "confman/detail/async/application_post.hpp"
 #include "confman/detail/monitor/event_line.hpp"
 
 namespace confman::detail {
@@ -55,7 +55,7 @@ CONFMAN_DECL void event_line::wait_for_last() {
 }
 
 CONFMAN_DECL void event_line::schedule() {
-  scheduled_ = post_to_host(executor_, [self = shared_from_this()] { self->deliver(); });
+  scheduled_ = post_to_application(executor_, [self = shared_from_this()] { self->deliver(); });
 }
 
 CONFMAN_DECL void event_line::deliver() {

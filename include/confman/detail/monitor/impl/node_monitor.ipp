@@ -25,7 +25,8 @@ namespace confman::detail {
   return members.learners.empty() ? text : text + "; learners: " + names_of(members.learners);
 }
 
-[[nodiscard]] inline event lag_event(alarm::news news, const std::string& name, const follower_watch& watch) {
+[[nodiscard]] inline event lag_event(alarm::news news, const std::string& name,
+                                     const follower_monitor& watch) {
   if (news == alarm::news::ended) return {severity::info, event_kind::lag, {}, name + " has caught up"};
   const peer_metrics& peer = watch.figures();
   const std::string entries =
@@ -273,13 +274,13 @@ CONFMAN_DECL void node_monitor::follow_snapshots(const group& g, const group_own
     snapshot_ = *newest;
     snapshot_time_ =
         std::chrono::duration_cast<std::chrono::seconds>(std::chrono::microseconds(wall.wall_time()));
-    snapshot_pace_.offer({severity::info,
-                          event_kind::snapshot,
-                          {},
-                          "a snapshot up to entry " + std::to_string(snapshot_.at.index.value()) +
-                              " was saved (" + std::to_string(snapshot_.bytes) + " bytes)"});
+    snapshot_trigger_.offer({severity::info,
+                             event_kind::snapshot,
+                             {},
+                             "a snapshot up to entry " + std::to_string(snapshot_.at.index.value()) +
+                                 " was saved (" + std::to_string(snapshot_.bytes) + " bytes)"});
   }
-  tell_due(snapshot_pace_);
+  tell_due(snapshot_trigger_);
 }
 
 CONFMAN_DECL void node_monitor::tell_due(event_pace& pace) {

@@ -15,11 +15,11 @@
 #include <utility>
 #include <vector>
 
-#include "confman/detail/async/host_post.hpp"
+#include "confman/detail/async/application_post.hpp"
 #include "confman/detail/async/owned_context.hpp"
 #include "confman/detail/node/host/host_calls.hpp"
-#include "confman/detail/partition/watch_feeds.hpp"
-#include "confman/detail/partition/watch_legs.hpp"
+#include "confman/detail/partition/watch_merger.hpp"
+#include "confman/detail/partition/watch_server.hpp"
 #include "confman/detail/watch/watch_delivery.hpp"
 
 namespace confman::detail {
@@ -70,23 +70,23 @@ class watch_service {
   };
 
   watch_service(node_id self, const replica_table& replicas, watch_limits limits, std::uint64_t seed,
-                time patience, hooks to)
+                time timeout, hooks to)
       : self_(self),
         replicas_(replicas),
         to_(std::move(to)),
         thread_("confman watches", to_.broke),
         timer_(thread_.get_executor()),
         check_timer_(thread_.get_executor()),
-        feeds_(self, replicas, limits,
-               {[this](node_id host, watch_answer&& answer) { send(host, std::move(answer)); },
-                [this](watch_feeds::name which) { post([this, which] { feeds_.look(which, now()); }); }}),
-        legs_(self, replicas, seed >> 1, patience,
-              {[this](node_id host, watch_question&& question) { send(host, std::move(question)); },
-               [this](std::uint64_t id, partitioned_batch&& batch) { deliver(id, std::move(batch)); },
-               [this](std::uint64_t id) { has_begun(id); }, to_.warn,
-               [this](std::uint64_t id, std::vector<partition_id> left) {
-                 note_unheard(id, std::move(left));
-               }}) {}
+        server_(self, replicas, limits,
+                {[this](node_id host, watch_answer&& answer) { send(host, std::move(answer)); },
+                 [this](watch_server::name which) { post([this, which] { server_.look(which, now()); }); }}),
+        merger_(self, replicas, seed >> 1, timeout,
+                {[this](node_id host, watch_question&& question) { send(host, std::move(question)); },
+                 [this](std::uint64_t id, partitioned_batch&& batch) { deliver(id, std::move(batch)); },
+                 [this](std::uint64_t id) { has_begun(id); }, to_.warn,
+                 [this](std::uint64_t id, std::vector<partition_id> left) {
+                   note_unheard(id, std::move(left));
+                 }}) {}
 
   // Starts the thread, which then handles the earlier requests.
   void begin() { (void)thread_.start(); }
@@ -97,8 +97,8 @@ class watch_service {
       if (std::exchange(closed_, true)) return;
     }
     asio::post(thread_.get_executor(), [this] {
-      legs_.end_all(stopped());
-      feeds_.clear();
+      merger_.end_all(stopped());
+      server_.clear();
       timer_.cancel();
       check_timer_.cancel();
     });
@@ -127,17 +127,17 @@ class watch_service {
     }
     post_open([this, id, weak = std::weak_ptr(watcher), what = std::move(what), here]() mutable {
       watchers_[id] = weak;
-      legs_.add(id, std::move(what), here, now());
+      merger_.add(id, std::move(what), here, now());
     });
   }
   void remove(std::uint64_t id) {
     post([this, id] {
-      legs_.remove(id);
+      merger_.remove(id);
       watchers_.erase(id);
     });
   }
   void taken(std::uint64_t id, partition_id partition) {
-    post([this, id, partition] { legs_.taken(id, partition, now()); });
+    post([this, id, partition] { merger_.taken(id, partition, now()); });
   }
 
   // Drops a malformed message. Its sender then times out and asks another replica.
@@ -147,15 +147,15 @@ class watch_service {
     });
   }
   void unreachable(node_id peer) {
-    post([this, peer] { legs_.unreachable(peer, now()); });
+    post([this, peer] { merger_.unreachable(peer, now()); });
   }
   // The replica_table has changed.
   void look_again() {
     if (looks_.exchange(true)) return;
     post([this] {
       looks_ = false;
-      feeds_.look_at_all(now());
-      legs_.look_again(now());
+      server_.look_at_all(now());
+      merger_.look_again(now());
     });
   }
 
@@ -206,23 +206,23 @@ class watch_service {
     });
   }
   void plan_tick() {
-    if (!(legs_.wants_ticks() || feeds_.wants_ticks()) || std::exchange(ticking_, true)) return;
-    timer_.expires_after(watch_legs::pause);
+    if (!(merger_.wants_ticks() || server_.wants_ticks()) || std::exchange(ticking_, true)) return;
+    timer_.expires_after(watch_merger::pause);
     timer_.async_wait([this](std::error_code) {
       post([this] {
         ticking_ = false;
-        feeds_.tick(now());
-        legs_.tick(now());
+        server_.tick(now());
+        merger_.tick(now());
       });
     });
   }
   void plan_check() {
-    if (!legs_.wants_checks() || std::exchange(checking_, true)) return;
+    if (!merger_.wants_checks() || std::exchange(checking_, true)) return;
     check_timer_.expires_after(watch_answer_interval);
     check_timer_.async_wait([this](std::error_code) {
       post([this] {
         checking_ = false;
-        legs_.check(now());
+        merger_.check(now());
       });
     });
   }
@@ -256,8 +256,8 @@ class watch_service {
   }
   void open(node_id from, watch_message&& m) {
     if (const auto* const question = std::get_if<watch_question>(&m))
-      return feeds_.ask(from, *question, now());
-    legs_.answered(from, std::get<watch_answer>(std::move(m)), now());
+      return server_.ask(from, *question, now());
+    merger_.answered(from, std::get<watch_answer>(std::move(m)), now());
   }
   void deliver(std::uint64_t id, partitioned_batch&& batch) {
     if (batch.error && batch.error.code != errc::stopped) to_.warn(ended_watch(batch.error));
@@ -283,8 +283,8 @@ class watch_service {
   asio::steady_timer check_timer_;
   bool ticking_ = false;
   bool checking_ = false;
-  watch_feeds feeds_;
-  watch_legs legs_;
+  watch_server server_;
+  watch_merger merger_;
   std::map<std::uint64_t, std::weak_ptr<partitioned_watcher>> watchers_;
 };
 

@@ -9,21 +9,21 @@
 namespace confman::detail {
 
 CONFMAN_DECL std::error_code send_write(const std::shared_ptr<any_node>& node, write_operation& operation,
-                                        mail& letter, prepared_write&& write) {
+                                        node_request& request, prepared_write&& write) {
   std::error_code refused;
   if (!write.value.empty()) {
     auto pieces =
         std::make_unique<large_write<any_node>>(node, operation, std::move(write), node->next_upload());
-    letter.measure_by(&node->requests());  // The metrics count all pieces as one write.
+    request.measure_by(&node->requests());  // The metrics count all pieces as one write.
     refused = node->send(*pieces);
     if (!refused) (void)pieces.release();
   } else {
     operation.command = std::move(write.command);
     operation.repeatable = write.repeatable;
-    refused = node->send(letter);
+    refused = node->send(request);
   }
   if (!refused) return {};
-  letter.measure_by(nullptr);
+  request.measure_by(nullptr);
   node->count_refused_write(refused);
   return refused;
 }

@@ -6,8 +6,8 @@
 #include <random>
 #include <utility>
 
+#include "confman/detail/async/application_post.hpp"
 #include "confman/detail/async/child_executor.hpp"
-#include "confman/detail/async/host_post.hpp"
 #include "confman/detail/monitor/event_line.hpp"
 #include "confman/detail/node/node_base.hpp"
 
@@ -49,7 +49,7 @@ CONFMAN_DECL void node_base::run(read_operation& finished, std::shared_ptr<void>
   const auto begin_later = [weak = weak_from_this()] {
     if (const auto self = weak.lock()) self->begin();
   };
-  if (!may_defer || begin_requested_ || !post_to_host(callbacks_, begin_later)) begin();
+  if (!may_defer || begin_requested_ || !post_to_application(callbacks_, begin_later)) begin();
 }
 
 CONFMAN_DECL void node_base::begin() {

@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "confman/api/map/limits.hpp"
-#include "confman/detail/node/cluster_claim.hpp"
+#include "confman/detail/node/expected_cluster.hpp"
 #include "confman/detail/platform/path.hpp"
 #include "confman/detail/storage/compression.hpp"
 #include "confman/options.hpp"

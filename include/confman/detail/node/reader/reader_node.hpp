@@ -38,7 +38,7 @@ class reader_with_core : public readers::reader_owner {
 // node_base describes the threads and the lifetime.
 class reader_node final : private reader_with_core,
                           public any_node,
-                          private mail_receiver,
+                          private request_receiver,
                           private reader_links::receiver {
  public:
   // `of_map` holds the same options in the map's form, with the event handlers. If `invalid` is an error, the
@@ -55,13 +55,13 @@ class reader_node final : private reader_with_core,
   CONFMAN_DECL void when_fresh(read_operation& who, std::chrono::milliseconds max_age);
 
   // --- any_node
-  [[nodiscard]] CONFMAN_DECL std::error_code send(mail& request) override;
-  CONFMAN_DECL void send_always(mail& request) override;
+  [[nodiscard]] CONFMAN_DECL std::error_code send(node_request& request) override;
+  CONFMAN_DECL void send_always(node_request& request) override;
   [[nodiscard]] CONFMAN_DECL node_status status() const override;
   [[nodiscard]] CONFMAN_DECL confman::metrics metrics() const override;
 
  private:
-  class fresh_letter;
+  class freshness_request;
   class relay;
 
   // --- the life cycle
@@ -75,7 +75,7 @@ class reader_node final : private reader_with_core,
   [[nodiscard]] CONFMAN_DECL failure explain_exception() const override;
 
   // --- the event loop
-  CONFMAN_DECL void wake(mailbox<mail>::pushed outcome);
+  CONFMAN_DECL void wake(mailbox<node_request>::pushed outcome);
   CONFMAN_DECL void drain();
   CONFMAN_DECL std::size_t take_requests() override;
   // Publishes the core's status, completes requests, and sets the timer. It follows each input of the core.
@@ -84,7 +84,7 @@ class reader_node final : private reader_with_core,
   CONFMAN_DECL void pin_client();
   CONFMAN_DECL void wake_by(readers::instant due, readers::instant now);
 
-  // --- any_node, mail_receiver
+  // --- any_node, request_receiver
   CONFMAN_DECL void copy(version at, std::string path, std::function<void(result<version>)> done) override;
   CONFMAN_DECL void accept(write_operation& operation) override;
   CONFMAN_DECL void accept(read_operation& operation) override;
@@ -109,7 +109,7 @@ class reader_node final : private reader_with_core,
 
   const reader_options options_;
   options of_relay_;  // The relay adds the cluster's name when the reader learns it.
-  mailbox<mail> mail_;
+  mailbox<node_request> incoming_;
   std::unique_ptr<client> client_;
 
   static constexpr std::int64_t never = INT64_MIN;

@@ -10,7 +10,7 @@
 #include <string>
 
 #include "confman/config.hpp"
-#include "confman/detail/service/door.hpp"
+#include "confman/detail/service/connection_limiter.hpp"
 #include "confman/detail/service/server.hpp"
 #include "confman/detail/transport/socket_kinds.hpp"
 
@@ -22,7 +22,7 @@ class relay_port {
  public:
   // `served` and `o` must outlive it.
   CONFMAN_DECL relay_port(const asio::io_context::executor_type& on, service::served_source& served,
-                          std::shared_ptr<service::reader_desk> desk, const options& o);
+                          std::shared_ptr<service::feed_server> feeds, const options& o);
 
   // Blocks while a name is looked up. Errors: address_in_use, bad_address; the system's.
   [[nodiscard]] CONFMAN_DECL failure listen(const std::string& address);
@@ -40,7 +40,7 @@ class relay_port {
   CONFMAN_DECL void read_preamble(std::list<std::shared_ptr<arrival>>::iterator place);
 
   const std::shared_ptr<connection_counters> counters_ = std::make_shared<connection_counters>();
-  service::door door_;
+  service::connection_limiter limiter_;
   service::server server_;
   listening_socket acceptor_;
   asio::ip::tcp protocol_ = asio::ip::tcp::v4();

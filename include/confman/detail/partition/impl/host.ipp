@@ -3,13 +3,13 @@
 #include <utility>
 
 #include "confman/detail/partition/host.hpp"
-#include "confman/detail/partition/shard_keeper.hpp"
+#include "confman/detail/partition/shard_controller.hpp"
 
 namespace confman {
 
 CONFMAN_DECL host::host(const host_options& options, std::vector<recovered_replica> found, host_owner& owner)
     : groups_(std::make_unique<detail::host_groups>(options, owner)),
-      keeper_(std::make_unique<detail::shard_keeper>(*groups_, std::move(found))) {}
+      controller_(std::make_unique<detail::shard_controller>(*groups_, std::move(found))) {}
 
 // The groups abandon operations of the keeper.
 CONFMAN_DECL host::~host() {
@@ -20,15 +20,15 @@ CONFMAN_DECL void host::set_listener(host_listener* listener) {
   groups_->listener = listener;
   if (!listener) return;
   for (const replica_id id : replicas())
-    if (id.group != directory_group) listener->on_changed(partition_of(id.group));
+    if (id.group != meta_group) listener->on_changed(partition_of(id.group));
 }
 
 CONFMAN_DECL void host::tick(tick_count passed) {
-  if (groups_->tick(passed) && keeper_->waits()) groups_->news = true;
+  if (groups_->tick(passed) && controller_->waits()) groups_->news = true;
 }
 
 CONFMAN_DECL tick_count host::quiet_ticks() const {
-  return keeper_->waits() ? groups_->until_turn() : groups_->quiet_ticks();
+  return controller_->waits() ? groups_->until_turn() : groups_->quiet_ticks();
 }
 
 CONFMAN_DECL std::error_code host::receive(message&& m) {
@@ -40,18 +40,18 @@ CONFMAN_DECL void host::unreachable(node_id peer) {
 }
 
 CONFMAN_DECL void host::unknown_to(node_id peer) {
-  groups_->touch(*groups_->find(directory_group)).unknown_to(peer);
+  groups_->touch(*groups_->find(meta_group)).unknown_to(peer);
 }
 
 CONFMAN_DECL void host::heard_at(node_id peer, const std::string& address) {
-  groups_->busy(*groups_->find(directory_group)).heard_at(peer, address);
+  groups_->busy(*groups_->find(meta_group)).heard_at(peer, address);
 }
 
 CONFMAN_DECL bool host::pump() {
   detail::host_groups& groups = *groups_;
   groups.pump();
   if (groups.running() && std::exchange(groups.news, false)) {
-    keeper_->proceed();
+    controller_->proceed();
     groups.pump();
   }
   if (groups.running()) return groups.end_round() || groups.news;
@@ -92,15 +92,15 @@ CONFMAN_DECL void host::submit(partition_id partition, read_operation& operation
 
 CONFMAN_DECL void host::cancel(partition_id partition, std::uint64_t id, std::error_code code) {
   detail::hosted_replica* const r = groups_->find(group_of(partition));
-  if (r && !r->resting) groups_->touch(*r).cancel(id, code);
+  if (r && !r->quiesced) groups_->touch(*r).cancel(id, code);
 }
 
 CONFMAN_DECL void host::submit(shard_operation& operation) {
-  keeper_->submit(operation);
+  controller_->submit(operation);
 }
 
 CONFMAN_DECL void host::cancel(std::uint64_t id, std::error_code code) {
-  keeper_->cancel(id, code);
+  controller_->cancel(id, code);
 }
 
 CONFMAN_DECL void host::send(node_id to, std::uint8_t service, shared_bytes bytes) {
@@ -109,7 +109,7 @@ CONFMAN_DECL void host::send(node_id to, std::uint8_t service, shared_bytes byte
 }
 
 CONFMAN_DECL void host::hand_over() {
-  if (groups_->running()) keeper_->hand_over();
+  if (groups_->running()) controller_->hand_over();
 }
 
 CONFMAN_DECL bool host::handing_over() const {
@@ -121,7 +121,7 @@ CONFMAN_DECL bool host::handing_over() const {
 CONFMAN_DECL void host::stop() {
   if (std::exchange(groups_->stopped, true)) return;
   groups_->for_each([](detail::hosted_replica& r) { r.raft.stop(); });
-  keeper_->stop();
+  controller_->stop();
 }
 
 CONFMAN_DECL host_write host::commit_notes() const {
@@ -154,11 +154,11 @@ CONFMAN_DECL host_figures host::figures() const noexcept {
 }
 
 CONFMAN_DECL const shard_map& host::shards() const noexcept {
-  return keeper_->map();
+  return controller_->map();
 }
 
 CONFMAN_DECL bool host::ready() const noexcept {
-  return keeper_->ready();
+  return controller_->ready();
 }
 
 CONFMAN_DECL bool host::silent(node_id peer) const noexcept {
@@ -189,7 +189,7 @@ CONFMAN_DECL const group* host::find(group_id which) const noexcept {
 
 CONFMAN_DECL bool host::rests(group_id which) const noexcept {
   const detail::hosted_replica* const r = groups_->find(which);
-  return r && r->resting;
+  return r && r->quiesced;
 }
 
 CONFMAN_DECL std::vector<replica_id> host::replicas() const {

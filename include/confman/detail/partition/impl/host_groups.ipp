@@ -35,7 +35,7 @@ CONFMAN_DECL hosted_replica& host_groups::start(recovered_replica&& found, confi
   own.raft.priority_check_ticks = 0;  // the shard map says who should lead
   own.assured_format = 2;             // the first that has hosts
   own.join.request.as_learner = true;
-  if (id.group == directory_group)
+  if (id.group == meta_group)
     own.max_state_bytes = 0;
   else
     own.join = {};
@@ -56,7 +56,7 @@ CONFMAN_DECL hosted_replica& host_groups::create(replica_id id, configuration bo
   steps_.push_back({replica_write::action::create, id, {}});
   recovered_replica empty;
   empty.id = id;
-  empty.map = std::make_shared<map_state>(id.group == directory_group ? history_limits{} : options_.history);
+  empty.map = std::make_shared<map_state>(id.group == meta_group ? history_limits{} : options_.history);
   return start(std::move(empty), std::move(bootstrap), eager);
 }
 
@@ -68,7 +68,7 @@ CONFMAN_DECL void host_groups::drop(replica_id id) {
   for (auto* list : {&awake_, &due_, &held_}) std::erase(*list, r.get());
   lists_stale_ = true;
   if (r->serving) owner_.on_serving(partition_of(id.group), nullptr);
-  if (r->resting) owner_.on_rest(partition_of(id.group), false);
+  if (r->quiesced) owner_.on_rest(partition_of(id.group), false);
   r->raft.stop();
   r->map->watches().close();
   std::shared_ptr<map_state> state = r->map;
@@ -143,11 +143,12 @@ CONFMAN_DECL std::error_code host_groups::deliver(message&& m, bool is_work) {
   if (route.addressee != 0 && route.addressee != replica_route::tag_of(r->core().options().incarnation))
     return errc::unknown_peer;
   // Answers to its last heartbeats would wake a leader that has just begun to rest.
-  if (r->resting && m.term <= r->core().term() && std::holds_alternative<heartbeat_response>(m.body))
+  if (r->quiesced && m.term <= r->core().term() && std::holds_alternative<heartbeat_response>(m.body))
     return {};
   // So would a host that was removed while it was down, for ever. A group that rests has a leader, and
   // refuses.
-  if (r->resting && std::holds_alternative<pre_vote_request>(m.body) && !r->core().members().contains(m.from))
+  if (r->quiesced && std::holds_alternative<pre_vote_request>(m.body) &&
+      !r->core().members().contains(m.from))
     return errc::unknown_peer;
   if (route.generation != 0 && would_pass_for_founder(r->core().members(), m)) return errc::wrong_incarnation;
   m.group = route.group;
@@ -281,8 +282,8 @@ CONFMAN_DECL bool host_groups::end_round() {
     owner_.run(disk_job(std::move(steps)));
   }
   const bool in_turn = std::exchange(in_turn_, false);
-  if (in_turn) let_rest();
-  if (in_turn || pulses_wait_) send_beats(in_turn);
+  if (in_turn) quiesce_idle_groups();
+  if (in_turn || heartbeats_wait_) send_beats(in_turn);
   return !due_.empty();
 }
 

@@ -44,9 +44,10 @@ CONFMAN_DECL void hosted_replica::send(message&& m) {
   if (!beat && !answer) return all.owner_.send(std::move(m));
   host_peer* const to = all.meet(m.to);
   if (!to) return;
-  to->pulses.push_back(beat ? group_pulse{m.group, m.term, false, beat->commit, beat->round, beat->clock}
-                            : group_pulse{m.group, m.term, true, {}, answer->round, answer->clock});
-  all.pulses_wait_ = true;
+  to->group_beats.push_back(
+      beat ? group_heartbeat{m.group, m.term, false, beat->commit, beat->round, beat->clock}
+           : group_heartbeat{m.group, m.term, true, {}, answer->round, answer->clock});
+  all.heartbeats_wait_ = true;
 }
 
 CONFMAN_DECL void hosted_replica::write(write_batch&& batch) {

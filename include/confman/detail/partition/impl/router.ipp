@@ -8,7 +8,7 @@
 #include "confman/detail/partition/route_gathering.hpp"
 #include "confman/detail/partition/route_texts.hpp"
 #include "confman/detail/partition/router.hpp"
-#include "confman/detail/partition/transaction_finder.hpp"
+#include "confman/detail/partition/transaction_recovery.hpp"
 
 namespace confman {
 
@@ -58,14 +58,14 @@ class router::parts final : public host_listener, private detail::route_receiver
     service_.tick();
     writes_.tick();
     reads_.tick();
-    finder_.tick();
+    recovery_.tick();
     std::erase_if(early_, [this](std::uint64_t id) { return ends_early(id); });
     waiters_.trim();
     if (!by_operation_.empty()) by_operation_ = decltype(by_operation_)();
   }
 
   [[nodiscard]] bool idle() const noexcept {
-    return stopped_ || (writes_.size() + reads_.size() + early_.size() == 0 && finder_.idle() &&
+    return stopped_ || (writes_.size() + reads_.size() + early_.size() == 0 && recovery_.idle() &&
                         !service_.any_blocked() && !has_notes());
   }
 
@@ -156,7 +156,7 @@ class router::parts final : public host_listener, private detail::route_receiver
       is_changed_[partition] = 0;
       writes_.changed(partition);
       service_.changed(partition);
-      finder_.changed(partition);
+      recovery_.changed(partition);
     }
     looked_at_.clear();
   }
@@ -241,7 +241,7 @@ class router::parts final : public host_listener, private detail::route_receiver
   detail::route_reads reads_{links};
   detail::route_writes writes_{links, reads_};
   const detail::route_calls calls_{links, reads_, writes_};
-  detail::transaction_finder finder_{calls_, service_};
+  detail::transaction_recovery recovery_{calls_, service_};
   detail::route_table<waiter> waiters_{0};
   // The ids of all waiters, or empty. It lasts from a cancel() to the next tick, so that many cancels share
   // one walk over the waiters, and calls that nobody cancels cost no allocation.

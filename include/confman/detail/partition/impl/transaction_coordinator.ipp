@@ -29,7 +29,7 @@ inline void transaction_coordinator::begin() {
   for (const std::uint64_t half : {calls_.links.random.next(), calls_.links.random.next()})
     for (int shift = 60; shift >= 0; shift -= 4) name_ += "0123456789abcdef"[half >> shift & 15];
   name_ += "." + std::to_string(calls_.links.self.value());
-  undecided_.patience = std::max(undecided_.patience, calls_.links.options.abandoned_ticks);
+  undecided_.timeout = std::max(undecided_.timeout, calls_.links.options.abandoned_ticks);
   undecided_.others.clear();
   for (participant& p : parts_) {
     p.locked_at = 0;
@@ -47,7 +47,7 @@ inline void transaction_coordinator::begin() {
 inline void transaction_coordinator::prepare(std::size_t first, std::size_t end, bool waits) {
   pending_ = end - first;
   for (std::size_t i = first; i != end; ++i) {
-    const intent_record intent{answer_.partition, undecided_.patience, parts_[i].part.items};
+    const intent_record intent{answer_.partition, undecided_.timeout, parts_[i].part.items};
     const std::string items = prepare_step(name_, intent, i == 0 ? &undecided_ : nullptr);
     partition_write write = write_to(parts_[i], items);
     write.waits_for_locks = waits;
@@ -239,12 +239,11 @@ inline void transaction_coordinator::roll_back(bool home_too) {
 
 // Without `home_too` a finder has aborted it: it needs more time.
 inline void transaction_coordinator::begin_anew(bool home_too) {
-  constexpr tick_count most_patience = 64;
+  constexpr tick_count max_timeout = 64;
   roll_back(home_too);
   ++calls_.links.counters.restarted;
   if (!home_too)
-    undecided_.patience =
-        std::min(2 * undecided_.patience, most_patience * calls_.links.options.abandoned_ticks);
+    undecided_.timeout = std::min(2 * undecided_.timeout, max_timeout * calls_.links.options.abandoned_ticks);
   begin();
 }
 

@@ -35,7 +35,7 @@ void for_each_item(std::string_view items, Visit&& visit) {
   std::set<std::string> locks;
   for_each_item(items, [&](std::uint32_t, const transaction_item& item) {
     if (has_key(item))
-      locks.insert(item.kind == item_kind::erase_below ? directory_lock_key(item.key) : lock_key(item.key));
+      locks.insert(item.kind == item_kind::erase_below ? prefix_lock_key(item.key) : lock_key(item.key));
   });
   return locks;
 }
@@ -102,14 +102,14 @@ void for_each_item(std::string_view items, Visit&& visit) {
 CONFMAN_DECL std::string encode_intent(const intent_record& intent) {
   std::string bytes;
   bounded_writer out(bytes);
-  out(two_phases::record_format, intent.home, intent.patience, intent.items);
+  out(two_phases::record_format, intent.home, intent.timeout, intent.items);
   return bytes;
 }
 
 CONFMAN_DECL std::string encode_decision(const decision_record& decision) {
   std::string bytes;
   bounded_writer out(bytes);
-  out(two_phases::record_format, decision.branch, decision.patience, decision.others);
+  out(two_phases::record_format, decision.branch, decision.timeout, decision.others);
   return bytes;
 }
 
@@ -117,7 +117,7 @@ CONFMAN_DECL std::optional<intent_record> decode_intent(std::string_view bytes, 
   std::uint8_t format = 0;
   intent_record intent;
   bounded_reader in(bytes);
-  in(format, intent.home, intent.patience, intent.items);
+  in(format, intent.home, intent.timeout, intent.items);
   if (!in.complete() || format != two_phases::record_format || intent.home >= partitions) return std::nullopt;
   return intent;
 }
@@ -127,7 +127,7 @@ CONFMAN_DECL std::optional<decision_record> decode_decision(std::string_view byt
   std::uint8_t format = 0;
   decision_record decision;
   bounded_reader in(bytes);
-  in(format, decision.branch, decision.patience, decision.others);
+  in(format, decision.branch, decision.timeout, decision.others);
   if (!in.complete() || format != two_phases::record_format) return std::nullopt;
   for (const partition_id other : decision.others)
     if (other >= partitions) return std::nullopt;

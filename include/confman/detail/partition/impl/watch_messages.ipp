@@ -12,13 +12,13 @@ inline constexpr std::uint8_t watch_message_version = 1;
 
 template <class Archive, class Question>
 void watch_question_fields(Archive& archive, Question& q) {
-  archive(q.feed, q.turn, q.ends, q.partition, q.what.keys, q.what.prefixes, q.what.after,
+  archive(q.stream_id, q.turn, q.ends, q.partition, q.what.keys, q.what.prefixes, q.what.after,
           q.what.every_change);
 }
 
 template <class Archive, class Answer>
 void watch_answer_fields(Archive& archive, Answer& a) {
-  archive(a.feed, a.turn, a.fate, a.taken, a.batch.through, a.batch.from_snapshot, a.batch.anew);
+  archive(a.stream_id, a.turn, a.fate, a.taken, a.batch.through, a.batch.from_snapshot, a.batch.anew);
 }
 
 CONFMAN_DECL shared_bytes encode_watch_message(const watch_message& what) {
@@ -69,7 +69,7 @@ CONFMAN_DECL result<watch_message> decode_watch_message(std::string_view bytes) 
   } else {
     auto& answer = found.emplace<watch_answer>();
     watch_answer_fields(in, answer);
-    if (answer.fate > feed_fate::compacted) in.fail("a feed has an unknown status");
+    if (answer.fate > stream_fate::compacted) in.fail("a feed has an unknown status");
     read_watched_changes(in, answer.batch);
   }
   if (!in.complete())

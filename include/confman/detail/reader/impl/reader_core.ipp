@@ -15,11 +15,11 @@ CONFMAN_DECL reader_core::reader_core(core_options options, reader_owner& owner,
       random_(seed),
       relay_number_(options_.address.empty() ? 0 : random_.next() | 1),
       mirror_(options_.prefix, options_.history, options_.max_state_bytes),
-      book_(options_.sources, random_.next()),
+      known_sources_(options_.sources, random_.next()),
       silence_({.expected = options_.heartbeat,
                 .least_deviation = options_.heartbeat / 4,
                 .shortest = 2 * options_.heartbeat,
-                .longest = std::max(10 * options_.heartbeat, options_.patience)}) {
+                .longest = std::max(10 * options_.heartbeat, options_.timeout)}) {
   cluster_.name = options_.cluster;
   if (relay_number_ == 0) return;
   const auto sample = [this](std::string_view prefix) { return others(prefix); };
@@ -76,7 +76,7 @@ CONFMAN_DECL void reader_core::on_lost(link_id source, const failure& why, insta
   failure told(why ? why.code : make_error_code(errc::unreachable),
                why.what.find(address) != std::string::npos ? why.what : address + ": " + why.what);
   if (told.code == errc::wrong_cluster) told.code = other_cluster_code(address);
-  book_.failed(address, now + options_.heartbeat / 4);
+  known_sources_.failed(address, now + options_.heartbeat / 4);
   if (c != candidates_.end()) {
     candidates_.erase(c);
     note(told);
@@ -100,7 +100,7 @@ CONFMAN_DECL void reader_core::ask(link& to, bool first, instant now) {
   if (relay_) request.offer = offer();
   if (!first && now >= next_sample_) {
     // A reader must know of other sources before it needs one.
-    const bool soon = news_.crowded || book_.relays() < source_book::max_relays / 3;
+    const bool soon = news_.crowded || known_sources_.relays() < source_list::max_relays / 3;
     request.wants_others = true;
     next_sample_ = now + about(options_.heartbeat * (soon ? 5 : 25));
   }
@@ -116,7 +116,7 @@ CONFMAN_DECL void reader_core::hear_source(const feed_answer& answer, instant no
   if (!failed) failed = take_page(answer, now);
   if (failed) {
     // A source that has sent wrong keys will probably do so again, and each try may cost a whole state.
-    book_.rest(from.address, now + options_.heartbeat * (failed.code == errc::busy ? 2 : 25));
+    known_sources_.rest(from.address, now + options_.heartbeat * (failed.code == errc::busy ? 2 : 25));
     // Any other source has as many keys.
     if (failed.code == errc::state_full) next_search_ = now + about(300 * options_.heartbeat);
     return lose_source(failed, true);
@@ -200,7 +200,7 @@ CONFMAN_DECL void reader_core::pin(const link& from, const feed_answer& answer) 
 // wrong_cluster tells the operator to act, and stops the reader's writes. A referral that is merely out of
 // date needs neither: its source is just no longer reachable at that address.
 CONFMAN_DECL std::error_code reader_core::other_cluster_code(const std::string& address) const {
-  const std::vector<std::string> known = book_.members();
+  const std::vector<std::string> known = known_sources_.members();
   const bool was_member =
       mirror_.revision() != 0 && std::find(known.begin(), known.end(), address) != known.end();
   return is_configured(address) || was_member ? errc::wrong_cluster : errc::unreachable;
@@ -211,10 +211,10 @@ CONFMAN_DECL void reader_core::learn_from(const link& from, const feed_answer& a
   // A fresh answer proves that this cluster runs, so the saved state of another one must not be published.
   if (saved_ && is_fresh(answer) && saved_->cluster.contradicts(answer.cluster)) saved_.reset();
   if (!answer.others.empty() || from.first)
-    book_.answered(from.address, static_cast<std::uint32_t>(answer.path.size()));
+    known_sources_.answered(from.address, static_cast<std::uint32_t>(answer.path.size()));
   for (const gossip::source& other : answer.others) {
     if (!other.covers(options_.prefix) || other.address == options_.address) continue;
-    book_.learn(other);
+    known_sources_.learn(other);
     if (search_.why == reason::crowded && other.room != 0 && search_.resumes > now + 8 * options_.heartbeat)
       search_.resumes = now + about(5 * options_.heartbeat);
   }
@@ -303,8 +303,8 @@ CONFMAN_DECL void reader_core::lose_source(const failure& why, bool close) {
 // A page may take far longer than a heartbeat, and a change of source would begin the delivery anew.
 CONFMAN_DECL instant reader_core::silent_at() const noexcept {
   if (!source_) return instant::max();
-  const duration suspect = mirror_.next_page() != 0 ? options_.patience : silence_.limit();
-  return source_->asked + suspect + (silent_ ? options_.patience : duration(0));
+  const duration suspect = mirror_.next_page() != 0 ? options_.timeout : silence_.limit();
+  return source_->asked + suspect + (silent_ ? options_.timeout : duration(0));
 }
 
 CONFMAN_DECL void reader_core::on_time(instant now) {
@@ -312,7 +312,7 @@ CONFMAN_DECL void reader_core::on_time(instant now) {
   if (now >= silent_at()) {
     const failure why(errc::timed_out, "the source " + source_->address + " has stopped responding");
     if (std::exchange(silent_, true)) {
-      book_.failed(source_->address, now);
+      known_sources_.failed(source_->address, now);
       lose_source(why, true);
     } else {
       note(why);
@@ -324,12 +324,12 @@ CONFMAN_DECL void reader_core::on_time(instant now) {
 
 CONFMAN_DECL void reader_core::settle(instant now) {
   const bool may_start = saved_ && (!source_ || silent_);
-  if (may_start && now >= started_ + options_.start_patience) start_from_disk(now);
+  if (may_start && now >= started_ + options_.first_timeout) start_from_disk(now);
   look_around(now);
   if (relay_) run_relay(now);
   keep_house(now);
   due_ = std::min({silent_at(), search_due(now), next_collect_});
-  if (saved_ && may_start) due_ = std::min(due_, started_ + options_.start_patience);
+  if (saved_ && may_start) due_ = std::min(due_, started_ + options_.first_timeout);
   if (!saving_ && unsaved()) due_ = std::min(due_, next_save_);
 }
 
@@ -436,7 +436,7 @@ CONFMAN_DECL std::vector<gossip::source> reader_core::others(std::string_view pr
   constexpr std::size_t of_each = 8;
   std::vector<gossip::source> all;
   if (relay_->swim) all = relay_->swim->sample(prefix, of_each);
-  std::vector<std::string> members = book_.members();
+  std::vector<std::string> members = known_sources_.members();
   members.resize(std::min(members.size(), of_each));
   for (std::string& address : members)
     if (gossip::source member{std::move(address), "", 0, 0}; gossip::well_formed(member))
@@ -474,7 +474,7 @@ CONFMAN_DECL void reader_core::run_gossip(instant now) {
     relay.moved = relay.learnt = true;
   }
   if (std::exchange(relay.learnt, false)) {
-    std::vector<std::string> members = book_.members();
+    std::vector<std::string> members = known_sources_.members();
     relay.swim->set_members(members.empty() ? options_.sources : std::move(members));
   }
   const gossip::source self = offer();

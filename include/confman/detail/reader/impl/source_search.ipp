@@ -45,8 +45,8 @@ CONFMAN_DECL void reader_core::look_around(instant now) {
   age_candidates(now);
   if (now < search_.resumes) return;
   if (search_.asked == 0 && relays() != nullptr)
-    for (const gossip::source& other : relay_->swim->sample(options_.prefix, source_book::max_relays / 2))
-      book_.learn(other);
+    for (const gossip::source& other : relay_->swim->sample(options_.prefix, source_list::max_relays / 2))
+      known_sources_.learn(other);
   // The next source is dead, too, as often as any, and nobody knows it yet: so ask two. But not at the very
   // first, when thousands of readers that start together know only the members.
   const bool begins = !ever_fed_ && search_.rounds == 0 && search_.asked == 0;
@@ -70,7 +70,7 @@ CONFMAN_DECL void reader_core::age_candidates(instant now) {
     // If its queue is longer than the patience, asking again would only keep it so: for all readers, for
     // ever.
     patient_ = std::max(patient_, std::min(2 * c->patient, 4));
-    book_.failed(c->address, now);
+    known_sources_.failed(c->address, now);
     owner_.close(c->id);
     c = candidates_.erase(c);
   }
@@ -87,7 +87,7 @@ CONFMAN_DECL bool reader_core::ask_another(bool nobody_pending, instant now) {
                        : ever_fed_ || search_.rounds >= 2 ? urgency::last_resort
                        : search_.rounds == 1              ? urgency::insisting
                                                           : urgency::if_room;
-  source_book::wish wanted;
+  source_list::wish wanted;
   if ((lost && ever_fed_) || (on_its_own && search_.rounds != 0)) wanted.need = urgency::insisting;
   if (on_its_own && search_.rounds >= 2 && search_.asked + 1 == asks_in_a_round()) wanted.need = most;
   wanted.for_relay = relay_ != nullptr;
@@ -98,20 +98,20 @@ CONFMAN_DECL bool reader_core::ask_another(bool nobody_pending, instant now) {
   if (relay_) wanted.but.push_back(options_.address);
   for (const link& c : candidates_) wanted.but.push_back(c.address);
 
-  std::optional<std::string> address = book_.pick(wanted, now);
+  std::optional<std::string> address = known_sources_.pick(wanted, now);
   while (!address && nobody_pending && wanted.need < most) {
     wanted.need = wanted.need == urgency::if_room ? urgency::insisting : urgency::last_resort;
-    address = book_.pick(wanted, now);
+    address = known_sources_.pick(wanted, now);
   }
   if (!address) return false;
   ++search_.asked;
   // The more of them don't answer, the less likely it is that they are dead.
   const int doubled = 1 << std::min<std::size_t>(candidates_.size() / 2, 3);
   link& to = candidates_.emplace_back();
-  to.expected = now + std::min(options_.heartbeat * 3 / 4 * doubled * slowness(), options_.patience);
+  to.expected = now + std::min(options_.heartbeat * 3 / 4 * doubled * slowness(), options_.timeout);
   to.patient = patient_;
-  to.given_up = now + options_.patience * patient_ +
-                (patient_ == 1 ? duration(0) : about(options_.patience) - options_.patience);
+  to.given_up = now + options_.timeout * patient_ +
+                (patient_ == 1 ? duration(0) : about(options_.timeout) - options_.timeout);
   to.id = ++last_number_;
   to.address = *std::move(address);
   to.need = wanted.need;
@@ -153,7 +153,7 @@ CONFMAN_DECL void reader_core::end_round(instant now) {
 
 CONFMAN_DECL void reader_core::dismiss_candidates(instant now) {
   for (const link& c : std::exchange(candidates_, {})) {
-    if (c.overdue) book_.failed(c.address, now);
+    if (c.overdue) known_sources_.failed(c.address, now);
     owner_.close(c.id);
   }
 }
@@ -174,14 +174,14 @@ CONFMAN_DECL void reader_core::hear_candidate(link from, const feed_answer& answ
   if (!refused && is_better(answer, now)) return take_source(std::move(from), answer, now);
   owner_.close(from.id);
   if (refused && refused.code != errc::busy)
-    book_.failed(from.address, now + 5 * options_.heartbeat);
+    known_sources_.failed(from.address, now + 5 * options_.heartbeat);
   else if (answer.said == verdict::full || answer.said == verdict::leads)
-    book_.was_full(from.address, from.need, answer.said == verdict::leads, now);
+    known_sources_.was_full(from.address, from.need, answer.said == verdict::leads, now);
   else
-    book_.rest(from.address, now + options_.heartbeat);
+    known_sources_.rest(from.address, now + options_.heartbeat);
   // Where one member is full, the others are, too, and one of them leads. A plain reader spares them.
-  if (answer.said == verdict::full && answer.path.empty() && !relay_ && book_.relays() != 0)
-    for (const std::string& member : book_.members()) book_.is_full(member, now);
+  if (answer.said == verdict::full && answer.path.empty() && !relay_ && known_sources_.relays() != 0)
+    for (const std::string& member : known_sources_.members()) known_sources_.is_full(member, now);
   if (refused)
     note(refused);
   else if (search_.why == reason::lost)
@@ -195,7 +195,7 @@ CONFMAN_DECL bool reader_core::is_better(const feed_answer& answer, instant now)
   const bool fresh = is_fresh(answer) && !answer.adrift;
   // An old state is better than an older one. But a reader can't give its first state back, and an old one
   // may be of a cluster that is gone: so at the start only a fresh source counts.
-  const bool starts = mirror_.revision() == 0 && (saved_ || now < started_ + options_.start_patience);
+  const bool starts = mirror_.revision() == 0 && (saved_ || now < started_ + options_.first_timeout);
   if (search_.why >= reason::stale) return fresh || (!starts && answer.revision > mirror_.revision());
   if (!fresh || answer.crowded || mirror_.next_page() != 0) return false;
   return search_.why == reason::crowded || answer.path.size() < news_.path.size();
@@ -203,10 +203,10 @@ CONFMAN_DECL bool reader_core::is_better(const feed_answer& answer, instant now)
 
 CONFMAN_DECL void reader_core::take_source(link from, const feed_answer& answer, instant now) {
   if (source_ && silent_) {
-    book_.failed(source_->address, now);
+    known_sources_.failed(source_->address, now);
     lose_source({errc::timed_out, "the source " + source_->address + " has stopped responding"}, true);
   } else if (source_) {
-    book_.rest(source_->address, now + 5 * options_.heartbeat);
+    known_sources_.rest(source_->address, now + 5 * options_.heartbeat);
     owner_.close(source_->id);
   }
   dismiss_candidates(now);

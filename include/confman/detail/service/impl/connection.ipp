@@ -21,7 +21,7 @@ inline constexpr std::size_t few_requests = 8;
 // A client has to send or take so much in options.clients.stall_timeout, or all that there is.
 inline constexpr std::size_t progress_bytes = std::size_t{256} << 10;
 // The same while others lack the room that it holds.
-inline constexpr std::chrono::seconds patience_when_full{1};
+inline constexpr std::chrono::seconds timeout_when_full{1};
 
 [[nodiscard]] inline std::string in_words(const char* option, std::chrono::milliseconds time) {
   return std::to_string(time.count()) + " ms (options.clients." + option + ")";
@@ -44,7 +44,7 @@ CONFMAN_DECL void task::answer(protocol::answer_body body, bool last, failure er
 
 // --- opening
 
-CONFMAN_DECL connection::connection(server& at, door::ticket ticket)
+CONFMAN_DECL connection::connection(server& at, connection_limiter::ticket ticket)
     : home(at), ticket_(std::move(ticket)), stream_(at.executor) {}
 
 CONFMAN_DECL void connection::begin(native_socket descriptor) {
@@ -237,7 +237,7 @@ CONFMAN_DECL failure connection::admit(const request_reader::request_head& head)
   if (here != 0 && here + head.bytes > most.per_connection) return most.refusal(true);
   const std::size_t of_others = home.used[resource::request_bytes] - unread_.amount();
   if (of_others >= most.in_all) {
-    home.room_wanted_until = clock::now() + 2 * patience_when_full;
+    home.room_wanted_until = clock::now() + 2 * timeout_when_full;
     return most.refusal(false);
   }
   if (who_.rights->write.empty() && of_others >= most.in_all / 2)
@@ -252,7 +252,7 @@ CONFMAN_DECL failure connection::admit(const request_reader::request_head& head)
 CONFMAN_DECL bool connection::holds_up_requests(clock::time_point now) {
   std::error_code ignored;
   return now < home.room_wanted_until && home.full(resource::request_bytes) && unread_.amount() != 0 &&
-         now - heard_at_ > patience_when_full && reader_.head() && !reader_.complete() &&
+         now - heard_at_ > timeout_when_full && reader_.head() && !reader_.complete() &&
          stream_.socket().available(ignored) == 0;
 }
 
@@ -353,7 +353,7 @@ CONFMAN_DECL failure connection::overdue(clock::time_point now) const {
     if (now - wrote_at_ > bounds.stall_timeout)
       return {errc::timed_out,
               "it has not read its responses for " + in_words("stall_timeout", bounds.stall_timeout)};
-    if (writing_ && home.full(resource::answer_bytes) && now - wrote_at_ > patience_when_full)
+    if (writing_ && home.full(resource::answer_bytes) && now - wrote_at_ > timeout_when_full)
       return {errc::busy,
               "it is not reading its responses, and other clients need the buffer space "
               "(options.clients.max_answer_bytes)"};

@@ -27,10 +27,10 @@ class listing final : public task {
  public:
   using opener = std::function<result<pager>()>;
 
-  listing(const order& o, opener open) : task(o.client, o.id), open_(std::move(open)) {}
+  listing(const request_context& o, opener open) : task(o.client, o.id), open_(std::move(open)) {}
 
   // Returns the function that lets it begin, or ends it with an error.
-  [[nodiscard]] static std::function<void(const failure&)> prepare(const order& o, opener open) {
+  [[nodiscard]] static std::function<void(const failure&)> prepare(const request_context& o, opener open) {
     const auto made = std::make_shared<listing>(o, std::move(open));
     o.client.add(made);
     return [weak = std::weak_ptr(made)](const failure& error) {
@@ -60,9 +60,9 @@ class listing final : public task {
   }
 
   void look(clock::time_point now) override {
-    const std::chrono::milliseconds patience = client_.home.settings.clients.stall_timeout;
-    if (allowed_ == 0 && now - answered_at_ > patience)
-      fail({errc::timed_out, "the next page was not requested within " + std::to_string(patience.count()) +
+    const std::chrono::milliseconds timeout = client_.home.settings.clients.stall_timeout;
+    if (allowed_ == 0 && now - answered_at_ > timeout)
+      fail({errc::timed_out, "the next page was not requested within " + std::to_string(timeout.count()) +
                                  " ms (options.clients.stall_timeout): restart the request"});
   }
 
@@ -74,7 +74,7 @@ class listing final : public task {
 
   opener open_;
   pager pages_;
-  claim place_ = client_.take(resource::listings, 0);
+  quota_guard place_ = client_.take(resource::listings, 0);
   bool may_begin_ = false;
 };
 
@@ -145,7 +145,7 @@ class list_pager {
   std::uint64_t left_;
 };
 
-CONFMAN_DECL void carry_out(const order& o, protocol::list&& r) {
+CONFMAN_DECL void handle(const request_context& o, protocol::list&& r) {
   const protocol::freshness fresh = r.fresh;
   const map_reader& state = o.client.home.map().state();
   o.when_fresh(fresh, listing::prepare(o, [&state, asked = std::move(r)]() -> result<pager> {
@@ -178,7 +178,7 @@ template <class Page, class Item>
   });
 }
 
-CONFMAN_DECL void carry_out(const order& o, protocol::history&& r) {
+CONFMAN_DECL void handle(const request_context& o, protocol::history&& r) {
   served_map& map = o.client.home.map();
   o.when_fresh(r.fresh, listing::prepare(o, [&map, key = std::move(r.key)] {
                  const version at = map.state().read().at();
@@ -187,7 +187,7 @@ CONFMAN_DECL void carry_out(const order& o, protocol::history&& r) {
                }));
 }
 
-CONFMAN_DECL void carry_out(const order& o, protocol::diff&& r) {
+CONFMAN_DECL void handle(const request_context& o, protocol::diff&& r) {
   served_map& map = o.client.home.map();
   o.when_fresh(r.fresh, listing::prepare(o, [&map, from = r.from, to = r.to, prefix = std::move(r.prefix)] {
                  const protocol::diff_page blank{{}, to.value_or(map.state().revision())};
@@ -195,7 +195,7 @@ CONFMAN_DECL void carry_out(const order& o, protocol::diff&& r) {
                }));
 }
 
-CONFMAN_DECL void carry_out(const order& o, protocol::revert&& r) {
+CONFMAN_DECL void handle(const request_context& o, protocol::revert&& r) {
   const server& home = o.client.home;
   const auto only_page = [&home, what = std::move(r.what), to = r.to](std::size_t) -> result<page> {
     // Its values are copies, which must not wait for room.
@@ -257,7 +257,7 @@ class backup_file {
   std::uint64_t offset_ = 0;
 };
 
-CONFMAN_DECL void carry_out(const order& o, protocol::backup&&) {
+CONFMAN_DECL void handle(const request_context& o, protocol::backup&&) {
   server& home = o.client.home;
   if (!home.backup.expired())
     return o.refuse(

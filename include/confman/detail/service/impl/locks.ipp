@@ -7,7 +7,7 @@
 #include <string>
 #include <utility>
 
-#include "confman/detail/async/host_post.hpp"
+#include "confman/detail/async/application_post.hpp"
 #include "confman/detail/group/keep_alive.hpp"
 #include "confman/detail/service/requests.hpp"
 
@@ -18,7 +18,7 @@ namespace confman::service {
 // so. So there are never two believers, whatever becomes of connection and member.
 class lock_task final : public task {
  public:
-  explicit lock_task(const order& o) : task(o.client, o.id) {}
+  explicit lock_task(const request_context& o) : task(o.client, o.id) {}
   ~lock_task() override {
     if (order_) order_->cancel();
   }
@@ -33,7 +33,7 @@ class lock_task final : public task {
     order_->who = actor + (actor.empty() || r.who.empty() ? "" : ": ") + r.who;
     order_->done = [executor = client_.home.executor, self = weak_from_this()](
                        const failure& error, std::shared_ptr<client_lock> got) {
-      (void)detail::post_to_host(executor, [self, error, lock = std::move(got)] {
+      (void)detail::post_to_application(executor, [self, error, lock = std::move(got)] {
         const auto waiting = std::static_pointer_cast<lock_task>(self.lock());
         if (waiting) waiting->client_.guard([&] { waiting->answered(error, lock); });
       });
@@ -85,7 +85,7 @@ class lock_task final : public task {
                                         static_cast<std::uint64_t>(time_to_live.count())}});
   }
 
-  const claim count_ = client_.take(resource::locks, 1);
+  const quota_guard count_ = client_.take(resource::locks, 1);
   std::shared_ptr<lock_order> order_;  // while it waits
   std::shared_ptr<client_lock> lock_;
   std::shared_ptr<task> self_;  // see abandon()
@@ -93,7 +93,7 @@ class lock_task final : public task {
   clock::time_point leased_until_;
 };
 
-CONFMAN_DECL void carry_out(const order& o, protocol::lock&& r) {
+CONFMAN_DECL void handle(const request_context& o, protocol::lock&& r) {
   constexpr std::size_t max_who_bytes = 4096;
   server& home = o.client.home;
   if (home.ended()) return o.refuse(failure(errc::stopped));
@@ -111,7 +111,7 @@ CONFMAN_DECL void carry_out(const order& o, protocol::lock&& r) {
   lock->ask(std::move(r));
 }
 
-CONFMAN_DECL void carry_out(const order& o, protocol::renew_lock&& r) {
+CONFMAN_DECL void handle(const request_context& o, protocol::renew_lock&& r) {
   const auto lock = std::dynamic_pointer_cast<lock_task>(o.client.find(r.lock_id));
   const std::chrono::milliseconds lease = lock ? lock->renew() : std::chrono::milliseconds();
   if (lease.count() > 0) return o.answer(protocol::lease_answer{static_cast<std::uint64_t>(lease.count())});

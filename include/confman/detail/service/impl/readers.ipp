@@ -7,26 +7,26 @@
 #include <utility>
 #include <vector>
 
-#include "confman/detail/async/host_post.hpp"
+#include "confman/detail/async/application_post.hpp"
 #include "confman/detail/reader/member_feed.hpp"
-#include "confman/detail/service/reader_desk.hpp"
+#include "confman/detail/service/feed_server.hpp"
 #include "confman/detail/service/requests.hpp"
 
 namespace confman::service {
 
 // It lasts as long as its connection, under an id that no request can have.
-class reader_desk::fed_reader final : public task {
+class feed_server::fed_reader final : public task {
  public:
   static constexpr std::uint64_t task_id = 0;
 
-  fed_reader(connection& of, reader_desk& at) : task(of, task_id), link(++at.last_link_), desk_(at) {
-    desk_.links_.emplace(link, this);
+  fed_reader(connection& of, feed_server& at) : task(of, task_id), link(++at.last_link_), feeds_(at) {
+    feeds_.links_.emplace(link, this);
   }
   ~fed_reader() override {
-    desk_.links_.erase(link);
+    feeds_.links_.erase(link);
     // Later: a connection may end while the desk answers it.
-    (void)detail::post_to_host(desk_.executor_, [weak = desk_.weak_from_this(), gone = link] {
-      if (const auto desk = weak.lock(); desk && !desk->finished_) desk->on_gone(gone);
+    (void)detail::post_to_application(feeds_.executor_, [weak = feeds_.weak_from_this(), gone = link] {
+      if (const auto feeds = weak.lock(); feeds && !feeds->finished_) feeds->on_gone(gone);
     });
   }
   void look(clock::time_point) override {}
@@ -36,10 +36,10 @@ class reader_desk::fed_reader final : public task {
   std::uint64_t request = 0;  // that waits for its answer; 0: none
 
  private:
-  reader_desk& desk_;
+  feed_server& feeds_;
 };
 
-CONFMAN_DECL void reader_desk::ask(const order& o, readers::feed_request&& request) {
+CONFMAN_DECL void feed_server::ask(const request_context& o, readers::feed_request&& request) {
   auto fed = std::static_pointer_cast<fed_reader>(o.client.find(fed_reader::task_id));
   if (!fed) o.client.add(fed = std::make_shared<fed_reader>(o.client, *this));
   if (fed->request != 0)
@@ -49,7 +49,7 @@ CONFMAN_DECL void reader_desk::ask(const order& o, readers::feed_request&& reque
   on_request(fed->link, std::move(request));
 }
 
-CONFMAN_DECL void reader_desk::deliver(readers::link_id link, const readers::feed_answer& what) {
+CONFMAN_DECL void feed_server::deliver(readers::link_id link, const readers::feed_answer& what) {
   const auto found = links_.find(link);
   if (found == links_.end() || found->second->request == 0) return;
   const std::uint64_t id = std::exchange(found->second->request, 0);
@@ -57,7 +57,7 @@ CONFMAN_DECL void reader_desk::deliver(readers::link_id link, const readers::fee
   client->guard([&] { client->send({id, true, {}, protocol::carried_answer{encode(what)}}); });
 }
 
-CONFMAN_DECL void reader_desk::dismiss(readers::link_id link) {
+CONFMAN_DECL void feed_server::dismiss(readers::link_id link) {
   const auto found = links_.find(link);
   if (found == links_.end()) return;
   const std::shared_ptr<connection> client = found->second->client();
@@ -69,14 +69,14 @@ CONFMAN_DECL void reader_desk::dismiss(readers::link_id link) {
 }
 
 // Made for the first reader: a member without any has no watch and no timer for them.
-class member_desk final : public reader_desk, private readers::member_owner {
+class member_feed_server final : public feed_server, private readers::member_owner {
  public:
-  explicit member_desk(server& at) : reader_desk(at.executor), home_(at), timer_(at.executor) {}
+  explicit member_feed_server(server& at) : feed_server(at.executor), home_(at), timer_(at.executor) {}
 
   void begin() {
-    const auto changed = [executor = executor_, work = guarded([](member_desk& self) {
+    const auto changed = [executor = executor_, work = guarded([](member_feed_server& self) {
                                                   self.feed_->on_change(feed_time());
-                                                })] { (void)detail::post_to_host(executor, work); };
+                                                })] { (void)detail::post_to_application(executor, work); };
     feed_.emplace(home_.source.state(),
                   readers::cluster_identity{home_.settings.cluster, home_.map().cluster()},
                   source_options_of(home_.settings.clients), static_cast<member_owner&>(*this), changed,
@@ -88,7 +88,7 @@ class member_desk final : public reader_desk, private readers::member_owner {
   template <class Work>
   [[nodiscard]] std::function<void()> guarded(Work work) {
     return [weak = weak_from_this(), work] {
-      const auto self = std::static_pointer_cast<member_desk>(weak.lock());
+      const auto self = std::static_pointer_cast<member_feed_server>(weak.lock());
       if (!self || self->finished_) return;
       work(*self);
       self->set_timer();
@@ -109,7 +109,7 @@ class member_desk final : public reader_desk, private readers::member_owner {
     return feed_->on_gossip(m, feed_time());
   }
   void finish() override {
-    reader_desk::finish();
+    feed_server::finish();
     timer_.cancel();
     feed_.reset();
   }
@@ -119,8 +119,8 @@ class member_desk final : public reader_desk, private readers::member_owner {
   void prove() override {
     if (home_.ended()) return;
     home_.map().read_barrier(linearizable, [weak = weak_from_this()](std::error_code code) {
-      if (const auto self = std::static_pointer_cast<member_desk>(weak.lock()))
-        self->guarded([code](member_desk& desk) { desk.feed_->on_proof(!code, feed_time()); })();
+      if (const auto self = std::static_pointer_cast<member_feed_server>(weak.lock()))
+        self->guarded([code](member_feed_server& feeds) { feeds.feed_->on_proof(!code, feed_time()); })();
     });
   }
 
@@ -142,7 +142,7 @@ class member_desk final : public reader_desk, private readers::member_owner {
     if (due >= timer_due_) return;
     timer_due_ = due;
     timer_.expires_after(std::max(due, now) - now);
-    timer_.async_wait([work = guarded([](member_desk& self) {
+    timer_.async_wait([work = guarded([](member_feed_server& self) {
                          self.timer_due_ = readers::instant::max();
                          self.feed_->on_time(feed_time());
                        })](std::error_code replaced) {
@@ -158,35 +158,35 @@ class member_desk final : public reader_desk, private readers::member_owner {
 };
 
 // Errors: stopped.
-[[nodiscard]] inline result<reader_desk*> desk_of(server& home) {
+[[nodiscard]] inline result<feed_server*> feed_server_of(server& home) {
   if (home.ended()) return failure(errc::stopped, "it is shutting down");
   if (!home.readers) {
     if (!home.map().cluster()) return failure(errc::stopped, "it is still starting");
-    const auto made = std::make_shared<member_desk>(home);
+    const auto made = std::make_shared<member_feed_server>(home);
     made->begin();
     home.readers = made;
   }
   return home.readers.get();
 }
 
-CONFMAN_DECL void carry_out(const order& o, protocol::feed&& r) {
+CONFMAN_DECL void handle(const request_context& o, protocol::feed&& r) {
   result<readers::feed_request> asked = readers::decode_request(r.bytes);
   if (!asked) return o.refuse(asked.error());
   const caller& who = o.client.who();
   if (failure refused = authorize(who, protocol::list{asked->prefix})) return o.refuse(std::move(refused));
   if (failure refused = asked->offer || asked->relay != 0 ? authorize(who, protocol::gossip{}) : failure())
     return o.refuse(std::move(refused));
-  const result<reader_desk*> desk = desk_of(o.client.home);
-  if (!desk) return o.refuse(desk.error());
-  (*desk)->ask(o, *std::move(asked));
+  const result<feed_server*> feeds = feed_server_of(o.client.home);
+  if (!feeds) return o.refuse(feeds.error());
+  (*feeds)->ask(o, *std::move(asked));
 }
 
-CONFMAN_DECL void carry_out(const order& o, protocol::gossip&& r) {
+CONFMAN_DECL void handle(const request_context& o, protocol::gossip&& r) {
   const result<gossip::message> heard = gossip::decode(r.bytes);
   if (!heard) return o.refuse(heard.error());
-  const result<reader_desk*> desk = desk_of(o.client.home);
-  if (!desk) return o.refuse(desk.error());
-  const std::optional<gossip::message> reply = (*desk)->on_gossip(*heard);
+  const result<feed_server*> feeds = feed_server_of(o.client.home);
+  if (!feeds) return o.refuse(feeds.error());
+  const std::optional<gossip::message> reply = (*feeds)->on_gossip(*heard);
   o.answer(protocol::carried_answer{reply ? encode(*reply) : std::string()});
 }
 

@@ -90,7 +90,7 @@ CONFMAN_DECL failure check_size(const options& o, const caller& who, std::size_t
               ": nothing was done; split it into smaller requests"};
 }
 
-CONFMAN_DECL result<call_pointer> order::begin_call() const {
+CONFMAN_DECL result<call_pointer> request_context::begin_call() const {
   if (client.home.ended()) return failure(errc::stopped);
   if (failure full = client.lacks(resource::requests)) return full;
   client.home.share.charge(cost_of_call);
@@ -98,8 +98,8 @@ CONFMAN_DECL result<call_pointer> order::begin_call() const {
                                      client.take(resource::request_bytes, bytes)});
 }
 
-CONFMAN_DECL void order::when_fresh(const protocol::freshness& fresh,
-                                    std::function<void(const failure&)> then) const {
+CONFMAN_DECL void request_context::when_fresh(const protocol::freshness& fresh,
+                                              std::function<void(const failure&)> then) const {
   using level = protocol::freshness::level;
   served_map& map = client.home.map();
   if (fresh.kind == level::local ||
@@ -124,31 +124,31 @@ CONFMAN_DECL void order::when_fresh(const protocol::freshness& fresh,
 
 // --- the connection's own
 
-inline void carry_out(const order& o, protocol::hello&&) {
+inline void handle(const request_context& o, protocol::hello&&) {
   o.client.dismiss(
       {errc::bad_frame,
        "a second protocol handshake (hello) arrived on one connection: check which program sends it"});
 }
 
-inline void carry_out(const order& o, protocol::ping&&) {
+inline void handle(const request_context& o, protocol::ping&&) {
   served_source& map = o.client.home.source;
   node_status now = map.status();
   digest_incarnations(now.members);
-  o.answer(
-      protocol::pong{now.leader, map.state().revision(), map.ready(), protocol::directories_of(now.members)});
+  o.answer(protocol::pong{now.leader, map.state().revision(), map.ready(),
+                          protocol::incarnations_of(now.members)});
 }
 
-inline void carry_out(const order& o, protocol::more&& r) {
+inline void handle(const request_context& o, protocol::more&& r) {
   if (const std::shared_ptr<task> stream = o.client.find(o.id)) stream->allow(r.answers);
 }
 
-inline void carry_out(const order& o, protocol::cancel&&) {
+inline void handle(const request_context& o, protocol::cancel&&) {
   o.client.remove(o.id);
 }
 
 // --- reads of one entry
 
-inline void carry_out(const order& o, protocol::get&& r) {
+inline void handle(const request_context& o, protocol::get&& r) {
   o.when_fresh(r.fresh, [o, key = std::move(r.key), revision = r.revision](const failure& stale) {
     if (stale) return o.refuse(stale);
     const map_reader& state = o.client.home.map().state();
@@ -158,7 +158,7 @@ inline void carry_out(const order& o, protocol::get&& r) {
   });
 }
 
-inline void carry_out(const order& o, protocol::holder&& r) {
+inline void handle(const request_context& o, protocol::holder&& r) {
   o.when_fresh(r.fresh, [o, key = std::move(r.key)](const failure& stale) {
     if (stale) return o.refuse(stale);
     server& home = o.client.home;
@@ -167,7 +167,7 @@ inline void carry_out(const order& o, protocol::holder&& r) {
   });
 }
 
-inline void carry_out(const order& o, protocol::status&& r) {
+inline void handle(const request_context& o, protocol::status&& r) {
   const server& home = o.client.home;
   const map_reader& state = home.map().state();
   const bool sees = sees_everything(o.client.who());
@@ -210,7 +210,7 @@ CONFMAN_DECL void tell_of_administration(const connection& client, const std::st
 
 // Calls begin(done), and tells the log who has asked for it.
 template <class Begin>
-void administer(const order& o, const std::string& what, Begin begin) {
+void administer(const request_context& o, const std::string& what, Begin begin) {
   const result<call_pointer> waits = o.begin_call();
   if (!waits) return o.refuse(waits.error());
   tell_of_administration(o.client, what);
@@ -225,20 +225,20 @@ void administer(const order& o, const std::string& what, Begin begin) {
   });
 }
 
-inline void carry_out(const order& o, protocol::change_members&& r) {
+inline void handle(const request_context& o, protocol::change_members&& r) {
   administer(o, "change the members: " + changes_in_words(r), [&](served_map::cluster_done done) {
     o.client.home.map().change_members(std::move(r.changes), r.forced, std::move(done));
   });
 }
 
-inline void carry_out(const order& o, protocol::transfer_leadership&& r) {
+inline void handle(const request_context& o, protocol::transfer_leadership&& r) {
   const std::string to = r.to ? " to node " + std::to_string(r.to.value()) : "";
   administer(o, "transfer leadership" + to, [&](served_map::cluster_done done) {
     o.client.home.map().transfer_leadership(r.to, std::move(done));
   });
 }
 
-inline void carry_out(const order& o, protocol::take_snapshot&&) {
+inline void handle(const request_context& o, protocol::take_snapshot&&) {
   administer(o, "take a snapshot",
              [&](served_map::cluster_done done) { o.client.home.map().take_snapshot({}, std::move(done)); });
 }
@@ -259,9 +259,9 @@ CONFMAN_DECL void serve(connection& client, protocol::request&& asked, std::size
         {errc::not_allowed, "this is a relay, which serves only readers: connect to a member instead"});
   const bool writes = std::holds_alternative<protocol::write>(asked.body) ||
                       std::holds_alternative<protocol::commit>(asked.body);
-  const order o{client, asked.id, bytes, writes};
+  const request_context o{client, asked.id, bytes, writes};
   if (failure refused = authorize(client.who(), asked.body)) return o.refuse(std::move(refused));
-  std::visit([&o](auto& body) { carry_out(o, std::move(body)); }, asked.body);
+  std::visit([&o](auto& body) { handle(o, std::move(body)); }, asked.body);
 }
 
 }  // namespace confman::service

@@ -5,19 +5,19 @@
 #include "confman/detail/platform/this_thread.hpp"
 #include "confman/detail/platform/timer_step.hpp"
 #include "confman/detail/service/connection.hpp"
-#include "confman/detail/service/reader_desk.hpp"
+#include "confman/detail/service/feed_server.hpp"
 #include "confman/detail/service/server.hpp"
 #include "confman/detail/storage/file_paths.hpp"
 
 namespace confman::service {
 
-CONFMAN_DECL server::server(const executor_type& on, served_source& of, std::shared_ptr<reader_desk> desk,
+CONFMAN_DECL server::server(const executor_type& on, served_source& of, std::shared_ptr<feed_server> feeds,
                             const options& given, connection_counters& counts)
     : executor(on),
       source(of),
       settings(given),
       counters(counts),
-      readers(std::move(desk)),
+      readers(std::move(feeds)),
       // Windows charges a whole step of its timers to the thread that runs just then.
       share(given.clients.time_percent, given.clients.busy_time_percent, of.state().revision(),
             detail::timer_step),
@@ -36,7 +36,7 @@ CONFMAN_DECL server::server(const executor_type& on, served_map& of, const optio
 
 CONFMAN_DECL server::~server() = default;
 
-CONFMAN_DECL void server::accept(native_socket descriptor, door::ticket ticket) {
+CONFMAN_DECL void server::accept(native_socket descriptor, connection_limiter::ticket ticket) {
   std::shared_ptr<connection> client;
   try {
     client = std::make_shared<connection>(*this, std::move(ticket));
@@ -107,7 +107,7 @@ CONFMAN_DECL void server::forget(const connection& closed) {
 
 CONFMAN_DECL void server::keep_until(std::shared_ptr<client_lock> lock, clock::time_point until) {
   left_locks_.emplace(until, std::move(lock));
-  left_locks_claim_.set(left_locks_.size());
+  left_locks_quota_.set(left_locks_.size());
 }
 
 CONFMAN_DECL std::shared_ptr<void> server::count_combination(const watch_options& what) {
@@ -146,7 +146,7 @@ CONFMAN_DECL void server::plan_round() {
 CONFMAN_DECL void server::make_round() {
   const clock::time_point now = clock::now();
   left_locks_.erase(left_locks_.begin(), left_locks_.upper_bound(now));
-  left_locks_claim_.set(left_locks_.size());
+  left_locks_quota_.set(left_locks_.size());
   std::erase_if(unshaken_, [](const std::weak_ptr<connection>& each) { return each.expired(); });
   const bool running = source.status().running;
   for (const std::shared_ptr<connection>& client : all_connections())

@@ -9,7 +9,7 @@
 #include <string>
 #include <utility>
 
-#include "confman/detail/async/host_post.hpp"
+#include "confman/detail/async/application_post.hpp"
 #include "confman/detail/map/watch.hpp"
 #include "confman/detail/service/requests.hpp"
 
@@ -20,7 +20,7 @@ namespace confman::service {
 // the client has everything, and goes on from the map's history when the client asks again.
 class watch_task final : public task {
  public:
-  watch_task(const order& o, watch_options what, std::shared_ptr<void> combination)
+  watch_task(const request_context& o, watch_options what, std::shared_ptr<void> combination)
       : task(o.client, o.id),
         what_(std::move(what)),
         count_(client_.take(resource::watches, what_.keys.size() + what_.prefixes.size())),
@@ -83,7 +83,7 @@ class watch_task final : public task {
   // False: the watch has ended.
   [[nodiscard]] bool attach() {
     const auto notify = [executor = client_.home.executor, self = weak()] {
-      (void)detail::post_to_host(executor, [self] {
+      (void)detail::post_to_application(executor, [self] {
         if (const std::shared_ptr<watch_task> watch = self.lock()) watch->wake();
       });
     };
@@ -111,15 +111,15 @@ class watch_task final : public task {
   // After a linearizable read either the revision is here, or this cluster has never had it.
   [[nodiscard]] bool catch_up() {
     catches_up_ = true;
-    order{client_, id, 0}.when_fresh({protocol::freshness::level::linearizable, {}},
-                                     [self = weak()](const failure& error) {
-                                       const std::shared_ptr<watch_task> watch = self.lock();
-                                       if (!watch) return;
-                                       if (error) return watch->end(error);
-                                       watch->catches_up_ = false;
-                                       watch->caught_up_ = true;
-                                       watch->wake();
-                                     });
+    request_context{client_, id, 0}.when_fresh({protocol::freshness::level::linearizable, {}},
+                                               [self = weak()](const failure& error) {
+                                                 const std::shared_ptr<watch_task> watch = self.lock();
+                                                 if (!watch) return;
+                                                 if (error) return watch->end(error);
+                                                 watch->catches_up_ = false;
+                                                 watch->caught_up_ = true;
+                                                 watch->wake();
+                                               });
     return client_.find(id) != nullptr;
   }
 
@@ -218,9 +218,9 @@ class watch_task final : public task {
   }
 
   watch_options what_;  // `after`: the client has been sent everything up to there
-  const claim count_;
+  const quota_guard count_;
   const std::shared_ptr<void> combination_;
-  claim place_ = client_.take(resource::listings, 0);
+  quota_guard place_ = client_.take(resource::listings, 0);
   watch_id watch_;  // 0: none for now
   watch_batch taken_;
   std::size_t next_ = 0;    // the first change of taken_ that isn't sent
@@ -233,7 +233,7 @@ class watch_task final : public task {
   bool caught_up_ = false;
 };
 
-CONFMAN_DECL void carry_out(const order& o, protocol::watch&& r) {
+CONFMAN_DECL void handle(const request_context& o, protocol::watch&& r) {
   if (failure wrong = detail::watch_selection::check(r.what)) return o.refuse(std::move(wrong));
   const std::size_t parts = r.what.keys.size() + r.what.prefixes.size();
   if (failure full = o.client.lacks(resource::watches, parts)) return o.refuse(std::move(full));

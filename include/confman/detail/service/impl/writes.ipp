@@ -28,7 +28,7 @@ namespace confman::service {
 // A client's write on its way. The time share counts it while it lives, to tell it from others' writes.
 class client_write {
  public:
-  [[nodiscard]] static result<std::shared_ptr<client_write>> begin(const order& o,
+  [[nodiscard]] static result<std::shared_ptr<client_write>> begin(const request_context& o,
                                                                    const protocol::session_name& session) {
     if (failure foreign = check_session(o.client, session)) return foreign;
     result<call_pointer> waits = o.begin_call();
@@ -198,7 +198,7 @@ inline void write_named(const write_pointer& waiting, const std::shared_ptr<cons
       });
 }
 
-CONFMAN_DECL void carry_out(const order& o, protocol::write&& r) {
+CONFMAN_DECL void handle(const request_context& o, protocol::write&& r) {
   if (r.kind == command_kind::erase || r.kind == command_kind::compare_erase) r.value.clear();
   if (r.kind == command_kind::put || r.kind == command_kind::erase) r.expected_revision = 0;
   if (failure wrong = validate_value(r.key, r.value.size(), o.client.home.settings.max_value_bytes))
@@ -210,7 +210,7 @@ CONFMAN_DECL void carry_out(const order& o, protocol::write&& r) {
   write_named(*waits, std::make_shared<const protocol::write>(std::move(r)));
 }
 
-CONFMAN_DECL void carry_out(const order& o, protocol::commit&& r) {
+CONFMAN_DECL void handle(const request_context& o, protocol::commit&& r) {
   const result<transaction> t = transaction::decoded(r.items, o.client.who().actor);
   if (!t) return o.refuse(t.error());
   const result<write_pointer> waits = client_write::begin(o, r.once.session);
@@ -231,7 +231,7 @@ CONFMAN_DECL void carry_out(const order& o, protocol::commit&& r) {
 
 // --- sessions
 
-CONFMAN_DECL void carry_out(const order& o, protocol::open_session&& r) {
+CONFMAN_DECL void handle(const request_context& o, protocol::open_session&& r) {
   if (r.time_to_live_ms < 1 || r.time_to_live_ms > max_session_ttl_ms)
     return o.refuse({errc::bad_option, "a session's time to live is " + std::to_string(r.time_to_live_ms) +
                                            " ms, which is out of range: choose 1 to " +
@@ -251,7 +251,8 @@ CONFMAN_DECL void carry_out(const order& o, protocol::open_session&& r) {
       });
 }
 
-inline void change_session(const order& o, command_kind kind, const protocol::session_name& session) {
+inline void change_session(const request_context& o, command_kind kind,
+                           const protocol::session_name& session) {
   if (session.id == 0)
     return o.refuse({errc::bad_option, "0 is not a valid session id: open a session first"});
   const result<write_pointer> waits = client_write::begin(o, session);
@@ -263,11 +264,11 @@ inline void change_session(const order& o, command_kind kind, const protocol::se
       });
 }
 
-CONFMAN_DECL void carry_out(const order& o, protocol::keep_session&& r) {
+CONFMAN_DECL void handle(const request_context& o, protocol::keep_session&& r) {
   change_session(o, command_kind::session_keep_alive, r.session);
 }
 
-CONFMAN_DECL void carry_out(const order& o, protocol::close_session&& r) {
+CONFMAN_DECL void handle(const request_context& o, protocol::close_session&& r) {
   change_session(o, command_kind::session_close, r.session);
 }
 

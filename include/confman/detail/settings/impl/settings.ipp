@@ -11,7 +11,7 @@
 #include "confman/api/map/limits.hpp"
 #include "confman/detail/platform/fork_mark.hpp"
 #include "confman/detail/platform/lost_threads.hpp"
-#include "confman/detail/settings/impl/settings_book.ipp"
+#include "confman/detail/settings/impl/settings_registry.ipp"
 #include "confman/detail/settings/impl/settings_survey.ipp"
 #include "confman/detail/settings/impl/settings_writes.ipp"
 #include "confman/detail/settings/setting_value.hpp"
@@ -36,7 +36,7 @@ CONFMAN_DECL std::recursive_mutex& mutex_of_books() {
 
 // --- declarations ---
 
-CONFMAN_DECL std::shared_ptr<key_record> settings_book::record_of(std::string_view key) {
+CONFMAN_DECL std::shared_ptr<key_record> settings_registry::record_of(std::string_view key) {
   if (const auto known = records_.find(key); known != records_.end()) return known->second;
   auto record = std::make_shared<key_record>();
   record->key = key;
@@ -44,7 +44,7 @@ CONFMAN_DECL std::shared_ptr<key_record> settings_book::record_of(std::string_vi
   return record;
 }
 
-CONFMAN_DECL setting_value& settings_book::declare(const setting_key& key, const declaration& what) {
+CONFMAN_DECL setting_value& settings_registry::declare(const setting_key& key, const declaration& what) {
   const lock guard(mutex_);
   const std::shared_ptr<key_record> record = record_of(key.text());
   record->secret = record->secret || what.secret;
@@ -66,7 +66,7 @@ CONFMAN_DECL setting_value& settings_book::declare(const setting_key& key, const
   const auto fresh = std::make_shared<kept_value>();
   fresh->value = what.make(what.details);
   fresh->value->kept = fresh.get();
-  fresh->book = shared_from_this();
+  fresh->registry = shared_from_this();
   fresh->key = record;
   fresh->type = what.type;
   fresh->place = std::string(key.file()) + ":" + std::to_string(key.line());
@@ -81,7 +81,7 @@ CONFMAN_DECL setting_value& settings_book::declare(const setting_key& key, const
   return *fresh->value;
 }
 
-CONFMAN_DECL void settings_book::read_environment(kept_value& value) {
+CONFMAN_DECL void settings_registry::read_environment(kept_value& value) {
   if (value.variable.empty()) return;
   const char* const text = std::getenv(value.variable.c_str());
   std::string why;
@@ -94,8 +94,8 @@ CONFMAN_DECL void settings_book::read_environment(kept_value& value) {
 
 // --- what is wrong ---
 
-CONFMAN_DECL std::string settings_book::difference(const kept_value& one, const kept_value& other,
-                                                   audience to) {
+CONFMAN_DECL std::string settings_registry::difference(const kept_value& one, const kept_value& other,
+                                                       audience to) {
   const content first = one.value->initial(), second = other.value->initial();
   std::string how = one.type != other.type ? "as different types" : "with different rules";
   if (one.type == other.type && one.value->text(*first) != other.value->text(*second)) {
@@ -107,7 +107,8 @@ CONFMAN_DECL std::string settings_book::difference(const kept_value& one, const 
          ", so the two settings could end up with different values; make the declarations the same";
 }
 
-CONFMAN_DECL std::vector<std::string> settings_book::faults_of(const kept_value& value, audience to) const {
+CONFMAN_DECL std::vector<std::string> settings_registry::faults_of(const kept_value& value,
+                                                                   audience to) const {
   std::vector<std::string> all;
   const key_record& record = *value.key;
   failure impossible = validate_key(record.key);
@@ -132,23 +133,23 @@ CONFMAN_DECL std::vector<std::string> settings_book::faults_of(const kept_value&
   return all;
 }
 
-CONFMAN_DECL void settings_book::tell_faults(const kept_value& value) {
+CONFMAN_DECL void settings_registry::tell_faults(const kept_value& value) {
   if (source_ == nullptr || value.users == 0) return;
   for (const std::string& fault : faults_of(value, audience::log))
     if (told_.size() < max_told && told_.insert(fault).second) source_->tell(fault);
 }
 
-CONFMAN_DECL void settings_book::tell_all_faults() {
+CONFMAN_DECL void settings_registry::tell_all_faults() {
   std::vector<std::shared_ptr<kept_value>> all;  // the user's functions may add some
   for (const auto& [key, record] : records_)
     all.insert(all.end(), record->values.begin(), record->values.end());
   for (const std::shared_ptr<kept_value>& value : all) tell_faults(*value);
 }
 
-CONFMAN_DECL void settings_book::release(const std::shared_ptr<kept_value>& value) noexcept {
-  const std::shared_ptr<settings_book> book = value->book;
+CONFMAN_DECL void settings_registry::release(const std::shared_ptr<kept_value>& value) noexcept {
+  const std::shared_ptr<settings_registry> registry = value->registry;
   const std::shared_ptr<key_record> record = value->key;
-  const lock guard(book->mutex_);
+  const lock guard(registry->mutex_);
   if (--value->users != 0) return;
   std::shared_ptr<kept_value> unused = value;
   if (value->lasting) {  // a default that differs from call to call must not fill the memory
@@ -157,12 +158,12 @@ CONFMAN_DECL void settings_book::release(const std::shared_ptr<kept_value>& valu
     unused = *std::find_if(record->values.begin(), record->values.end(), is_unused);
   }
   record->values.erase(std::find(record->values.begin(), record->values.end(), unused));
-  if (record->values.empty() && !record->text) book->records_.erase(std::string_view(record->key));
+  if (record->values.empty() && !record->text) registry->records_.erase(std::string_view(record->key));
 }
 
 // --- values ---
 
-CONFMAN_DECL void settings_book::show(kept_value& value, calls& to_call) {
+CONFMAN_DECL void settings_registry::show(kept_value& value, calls& to_call) {
   const content best = value.best();
   const pinnable* const before = std::exchange(value.shown, best.get());
   if (before == value.shown) return;
@@ -171,7 +172,7 @@ CONFMAN_DECL void settings_book::show(kept_value& value, calls& to_call) {
     to_call.insert(to_call.end(), value.followers.begin(), value.followers.end());
 }
 
-CONFMAN_DECL void settings_book::put(kept_value& value, content& layer, content with, calls& to_call) {
+CONFMAN_DECL void settings_registry::put(kept_value& value, content& layer, content with, calls& to_call) {
   content old = std::exchange(layer, std::move(with));
   try {
     show(value, to_call);
@@ -182,8 +183,8 @@ CONFMAN_DECL void settings_book::put(kept_value& value, content& layer, content 
   value.value->give_up(std::move(old));
 }
 
-CONFMAN_DECL void settings_book::replicate(kept_value& value, std::optional<std::string_view> text,
-                                           std::uint64_t revision, calls& to_call) {
+CONFMAN_DECL void settings_registry::replicate(kept_value& value, std::optional<std::string_view> text,
+                                               std::uint64_t revision, calls& to_call) {
   std::string why;
   content read = text ? value.value->read(*text, why) : nullptr;
   if (text && !read) {  // the last good one stays
@@ -197,7 +198,7 @@ CONFMAN_DECL void settings_book::replicate(kept_value& value, std::optional<std:
   put(value, value.replicated, std::move(read), to_call);
 }
 
-CONFMAN_DECL void settings_book::look_back(kept_value& value, std::uint64_t from, calls& to_call) {
+CONFMAN_DECL void settings_registry::look_back(kept_value& value, std::uint64_t from, calls& to_call) {
   if (source_ == nullptr || origin_ == origin::own) return;
   const std::vector<change> past = source_->history(value.key->key);
   for (auto earlier = past.rbegin(); earlier != past.rend(); ++earlier) {
@@ -212,12 +213,12 @@ CONFMAN_DECL void settings_book::look_back(kept_value& value, std::uint64_t from
   }
 }
 
-CONFMAN_DECL void settings_book::refresh(kept_value& value, calls& to_call) {
+CONFMAN_DECL void settings_registry::refresh(kept_value& value, calls& to_call) {
   if (value.key->text) replicate(value, *value.key->text, 0, to_call);
   if (origin_ != origin::own) take_from(*source_->now(), value, to_call);
 }
 
-CONFMAN_DECL explanation settings_book::explain(const kept_value& value) const {
+CONFMAN_DECL explanation settings_registry::explain(const kept_value& value) const {
   const lock guard(mutex_);
   const setting_layer layer = value.layer();
   return {value.key->masked(value.value->text(*value.best())), layer,
@@ -225,7 +226,7 @@ CONFMAN_DECL explanation settings_book::explain(const kept_value& value) const {
           value.refused ? value.key->describe(*value.refused, audience::caller) : ""};
 }
 
-CONFMAN_DECL std::string settings_book::refusal(const kept_value& value, audience to) const {
+CONFMAN_DECL std::string settings_registry::refusal(const kept_value& value, audience to) const {
   const key_record& record = *value.key;
   const bool is_default = value.layer() == setting_layer::initial;
   std::string rejected = "a value";
@@ -240,7 +241,7 @@ CONFMAN_DECL std::string settings_book::refusal(const kept_value& value, audienc
          record.reason(value.refused->why) + ". " + in_use;
 }
 
-CONFMAN_DECL failure settings_book::set(std::string_view key, std::string_view text) {
+CONFMAN_DECL failure settings_registry::set(std::string_view key, std::string_view text) {
   if (failure impossible = validate_key(key)) return impossible;
   calls to_call;
   failure refused;
@@ -264,7 +265,7 @@ CONFMAN_DECL failure settings_book::set(std::string_view key, std::string_view t
   return refused;
 }
 
-CONFMAN_DECL void settings_book::begin_override(kept_value& value, const void* id, content with) {
+CONFMAN_DECL void settings_registry::begin_override(kept_value& value, const void* id, content with) {
   {
     const lock guard(mutex_);
     value.overrides.emplace_back(id, std::move(with));
@@ -283,7 +284,7 @@ CONFMAN_DECL void settings_book::begin_override(kept_value& value, const void* i
   }
 }
 
-CONFMAN_DECL void settings_book::end_override(kept_value& value, const void* id) noexcept {
+CONFMAN_DECL void settings_registry::end_override(kept_value& value, const void* id) noexcept {
   calls to_call;
   {
     const lock guard(mutex_);
@@ -332,7 +333,7 @@ CONFMAN_DECL void followed_call::end() noexcept {
   returned_.wait(guard, [this] { return caller_ == std::thread::id() || caller_stayed_behind(); });
 }
 
-CONFMAN_DECL void settings_book::run(const calls& to_call) {
+CONFMAN_DECL void settings_registry::run(const calls& to_call) {
   for (const std::shared_ptr<followed_call>& call : to_call) {
     const kept_value& value = *call->of();
     std::optional<std::string> fault;
@@ -347,7 +348,7 @@ CONFMAN_DECL void settings_book::run(const calls& to_call) {
   }
 }
 
-CONFMAN_DECL std::shared_ptr<followed_call> settings_book::follow(
+CONFMAN_DECL std::shared_ptr<followed_call> settings_registry::follow(
     kept_value& value, std::unique_ptr<setting_follower> follower) {
   auto call = std::make_shared<followed_call>(value.shared_from_this(), std::move(follower));
   const lock guard(mutex_);
@@ -356,7 +357,7 @@ CONFMAN_DECL std::shared_ptr<followed_call> settings_book::follow(
   return call;
 }
 
-CONFMAN_DECL void settings_book::unfollow(const std::shared_ptr<followed_call>& call) noexcept {
+CONFMAN_DECL void settings_registry::unfollow(const std::shared_ptr<followed_call>& call) noexcept {
   const std::shared_ptr<kept_value> value = call->of();
   {
     const lock guard(mutex_);
@@ -368,7 +369,7 @@ CONFMAN_DECL void settings_book::unfollow(const std::shared_ptr<followed_call>& 
 
 // --- a map ---
 
-CONFMAN_DECL failure settings_book::attach(const settings_source& source) {
+CONFMAN_DECL failure settings_registry::attach(const settings_source& source) {
   const lock guard(mutex_);
   if (source_ != nullptr)
     return {errc::bad_option, "these settings are already attached to a map: destroy that map first"};
@@ -376,8 +377,8 @@ CONFMAN_DECL failure settings_book::attach(const settings_source& source) {
   return {};
 }
 
-CONFMAN_DECL void settings_book::take_from(const settings_source::moment& now, kept_value& value,
-                                           calls& to_call) {
+CONFMAN_DECL void settings_registry::take_from(const settings_source::moment& now, kept_value& value,
+                                               calls& to_call) {
   std::string_view text;
   std::uint64_t revision = 0;
   if (!is_valid_key(value.key->key)) return;  // behind a directory it might be another one's
@@ -389,8 +390,8 @@ CONFMAN_DECL void settings_book::take_from(const settings_source::moment& now, k
     replicate(value, std::nullopt, now.revision(), to_call);
 }
 
-CONFMAN_DECL void settings_book::take_from(const settings_source::moment& now, const key_record& record,
-                                           calls& to_call) {
+CONFMAN_DECL void settings_registry::take_from(const settings_source::moment& now, const key_record& record,
+                                               calls& to_call) {
   for (std::size_t i = 0; i < record.values.size(); ++i) {
     const std::shared_ptr<kept_value> value = record.values[i];
     value->outdated = value->users == 0;
@@ -398,7 +399,7 @@ CONFMAN_DECL void settings_book::take_from(const settings_source::moment& now, c
   }
 }
 
-CONFMAN_DECL void settings_book::take_from(const settings_source::moment& now, calls& to_call) {
+CONFMAN_DECL void settings_registry::take_from(const settings_source::moment& now, calls& to_call) {
   std::vector<std::shared_ptr<key_record>> all;  // the user's functions may add some
   all.reserve(records_.size());
   for (const auto& [key, record] : records_) all.push_back(record);
@@ -408,7 +409,7 @@ CONFMAN_DECL void settings_book::take_from(const settings_source::moment& now, c
   }
 }
 
-CONFMAN_DECL setting_calls settings_book::take_all(const settings_source* source) {
+CONFMAN_DECL setting_calls settings_registry::take_all(const settings_source* source) {
   calls to_call;
   const lock guard(mutex_);
   if (source == nullptr || source_ != source) return to_call;
@@ -417,7 +418,7 @@ CONFMAN_DECL setting_calls settings_book::take_all(const settings_source* source
   return to_call;
 }
 
-CONFMAN_DECL setting_calls settings_book::take_newer(const settings_source* source) {
+CONFMAN_DECL setting_calls settings_registry::take_newer(const settings_source* source) {
   calls to_call;
   const lock guard(mutex_);
   if (source == nullptr || source_ != source || origin_ != origin::own) return to_call;
@@ -427,8 +428,8 @@ CONFMAN_DECL setting_calls settings_book::take_newer(const settings_source* sour
   return to_call;
 }
 
-CONFMAN_DECL setting_calls settings_book::take(const settings_source* source,
-                                               const std::vector<std::string_view>& keys) {
+CONFMAN_DECL setting_calls settings_registry::take(const settings_source* source,
+                                                   const std::vector<std::string_view>& keys) {
   calls to_call;
   const lock guard(mutex_);
   if (source == nullptr || source_ != source) return to_call;
@@ -443,7 +444,7 @@ CONFMAN_DECL setting_calls settings_book::take(const settings_source* source,
   return to_call;
 }
 
-CONFMAN_DECL void settings_book::detach(const settings_source* source) noexcept {
+CONFMAN_DECL void settings_registry::detach(const settings_source* source) noexcept {
   const lock guard(mutex_);
   if (source_ != source) return;
   source_ = nullptr;
@@ -451,7 +452,7 @@ CONFMAN_DECL void settings_book::detach(const settings_source* source) noexcept 
   told_.clear();
 }
 
-CONFMAN_DECL std::string settings_book::left_alone() const {
+CONFMAN_DECL std::string settings_registry::left_alone() const {
   const lock guard(mutex_);
   if (source_ != nullptr) return {};
   for (const auto& [key, record] : records_)
@@ -463,53 +464,53 @@ CONFMAN_DECL std::string settings_book::left_alone() const {
   return {};
 }
 
-CONFMAN_DECL failure settings_door::attach(const settings& to, const settings_source& source) {
-  if (failure refused = to.book_->attach(source)) return refused;
-  book_ = to.book_;
+CONFMAN_DECL failure settings_binding::attach(const settings& to, const settings_source& source) {
+  if (failure refused = to.registry_->attach(source)) return refused;
+  registry_ = to.registry_;
   source_ = &source;
   return {};
 }
 
-CONFMAN_DECL setting_calls settings_door::take_all() {
-  return book_ ? book_->take_all(source_) : setting_calls();
+CONFMAN_DECL setting_calls settings_binding::take_all() {
+  return registry_ ? registry_->take_all(source_) : setting_calls();
 }
-CONFMAN_DECL setting_calls settings_door::take_newer() {
-  return book_ ? book_->take_newer(source_) : setting_calls();
+CONFMAN_DECL setting_calls settings_binding::take_newer() {
+  return registry_ ? registry_->take_newer(source_) : setting_calls();
 }
-CONFMAN_DECL setting_calls settings_door::take(const std::vector<std::string_view>& keys) {
-  return book_ ? book_->take(source_, keys) : setting_calls();
+CONFMAN_DECL setting_calls settings_binding::take(const std::vector<std::string_view>& keys) {
+  return registry_ ? registry_->take(source_, keys) : setting_calls();
 }
-CONFMAN_DECL void settings_door::call(const setting_calls& due) {
-  if (!due.empty()) due.front()->of()->book->run(due);
+CONFMAN_DECL void settings_binding::call(const setting_calls& due) {
+  if (!due.empty()) due.front()->of()->registry->run(due);
 }
-CONFMAN_DECL void settings_door::end() noexcept {
-  if (book_) book_->detach(source_);
-}
-
-CONFMAN_DECL bool settings_door::leads_to(const setting_value& value) const noexcept {
-  return value.kept->book == book_;
+CONFMAN_DECL void settings_binding::end() noexcept {
+  if (registry_) registry_->detach(source_);
 }
 
-CONFMAN_DECL settings_book& settings_door::book_of(const settings& which) noexcept {
-  return *which.book_;
+CONFMAN_DECL bool settings_binding::leads_to(const setting_value& value) const noexcept {
+  return value.kept->registry == registry_;
 }
 
-CONFMAN_DECL std::string settings_door::left_alone() {
-  return book_of(settings::of_process()).left_alone();
+CONFMAN_DECL settings_registry& settings_binding::registry_of(const settings& which) noexcept {
+  return *which.registry_;
+}
+
+CONFMAN_DECL std::string settings_binding::left_alone() {
+  return registry_of(settings::of_process()).left_alone();
 }
 
 // --- what settings call ---
 
 CONFMAN_DECL setting_value& declare(settings& in, const setting_key& key, const declaration& what) {
-  return settings_door::book_of(in).declare(key, what);
+  return settings_binding::registry_of(in).declare(key, what);
 }
 
 CONFMAN_DECL void release(setting_value& value) noexcept {
-  settings_book::release(value.kept->shared_from_this());
+  settings_registry::release(value.kept->shared_from_this());
 }
 
 CONFMAN_DECL explanation explain(const setting_value& value) {
-  return value.kept->book->explain(*value.kept);
+  return value.kept->registry->explain(*value.kept);
 }
 
 CONFMAN_DECL std::string_view key_of(const setting_value& value) noexcept {
@@ -521,17 +522,17 @@ CONFMAN_DECL std::shared_ptr<const setting_value> keep(const setting_value& valu
 }
 
 CONFMAN_DECL void begin_override(setting_value& value, const void* id, setting_value::content with) {
-  value.kept->book->begin_override(*value.kept, id, std::move(with));
+  value.kept->registry->begin_override(*value.kept, id, std::move(with));
 }
 
 CONFMAN_DECL void end_override(setting_value& value, const void* id) noexcept {
   const std::shared_ptr<kept_value> kept = value.kept->shared_from_this();
-  kept->book->end_override(*kept, id);
-  settings_book::release(kept);
+  kept->registry->end_override(*kept, id);
+  settings_registry::release(kept);
 }
 
 CONFMAN_DECL subscription follow(setting_value& value, std::unique_ptr<setting_follower> follower) {
-  const std::shared_ptr<followed_call> call = value.kept->book->follow(*value.kept, std::move(follower));
+  const std::shared_ptr<followed_call> call = value.kept->registry->follow(*value.kept, std::move(follower));
   subscription own(call);  // before the call: what changes meanwhile is followed by another one
   call->run_first();
   return own;
@@ -549,24 +550,25 @@ CONFMAN_DECL void read_too_early() noexcept {
 }  // namespace detail
 
 CONFMAN_DECL void subscription::cancel() noexcept {
-  if (const std::shared_ptr<detail::followed_call> call = std::move(call_)) call->of()->book->unfollow(call);
+  if (const std::shared_ptr<detail::followed_call> call = std::move(call_))
+    call->of()->registry->unfollow(call);
   call_.reset();
 }
 
-CONFMAN_DECL settings::settings() : book_(std::make_shared<detail::settings_book>(false)) {}
+CONFMAN_DECL settings::settings() : registry_(std::make_shared<detail::settings_registry>(false)) {}
 CONFMAN_DECL settings::~settings() = default;
 
 CONFMAN_DECL settings& settings::of_process() {
   static settings* const own = [] {
     auto* const made = new settings;
-    made->book_ = std::make_shared<detail::settings_book>(true);
+    made->registry_ = std::make_shared<detail::settings_registry>(true);
     return made;
   }();
   return *own;
 }
 
 CONFMAN_DECL failure settings::set(std::string_view key, std::string_view text) {
-  return book_->set(key, text);
+  return registry_->set(key, text);
 }
 
 }  // namespace confman

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "confman/api/map/limits.hpp"
-#include "confman/detail/settings/impl/settings_book.ipp"
+#include "confman/detail/settings/impl/settings_registry.ipp"
 #include "confman/detail/settings/setting_value.hpp"
 #include "confman/settings/settings.hpp"
 
@@ -18,7 +18,7 @@ namespace confman {
 
 namespace detail {
 
-CONFMAN_DECL std::vector<std::shared_ptr<kept_value>> settings_book::in_use() const {
+CONFMAN_DECL std::vector<std::shared_ptr<kept_value>> settings_registry::in_use() const {
   std::vector<std::shared_ptr<kept_value>> all;
   for (const auto& [key, record] : records_)
     for (const std::shared_ptr<kept_value>& value : record->values)
@@ -28,7 +28,7 @@ CONFMAN_DECL std::vector<std::shared_ptr<kept_value>> settings_book::in_use() co
   return all;
 }
 
-CONFMAN_DECL std::string settings_book::undeclared(std::string_view key) const {
+CONFMAN_DECL std::string settings_registry::undeclared(std::string_view key) const {
   const std::string none = "no setting has the key " + detail::quoted(key) + ": ";
   std::string nearest;
   std::ptrdiff_t most_alike = -1;
@@ -48,7 +48,7 @@ CONFMAN_DECL std::string settings_book::undeclared(std::string_view key) const {
                                  : "the most similar key is " + detail::quoted(nearest));
 }
 
-CONFMAN_DECL failure settings_book::check(std::string_view key, std::string_view text) const {
+CONFMAN_DECL failure settings_registry::check(std::string_view key, std::string_view text) const {
   if (failure impossible = validate_key(key)) return impossible;
   const lock guard(mutex_);
   const auto known = records_.find(key);
@@ -64,7 +64,7 @@ CONFMAN_DECL failure settings_book::check(std::string_view key, std::string_view
   return declared ? failure() : failure(errc::bad_option, undeclared(key));
 }
 
-CONFMAN_DECL std::vector<std::pair<std::string, explanation>> settings_book::explain() const {
+CONFMAN_DECL std::vector<std::pair<std::string, explanation>> settings_registry::explain() const {
   const lock guard(mutex_);
   std::vector<std::pair<std::string, explanation>> all;
   for (const std::shared_ptr<kept_value>& value : in_use())
@@ -72,7 +72,7 @@ CONFMAN_DECL std::vector<std::pair<std::string, explanation>> settings_book::exp
   return all;
 }
 
-CONFMAN_DECL std::vector<std::string> settings_book::problems() const {
+CONFMAN_DECL std::vector<std::string> settings_registry::problems() const {
   const lock guard(mutex_);
   std::vector<std::string> all;
   for (const std::shared_ptr<kept_value>& value : in_use()) {
@@ -88,15 +88,15 @@ CONFMAN_DECL std::vector<std::string> settings_book::problems() const {
 }  // namespace detail
 
 CONFMAN_DECL failure settings::check(std::string_view key, std::string_view text) const {
-  return book_->check(key, text);
+  return registry_->check(key, text);
 }
 
 CONFMAN_DECL std::vector<std::pair<std::string, explanation>> settings::explain() const {
-  return book_->explain();
+  return registry_->explain();
 }
 
 CONFMAN_DECL std::vector<std::string> settings::problems() const {
-  return book_->problems();
+  return registry_->problems();
 }
 
 }  // namespace confman

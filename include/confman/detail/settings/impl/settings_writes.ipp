@@ -6,7 +6,7 @@
 #include <string_view>
 #include <utility>
 
-#include "confman/detail/settings/impl/settings_book.ipp"
+#include "confman/detail/settings/impl/settings_registry.ipp"
 #include "confman/detail/settings/json_update.hpp"
 #include "confman/detail/settings/setting_value.hpp"
 

@@ -119,7 +119,7 @@ inline int open_patiently(const char* operation, const std::string& path, int at
     if (descriptor >= 0) return descriptor;
     const int error = errno;
     if (error == EINTR) continue;
-    if (no_descriptor(error) && descriptor_patience::wait(disk_failure(operation, path, error))) continue;
+    if (no_descriptor(error) && descriptor_timeout::wait(disk_failure(operation, path, error))) continue;
     errno = error;
     return -1;
   }

@@ -91,7 +91,7 @@ failure open_patiently(const char* operation, const std::string& path, Open&& at
     const DWORD error = attempt();
     if (error == 0) return {};
     failure why = failed(operation, path, error);
-    if (!no_handle(error) || !descriptor_patience::wait(why)) return why;
+    if (!no_handle(error) || !descriptor_timeout::wait(why)) return why;
   }
 }
 
@@ -131,7 +131,7 @@ inline OVERLAPPED byte_of_a_lock() {
 }
 
 // Windows frees the lock of a process that has ended, but not at once.
-inline constexpr std::chrono::seconds patience_with_a_lock{1};
+inline constexpr std::chrono::seconds timeout_with_a_lock{1};
 
 }  // namespace detail::windows_files
 
@@ -283,7 +283,7 @@ CONFMAN_DECL result<windows_file_system::file> windows_file_system::lock(const s
     return calls::error_unless(
         ::LockFileEx(taken.handle_, LOCKFILE_EXCLUSIVE_LOCK | LOCKFILE_FAIL_IMMEDIATELY, 0, 1, 0, &at));
   };
-  const DWORD error = calls::repeat_for(calls::patience_with_a_lock, take, calls::held_by_another);
+  const DWORD error = calls::repeat_for(calls::timeout_with_a_lock, take, calls::held_by_another);
   if (calls::held_by_another(error)) return detail::directory_in_use(path);
   if (error != 0) return calls::failed("lock", path, error);
   taken.directory_ = directory;

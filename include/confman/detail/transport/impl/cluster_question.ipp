@@ -40,8 +40,8 @@ class cluster_question {
   }
 
   // Asks everybody again and again for so long. Ends before when it knows, or when all have said no.
-  result<cluster_id> ask(std::chrono::milliseconds patience, const std::atomic<bool>& cancelled) {
-    const auto end = std::chrono::steady_clock::now() + patience;
+  result<cluster_id> ask(std::chrono::milliseconds timeout, const std::atomic<bool>& cancelled) {
+    const auto end = std::chrono::steady_clock::now() + timeout;
     while (!found_ && !cancelled.load(std::memory_order_relaxed) && std::chrono::steady_clock::now() < end &&
            !all_refuse()) {
       for (auto& [peer, one] : contacts_)

@@ -31,11 +31,11 @@ CONFMAN_DECL void name_lookup::ask(const std::string& host, std::weak_ptr<const 
 }
 
 CONFMAN_DECL std::optional<name_lookup::answer> name_lookup::ask_briefly(const std::string& host,
-                                                                         std::chrono::milliseconds patience) {
+                                                                         std::chrono::milliseconds timeout) {
   if (!std::exchange(names_[host].under_way, true)) begin(host);
   std::unique_lock lock(box_->mutex);
   const auto arrived = [&] { return box_->answers.count(host) != 0; };
-  if (!box_->filled.wait_for(lock, patience, arrived)) return std::nullopt;
+  if (!box_->filled.wait_for(lock, timeout, arrived)) return std::nullopt;
   return box_->answers.at(host);
 }
 

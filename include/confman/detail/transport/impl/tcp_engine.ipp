@@ -269,8 +269,8 @@ CONFMAN_DECL void tcp_engine::on_peer(const hello& theirs, const asio::ip::addre
 // Peers dial this node as soon as they have heard from it. If none gets here, a person has to know why the
 // cluster doesn't form: this node itself sees nothing wrong.
 CONFMAN_DECL void tcp_engine::look_for_company() {
-  constexpr int patience = 3;
-  constexpr int long_patience = 11;
+  constexpr int timeout = 3;
+  constexpr int long_timeout = 11;
   constexpr int again_after = 30;
   company_timer_.expires_after(std::chrono::seconds(1));
   company_timer_.async_wait([self = shared_from_this()](std::error_code error) {
@@ -279,13 +279,13 @@ CONFMAN_DECL void tcp_engine::look_for_company() {
                                  [](const auto& link) { return link.second->member(); });
     if (up == self->links_.end()) {
       self->seconds_together_ = 0;
-      if (++self->seconds_alone_ % again_after == patience) self->open_way_in();
+      if (++self->seconds_alone_ % again_after == timeout) self->open_way_in();
       return self->look_for_company();
     }
     const int together = ++self->seconds_together_;
-    if (together == patience || together == long_patience)
-      self->explain_unreached(up->second->local_address(), together == long_patience);
-    if (together != long_patience) self->look_for_company();
+    if (together == timeout || together == long_timeout)
+      self->explain_unreached(up->second->local_address(), together == long_timeout);
+    if (together != long_timeout) self->look_for_company();
   });
 }
 

@@ -19,7 +19,7 @@
 namespace confman::detail {
 
 // The host's loop is held up for at most that: /etc/hosts and a name server nearby answer sooner.
-inline constexpr std::chrono::milliseconds own_name_patience{200};
+inline constexpr std::chrono::milliseconds own_name_timeout{200};
 
 CONFMAN_DECL std::optional<event> plain_text_warning(const asio::ip::tcp::endpoint& port,
                                                      const security* tls) {
@@ -42,18 +42,18 @@ CONFMAN_DECL bool tcp_listener::own_name() const {
 }
 
 CONFMAN_DECL failure tcp_listener::listen() {
-  failure error = entrance_ ? failure() : make_entrance();
+  failure error = port_acceptor_ ? failure() : make_tcp_acceptor();
   if (!error) error = begin();
   listening_ = !error;
   return error;
 }
 
 // The thread of the port, until `io` is stopped.
-inline void run_entrance(asio::io_context& io, tcp_entrance& entrance) {
+inline void run_tcp_acceptor(asio::io_context& io, tcp_acceptor& port_acceptor) {
   name_this_thread("confman port");
   for (bool interrupted = false; !io.stopped(); interrupted = true) {
     try {
-      if (interrupted) entrance.resume();
+      if (interrupted) port_acceptor.resume();
       io.run();
     } catch (const std::bad_alloc&) {
       std::this_thread::sleep_for(pause_without_memory);
@@ -61,16 +61,16 @@ inline void run_entrance(asio::io_context& io, tcp_entrance& entrance) {
   }
 }
 
-CONFMAN_DECL failure tcp_listener::make_entrance() try {
+CONFMAN_DECL failure tcp_listener::make_tcp_acceptor() try {
   if (!context_->options.tls && !context_->options.on_client) {
-    entrance_ = std::make_shared<tcp_entrance>(context_->executor, context_);
+    port_acceptor_ = std::make_shared<tcp_acceptor>(context_->executor, context_);
     return {};
   }
   auto loop = std::make_unique<own_loop>();
-  auto entrance = std::make_shared<tcp_entrance>(loop->io.get_executor(), context_);
-  loop->thread = start_quiet_thread([&io = loop->io, &its = *entrance] { run_entrance(io, its); });
+  auto port_acceptor = std::make_shared<tcp_acceptor>(loop->io.get_executor(), context_);
+  loop->thread = start_quiet_thread([&io = loop->io, &its = *port_acceptor] { run_tcp_acceptor(io, its); });
   loop_ = std::move(loop);
-  entrance_ = std::move(entrance);
+  port_acceptor_ = std::move(port_acceptor);
   return {};
 } catch (const std::system_error& error) {
   return {error.code(), "can't start the thread that accepts connections: " + with_advice(error.code())};
@@ -84,7 +84,7 @@ CONFMAN_DECL failure tcp_listener::begin() {
   context_->advertised = options.advertise.empty() ? options.listen : options.advertise;
   if (const auto ip = numeric_address(wanted_.host)) return open_at({*ip, wanted_.port});
   const std::optional<result<host_addresses>> found =
-      context_->names->ask_briefly(wanted_.host, own_name_patience);
+      context_->names->ask_briefly(wanted_.host, own_name_timeout);
   if (found && *found) return open_any(**found);
   // An own name may become known yet, as a container's does; another one is a slip.
   if (!found || own_name()) return {};
@@ -110,7 +110,7 @@ CONFMAN_DECL failure tcp_listener::open_any(const host_addresses& found) {
 
 CONFMAN_DECL failure tcp_listener::open_at(const asio::ip::tcp::endpoint& endpoint) {
   const std::string where = "listen address " + endpoint_text(endpoint) + ": ";
-  listening_socket place(entrance_->executor());
+  listening_socket place(port_acceptor_->executor());
   std::error_code error = listen_at(place, endpoint);
   if (!error) {
     const auto bound = place.local_endpoint(error);
@@ -118,7 +118,7 @@ CONFMAN_DECL failure tcp_listener::open_at(const asio::ip::tcp::endpoint& endpoi
     if (context_->options.advertise.empty()) context_->advertised = endpoint_text(bound);
     places_.push_back(bound);
     unopened_.emplace_back(std::move(place), endpoint.protocol());
-    if (started_) open_entrance();
+    if (started_) open_tcp_acceptor();
     return {};
   }
   if (error == asio::error::address_in_use) return {errc::address_in_use, where + port_is_taken()};
@@ -131,11 +131,11 @@ CONFMAN_DECL failure tcp_listener::open_at(const asio::ip::tcp::endpoint& endpoi
   return {error, where + with_advice(error)};
 }
 
-CONFMAN_DECL void tcp_listener::start(tcp_entrance::member_handler accepted) {
+CONFMAN_DECL void tcp_listener::start(tcp_acceptor::member_handler accepted) {
   started_ = true;
-  entrance_->hand_members_to(std::move(accepted));
+  port_acceptor_->hand_members_to(std::move(accepted));
   if (loop_) expecting_ = asio::prefer(context_->executor, asio::execution::outstanding_work.tracked);
-  open_entrance();
+  open_tcp_acceptor();
   if (places_.empty()) look_up();
 }
 
@@ -150,9 +150,9 @@ CONFMAN_DECL void tcp_listener::note_plain_text() {
   }
 }
 
-CONFMAN_DECL void tcp_listener::open_entrance() {
+CONFMAN_DECL void tcp_listener::open_tcp_acceptor() {
   note_plain_text();
-  auto open = [to = entrance_, ready = std::exchange(unopened_, {})]() mutable {
+  auto open = [to = port_acceptor_, ready = std::exchange(unopened_, {})]() mutable {
     to->accept_at(std::move(ready));
   };
   if (loop_)
@@ -169,8 +169,8 @@ CONFMAN_DECL void tcp_listener::stop() {
     loop_->io.stop();
     loop_->thread.join();
   }
-  if (entrance_) entrance_->stop();
-  entrance_.reset();
+  if (port_acceptor_) port_acceptor_->stop();
+  port_acceptor_.reset();
   loop_.reset();
   expecting_.reset();
 }

@@ -17,7 +17,7 @@ class read_watch : public watch_source, public pulled_watch {
  public:
   explicit read_watch(watch_end_function on_end) noexcept : watch_source(std::move(on_end)) {}
 
-  [[nodiscard]] asio::any_io_executor executor() const noexcept override { return host(); }
+  [[nodiscard]] asio::any_io_executor executor() const noexcept override { return application(); }
   [[nodiscard]] std::uint64_t next_number() noexcept override { return ++last_; }
 
   void wait(batch_wait::pointer who) override {

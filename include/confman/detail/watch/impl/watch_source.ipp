@@ -4,19 +4,19 @@
 #include <chrono>
 #include <utility>
 
-#include "confman/detail/async/host_post.hpp"
+#include "confman/detail/async/application_post.hpp"
 #include "confman/detail/watch/watch_source.hpp"
 
 namespace confman::detail {
 
-class watch_source::question final : public read_operation, public mail {
+class watch_source::question final : public read_operation, public node_request {
  public:
   question(std::weak_ptr<watch_source> who, step which) : who_(std::move(who)), which_(which) {}
   void complete(std::error_code code) override {
     const std::unique_ptr<question> own(this);
     if (const auto self = who_.lock()) self->answered(which_, code);
   }
-  void deliver(mail_receiver& to) override { to.accept(*this); }
+  void deliver(request_receiver& to) override { to.accept(*this); }
   void abandon() noexcept override { delete this; }
   void discard() noexcept override { delete this; }
 
@@ -28,11 +28,12 @@ class watch_source::question final : public read_operation, public mail {
 // What the host's executor still has to do for this watch. If it drops that, nothing else would tell the one
 // who waits, and who may own the watch.
 template <class Work>
-class watch_source::host_task {
+class watch_source::application_task {
  public:
-  host_task(std::shared_ptr<watch_source> who, Work work) : who_(std::move(who)), work_(std::move(work)) {}
-  host_task(host_task&&) noexcept = default;
-  ~host_task() {
+  application_task(std::shared_ptr<watch_source> who, Work work)
+      : who_(std::move(who)), work_(std::move(work)) {}
+  application_task(application_task&&) noexcept = default;
+  ~application_task() {
     if (who_ && who_->map() != nullptr) who_->refuse(failure(errc::stopped));
   }
   void operator()(std::error_code = {}) {
@@ -109,16 +110,17 @@ CONFMAN_DECL void watch_source::answered(step which, std::error_code code) {
   if (code) return refuse(failure(errc::stopped));  // whatever has ended the member
   if (which == step::catch_up) return ask(step::confirm);
   // Looking for what has changed may take long, so not here.
-  (void)post_to_host(
-      host(), host_task(shared_from_this(), [](watch_source& self) {
+  (void)post_to_application(
+      application(), application_task(shared_from_this(), [](watch_source& self) {
         constexpr bool caught_up = true;
         self.settle(begin_watch(*self.map(), *self.asked_, self.limits(), self.notification(), caught_up));
       }));
 }
 
 CONFMAN_DECL void watch_source::ask_later() {
-  const auto pause = std::make_shared<asio::steady_timer>(host(), std::chrono::milliseconds(20));
-  pause->async_wait(host_task(shared_from_this(), [pause](watch_source& self) { self.ask(step::confirm); }));
+  const auto pause = std::make_shared<asio::steady_timer>(application(), std::chrono::milliseconds(20));
+  pause->async_wait(
+      application_task(shared_from_this(), [pause](watch_source& self) { self.ask(step::confirm); }));
 }
 
 CONFMAN_DECL watch_hub::notify_function watch_source::notification() {

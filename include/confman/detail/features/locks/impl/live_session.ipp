@@ -10,14 +10,14 @@ namespace confman {
 namespace detail {
 
 CONFMAN_DECL bool live_hold::lasts(margin_promise& promise, boot_time margin) const noexcept {
-  return !forked() && promise.holds(*claim_, boot_now(), margin);
+  return !forked() && promise.holds(*lease_, boot_now(), margin);
 }
 
 // A child of a fork has neither the queue nor anything to give up.
 CONFMAN_DECL void live_hold::close() noexcept {
-  if (forked() || claim_->until().count() < 0) return;
-  promise_.end(*claim_);
-  claim_->give_up();
+  if (forked() || lease_->until().count() < 0) return;
+  promise_.end(*lease_);
+  lease_->give_up();
   if (wake_) wake_();
 }
 
@@ -29,12 +29,12 @@ CONFMAN_DECL bool live_session::alive(std::chrono::nanoseconds margin) const noe
 
 CONFMAN_DECL std::shared_ptr<void> live_session::begin_work() const {
   if (!hold_) return nullptr;
-  hold_->claim().begin_work();
-  return {hold_.get(), [hold = hold_](void*) { hold->claim().end_work(); }};
+  hold_->lease().begin_work();
+  return {hold_.get(), [hold = hold_](void*) { hold->lease().end_work(); }};
 }
 
 CONFMAN_DECL std::chrono::nanoseconds live_session::left() const noexcept {
-  return alive() ? std::max(hold_->claim().until() - detail::boot_now(), detail::boot_time())
+  return alive() ? std::max(hold_->lease().until() - detail::boot_now(), detail::boot_time())
                  : detail::boot_time();
 }
 

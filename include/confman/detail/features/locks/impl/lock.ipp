@@ -14,7 +14,7 @@
 #include <utility>
 
 #include "confman/detail/features/config_map_events.hpp"
-#include "confman/detail/features/locks/impl/lock_desk.ipp"
+#include "confman/detail/features/locks/impl/lock_manager.ipp"
 #include "confman/detail/node/blocking_operation.hpp"
 #include "confman/detail/settings/setting_value.hpp"
 #include "confman/detail/transport/quiet_thread.hpp"
@@ -26,7 +26,7 @@ namespace confman::detail {
 
 // Takes the next step towards what the caller wants now. A key has one put under way at most, and each answer
 // leads back here: meanwhile the caller may have wanted something else, or the session may have been lost.
-CONFMAN_DECL void working_desk::advance(const std::string& key) {
+CONFMAN_DECL void lock_manager_impl::advance(const std::string& key) {
   const auto found = announcements_.find(key);
   if (found == announcements_.end() || found->second.busy) return;
   announcement& a = found->second;
@@ -46,7 +46,7 @@ CONFMAN_DECL void working_desk::advance(const std::string& key) {
                });
 }
 
-CONFMAN_DECL void working_desk::publish(const std::string& key, const live_session& session) {
+CONFMAN_DECL void lock_manager_impl::publish(const std::string& key, const live_session& session) {
   announcement& a = announcements_.at(key);
   if (!a.value || session.time_to_live() != a.time_to_live) {  // changed while the session was opened
     a.busy = false;
@@ -59,16 +59,16 @@ CONFMAN_DECL void working_desk::publish(const std::string& key, const live_sessi
   const bool ours = there && there->owner() == session.id();
   transaction t;
   t.owned_by(session.id()).expect(key, ours ? there->modify_revision() : 0).put(key, *a.value);
-  map_.async_commit(t,
-                    here([key, session](working_desk& self, std::error_code code, const commit_result& done) {
-                      if (code == errc::outcome_unknown) self.note_in_doubt(key, session);
-                      if (code == errc::session_expired) session.close();
-                      self.published(key, code ? failure(code, done.what) : failure(), done.revision);
-                    }));
+  map_.async_commit(
+      t, here([key, session](lock_manager_impl& self, std::error_code code, const commit_result& done) {
+        if (code == errc::outcome_unknown) self.note_in_doubt(key, session);
+        if (code == errc::session_expired) session.close();
+        self.published(key, code ? failure(code, done.what) : failure(), done.revision);
+      }));
 }
 
-CONFMAN_DECL void working_desk::published(const std::string& key, const failure& why,
-                                          std::uint64_t revision) {
+CONFMAN_DECL void lock_manager_impl::published(const std::string& key, const failure& why,
+                                               std::uint64_t revision) {
   announcement& a = announcements_.at(key);
   a.busy = false;
   if (!why) {
@@ -90,14 +90,14 @@ CONFMAN_DECL void working_desk::published(const std::string& key, const failure&
                                     : why.what) +
                           ". confman keeps trying to create the key"});
   if (std::exchange(a.retries, true)) return;
-  later(soon ? pause : long_pause, [key](working_desk& self) {
+  later(soon ? pause : long_pause, [key](lock_manager_impl& self) {
     if (const auto found = self.announcements_.find(key); found != self.announcements_.end())
       found->second.retries = false;
     self.advance(key);
   });
 }
 
-CONFMAN_DECL bool working_desk::is_ours(std::uint64_t session) const {
+CONFMAN_DECL bool lock_manager_impl::is_ours(std::uint64_t session) const {
   return std::any_of(sessions_.begin(), sessions_.end(),
                      [session](const auto& named) { return named.second.session.id() == session; });
 }
@@ -108,7 +108,7 @@ inline constexpr const char* taken_twice =
     "this thread already holds the lock, and locks aren't recursive: release it first, or use the existing "
     "held_lock";
 
-CONFMAN_DECL failure working_desk::too_late(const waiter& who) {
+CONFMAN_DECL failure lock_manager_impl::too_late(const waiter& who) {
   const std::string time = who.how.wait->count() > 0 ? fmt::format(" in {} ms", who.how.wait->count()) : "";
   const auto say = [&who](errc code, const std::string& what) { return of_lock(who.key, {code, what}); };
   if (waits_for_itself(who)) return say(errc::lock_taken, taken_twice);
@@ -127,16 +127,16 @@ CONFMAN_DECL failure working_desk::too_late(const waiter& who) {
                                   "all members must be running");
 }
 
-CONFMAN_DECL bool working_desk::waits_for_itself(const waiter& who) const {
+CONFMAN_DECL bool lock_manager_impl::waits_for_itself(const waiter& who) const {
   const auto found = taken_.find(who.key);
   const std::shared_ptr<lock_place> place = found == taken_.end() ? nullptr : found->second.lock();
   return place && place->taker == who.thread && !place->released && place->session.alive();
 }
 
 // No error, and not at once: the thread may have passed its lock to another one, which will release it.
-CONFMAN_DECL void working_desk::tell_if_it_waits_for_itself(const waiter_ptr& who) {
+CONFMAN_DECL void lock_manager_impl::tell_if_it_waits_for_itself(const waiter_ptr& who) {
   if (!waits_for_itself(*who)) return;
-  later(who->how.time_to_live, [weak = std::weak_ptr(who)](working_desk& self) {
+  later(who->how.time_to_live, [weak = std::weak_ptr(who)](lock_manager_impl& self) {
     const waiter_ptr still = weak.lock();
     if (still && still->answer && self.waits_for_itself(*still))
       self.report(of_lock(still->key, {errc::would_deadlock, std::string("still waiting: ") + taken_twice}));
@@ -147,30 +147,30 @@ CONFMAN_DECL void working_desk::tell_if_it_waits_for_itself(const waiter_ptr& wh
 
 namespace confman {
 
-CONFMAN_DECL std::shared_ptr<detail::lock_desk> any_config_map::locks() {
+CONFMAN_DECL std::shared_ptr<detail::lock_manager> any_config_map::locks() {
   std::call_once(locks_made_, [this] {
-    const auto made = std::make_shared<detail::working_desk>(
+    const auto made = std::make_shared<detail::lock_manager_impl>(
         *this, [events = events_](const failure& event) { events->report(event); });
     made->start_when_ready();
     locks_ = made;
   });
-  auto desk = std::static_pointer_cast<detail::working_desk>(locks_);
-  if (!desk) {  // The destructor has begun. An ended desk answers every request with errc::stopped.
-    desk = std::make_shared<detail::working_desk>(*this, [](const failure&) {});
-    desk->end();
+  auto manager = std::static_pointer_cast<detail::lock_manager_impl>(locks_);
+  if (!manager) {  // The destructor has begun. An ended desk answers every request with errc::stopped.
+    manager = std::make_shared<detail::lock_manager_impl>(*this, [](const failure&) {});
+    manager->end();
   }
-  desk->start_if_overdue();
-  return desk;
+  manager->start_if_overdue();
+  return manager;
 }
 
 CONFMAN_DECL void held_lock::release() noexcept {
   const std::shared_ptr<detail::lock_place> place = std::move(place_);
   if (!place || place->released.exchange(true, std::memory_order_acq_rel)) return;
   place->end_promise();
-  const auto desk = place->desk.lock();
-  if (!desk || desk->forked()) return;
+  const auto manager = place->manager.lock();
+  if (!manager || manager->forked()) return;
   try {
-    desk->leave(*place);
+    manager->leave(*place);
   } catch (...) {
     place->session.close();  // without memory for more: it goes with all that its session has
   }
@@ -199,10 +199,10 @@ CONFMAN_DECL bool lasts(const lock_place& place, std::chrono::nanoseconds margin
   if (place.is_held(margin)) return true;
   const std::chrono::nanoseconds time_to_live = place.session.time_to_live();
   if (margin < time_to_live || place.margin_told.exchange(true)) return false;
-  const std::shared_ptr<lock_desk> desk = place.desk.lock();
-  if (!desk || desk->forked()) return false;
+  const std::shared_ptr<lock_manager> manager = place.manager.lock();
+  if (!manager || manager->forked()) return false;
   try {
-    desk->report(
+    manager->report(
         {errc::bad_option,
          fmt::format("still_held() of {} is never true, because the requested margin of {} ms is not less "
                      "than the lock's time to live of {} ms: use a smaller margin, or raise the time to live",
@@ -224,11 +224,12 @@ CONFMAN_DECL std::optional<map_entry> first_place(const map_view& now, std::stri
 
 using blocking_lock = blocking_completion<completion<held_lock>>;
 
-CONFMAN_DECL held_lock lock_blocking(lock_desk& desk, std::string_view key, const lock_options& how,
+CONFMAN_DECL held_lock lock_blocking(lock_manager& manager, std::string_view key, const lock_options& how,
                                      failure& error) {
-  desk.start();
+  manager.start();
   const auto answer = make_blocking<blocking_lock>();
-  desk.ask(desk.next_number(), std::string(key), how, lock_use::plain, *answer, std::this_thread::get_id());
+  manager.ask(manager.next_number(), std::string(key), how, lock_use::plain, *answer,
+              std::this_thread::get_id());
   call_outcome<held_lock> outcome = answer->wait();
   error = std::move(outcome.error);
   return std::move(outcome.value);
@@ -238,7 +239,7 @@ CONFMAN_DECL held_lock lock_blocking(lock_desk& desk, std::string_view key, cons
 
 // --- elections
 
-struct term_of_office::office {
+struct term_of_office::election_task {
   std::mutex mutex;
   std::condition_variable news;
   bool ends = false;  // the candidate stands no more
@@ -253,8 +254,8 @@ struct term_of_office::office {
 };
 
 CONFMAN_DECL bool term_of_office::still_held(std::chrono::nanoseconds margin) const noexcept {
-  const std::lock_guard lock(office_->mutex);
-  return !office_->ends && !place_->released && detail::lasts(*place_, margin);
+  const std::lock_guard lock(election_->mutex);
+  return !election_->ends && !place_->released && detail::lasts(*place_, margin);
 }
 
 // Looks at the session now and then: it can end by its own clock alone.
@@ -263,20 +264,20 @@ CONFMAN_DECL bool term_of_office::wait_for(std::chrono::nanoseconds time) const 
       std::chrono::steady_clock::now() + std::min<std::chrono::nanoseconds>(time, detail::longest_wait);
   constexpr std::chrono::milliseconds step{100};
   while (still_held() && std::chrono::steady_clock::now() < end)
-    (void)office_->sleep(std::min(end, std::chrono::steady_clock::now() + step));
+    (void)election_->sleep(std::min(end, std::chrono::steady_clock::now() + step));
   return still_held();
 }
 
 struct elected::candidate {
-  candidate(std::shared_ptr<detail::lock_desk> with, std::string_view lock, lock_options options,
+  candidate(std::shared_ptr<detail::lock_manager> with, std::string_view lock, lock_options options,
             work_function what)
-      : desk(std::move(with)), key(lock), how(std::move(options)), work(std::move(what)) {}
+      : manager(std::move(with)), key(lock), how(std::move(options)), work(std::move(what)) {}
 
   void stand() {
     constexpr std::chrono::seconds rest{1};
     while (!ends()) {
       if (const held_lock lock = win()) serve(lock);
-      if (!office->sleep(std::chrono::steady_clock::now() + rest)) return;
+      if (!election_task->sleep(std::chrono::steady_clock::now() + rest)) return;
     }
   }
 
@@ -284,55 +285,55 @@ struct elected::candidate {
   held_lock win() {
     const auto answer = detail::make_blocking<detail::blocking_lock>();
     {
-      const std::lock_guard lock(office->mutex);
-      asked = desk->next_number();
+      const std::lock_guard lock(election_task->mutex);
+      asked = manager->next_number();
     }
-    desk->ask(asked, key, how, detail::lock_use::election, *answer, std::this_thread::get_id());
-    if (ends()) desk->cancel(asked);  // end() may have come before the question
+    manager->ask(asked, key, how, detail::lock_use::election, *answer, std::this_thread::get_id());
+    if (ends()) manager->cancel(asked);  // end() may have come before the question
     detail::call_outcome<held_lock> outcome = answer->wait();
-    if (outcome.error && !ends() && outcome.error.code != errc::stopped) desk->report(outcome.error);
+    if (outcome.error && !ends() && outcome.error.code != errc::stopped) manager->report(outcome.error);
     return std::move(outcome.value);
   }
 
   void serve(const held_lock& lock) {
     const std::shared_ptr<const detail::lock_place> place = lock.place_;
-    const auto claim = place->session.begin_work();
+    const auto lease = place->session.begin_work();
     if (!lock.still_held() || ends()) return;
     serving = true;
     try {
-      work(term_of_office(office, place));
+      work(term_of_office(election_task, place));
     } catch (...) {
-      desk->report({errc::bad_value, "the `work` function of the election " + detail::quoted(key) +
-                                         " threw an exception, so this process gives up leadership: " +
-                                         detail::what_was_thrown()});
+      manager->report({errc::bad_value, "the `work` function of the election " + detail::quoted(key) +
+                                            " threw an exception, so this process gives up leadership: " +
+                                            detail::what_was_thrown()});
     }
     {
-      const std::lock_guard guard(office->mutex);
+      const std::lock_guard guard(election_task->mutex);
       serving = false;
     }
-    office->news.notify_all();
+    election_task->news.notify_all();
   }
 
   [[nodiscard]] bool ends() const {
-    const std::lock_guard lock(office->mutex);
-    return office->ends;
+    const std::lock_guard lock(election_task->mutex);
+    return election_task->ends;
   }
   void end() {
     std::uint64_t number = 0;
     {
-      const std::lock_guard lock(office->mutex);
-      office->ends = true;
+      const std::lock_guard lock(election_task->mutex);
+      election_task->ends = true;
       number = asked;
     }
-    office->news.notify_all();
-    desk->cancel(number);
+    election_task->news.notify_all();
+    manager->cancel(number);
   }
   void join() {
-    std::unique_lock lock(office->mutex);
-    const bool returned = office->news.wait_for(lock, how.time_to_live, [this] { return !serving; });
+    std::unique_lock lock(election_task->mutex);
+    const bool returned = election_task->news.wait_for(lock, how.time_to_live, [this] { return !serving; });
     lock.unlock();
     if (!returned)
-      desk->report(
+      manager->report(
           {errc::timed_out,
            "the destructor of a confman::elected object is blocked, because the `work` function of the "
            "election " +
@@ -341,11 +342,12 @@ struct elected::candidate {
     if (thread.joinable()) thread.join();
   }
 
-  const std::shared_ptr<detail::lock_desk> desk;
+  const std::shared_ptr<detail::lock_manager> manager;
   const std::string key;
   const lock_options how;
   const work_function work;
-  const std::shared_ptr<term_of_office::office> office = std::make_shared<term_of_office::office>();
+  const std::shared_ptr<term_of_office::election_task> election_task =
+      std::make_shared<term_of_office::election_task>();
   std::uint64_t asked = 0;
   std::atomic<bool> serving{false};
   std::thread thread;
@@ -365,9 +367,9 @@ CONFMAN_DECL elected::elected(any_config_map& map, std::string_view key,
   how.time_to_live = time_to_live;
   how.who = std::move(who);
   candidate_ = std::make_unique<candidate>(map.locks(), key, std::move(how), std::move(work));
-  candidate_->desk->start_thread([c = candidate_.get(), office = candidate_->office] {
-    const std::lock_guard lock(office->mutex);
-    if (office->ends) return;  // the candidate may be gone
+  candidate_->manager->start_thread([c = candidate_.get(), election_task = candidate_->election_task] {
+    const std::lock_guard lock(election_task->mutex);
+    if (election_task->ends) return;  // the candidate may be gone
     c->thread = detail::start_quiet_thread([c] {
       detail::name_this_thread("confman office");
       c->stand();
@@ -377,7 +379,7 @@ CONFMAN_DECL elected::elected(any_config_map& map, std::string_view key,
 }
 
 CONFMAN_DECL elected::~elected() {
-  if (candidate_->desk->forked()) {
+  if (candidate_->manager->forked()) {
     detail::keep_for_ever(std::shared_ptr<candidate>(std::move(candidate_)));  // its thread isn't here
     return;
   }

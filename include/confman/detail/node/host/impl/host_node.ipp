@@ -4,7 +4,7 @@
 #include <asio/error.hpp>
 #include <utility>
 
-#include "confman/detail/node/cluster_claim.hpp"
+#include "confman/detail/node/expected_cluster.hpp"
 #include "confman/detail/node/host/host_node.hpp"
 #include "confman/detail/partition/transaction_records.hpp"
 
@@ -42,7 +42,7 @@ CONFMAN_DECL host_node::host_node(asio::any_io_executor callbacks, host_node_opt
 CONFMAN_DECL host_node::~host_node() {
   for (const std::deque<held_write>* const list : {&held_, &overdue_})
     for (const held_write& each : *list) each.call->abandon();
-  runtime_.intake().discard([](partitioned_call& call) { call.abandon(); });
+  runtime_.batching_queue().discard([](partitioned_call& call) { call.abandon(); });
 }
 
 CONFMAN_DECL std::shared_ptr<watch_service> host_node::make_watches() {
@@ -54,10 +54,10 @@ CONFMAN_DECL std::shared_ptr<watch_service> host_node::make_watches() {
   };
   to.begun = [this] { post([this] { runtime_.pump(); }); };
   to.broke = [this] { post([this, why = explain_exception()] { begin_stop(why); }); };
-  to.warn = [this](const failure& what) { report_failure(event_source::host, what); };
-  const auto patience = 3 * options_.host.group.raft.election_ticks * options_.node.tick;
+  to.warn = [this](const failure& what) { report_failure(event_source::application, what); };
+  const auto timeout = 3 * options_.host.group.raft.election_ticks * options_.node.tick;
   return std::make_shared<watch_service>(self(), replicas_, options_.node.watch, options_.router.seed,
-                                         patience, std::move(to));
+                                         timeout, std::move(to));
 }
 
 // --- any thread
@@ -79,7 +79,7 @@ CONFMAN_DECL void host_node::submit(partitioned_call& call, partitioned_request&
 }
 
 CONFMAN_DECL void host_node::cancel(std::uint64_t operation) {
-  if (!forked()) runtime_.intake().send_always(*new cancel_request(operation));
+  if (!forked()) runtime_.batching_queue().send_always(*new cancel_request(operation));
 }
 
 CONFMAN_DECL partitioned_status host_node::status() const {
@@ -126,7 +126,7 @@ CONFMAN_DECL result<std::unique_ptr<host_node::disk>> host_node::recover() {
   how.snapshots = options_.node.snapshots;
   how.make_map = [history = options_.host.history](group_id) { return std::make_shared<map_state>(history); };
   const auto& files = storage_on_disk::make_file_system();
-  if (failure wrong = check_host_claim(*files, options_.node)) return wrong;
+  if (failure wrong = check_expected_host_cluster(*files, options_.node)) return wrong;
   auto made = disk::open(files, options_.node.directory, how, runtime_.cancelled(), recovered_);
   if (!made) return made;
   opened_disk_ = made->get();
@@ -181,7 +181,7 @@ CONFMAN_DECL void host_node::on_stopped() {
 CONFMAN_DECL std::size_t host_node::take_requests() {
   runtime_.count_time();
   release_held_writes();
-  return runtime_.intake().take([this](partitioned_call& call) { accept(call); });
+  return runtime_.batching_queue().take([this](partitioned_call& call) { accept(call); });
 }
 
 CONFMAN_DECL void host_node::accept(partitioned_call& call) {
@@ -273,9 +273,9 @@ CONFMAN_DECL void host_node::tidy_up() {
 
 CONFMAN_DECL bool host_node::work() {
   release_held_writes();
-  runtime_.intake().follow_answers();
+  runtime_.batching_queue().follow_answers();
   const bool more = router_->pump();
-  runtime_.intake().follow_answers();
+  runtime_.batching_queue().follow_answers();
   return more;
 }
 
@@ -362,7 +362,7 @@ CONFMAN_DECL void host_node::on_shard_map(const shard_map& shards) {
   replicas_.set_shards(shards);
   watches_->look_again();
   if (before->shards.empty() && shards.shards.size() != options_.host.partitions)
-    report_failure(event_source::host,
+    report_failure(event_source::application,
                    {errc::bad_option,
                     "partitioning.partitions is " + std::to_string(options_.host.partitions) +
                         ", but the cluster was bootstrapped with " + std::to_string(shards.shards.size()) +
@@ -397,7 +397,7 @@ CONFMAN_DECL void host_node::on_shard_map(const shard_map& shards) {
 }
 
 CONFMAN_DECL void host_node::on_role(replica_id id, confman::role now, term_t, node_id leader) {
-  if (id.group == directory_group) return;
+  if (id.group == meta_group) return;
   const partition_id partition = partition_of(id.group);
   const std::lock_guard lock(status_mutex_);
   if (leaderships_.size() <= partition) leaderships_.resize(std::size_t{partition} + 1);

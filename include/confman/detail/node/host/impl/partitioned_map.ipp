@@ -328,7 +328,7 @@ partitioned_map::begin_watch(partitioned_watch_options what,
                                               : detail::watch_selection::check({what.keys, what.prefixes});
   const std::shared_ptr<detail::watch_service> service = refusal.error ? nullptr : node_->watches();
   if (refusal.error && !node_->forked())
-    (void)detail::post_to_host(
+    (void)detail::post_to_application(
         node_->executor(),
         [events = events_, why = detail::ended_watch(refusal.error)] { events->report_mistake(why); });
   partitioned_watch handle;

@@ -10,7 +10,7 @@
 #include "confman/detail/monitor/event_kinds.hpp"
 #include "confman/detail/node/reader/reader_node.hpp"
 #include "confman/detail/platform/remedies.hpp"
-#include "confman/detail/service/reader_desk.hpp"
+#include "confman/detail/service/feed_server.hpp"
 #include "confman/detail/storage/log_format.hpp"
 #include "confman/transport/address.hpp"
 
@@ -21,7 +21,7 @@ namespace confman::detail {
   core.sources = o.addresses;
   core.cluster = o.cluster;
   core.prefix = o.prefix;
-  core.start_patience = o.start_timeout;
+  core.first_timeout = o.start_timeout;
   if (!o.directory.empty()) core.save_every = o.save_interval;
   core.history = {o.watch_history_changes, o.watch_history_bytes, o.history_bytes};
   core.max_state_bytes = o.max_state_bytes;
@@ -45,9 +45,9 @@ CONFMAN_DECL reader_with_core::reader_with_core(const reader_options& o)
     : core_(core_options_of(o), *this, service::draw_seed()) {}
 
 // The service at a relay's port uses the node through this class.
-class reader_node::relay final : public service::reader_desk, public service::served_source {
+class reader_node::relay final : public service::feed_server, public service::served_source {
  public:
-  explicit relay(reader_node& of) : reader_desk(of.queue()), node_(of) {}
+  explicit relay(reader_node& of) : feed_server(of.queue()), node_(of) {}
 
  private:
   void on_request(readers::link_id link, readers::feed_request&& request) override {
@@ -72,15 +72,15 @@ class reader_node::relay final : public service::reader_desk, public service::se
   reader_node& node_;
 };
 
-class reader_node::fresh_letter final : public mail {
+class reader_node::freshness_request final : public node_request {
  public:
-  fresh_letter(read_operation& who, std::chrono::milliseconds max_age) : who_(who), max_age_(max_age) {}
-  void deliver(mail_receiver& to) override {
-    const std::unique_ptr<fresh_letter> own(this);
+  freshness_request(read_operation& who, std::chrono::milliseconds max_age) : who_(who), max_age_(max_age) {}
+  void deliver(request_receiver& to) override {
+    const std::unique_ptr<freshness_request> own(this);
     reader_node& node = static_cast<reader_node&>(to);
     node.running() ? node.waiting_.accept(who_, max_age_) : who_.complete(errc::stopped);
   }
-  void discard() noexcept override { std::unique_ptr<fresh_letter>(this)->who_.abandon(); }
+  void discard() noexcept override { std::unique_ptr<freshness_request>(this)->who_.abandon(); }
 
  private:
   read_operation& who_;
@@ -95,16 +95,17 @@ CONFMAN_DECL reader_node::reader_node(asio::any_io_executor callbacks, bool own_
                core_.map(), {o.watch_buffer_changes, o.watch_buffer_bytes}),
       options_(std::move(o)),
       of_relay_(of_map),
-      mail_(options_.max_pending_requests),
+      incoming_(options_.max_pending_requests),
       client_(std::make_unique<client>(executor(), client_options_of(options_, of_map))),
       waiting_(
           queue(), *client_, map(), options_, [this] { settle(); },
           [this](const failure& why) {
-            if (std::exchange(last_refusal_, why.what) != why.what) report_failure(event_source::host, why);
+            if (std::exchange(last_refusal_, why.what) != why.what)
+              report_failure(event_source::application, why);
           }) {}
 
 CONFMAN_DECL reader_node::~reader_node() {
-  mail_.take([](mail& request) { request.discard(); });
+  incoming_.take([](node_request& request) { request.discard(); });
 }
 
 // --- any thread
@@ -132,26 +133,26 @@ CONFMAN_DECL reader_status reader_node::own_status() const {
 }
 
 CONFMAN_DECL void reader_node::when_fresh(read_operation& who, std::chrono::milliseconds max_age) {
-  auto request = std::make_unique<fresh_letter>(who, std::clamp(max_age, {}, longest_wait));
+  auto request = std::make_unique<freshness_request>(who, std::clamp(max_age, {}, longest_wait));
   if (const std::error_code refused = send(*request)) return who.complete(refused);
   (void)request.release();
 }
 
-CONFMAN_DECL std::error_code reader_node::send(mail& request) {
+CONFMAN_DECL std::error_code reader_node::send(node_request& request) {
   if (const std::error_code refused = refusal()) return refused;
-  const auto outcome = mail_.push(request);
-  if (outcome == mailbox<mail>::pushed::full) return errc::busy;
+  const auto outcome = incoming_.push(request);
+  if (outcome == mailbox<node_request>::pushed::full) return errc::busy;
   wake(outcome);
   after_enqueue();
   return {};
 }
 
-CONFMAN_DECL void reader_node::send_always(mail& request) {
-  forked() ? request.discard() : wake(mail_.push_always(request));
+CONFMAN_DECL void reader_node::send_always(node_request& request) {
+  forked() ? request.discard() : wake(incoming_.push_always(request));
 }
 
-CONFMAN_DECL void reader_node::wake(mailbox<mail>::pushed outcome) {
-  if (outcome == mailbox<mail>::pushed::first) post([this] { drain(); });
+CONFMAN_DECL void reader_node::wake(mailbox<node_request>::pushed outcome) {
+  if (outcome == mailbox<node_request>::pushed::first) post([this] { drain(); });
 }
 
 CONFMAN_DECL node_status reader_node::status() const {
@@ -281,7 +282,7 @@ CONFMAN_DECL void reader_node::drain() {
 }
 
 CONFMAN_DECL std::size_t reader_node::take_requests() {
-  return mail_.take([this](mail& request) { request.deliver(*this); });
+  return incoming_.take([this](node_request& request) { request.deliver(*this); });
 }
 
 CONFMAN_DECL void reader_node::settle() {

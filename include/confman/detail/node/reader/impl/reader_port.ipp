@@ -22,15 +22,15 @@ struct relay_port::arrival {
 
   loose_socket socket;
   asio::steady_timer deadline;
-  service::door::ticket ticket;
+  service::connection_limiter::ticket ticket;
   std::array<char, client_preamble.size()> first{};
   std::size_t size = 0;  // of `first` that have come
 };
 
 CONFMAN_DECL relay_port::relay_port(const asio::io_context::executor_type& on, service::served_source& served,
-                                    std::shared_ptr<service::reader_desk> desk, const options& o)
-    : door_(o.clients.max_connections, counters_),
-      server_(on, served, std::move(desk), o, *counters_),
+                                    std::shared_ptr<service::feed_server> feeds, const options& o)
+    : limiter_(o.clients.max_connections, counters_),
+      server_(on, served, std::move(feeds), o, *counters_),
       acceptor_(on),
       pause_(on) {}
 
@@ -88,7 +88,7 @@ CONFMAN_DECL void relay_port::accept() {
   }
   await();
   who->socket.non_blocking(true, error);
-  who->ticket = door_.enter(who->socket.native_handle());
+  who->ticket = limiter_.enter(who->socket.native_handle());
   if (who->ticket.place && !error) expect_preamble(who);
 }
 

@@ -8,7 +8,7 @@
 #include "confman/detail/client/retry_rules.hpp"
 #include "confman/detail/map/transaction_plan.hpp"
 #include "confman/detail/node/reader/reader_requests.hpp"
-#include "confman/detail/service/reader_desk.hpp"
+#include "confman/detail/service/feed_server.hpp"
 
 namespace confman::detail {
 

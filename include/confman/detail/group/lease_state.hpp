@@ -1,0 +1,157 @@
+// The holder's side of a lease: until when a process may rely on a live session of its own.
+#pragma once
+
+#include <algorithm>
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <utility>
+
+#include "confman/api/map/limits.hpp"
+
+namespace confman::detail {
+
+// By a clock that goes on while the machine sleeps: see group_owner::boot_time().
+using boot_time = std::chrono::nanoseconds;
+
+// The process that relies on a live session. A client outlives a restart of the member that holds the session
+// for it, so the member's next run must be able to tell the two apart.
+enum class lease_holder : std::uint8_t { application, client };
+
+// The entry that opens a session has no field for its holder, so its time to live is odd for the host and
+// even for a client. Release 0.2.0 sets no mark, and its default is even.
+[[nodiscard]] constexpr std::uint64_t marked_time_to_live(std::uint64_t ms, lease_holder holder) noexcept {
+  if ((ms % 2 == 1) == (holder == lease_holder::application)) return ms;
+  return ms < max_live_ttl_ms ? ms + 1 : ms - 1;
+}
+[[nodiscard]] constexpr bool is_marked_for_application(std::uint64_t marked_ms) noexcept {
+  return marked_ms % 2 == 1;
+}
+
+// True until the time to live has passed since the last confirmed keep-alive was *sent*, which is before the
+// cluster lets anybody else have what the session owns. Once somebody was told false it stays false, whatever
+// the cluster confirms later. Thread safety: as each function says.
+class lease_state {
+ public:
+  explicit lease_state(std::chrono::milliseconds time_to_live,
+                       lease_holder holder = lease_holder::application) noexcept
+      : time_to_live_(time_to_live),
+        marked_ms_(marked_time_to_live(static_cast<std::uint64_t>(time_to_live.count()), holder)),
+        trusted_for_(std::min(time_to_live, std::chrono::milliseconds(marked_ms_))) {}
+
+  // --- any thread ---
+  // Whether the session is certainly there, and for `margin` more.
+  [[nodiscard]] bool holds(boot_time now, boot_time margin = {}) noexcept {
+    std::int64_t until = until_.load(std::memory_order_acquire);
+    while (until > 0 && now.count() >= until) {
+      if (!until_.compare_exchange_weak(until, lost, std::memory_order_acq_rel)) continue;
+      tell();
+      return false;
+    }
+    return until > 0 && margin.count() < until - now.count();
+  }
+  // holds() is false from now on. If work runs, the cluster keeps the session until relied_on_until().
+  void give_up() noexcept { end(works_.fetch_or(takes_no_work, std::memory_order_acq_rel)); }
+  // For a claim that is lost: the time before which nobody else may get its keys.
+  [[nodiscard]] boot_time relied_on_until() const noexcept { return -until(); }
+  // The time to live for the entry that opens the session.
+  [[nodiscard]] std::uint64_t marked_ms() const noexcept { return marked_ms_; }
+  [[nodiscard]] boot_time time_to_live() const noexcept { return time_to_live_; }
+  // Until when it holds; 0: it isn't open yet, negative: lost for good.
+  [[nodiscard]] boot_time until() const noexcept { return boot_time(until_.load(std::memory_order_acquire)); }
+
+  // While work runs that nobody else may begin, the session isn't given up by an orderly end of the map: it
+  // runs out, so that the work has that time to notice.
+  // The caller asks holds() afterwards.
+  void begin_work() noexcept {
+    const unsigned before = works_.fetch_add(1, std::memory_order_acq_rel);
+    if ((before & takes_no_work) != 0) end(before);
+  }
+  void end_work() noexcept { works_.fetch_sub(1, std::memory_order_acq_rel); }
+  // One word decides between this and begin_work(), so no work begins under a claim that is being given up.
+  // Returns false if work runs.
+  bool give_up_unless_working() noexcept {
+    unsigned works = 0;
+    if (works_.compare_exchange_strong(works, takes_no_work, std::memory_order_acq_rel)) end(0);
+    return (works & ~takes_no_work) == 0;
+  }
+
+  // --- once it is open ---
+  [[nodiscard]] std::uint64_t id() const noexcept { return id_.load(std::memory_order_acquire); }
+  // Fencing tokens are this and the revision of the key that stands for the lock.
+  [[nodiscard]] std::uint64_t fence_base() const noexcept { return fence_base_; }
+
+  // --- the operation that opens it ---
+  // Its command is on its way from now on.
+  void sent(boot_time now) noexcept { sent_ = now; }
+  void opened(std::uint64_t id, std::uint64_t fence_base) noexcept {
+    fence_base_ = fence_base;
+    id_.store(id, std::memory_order_release);
+    std::int64_t unopened = 0;
+    until_.compare_exchange_strong(unopened, std::max<std::int64_t>((sent_ + trusted_for_).count(), 1),
+                                   std::memory_order_acq_rel);
+  }
+
+  // --- the group's queue ---
+  // A keep-alive that was sent at `when` has been confirmed.
+  void confirmed(boot_time when) noexcept {
+    const std::int64_t fresh = (when + trusted_for_).count();
+    std::int64_t until = until_.load(std::memory_order_acquire);
+    while (until > 0 && until < fresh)
+      if (until_.compare_exchange_weak(until, fresh, std::memory_order_acq_rel)) return;
+  }
+  // The claim sets `news` when it is lost or given up, so that the queue needn't look at each claim.
+  void tells(std::shared_ptr<std::atomic<bool>> news) noexcept { news_ = std::move(news); }
+
+ private:
+  static constexpr std::int64_t lost = -1;
+  static constexpr unsigned takes_no_work = 1u << 31;  // a bit of works_
+
+  void end(unsigned works) noexcept {
+    const bool working = (works & ~takes_no_work) != 0;
+    for (std::int64_t until = until_.load(std::memory_order_acquire); until >= 0;)
+      if (until_.compare_exchange_weak(until, working ? std::min(-until, lost) : lost,
+                                       std::memory_order_acq_rel))
+        return tell();
+  }
+  void tell() const noexcept {
+    // Not a store: the queue must see the losses of all threads that have set it, not only of the last.
+    if (news_) (void)news_->exchange(true, std::memory_order_release);
+  }
+
+  const boot_time time_to_live_;
+  const std::uint64_t marked_ms_;
+  const boot_time trusted_for_;
+  boot_time sent_{};
+  std::uint64_t fence_base_ = 0;
+  std::atomic<std::uint64_t> id_{0};
+  std::atomic<std::int64_t> until_{0};
+  std::atomic<unsigned> works_{0};
+  std::shared_ptr<std::atomic<bool>> news_;  // set before the session is open
+};
+
+// A holder that was promised a margin may have begun work that it cannot interrupt. This class counts it as
+// work of the claim from the first such promise until end(). Thread safety: any thread.
+class margin_promise {
+ public:
+  // As lease_state::holds(), and records the promise.
+  [[nodiscard]] bool holds(lease_state& lease, boot_time now, boot_time margin) noexcept {
+    if (margin.count() <= 0 || made_.load(std::memory_order_acquire)) return lease.holds(now, margin);
+    if (!lease.holds(now, margin)) return false;
+    make(lease);
+    return lease.holds(now, margin);  // the claim may have been given up before the work was counted
+  }
+  void make(lease_state& lease) noexcept {
+    lease.begin_work();
+    if (made_.exchange(true, std::memory_order_acq_rel)) lease.end_work();
+  }
+  void end(lease_state& lease) noexcept {
+    if (made_.exchange(false, std::memory_order_acq_rel)) lease.end_work();
+  }
+
+ private:
+  std::atomic<bool> made_{false};
+};
+
+}  // namespace confman::detail

@@ -1,0 +1,78 @@
+// The writer's side of the record_index: it chooses the table's size, fills it and frees old tables.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "confman/config.hpp"
+#include "confman/detail/map/record_index.hpp"
+
+namespace confman::detail {
+
+// When the map outgrows its table, the writer starts an empty one and fills it in small portions, so that no
+// write waits for a rehash. Meanwhile readers find the missing keys in the trie. Thread safety: the writer's
+// thread.
+class index_writer {
+ public:
+  // A smaller map gets no table, because its trie is about as quick.
+  static constexpr std::uint64_t fewest_keys = 128;
+
+  explicit index_writer(std::uint64_t indexed_from = fewest_keys) noexcept : indexed_from_(indexed_from) {}
+
+  [[nodiscard]] const record_index& current() const noexcept { return index_; }
+
+  // In the tree, `key` had the record `before` and now has `after`. Either may be nullptr.
+  void replace(std::string_view key, const record* before, const record* after) noexcept {
+    if (index_) record_index::replace(index_.position_of(key), before, after);
+  }
+
+  // Whether the table has a good size for so many keys.
+  [[nodiscard]] bool suits(std::uint64_t keys) const noexcept {
+    if (!index_) return keys < indexed_from_;
+    return keys >= index_.buckets() * lowest_load && keys <= index_.buckets() * highest_load;
+  }
+  // Starts an empty table for the version that the writer is about to publish in `epoch`. Throws
+  // std::bad_alloc.
+  CONFMAN_DECL void restart(std::uint64_t keys, std::uint64_t epoch);
+
+  // Goes on filling the table from the writer's tree. Returns how many records it has visited, at most
+  // `most`. Throws std::bad_alloc.
+  CONFMAN_DECL std::size_t fill(trie_ref root, std::size_t most);
+
+  // Frees the tables that were replaced up to `safe_epoch`. Large ones go to discarded() instead.
+  CONFMAN_DECL void collect(std::uint64_t safe_epoch);
+  // Memory that takes long to give back, to be destroyed on any thread.
+  [[nodiscard]] std::vector<std::shared_ptr<const void>>& discarded() noexcept { return discarded_; }
+  [[nodiscard]] const std::vector<std::shared_ptr<const void>>& discarded() const noexcept {
+    return discarded_;
+  }
+
+ private:
+  // Keys per bucket. A new table takes 11 bytes per key and has room for 90 % of the keys; at the highest
+  // load it takes 7 bytes and has room for 73 %.
+  static constexpr std::uint64_t lowest_load = 2, first_load = 6, highest_load = 9;
+
+  struct old_table {
+    std::shared_ptr<const void> memory;
+    std::size_t bytes;
+    std::uint64_t epoch;  // of the first version that doesn't use it
+  };
+
+  std::uint64_t indexed_from_;  // keys
+  record_index index_;
+  std::shared_ptr<const void> memory_;
+  bool filling_ = false;
+  std::string filled_through_;  // the last key that fill() has visited
+  std::vector<old_table> old_;  // oldest first
+  std::vector<std::shared_ptr<const void>> discarded_;
+};
+
+}  // namespace confman::detail
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/detail/map/impl/index_writer.ipp"
+#endif

@@ -1,0 +1,516 @@
+// A member's node connects one Raft group to its storage, its transport and its users' requests.
+#pragma once
+
+#include <algorithm>
+#include <asio/any_io_executor.hpp>
+#include <asio/defer.hpp>
+#include <asio/error.hpp>
+#include <chrono>
+#include <concepts>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <new>
+#include <optional>
+#include <string>
+#include <system_error>
+#include <thread>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "confman/detail/async/caught.hpp"
+#include "confman/detail/disk/disk_queue.hpp"
+#include "confman/detail/disk/replay_committed.hpp"
+#include "confman/detail/disk/snapshot_worker.hpp"
+#include "confman/detail/group/group.hpp"
+#include "confman/detail/map/map_state.hpp"
+#include "confman/detail/monitor/node_monitor.hpp"
+#include "confman/detail/node/any_node.hpp"
+#include "confman/detail/node/boot_clock.hpp"
+#include "confman/detail/node/member/standby_thread.hpp"
+#include "confman/detail/node/node_options.hpp"
+#include "confman/detail/node/raft_runtime.hpp"
+#include "confman/storage/storage_traits.hpp"
+
+namespace confman {
+
+// node_base describes the threads and the lifetime. A member has a second, standby thread, which runs the
+// queue while the first one is blocked in a disk write.
+template <class Transport, class Storage>
+class member_node final : public any_node, private group_owner, private request_receiver {
+ public:
+  using transport_factory = std::function<std::unique_ptr<Transport>(asio::any_io_executor)>;
+
+  member_node(asio::any_io_executor callbacks, node_options options, transport_factory make_transport,
+              storage_traits<Storage> storage = {})
+      : any_node(detail::raft_node_setup(std::move(callbacks), options, 2), options.history, options.watch),
+        options_(std::move(options)),
+        make_transport_(std::move(make_transport)),
+        storage_(std::move(storage)),
+        monitor_(options_.group, options_.tick, options_.mailbox_capacity,
+                 [this](event what) { report(std::move(what)); }) {
+    status_.id = self();
+    machine_->watches().notify_many_by(
+        [this](std::function<void()> notify) { return watch_thread_.run(std::move(notify)); });
+  }
+  ~member_node() override {
+    runtime_.batching_queue().discard([](node_request& request) { request.discard(); });
+  }
+
+  [[nodiscard]] std::error_code send(node_request& request) override {
+    if (const std::error_code refused = refusal()) return refused;
+    request.measure_by(&requests_);
+    if (runtime_.enqueue(request)) return {};
+    request.measure_by(nullptr);
+    monitor_.mailbox_was_full();
+    return errc::busy;
+  }
+  void send_always(node_request& request) override {
+    forked() ? request.discard() : runtime_.batching_queue().send_always(request);
+  }
+
+  [[nodiscard]] node_status status() const override {
+    if (forked()) {
+      node_status only_id;
+      only_id.id = self();
+      return only_id;
+    }
+    const std::lock_guard lock(status_mutex_);
+    return status_;
+  }
+  [[nodiscard]] confman::metrics metrics() const override {
+    if (forked()) return {};
+    confman::metrics m = monitor_.read();
+    requests_.read_into(m);
+    count_events(m);
+    runtime_.disk().read_into(m);
+    m.queues[static_cast<std::size_t>(queue_kind::mailbox)].used =
+        std::min(runtime_.batching_queue().size(), options_.mailbox_capacity);
+    return m;
+  }
+
+ private:
+  using traits = storage_traits<Storage>;
+  using worker = snapshot_worker<typename traits::file_system>;
+  using source = detail::event_source;
+  using runtime = detail::raft_runtime<member_node, Transport, disk_queue<Storage>, node_request>;
+  friend runtime;
+
+  static constexpr bool maintains_disk = traits::blocks && requires(Storage & s) { s.maintain(); };
+  // A snapshot has no deadline, because its duration depends on the state's size and on the disk.
+  static constexpr tick_count no_deadline = ~tick_count{0};
+  static constexpr std::size_t collect_per_tick = 4096;
+  // Commit notices are delayed only in batches up to this size. In larger ones two packets cost little.
+  static constexpr std::size_t few_writes = 16;
+
+  // The disk thread fills this in for create_group().
+  struct recovered_state {
+    recovered_log log;
+    std::optional<snapshot_file> snapshot;
+    std::chrono::seconds snapshot_time{0};  // It counts from 1970, and is 0 if the time is unknown.
+    executed_entries replayed;
+  };
+  struct last_snapshot final : cluster_operation {
+    void complete(const failure&, version) override { ended = true; }
+    void abandon() noexcept override { ended = true; }
+    bool requested = false;
+    bool ended = false;
+  };
+
+  [[nodiscard]] node_id self() const noexcept { return options_.group.raft.self; }
+
+  // --- starting
+
+  void serve(asio::io_context& context) override {
+    standby_.serve([&] { node_base::serve(context); });
+  }
+
+  void open() override {
+    runtime_.open(
+        make_transport_(queue()), [this] { return recover(); }, [this] { create_group(); });
+  }
+
+  // Runs on the disk thread. It determines the cluster id, opens the log, loads the newest snapshot, and
+  // replays the committed entries. It needs memory only for the state and for the uncommitted entries.
+  [[nodiscard]] result<std::unique_ptr<Storage>> recover() {
+    const std::atomic<bool>& cancelled = runtime_.cancelled();
+    recovered_log& log = recovered_.log;
+    if (failure f = settle_cluster(options_, runtime_.transport(), cancelled, storage_)) return f;
+    options_.log.committed_bytes = options_.group.raft.max_cached_bytes;
+    auto opened = storage_.open(options_.directory, options_.log, log);
+    if (!opened) return opened;
+    remember_cluster(options_, storage_);
+    auto store = worker::open(storage_.make_file_system(), options_.directory, options_.snapshots, cancelled);
+    if (!store) return store.error();
+    snapshots_ = *std::move(store);
+    auto loaded = snapshots_->load_newest();
+    if (!loaded) return loaded.error();
+    if (*loaded) {
+      log.snapshot = (*loaded)->meta;
+      recovered_.snapshot = (*loaded)->file;
+      // A custom file system has no modification times.
+      if constexpr (std::same_as<typename traits::file_system, native_file_system>)
+        recovered_.snapshot_time = detail::modified_at(snapshots_->store().newest()->path);
+      machine_->adopt(std::move((*loaded)->map));
+    } else if (log.base.index) {
+      for (const failure& why : snapshots_->store().damaged()) return why;
+    }
+    if (failure f = check_recovered(log)) return f;
+    const auto replayed = caught("to replay the log", [&] {
+      return replay_committed(**opened, log, *machine_, cancelled, [](const entry&, const apply_result&) {});
+    });
+    if (!replayed)
+      return failure(replayed.error().code,
+                     replayed.error().what + " (directory '" + options_.directory + "')");
+    recovered_.replayed = *replayed;
+    return opened;
+  }
+
+  void create_group() {
+    recovered_state found = std::exchange(recovered_, {});
+    group_options g = options_.group;
+    cluster_ = g.raft.cluster.value();
+    detail::set_identity(g.raft, found.log.incarnation, found.log.boot);
+    g.live.relied_on_until = &detail::relied_on_until(found.log.incarnation);
+    group_.emplace(g, options_.members, std::move(found.log), static_cast<group_owner&>(*this), *machine_,
+                   found.snapshot, found.replayed);
+    transport_handlers handlers = runtime_.default_handlers();
+    handlers.on_message = [this](message&& m) {
+      const node_id from = m.from;
+      const bool answers_heartbeat = std::holds_alternative<heartbeat_response>(m.body);
+      if (runtime_.receive(std::move(m))) monitor_.received(from, answers_heartbeat);
+    };
+    handlers.on_other_cluster = [this](node_id peer) { group_->other_cluster_at(peer); };
+    monitor_.set_time(std::chrono::steady_clock::now());
+    monitor_.started(*group_, options_.directory, found.snapshot_time);
+    runtime_.start(g.raft, std::move(handlers));
+    update_status();  // The caller of start() may ask for the status at once.
+  }
+
+  // --- requests
+
+  std::size_t take_requests() override {
+    runtime_.count_time();
+    send_commit_notices();
+    return runtime_.batching_queue().take([this](node_request& request) { request.deliver(*this); });
+  }
+  void accept(write_operation& operation) override {
+    if (!running()) return operation.complete(errc::stopped, {});
+    if (numbers_.was_cancelled(operation.id)) return operation.complete(asio::error::operation_aborted, {});
+    operation.deadline = request_deadline();
+    group_->submit(operation);
+  }
+  void accept(read_operation& operation) override {
+    if (!running()) return operation.complete(errc::stopped);
+    operation.deadline = request_deadline();
+    group_->submit(operation);
+  }
+  void accept(cluster_operation& operation) override {
+    if (!running()) return operation.complete(failure(errc::stopped), {});
+    // No peer could connect to a new member that has no address.
+    for (const member_change& c : operation.changes)
+      if ((c.what == member_change::action::add_voter || c.what == member_change::action::add_learner) &&
+          c.who.address.empty() && !is_member(c.who.id))
+        return operation.complete(check_member_address(c.who.id.value(), c.who.address), {});
+    const bool is_snapshot = operation.what == cluster_operation::action::snapshot;
+    operation.deadline = is_snapshot ? no_deadline : request_deadline();
+    group_->submit(operation);
+  }
+  void accept_cancel(std::uint64_t operation) override {
+    numbers_.cancelled(operation);
+    if (group_) group_->cancel(operation, asio::error::operation_aborted);
+  }
+  [[nodiscard]] tick_count request_deadline() const {
+    return group_->now() + static_cast<tick_count>(options_.request_timeout / options_.tick) + 1;
+  }
+
+  // --- the runtime's owner
+
+  [[nodiscard]] std::optional<group>& raft() noexcept { return group_; }
+  [[nodiscard]] std::optional<group>& machine() noexcept { return group_; }
+  [[nodiscard]] bool is_member(node_id id) const { return group_->core().members().contains(id); }
+  [[nodiscard]] bool needs_every_tick() const noexcept { return collecting_; }
+  void set_time(std::chrono::steady_clock::time_point now) noexcept {
+    monitor_.set_time(now);
+    requests_.begin_turn();
+  }
+  void tidy_up() {
+    collecting_ = machine_->collect(collect_per_tick) != 0;
+    if (discarded_memory discarded = machine_->take_discarded(); !discarded.empty())
+      runtime_.destroy(std::move(discarded));
+  }
+
+  bool work() {
+    if (read_operation* const read = ready_.next_read(group_->now(), bool(group_->core().leader()))) {
+      read->deadline = group_->now() + 2 * options_.group.raft.election_ticks;
+      group_->submit(*read);
+    }
+    monitor_.look_at_queues(*group_);
+    follow_answers();
+    bool more = group_->pump();
+    if constexpr (!traits::blocks) {
+      while (written_) {
+        group_->persisted(*std::exchange(written_, std::nullopt), std::exchange(write_failure_, {}));
+        more = group_->pump() || more;
+      }
+    }
+    follow_answers();
+    return more;
+  }
+  void follow_answers() {
+    delays_notices_ = runtime_.batching_queue().follow_answers() && group_->waiting_writes() <= few_writes;
+  }
+
+  void publish() {
+    update_status();
+    if (ready_.ready() && !std::exchange(members_compared_, true)) report_missing_members();
+  }
+  void update_status() {
+    if (!group_) return;
+    monitor_.end_turn(*group_, *machine_, running(), *this);
+    const raft_core& core = group_->core();
+    const member* const listed = core.members().find_member(self());
+    const bool accepted = listed && listed->incarnation == core.options().incarnation;
+    const std::lock_guard lock(status_mutex_);
+    status_.role = core.role();
+    status_.leader = core.leader();
+    status_.term = core.term();
+    status_.last = core.log().last_index();
+    status_.stable = core.stable();
+    status_.commit = core.commit();
+    status_.applied = core.applied();
+    status_.running = running();
+    status_.first = core.log().first_index();
+    status_.snapshot = core.snapshot() ? core.snapshot()->at.index : log_index{};
+    status_.change_under_way = core.change_under_way();
+    status_.refused_by = accepted ? node_id{} : core.refused_by();
+  }
+  // The options may name members that were removed, or that the cluster was bootstrapped without.
+  void report_missing_members() {
+    std::string missing;
+    for (const node_id id : options_.members.ids())
+      if (!is_member(id)) missing += (missing.empty() ? "node " : ", node ") + std::to_string(id.value());
+    if (missing.empty()) return;
+    report_failure(
+        source::application,
+        {errc::not_a_member, "options.members contains " + missing +
+                                 ", but the cluster's member list doesn't: either start each missing "
+                                 "node with options.join, or remove that node from options.members"});
+  }
+
+  // --- stopping
+
+  void leave() override {
+    if (runtime_.begin_leaving()) group_->end_live_sessions();
+    runtime_.pump();
+  }
+  // The member ends its leases, transfers leadership, and takes a snapshot. close() skips the snapshot.
+  void continue_leaving() {
+    if (group_->ending_live_sessions() && !runtime_.leaving_timed_out()) return;
+    if (!std::exchange(transfer_started_, true)) {
+      group_->hand_over();
+      return runtime_.pump();
+    }
+    if (group_->handing_over()) return;
+    if (!options_.snapshot_on_stop || closing() || last_snapshot_.ended || !group_->core().applied())
+      return begin_stop({});
+    if (std::exchange(last_snapshot_.requested, true)) return;
+    last_snapshot_.deadline = no_deadline;
+    group_->submit(last_snapshot_);
+    runtime_.pump();
+  }
+  void interrupt() override {
+    runtime_.interrupt();
+    update_status();  // A stalled disk write may delay the rest of the stop.
+  }
+  bool release() override {
+    return runtime_.release([this] { return group_->core().commit_note(); });
+  }
+  void on_stopped() override {
+    watch_thread_.close();
+    update_status();
+    map().watches().close();
+    if (!last_failure()) monitor_.stopped();
+  }
+  [[nodiscard]] failure explain_exception() const override { return what_was_thrown(self()); }
+
+  // --- the group's messages
+
+  // While more writes are expected at once, a commit notice waits for their append message, which saves the
+  // follower a packet and a wake-up. Any other message sends the waiting notices first.
+  void send(message&& m) override {
+    monitor_.sent(m);
+    if (delays_notices_ && std::holds_alternative<commit_notice>(m.body)) {
+      commit_notices_.push_back(std::move(m));
+      return runtime_.batching_queue().drain_soon();
+    }
+    send_commit_notices();
+    runtime_.send(std::move(m));
+  }
+  void send_commit_notices() {
+    if (active())
+      for (message& m : commit_notices_) runtime_.send(std::move(m));
+    commit_notices_.clear();
+  }
+  void require_format(format_number format) override { detail::require_format(runtime_.transport(), format); }
+
+  // --- the group's log
+
+  void write(write_batch&& batch) override {
+    runtime_.note_write();
+    if constexpr (traits::blocks) {
+      if (should_write_inline(batch)) return write_inline(std::move(batch));
+      runtime_.disk().write(queue(), std::move(batch),
+                            [this](write_seq seq, const failure& error) { persisted(seq, error); });
+    } else if (auto outcome = runtime_.disk().write_now(batch)) {
+      write_failure_ = *std::move(outcome);
+      written_ = batch.seq;
+    }
+  }
+  // Waiting for a fast disk costs less than two thread switches, if no other request needs the queue.
+  [[nodiscard]] bool should_write_inline(const write_batch& batch) const {
+    const std::size_t this_write = group_->core().role() == role::leader ? 1 : 0;
+    if (!runtime_.disk().quick() || group_->waiting_writes() + group_->waiting_reads() > this_write)
+      return false;
+    std::uint64_t bytes = 0;
+    for (const entry& e : batch.entries) bytes += cost(e);
+    // A larger write goes to the disk thread, so that the queue can apply the previous batch meanwhile.
+    return bytes < small_write_bytes;
+  }
+  // The write gets a handler of its own, so that no work is half done if the standby thread takes over.
+  void write_inline(write_batch&& batch) {
+    asio::defer(queue(), [this, batch = std::move(batch)]() mutable {
+      failure error;
+      if (standby_.wait_for([&]() noexcept { error = runtime_.disk().write_here(batch); }))
+        return persisted(batch.seq, error);
+      post_to_standby(batch.seq, error);
+      detail::standby_thread::leave();
+    });
+  }
+  // The node cannot even stop without this result, and this thread no longer runs the queue, so it retries.
+  void post_to_standby(write_seq seq, const failure& error) {
+    for (;;) {
+      try {
+        return post([this, seq, error] {
+          persisted(seq, error);
+          detail::standby_thread::hand_back();
+        });
+      } catch (const std::bad_alloc&) {
+        std::this_thread::sleep_for(options_.tick);
+      }
+    }
+  }
+  void persisted(write_seq seq, const failure& error) {
+    runtime_.count_time();
+    monitor_.look_at_disk(*group_);
+    group_->persisted(seq, error);
+    runtime_.after_disk_job();
+  }
+
+  void fetch(const entry_fetch& what) override {
+    auto done = [this, what](result<std::vector<entry>> entries) {
+      runtime_.count_time();
+      group_->fetched(what, std::move(entries));
+      runtime_.pump();
+    };
+    if constexpr (traits::blocks)
+      runtime_.disk().read(queue(), what, std::move(done));
+    else
+      post([done, entries = runtime_.disk().read_now(what)]() mutable { done(std::move(entries)); });
+  }
+
+  // --- the group's snapshots
+
+  // Runs job(worker) on the snapshot thread, then done(result) on the queue. It returns false, and does
+  // neither, if the node has stopped.
+  template <class Job, class Done>
+  bool on_snapshot_thread(Job job, Done done) {
+    return runtime_.snapshot_thread().run(
+        queue(), [w = snapshots_.get(), job = std::move(job)]() mutable { return job(*w); },
+        [this, done = std::move(done)](auto&& outcome) mutable {
+          runtime_.count_time();
+          done(std::forward<decltype(outcome)>(outcome));
+          runtime_.pump();
+        });
+  }
+  void take_snapshot(map_capture&& capture, const snapshot_meta& meta) override {
+    on_snapshot_thread(
+        [capture = std::move(capture), meta](worker& w) mutable { return w.take(std::move(capture), meta); },
+        [this](const result<snapshot_file>& outcome) { group_->snapshot_taken(outcome); });
+  }
+  void read_snapshot(const piece_read& what) override {
+    on_snapshot_thread(
+        [what](worker& w) { return w.read(what); },
+        [this, what](result<shared_bytes> bytes) { group_->snapshot_read_done(what, std::move(bytes)); });
+  }
+  void receive_snapshot(piece_write&& piece) override {
+    const node_id from = piece.from;
+    on_snapshot_thread([piece = std::move(piece)](worker& w) { return w.receive(piece); },
+                       [this, from](result<received_piece> outcome) {
+                         group_->snapshot_received(from, std::move(outcome));
+                       });
+  }
+  void settle_snapshot(const snapshot_file& file, bool good, std::vector<snapshot_file>&& sent) override {
+    on_snapshot_thread([file, good, sent = std::move(sent)](worker& w) { return w.settle(file, good, sent); },
+                       [this](const failure& error) { group_->snapshot_settled(error); });
+  }
+  void copy(version at, std::string path, std::function<void(result<version>)> done) override {
+    if (!on_snapshot_thread([at, path = std::move(path)](worker& w) { return w.copy(at, path); }, done))
+      done(failure(errc::stopped, "the map is shutting down: the backup was not written"));
+  }
+  void destroy(loaded_map&& loaded) override { runtime_.destroy(std::move(loaded)); }
+
+  // --- the group's clocks and reports
+
+  [[nodiscard]] detail::boot_time boot_time() const override { return detail::boot_now(); }
+  [[nodiscard]] std::int64_t wall_time() const override { return detail::microseconds_since_1970(); }
+  void on_time(std::chrono::microseconds correction) override { clock().correct(correction); }
+  void on_stamp(std::int64_t stamp) override { clock().start_after(hybrid_time(stamp)); }
+  void on_event(const failure& what) override { report_failure(source::group, what); }
+  // The caller of async_snapshot() must find the snapshot in the status.
+  void on_snapshot(const snapshot_meta&) override { update_status(); }
+  void on_contact(node_id peer, const std::string& address) override { runtime_.add_peer(peer, address); }
+  void on_members(const configuration& members) override {
+    runtime_.set_members(members);
+    {
+      const std::lock_guard lock(status_mutex_);
+      status_.members = members;
+    }
+    monitor_.members(members);
+  }
+  void on_refused(node_id by) override {
+    on_event({errc::wrong_incarnation,
+              "node " + std::to_string(self().value()) + ", directory '" + options_.directory + "': node " +
+                  std::to_string(by.value()) +
+                  " rejects this member, because this member joined the cluster with a different data "
+                  "directory; restore the original directory. To use the current directory instead, remove "
+                  "this member and add it again"});
+  }
+
+  node_options options_;  // recover() sets the cluster id.
+  const transport_factory make_transport_;
+  const traits storage_;
+  detail::node_monitor monitor_;
+  detail::standby_thread standby_{options_.tick};
+  runtime runtime_{*this, options_};
+  background_thread watch_thread_{"confman watches"};  // It delivers a change that matches many watches.
+  recovered_state recovered_;
+  std::unique_ptr<worker> snapshots_;  // After the start only the snapshot thread uses it.
+  last_snapshot last_snapshot_;        // It precedes the group, whose destructor may abandon it.
+  std::optional<group> group_;
+  std::vector<message> commit_notices_;
+  bool delays_notices_ = false;
+  bool collecting_ = false;  // The map is still freeing old versions.
+  bool members_compared_ = false;
+  bool transfer_started_ = false;
+  // A storage that does not block writes inside group::pump(). work() reports the result afterwards.
+  std::optional<write_seq> written_;
+  failure write_failure_;
+  mutable std::mutex status_mutex_;
+  node_status status_;
+};
+
+}  // namespace confman

@@ -1,0 +1,72 @@
+// What travels through the mailbox to the group's queue.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <system_error>
+#include <type_traits>
+
+#include "confman/detail/group/member_operations.hpp"
+#include "confman/detail/group/operation.hpp"
+#include "confman/detail/monitor/request_meter.hpp"
+
+namespace confman {
+
+// Fewer bytes cost less than the sync and the messages that a write needs anyway.
+inline constexpr std::size_t small_write_bytes = std::size_t{16} << 10;
+
+template <class Operation>
+[[nodiscard]] bool is_small_write([[maybe_unused]] const Operation& operation) noexcept {
+  if constexpr (std::is_base_of_v<write_operation, Operation>)
+    return operation.command.size() < small_write_bytes;
+  else
+    return false;
+}
+
+class node_request {
+ public:
+  node_request* next_item = nullptr;  // the mailbox's
+
+  // Whether it may wait a moment for other letters, to go in one batch with them.
+  [[nodiscard]] virtual bool may_wait() const noexcept { return false; }
+  // Called on the queue: hands this object to the group, and may destroy it.
+  virtual void deliver(class request_receiver& to) = 0;
+  // The node is destroyed, the letter was never opened.
+  virtual void discard() noexcept = 0;
+
+  // The sender's thread calls this before the queue gets the letter, and with null if the queue hasn't taken
+  // it: only the queue counts answers.
+  void measure_by(detail::request_meter* meter) noexcept {
+    meter_ = meter;
+    if (meter) sent_at_ = std::chrono::steady_clock::now();
+  }
+
+ protected:
+  ~node_request() = default;
+
+  // A user's operation calls one of these when it is completed, before it tells the user.
+  void count_write(std::error_code code) const noexcept {
+    if (meter_) meter_->answered_write(sent_at_, code);
+  }
+  void count_read(const read_operation& read, std::error_code code) const noexcept {
+    if (meter_ && !code && read.mode == read_mode::read_index) meter_->answered_linearizable_read(sent_at_);
+  }
+
+ private:
+  detail::request_meter* meter_ = nullptr;
+  std::chrono::steady_clock::time_point sent_at_;
+};
+
+// The node, as seen by its mail.
+class request_receiver {
+ public:
+  virtual void accept(write_operation& operation) = 0;
+  virtual void accept(read_operation& operation) = 0;
+  virtual void accept(cluster_operation& operation) = 0;
+  virtual void accept_cancel(std::uint64_t operation) = 0;
+
+ protected:
+  ~request_receiver() = default;
+};
+
+}  // namespace confman

@@ -1,0 +1,146 @@
+#pragma once
+
+#include <utility>
+
+#include "confman/detail/map/intents.hpp"
+#include "confman/detail/map/map_state.hpp"
+#include "confman/detail/partition/watch_server.hpp"
+
+namespace confman::detail {
+
+inline void drop_reserved_changes(watch_batch& batch) {
+  std::size_t kept = 0;
+  for (std::size_t i = 0; i < batch.changes.size(); ++i) {
+    if (is_reserved_key(batch.changes[i].key())) continue;
+    std::swap(batch.changes[kept], batch.changes[i]);
+    std::swap(batch.before[kept++], batch.before[i]);
+  }
+  batch.changes.resize(kept);
+  batch.before.resize(kept);
+}
+
+[[nodiscard]] inline stream_fate fate_after(const failure& error) noexcept {
+  if (!error) return stream_fate::goes_on;
+  return error.code == errc::compacted ? stream_fate::compacted : stream_fate::gone;
+}
+
+// Whether the asker only wants to know if the replica has reached a revision: see
+// watch_merger::ask_another().
+[[nodiscard]] inline bool is_progress_check(const watch_options& what) noexcept {
+  return what.after && what.every_change && what.prefixes.empty() && what.keys.size() == 1 &&
+         what.keys[0] == reserved_prefix;
+}
+
+CONFMAN_DECL void watch_server::ask(node_id from, const watch_question& question, time now) {
+  const name which{from, question.stream_id};
+  const place at = feeds_.find(which);
+  if (at != feeds_.end() && !question.ends && question.turn == at->second.turn + 1 && !at->second.asked) {
+    at->second.turn = question.turn;
+    at->second.asked = true;
+    at->second.asked_at = now;
+    return serve(at, now);
+  }
+  // This host's own feeds answer only when they have changes, unless the leg repeats its question.
+  if (at != feeds_.end() && !question.ends && from == self_ && question.turn == at->second.turn)
+    return serve(at, now, true);
+  if (at != feeds_.end()) end(at);
+  if (question.ends) return;
+  if (question.turn == 0) return begin(which, question, now);
+  to_.answer(from, {question.stream_id, question.turn, stream_fate::gone});
+}
+
+CONFMAN_DECL void watch_server::begin(name which, const watch_question& question, time now) {
+  const bool for_other = which.first != self_;
+  stream_id made;
+  made.map = replicas_.share(question.partition);
+  if (!made.map || (for_other && for_others_ >= max_for_others))
+    return to_.answer(which.first, {question.stream_id, 0, stream_fate::gone});
+  // A real watch would make this replica keep replaced values for good. The asker takes `compacted` for yes.
+  if (is_progress_check(question.what)) {
+    const bool reached = made.map->revision() >= *question.what.after;
+    return to_.answer(which.first,
+                      {question.stream_id, 0, reached ? stream_fate::compacted : stream_fate::gone});
+  }
+  const result<watch_id> added =
+      begin_watch(*made.map, question.what, limits_, [wake = to_.wake, which] { wake(which); });
+  if (!added) return to_.answer(which.first, {question.stream_id, 0, fate_after(added.error())});
+  made.id = *added;
+  made.partition = question.partition;
+  made.asked_at = now;
+  if (for_other) ++for_others_;
+  serve(feeds_.emplace(which, std::move(made)).first, now);
+}
+
+CONFMAN_DECL void watch_server::look(name which, time now) {
+  if (const place at = feeds_.find(which); at != feeds_.end()) serve(at, now);
+}
+
+CONFMAN_DECL void watch_server::look_at_all(time now) {
+  for (place at = feeds_.begin(); at != feeds_.end();) serve(at++, now);
+}
+
+CONFMAN_DECL void watch_server::tick(time now) {
+  for (place next = feeds_.begin(); next != feeds_.end();) {
+    const place at = next++;
+    if (at->first.first == self_) continue;
+    if (now - at->second.asked_at >= forgotten_after)
+      end(at);
+    else if (now - at->second.asked_at >= watch_answer_interval)
+      serve(at, now);
+  }
+}
+
+CONFMAN_DECL void watch_server::serve(place at, time now, bool at_once) {
+  stream_id& f = at->second;
+  if (!f.asked) return;
+  if (f.sent != 0) return send_page(at);
+  // Before the take: all that a replica has applied until it left is then in the batch.
+  const bool left = replicas_.share(f.partition) != f.map;
+  watch_batch batch;
+  f.map->watches().take(f.id, changes_at_once, batch);
+  drop_reserved_changes(batch);
+  stream_fate fate = fate_after(batch.error);
+  if (left && !batch.more && fate == stream_fate::goes_on) fate = stream_fate::gone;
+  const bool news = !batch.changes.empty() || batch.anew || batch.more || fate != stream_fate::goes_on;
+  const bool due = f.turn == 0 || (at->first.first != self_ && now - f.asked_at >= watch_answer_interval);
+  if (!news && !due && !at_once) return;
+  f.taken = {at->first.second, f.turn, fate, true, std::move(batch)};
+  send_page(at);
+}
+
+CONFMAN_DECL void watch_server::send_page(place at) {
+  stream_id& f = at->second;
+  const node_id to = at->first.first;
+  watch_batch& all = f.taken.batch;
+  watch_answer page{f.taken.stream_id, f.turn, f.taken.fate, true};
+  page.batch.through = all.through;
+  page.batch.from_snapshot = all.from_snapshot;
+  page.batch.anew = all.anew;
+  for (std::size_t bytes = 0; f.sent < all.changes.size() && (bytes < page_bytes || to == self_); ++f.sent) {
+    bytes += all.changes[f.sent].entry->allocated_bytes();
+    if (const map_entry& before = all.before[f.sent]) bytes += before->allocated_bytes();
+    page.batch.changes.push_back(std::move(all.changes[f.sent]));
+    page.batch.before.push_back(std::move(all.before[f.sent]));
+  }
+  f.asked = false;
+  if (f.sent < all.changes.size()) {
+    page.fate = stream_fate::in_part;
+  } else {
+    f.sent = 0;
+    f.taken = {};
+    if (page.fate != stream_fate::goes_on) end(at);
+  }
+  to_.answer(to, std::move(page));
+}
+
+CONFMAN_DECL void watch_server::end(place at) {
+  at->second.map->watches().remove(at->second.id);
+  if (at->first.first != self_) --for_others_;
+  feeds_.erase(at);
+}
+
+CONFMAN_DECL void watch_server::clear() {
+  while (!feeds_.empty()) end(feeds_.begin());
+}
+
+}  // namespace confman::detail

@@ -1,0 +1,70 @@
+// Counts clients in as they are accepted, before the service's thread sees them: that may be resting.
+#pragma once
+
+#include <algorithm>
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "confman/detail/platform/remedies.hpp"
+#include "confman/detail/transport/connection_counters.hpp"
+#include "confman/detail/transport/socket_calls.hpp"
+#include "confman/error.hpp"
+
+namespace confman::service {
+
+// Thread safety: enter() from one thread at a time; tickets may go on any thread. Must outlive its tickets.
+class connection_limiter {
+ public:
+  // A connection counts as long as its ticket lives.
+  struct ticket {
+    std::shared_ptr<void> place;  // null: close it at once
+    failure refusal;              // with a place: it is let in only to be told this
+  };
+
+  connection_limiter(std::size_t max_connections, std::shared_ptr<connection_counters> counters) noexcept
+      : max_connections_(max_connections), counters_(std::move(counters)) {}
+
+  // A new descriptor is the lowest that was free (open(2)), so it tells that all below it are in use,
+  // whichever part of the process has them.
+  [[nodiscard]] ticket enter(native_socket descriptor) {
+    const std::uint64_t files = detail::descriptor_limit().value_or(~std::uint64_t{0});
+    const std::uint64_t reserve = std::min(std::max<std::uint64_t>(files / 4, 128), files / 2);
+    const std::uint64_t free = files - std::min<std::uint64_t>(files, descriptor);
+    ticket given;
+    if (free <= reserve)
+      given.refusal = {errc::busy, "this member is short of file descriptors: its limit is " +
+                                       std::to_string(files) + " open files, and it reserves the last " +
+                                       std::to_string(reserve) +
+                                       " for its own use; try another member, or raise the limit (" +
+                                       detail::remedy.files_tool + ", " + detail::remedy.files_setting + ")"};
+    else if (counters_->clients >= max_connections_)
+      given.refusal = {errc::busy, "this member has reached options.clients.max_connections (" +
+                                       std::to_string(max_connections_) +
+                                       "): try another member, or raise that limit"};
+    if (!given.refusal)
+      given.place = count(counters_->clients);
+    else if (turned_away_ < most_turned_away && free > reserve / 2)
+      given.place = count(turned_away_);
+    return given;
+  }
+
+  [[nodiscard]] connection_counters& counters() const noexcept { return *counters_; }
+
+ private:
+  static constexpr std::uint64_t most_turned_away = 32;
+
+  [[nodiscard]] static std::shared_ptr<void> count(std::atomic<std::uint64_t>& number) {
+    ++number;
+    return {&number, [](std::atomic<std::uint64_t>* counted) { --*counted; }};
+  }
+
+  const std::size_t max_connections_;
+  const std::shared_ptr<connection_counters> counters_;
+  std::atomic<std::uint64_t> turned_away_{0};
+};
+
+}  // namespace confman::service

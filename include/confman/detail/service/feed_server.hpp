@@ -1,0 +1,71 @@
+// The readers that a member or a relay feeds: which connection each has, and what it has asked.
+#pragma once
+
+#include <asio/io_context.hpp>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <random>
+#include <unordered_map>
+
+#include "confman/client_access.hpp"
+#include "confman/config.hpp"
+#include "confman/detail/gossip/message.hpp"
+#include "confman/detail/node/boot_clock.hpp"
+#include "confman/detail/reader/feed_source.hpp"
+
+namespace confman::service {
+
+struct request_context;
+
+// Ages have to count the time in which the machine was suspended.
+[[nodiscard]] inline readers::instant feed_time() noexcept {
+  return std::chrono::duration_cast<readers::instant>(detail::boot_now());
+}
+
+[[nodiscard]] inline std::uint64_t draw_seed() {
+  std::random_device device;
+  return std::uint64_t{device()} << 32 | device();
+}
+
+[[nodiscard]] inline readers::source_options source_options_of(const client_access& clients) noexcept {
+  readers::source_options source;
+  source.fan_out = clients.max_readers;
+  source.max_readers = clients.max_connections;
+  return source;
+}
+
+// The derived class makes all decisions, and is never called inside deliver() or dismiss(). Threads:
+// the server's. Lifetime: shared by the server.
+class feed_server : public std::enable_shared_from_this<feed_server> {
+ public:
+  feed_server(feed_server&&) = delete;
+  virtual ~feed_server() = default;
+
+  // Precondition: the client has the rights for it.
+  CONFMAN_DECL void ask(const request_context& o, readers::feed_request&& request);
+  [[nodiscard]] virtual std::optional<gossip::message> on_gossip(const gossip::message& m) = 0;
+  // The server ends: it calls nothing any more.
+  virtual void finish() { finished_ = true; }
+
+  // As answer() and hang_up() of readers::source_owner.
+  CONFMAN_DECL void deliver(readers::link_id link, const readers::feed_answer& what);
+  CONFMAN_DECL void dismiss(readers::link_id link);
+
+ protected:
+  explicit feed_server(const asio::io_context::executor_type& on) noexcept : executor_(on) {}
+
+  virtual void on_request(readers::link_id link, readers::feed_request&& request) = 0;
+  virtual void on_gone(readers::link_id link) = 0;
+
+  const asio::io_context::executor_type executor_;
+  bool finished_ = false;
+
+ private:
+  class fed_reader;
+
+  std::unordered_map<readers::link_id, fed_reader*> links_;
+  readers::link_id last_link_ = 0;
+};
+
+}  // namespace confman::service
