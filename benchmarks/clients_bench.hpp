@@ -20,7 +20,7 @@
 
 namespace bench {
 
-namespace protocol = confman::protocol;
+namespace protocol = confman::detail::protocol;
 
 inline constexpr std::size_t host_keys = 10'000;
 inline std::string host_key(std::size_t number) {
@@ -60,7 +60,7 @@ class crowd {
  private:
   struct client {
     int socket;
-    confman::frame_reader reader{1 << 20, 2048};
+    confman::detail::frame_reader reader{1 << 20, 2048};
     std::string unsent{};
   };
 
@@ -75,7 +75,8 @@ class crowd {
   // What a client sends for each answer that it gets.
   [[nodiscard]] std::string request() const {
     const auto put = [](std::size_t size) {
-      return bytes_of(1, protocol::write{confman::command_kind::put, "/client", std::string(size, 'v')});
+      return bytes_of(1,
+                      protocol::write{confman::detail::command_kind::put, "/client", std::string(size, 'v')});
     };
     if (kind_ == "watching") return bytes_of(1, protocol::more{});
     if (kind_ == "writes") return put(100);
@@ -130,7 +131,7 @@ class crowd {
       if (size == 0 || (size < 0 && errno != EAGAIN)) ++lost_;
       if (size <= 0) return;
       c.reader.commit(static_cast<std::size_t>(size));
-      for (confman::frame f; c.reader.next(f);) {
+      for (confman::detail::frame f; c.reader.next(f);) {
         if (f.body.at(error_at) == 0)
           ++done_;
         else if (const auto got = protocol::decode_answer(f); got && request_.empty())

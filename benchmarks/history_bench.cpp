@@ -22,6 +22,7 @@
 namespace {
 
 using namespace confman;
+using namespace confman::detail;
 
 constexpr std::size_t history_bytes = std::size_t{16} << 20;
 const std::string value(64, 'v');

@@ -39,7 +39,7 @@ struct repeated {
 };
 
 inline confman::entry make_put(std::uint64_t index, std::string_view key, std::string_view value) {
-  confman::command_view command;
+  confman::detail::command_view command;
   command.key = key;
   command.value = value;
   command.timestamp = 1;
@@ -48,7 +48,7 @@ inline confman::entry make_put(std::uint64_t index, std::string_view key, std::s
   e.term = confman::term_t(1);
   e.index = confman::log_index(index);
   e.type = confman::entry_type::command;
-  e.payload = confman::encode(command);
+  e.payload = confman::detail::encode(command);
   return e;
 }
 

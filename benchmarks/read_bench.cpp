@@ -31,6 +31,7 @@
 namespace {
 
 using namespace confman;
+using namespace confman::detail;
 using bench::at_least;
 using bench::at_most;
 using bench::cpu_ns;

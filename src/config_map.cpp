@@ -18,6 +18,8 @@
 
 namespace confman {
 
+using namespace detail;
+
 template std::shared_ptr<any_node> detail::make_node(node_plan<tcp_transport, file_storage>&&);
 template class basic_config_map<tcp_transport, file_storage>;
 

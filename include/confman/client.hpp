@@ -35,9 +35,11 @@ namespace confman {
 using write_result = apply_result;  // as in config_map.hpp
 
 namespace detail {
+
 class client_engine;
 class reader_node;
 struct command_line;
+
 }  // namespace detail
 
 // What is said here differs from config_map; the rest is as config_map.hpp has it. docs/develop/clients.md
@@ -102,25 +104,27 @@ class client {
   // Gives the key this value, whether or not it exists.
   template <class CompletionToken>
   auto async_put(std::string_view key, std::string_view value, CompletionToken&& token) {
-    return start(detail::plan_write(command_kind::put, key, value), std::forward<CompletionToken>(token));
+    return start(detail::plan_write(detail::command_kind::put, key, value),
+                 std::forward<CompletionToken>(token));
   }
   // Erases the key. If there is none, that is no error; result.existed tells.
   template <class CompletionToken>
   auto async_erase(std::string_view key, CompletionToken&& token) {
-    return start(detail::plan_write(command_kind::erase, key, {}), std::forward<CompletionToken>(token));
+    return start(detail::plan_write(detail::command_kind::erase, key, {}),
+                 std::forward<CompletionToken>(token));
   }
   // Puts only if the key's modify revision is `expected_revision` (0: only if it doesn't exist); else
   // compare_failed.
   template <class CompletionToken>
   auto async_compare_exchange(std::string_view key, std::uint64_t expected_revision, std::string_view value,
                               CompletionToken&& token) {
-    return start(detail::plan_write(command_kind::compare_exchange, key, value, expected_revision),
+    return start(detail::plan_write(detail::command_kind::compare_exchange, key, value, expected_revision),
                  std::forward<CompletionToken>(token));
   }
   // Erases only if the key's modify revision is `expected_revision`; else compare_failed.
   template <class CompletionToken>
   auto async_compare_erase(std::string_view key, std::uint64_t expected_revision, CompletionToken&& token) {
-    return start(detail::plan_write(command_kind::compare_erase, key, {}, expected_revision),
+    return start(detail::plan_write(detail::command_kind::compare_erase, key, {}, expected_revision),
                  std::forward<CompletionToken>(token));
   }
   CONFMAN_DECL write_result put(std::string_view key, std::string_view value, error_out error = {});

@@ -54,7 +54,12 @@ class map_scope;      // confman/scope.hpp, which a file that has one includes
 struct lock_options;  // confman/lock.hpp, the same
 class held_lock;
 struct tcp_options;
+
+namespace detail {
+
 struct connection_counters;
+
+}  // namespace detail
 
 // What a map does, whatever its transport and its storage are; how one is made: basic_config_map below. A
 // function for maps of all kinds takes an any_config_map&.
@@ -153,19 +158,19 @@ class any_config_map : public past_reads<any_config_map>,
   // Gives the key this value, whether or not it exists.
   template <class CompletionToken>
   auto async_put(std::string_view key, std::string_view value, CompletionToken&& token) {
-    return write(command_kind::put, key, value, 0, {}, std::forward<CompletionToken>(token));
+    return write(detail::command_kind::put, key, value, 0, {}, std::forward<CompletionToken>(token));
   }
   // Erases the key. If there is none, that is no error; result.existed tells.
   template <class CompletionToken>
   auto async_erase(std::string_view key, CompletionToken&& token) {
-    return write(command_kind::erase, key, {}, 0, {}, std::forward<CompletionToken>(token));
+    return write(detail::command_kind::erase, key, {}, 0, {}, std::forward<CompletionToken>(token));
   }
   // Puts only if the key's modify revision is `expected_revision` (0: only if it doesn't exist); else
   // compare_failed, and result.previous_revision is the current one.
   template <class CompletionToken>
   auto async_compare_exchange(std::string_view key, std::uint64_t expected_revision, std::string_view value,
                               CompletionToken&& token) {
-    return write(command_kind::compare_exchange, key, value, expected_revision, {},
+    return write(detail::command_kind::compare_exchange, key, value, expected_revision, {},
                  std::forward<CompletionToken>(token));
   }
   // Erases only if the key's modify revision is `expected_revision`; else compare_failed, and
@@ -173,7 +178,7 @@ class any_config_map : public past_reads<any_config_map>,
   // erase and it succeeds with result.existed false.
   template <class CompletionToken>
   auto async_compare_erase(std::string_view key, std::uint64_t expected_revision, CompletionToken&& token) {
-    return write(command_kind::compare_erase, key, {}, expected_revision, {},
+    return write(detail::command_kind::compare_erase, key, {}, expected_revision, {},
                  std::forward<CompletionToken>(token));
   }
 
@@ -186,22 +191,24 @@ class any_config_map : public past_reads<any_config_map>,
   template <class CompletionToken>
   auto async_put(std::string_view key, std::string_view value, const once& token_of_session,
                  CompletionToken&& token) {
-    return write(command_kind::put, key, value, 0, token_of_session, std::forward<CompletionToken>(token));
+    return write(detail::command_kind::put, key, value, 0, token_of_session,
+                 std::forward<CompletionToken>(token));
   }
   template <class CompletionToken>
   auto async_erase(std::string_view key, const once& token_of_session, CompletionToken&& token) {
-    return write(command_kind::erase, key, {}, 0, token_of_session, std::forward<CompletionToken>(token));
+    return write(detail::command_kind::erase, key, {}, 0, token_of_session,
+                 std::forward<CompletionToken>(token));
   }
   template <class CompletionToken>
   auto async_compare_exchange(std::string_view key, std::uint64_t expected_revision, std::string_view value,
                               const once& token_of_session, CompletionToken&& token) {
-    return write(command_kind::compare_exchange, key, value, expected_revision, token_of_session,
+    return write(detail::command_kind::compare_exchange, key, value, expected_revision, token_of_session,
                  std::forward<CompletionToken>(token));
   }
   template <class CompletionToken>
   auto async_compare_erase(std::string_view key, std::uint64_t expected_revision,
                            const once& token_of_session, CompletionToken&& token) {
-    return write(command_kind::compare_erase, key, {}, expected_revision, token_of_session,
+    return write(detail::command_kind::compare_erase, key, {}, expected_revision, token_of_session,
                  std::forward<CompletionToken>(token));
   }
   CONFMAN_DECL write_result put(std::string_view key, std::string_view value, const once& token_of_session,
@@ -214,17 +221,18 @@ class any_config_map : public past_reads<any_config_map>,
   // may leave a session that ends by itself.
   template <class CompletionToken>
   auto async_open_session(std::chrono::milliseconds time_to_live, CompletionToken&& token) {
-    return session(command_kind::session_open, 0, time_to_live, std::forward<CompletionToken>(token));
+    return session(detail::command_kind::session_open, 0, time_to_live, std::forward<CompletionToken>(token));
   }
   // Ends a session. Signature: void(std::error_code, write_result). Errors: those of writes; session_expired.
   template <class CompletionToken>
   auto async_close_session(std::uint64_t session_id, CompletionToken&& token) {
-    return session(command_kind::session_close, session_id, {}, std::forward<CompletionToken>(token));
+    return session(detail::command_kind::session_close, session_id, {}, std::forward<CompletionToken>(token));
   }
   // The same, but uses the session instead of ending it: its time to live begins anew.
   template <class CompletionToken>
   auto async_keep_session(std::uint64_t session_id, CompletionToken&& token) {
-    return session(command_kind::session_keep_alive, session_id, {}, std::forward<CompletionToken>(token));
+    return session(detail::command_kind::session_keep_alive, session_id, {},
+                   std::forward<CompletionToken>(token));
   }
   // The same, blocking; 0 with an error.
   CONFMAN_DECL std::uint64_t open_session(std::chrono::milliseconds time_to_live, std::error_code& error);
@@ -428,7 +436,7 @@ class any_config_map : public past_reads<any_config_map>,
   // Cancelling ends the wait, not the snapshot.
   template <class CompletionToken>
   auto async_snapshot(CompletionToken&& token) {
-    return cluster({cluster_operation::action::snapshot, {}, {}}, detail::finish_at{},
+    return cluster({detail::cluster_operation::action::snapshot, {}, {}}, detail::finish_at{},
                    std::forward<CompletionToken>(token));
   }
   // Takes a snapshot and copies it to a new file, of which restore() makes a new cluster. Signature:
@@ -463,7 +471,7 @@ class any_config_map : public past_reads<any_config_map>,
   CONFMAN_DECL any_config_map(options o, bool own_callbacks);
   CONFMAN_DECL ~any_config_map();
   // Once, by the constructor of the type that knows the transport and the storage.
-  CONFMAN_DECL void live_in(std::shared_ptr<any_node> node);
+  CONFMAN_DECL void live_in(std::shared_ptr<detail::any_node> node);
 
   [[nodiscard]] const options& given_options() const noexcept { return options_; }
   // Once, by the constructor of a map over TCP: the options of its transport, which hands clients to this
@@ -482,26 +490,27 @@ class any_config_map : public past_reads<any_config_map>,
   friend class detail::client_service;
 
   template <class CompletionToken>
-  auto write(command_kind kind, std::string_view key, std::string_view value, std::uint64_t expected,
+  auto write(detail::command_kind kind, std::string_view key, std::string_view value, std::uint64_t expected,
              const once& token_of_session, CompletionToken&& token);
   template <class CompletionToken>
-  auto session(command_kind kind, std::uint64_t id, std::chrono::milliseconds time_to_live,
+  auto session(detail::command_kind kind, std::uint64_t id, std::chrono::milliseconds time_to_live,
                CompletionToken&& token);
   template <class Signature = void(std::error_code, version), class Finish, class CompletionToken>
   auto cluster(detail::cluster_request request, Finish finish, CompletionToken&& token) {
     return asio::async_initiate<CompletionToken, Signature>(
-        detail::initiate_cluster<any_node>(node_that_calls()), token, std::move(request), std::move(finish));
+        detail::initiate_cluster<detail::any_node>(node_that_calls()), token, std::move(request),
+        std::move(finish));
   }
   CONFMAN_DECL detail::call_outcome<version> cluster_blocking(detail::cluster_request request,
                                                               std::optional<std::string> backup_path = {});
   CONFMAN_DECL detail::call_outcome<write_result> run_blocking(result<detail::prepared_write> write);
-  CONFMAN_DECL write_result write_blocking(command_kind kind, std::string_view key, std::string_view value,
-                                           std::uint64_t expected, std::error_code& error,
-                                           const once& token_of_session = {});
-  CONFMAN_DECL write_result write_explained(command_kind kind, std::string_view key, std::string_view value,
-                                            std::uint64_t expected, failure& error);
-  CONFMAN_DECL write_result write_throwing(command_kind kind, std::string_view key, std::string_view value,
-                                           std::uint64_t expected);
+  CONFMAN_DECL write_result write_blocking(detail::command_kind kind, std::string_view key,
+                                           std::string_view value, std::uint64_t expected,
+                                           std::error_code& error, const once& token_of_session = {});
+  CONFMAN_DECL write_result write_explained(detail::command_kind kind, std::string_view key,
+                                            std::string_view value, std::uint64_t expected, failure& error);
+  CONFMAN_DECL write_result write_throwing(detail::command_kind kind, std::string_view key,
+                                           std::string_view value, std::uint64_t expected);
   [[nodiscard]] CONFMAN_DECL failure check_time_to_live(std::chrono::milliseconds time_to_live) const;
   // 0 stands for one that suits most.
   [[nodiscard]] std::chrono::milliseconds settle_time_to_live(std::chrono::milliseconds time_to_live) const {
@@ -512,10 +521,10 @@ class any_config_map : public past_reads<any_config_map>,
   [[nodiscard]] CONFMAN_DECL std::shared_ptr<detail::lock_manager> locks();
   CONFMAN_DECL failure attach_settings(settings& which, std::string_view below);
   // What is known about why the map ended with this code.
-  [[nodiscard]] CONFMAN_DECL static failure reason(const any_node& node, std::error_code code);
+  [[nodiscard]] CONFMAN_DECL static failure reason(const detail::any_node& node, std::error_code code);
   // The node, for operations that end in a callback: starts the map's own thread for callbacks, if it has
   // one.
-  [[nodiscard]] CONFMAN_DECL const std::shared_ptr<any_node>& node_that_calls() const;
+  [[nodiscard]] CONFMAN_DECL const std::shared_ptr<detail::any_node>& node_that_calls() const;
   // How long a blocking call waits by its own clock. The queue ends the operation before that, with an error
   // that says more.
   [[nodiscard]] CONFMAN_DECL std::chrono::milliseconds timeout(std::size_t more_pieces = 0) const;
@@ -526,14 +535,14 @@ class any_config_map : public past_reads<any_config_map>,
   const std::shared_ptr<detail::event_gate> events_;
   const options options_;
   std::shared_ptr<detail::owned_context> owned_;  // null on the host's executor
-  std::shared_ptr<any_node> node_;
-  const map_reader* map_ = nullptr;               // the node's: one step less for each read
+  std::shared_ptr<detail::any_node> node_;
+  const detail::map_reader* map_ = nullptr;       // the node's: one step less for each read
   std::shared_ptr<detail::blocking_read> ended_;  // of start(); shared with the queue
   std::shared_ptr<detail::settings_of_map> settings_;
   std::once_flag locks_made_;
   std::shared_ptr<detail::part_of_map> locks_;
   std::shared_ptr<detail::part_of_map> clients_;  // null with a transport of your own, as is the next
-  std::shared_ptr<connection_counters> connections_;
+  std::shared_ptr<detail::connection_counters> connections_;
 };
 
 // A replicated configuration map.

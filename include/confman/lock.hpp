@@ -237,7 +237,7 @@ watch_handle any_config_map::watch_holder(std::string_view key, OnChange on_chan
                                 [node = std::weak_ptr(node_), queue = detail::lock_queue(key),
                                  on_change = std::move(on_change),
                                  told = first ? first->create_revision() : 0](const change_batch&) mutable {
-                                  const std::shared_ptr<any_node> of = node.lock();
+                                  const std::shared_ptr<detail::any_node> of = node.lock();
                                   if (!of || of->forked()) return;  // the map has gone meanwhile
                                   const std::optional<map_entry> now = queue.first(of->map().snapshot());
                                   const std::uint64_t revision = now ? now->create_revision() : 0;

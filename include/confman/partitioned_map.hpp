@@ -27,8 +27,10 @@
 namespace confman {
 
 namespace detail {
+
 class blocking_read;
 class event_gate;
+
 }  // namespace detail
 
 // Says which option a partitioned_map can't work with, and what it may be. Changes nothing, touches nothing.
@@ -168,71 +170,72 @@ class partitioned_map {
   // Gives the key this value, whether or not it exists.
   template <class CompletionToken>
   auto async_put(std::string_view key, std::string_view value, CompletionToken&& token) {
-    return call<write>(writing(route_kind::put, key, value), std::forward<CompletionToken>(token));
+    return call<write>(writing(detail::route_kind::put, key, value), std::forward<CompletionToken>(token));
   }
   // Erases the key. If there is none, that is no error; result.existed tells.
   template <class CompletionToken>
   auto async_erase(std::string_view key, CompletionToken&& token) {
-    return call<write>(writing(route_kind::erase, key), std::forward<CompletionToken>(token));
+    return call<write>(writing(detail::route_kind::erase, key), std::forward<CompletionToken>(token));
   }
   // Puts only if the key's modify revision is `expected_revision` (0: only if it doesn't exist); else
   // compare_failed, and result.previous_revision is the current one.
   template <class CompletionToken>
   auto async_compare_exchange(std::string_view key, std::uint64_t expected_revision, std::string_view value,
                               CompletionToken&& token) {
-    return call<write>(writing(route_kind::compare_exchange, key, value, expected_revision),
+    return call<write>(writing(detail::route_kind::compare_exchange, key, value, expected_revision),
                        std::forward<CompletionToken>(token));
   }
   // Erases only if the key's modify revision is `expected_revision`; else as above.
   template <class CompletionToken>
   auto async_compare_erase(std::string_view key, std::uint64_t expected_revision, CompletionToken&& token) {
-    return call<write>(writing(route_kind::compare_erase, key, {}, expected_revision),
+    return call<write>(writing(detail::route_kind::compare_erase, key, {}, expected_revision),
                        std::forward<CompletionToken>(token));
   }
 
   // The same, blocking.
   partitioned_write_result put(std::string_view key, std::string_view value, std::error_code& error) {
-    return block<write>(writing(route_kind::put, key, value), &error);
+    return block<write>(writing(detail::route_kind::put, key, value), &error);
   }
   partitioned_write_result put(std::string_view key, std::string_view value) {
-    return block<write>(writing(route_kind::put, key, value), nullptr);
+    return block<write>(writing(detail::route_kind::put, key, value), nullptr);
   }
   partitioned_write_result erase(std::string_view key, std::error_code& error) {
-    return block<write>(writing(route_kind::erase, key), &error);
+    return block<write>(writing(detail::route_kind::erase, key), &error);
   }
   partitioned_write_result erase(std::string_view key) {
-    return block<write>(writing(route_kind::erase, key), nullptr);
+    return block<write>(writing(detail::route_kind::erase, key), nullptr);
   }
   partitioned_write_result compare_exchange(std::string_view key, std::uint64_t expected_revision,
                                             std::string_view value, std::error_code& error) {
-    return block<write>(writing(route_kind::compare_exchange, key, value, expected_revision), &error);
+    return block<write>(writing(detail::route_kind::compare_exchange, key, value, expected_revision), &error);
   }
   partitioned_write_result compare_erase(std::string_view key, std::uint64_t expected_revision,
                                          std::error_code& error) {
-    return block<write>(writing(route_kind::compare_erase, key, {}, expected_revision), &error);
+    return block<write>(writing(detail::route_kind::compare_erase, key, {}, expected_revision), &error);
   }
   // These conditional writes block, and throw failure_exception for every error, including compare_failed.
   partitioned_write_result compare_exchange(std::string_view key, std::uint64_t expected_revision,
                                             std::string_view value) {
-    return block<write>(writing(route_kind::compare_exchange, key, value, expected_revision), nullptr);
+    return block<write>(writing(detail::route_kind::compare_exchange, key, value, expected_revision),
+                        nullptr);
   }
   partitioned_write_result compare_erase(std::string_view key, std::uint64_t expected_revision) {
-    return block<write>(writing(route_kind::compare_erase, key, {}, expected_revision), nullptr);
+    return block<write>(writing(detail::route_kind::compare_erase, key, {}, expected_revision), nullptr);
   }
   // These writes block. They store the error's code and message in `error`, or clear it.
   partitioned_write_result put(std::string_view key, std::string_view value, failure& error) {
-    return block<write>(writing(route_kind::put, key, value), &error);
+    return block<write>(writing(detail::route_kind::put, key, value), &error);
   }
   partitioned_write_result erase(std::string_view key, failure& error) {
-    return block<write>(writing(route_kind::erase, key), &error);
+    return block<write>(writing(detail::route_kind::erase, key), &error);
   }
   partitioned_write_result compare_exchange(std::string_view key, std::uint64_t expected_revision,
                                             std::string_view value, failure& error) {
-    return block<write>(writing(route_kind::compare_exchange, key, value, expected_revision), &error);
+    return block<write>(writing(detail::route_kind::compare_exchange, key, value, expected_revision), &error);
   }
   partitioned_write_result compare_erase(std::string_view key, std::uint64_t expected_revision,
                                          failure& error) {
-    return block<write>(writing(route_kind::compare_erase, key, {}, expected_revision), &error);
+    return block<write>(writing(detail::route_kind::compare_erase, key, {}, expected_revision), &error);
   }
 
   // --- many keys at once ---
@@ -279,7 +282,9 @@ class partitioned_map {
   partitioned_write_result update(std::string_view key, Change change, failure& error) {
     const auto done = detail::run_update<write>(
         false, options_.request_timeout, change,
-        [&](bool) { return attempt<std::optional<map_entry>>(reading(route_kind::get, key, linearizable)); },
+        [&](bool) {
+          return attempt<std::optional<map_entry>>(reading(detail::route_kind::get, key, linearizable));
+        },
         [&](const detail::planned_update& plan) {
           return attempt<write>(editing(key, plan, options_.max_value_bytes));
         });
@@ -320,22 +325,25 @@ class partitioned_map {
   // there is no such key. Errors: those of every read, see the class.
   template <class CompletionToken>
   auto async_get(std::string_view key, partitioned_consistency freshness, CompletionToken&& token) const {
-    return call<std::optional<map_entry>>(reading(route_kind::get, key, std::move(freshness)),
+    return call<std::optional<map_entry>>(reading(detail::route_kind::get, key, std::move(freshness)),
                                           std::forward<CompletionToken>(token));
   }
   // The same, blocking.
   [[nodiscard]] std::optional<map_entry> get(std::string_view key, partitioned_consistency freshness,
                                              std::error_code& error) const {
-    return block<std::optional<map_entry>>(reading(route_kind::get, key, std::move(freshness)), &error);
+    return block<std::optional<map_entry>>(reading(detail::route_kind::get, key, std::move(freshness)),
+                                           &error);
   }
   // These read a key and block. The first stores the error's code and message in `error`, or clears it. The
   // second throws failure_exception.
   [[nodiscard]] std::optional<map_entry> get(std::string_view key, partitioned_consistency freshness,
                                              failure& error) const {
-    return block<std::optional<map_entry>>(reading(route_kind::get, key, std::move(freshness)), &error);
+    return block<std::optional<map_entry>>(reading(detail::route_kind::get, key, std::move(freshness)),
+                                           &error);
   }
   [[nodiscard]] std::optional<map_entry> get(std::string_view key, partitioned_consistency freshness) const {
-    return block<std::optional<map_entry>>(reading(route_kind::get, key, std::move(freshness)), nullptr);
+    return block<std::optional<map_entry>>(reading(detail::route_kind::get, key, std::move(freshness)),
+                                           nullptr);
   }
 
   // Reads up to 4,000 keys as they all were at one moment during the call. Signature: void(std::error_code,
@@ -362,16 +370,17 @@ class partitioned_map {
   template <class CompletionToken>
   auto async_list(key_prefix prefix, const list_page& page, partitioned_consistency freshness,
                   CompletionToken&& token) const {
-    return call<partitioned_list>(reading(route_kind::list, prefix, std::move(freshness), page),
+    return call<partitioned_list>(reading(detail::route_kind::list, prefix, std::move(freshness), page),
                                   std::forward<CompletionToken>(token));
   }
   // The same, blocking.
   [[nodiscard]] partitioned_list list(key_prefix prefix, partitioned_consistency freshness = local) const {
-    return block<partitioned_list>(reading(route_kind::list, prefix, std::move(freshness)), nullptr);
+    return block<partitioned_list>(reading(detail::route_kind::list, prefix, std::move(freshness)), nullptr);
   }
   [[nodiscard]] partitioned_list list(key_prefix prefix, const list_page& page,
                                       partitioned_consistency freshness, std::error_code& error) const {
-    return block<partitioned_list>(reading(route_kind::list, prefix, std::move(freshness), page), &error);
+    return block<partitioned_list>(reading(detail::route_kind::list, prefix, std::move(freshness), page),
+                                   &error);
   }
   // These list all entries or one page, and block. They report the errors of async_list() in `error`, or
   // without it as failure_exception.
@@ -385,22 +394,25 @@ class partitioned_map {
   }
   [[nodiscard]] partitioned_list list(key_prefix prefix, const list_page& page,
                                       partitioned_consistency freshness, failure& error) const {
-    return block<partitioned_list>(reading(route_kind::list, prefix, std::move(freshness), page), &error);
+    return block<partitioned_list>(reading(detail::route_kind::list, prefix, std::move(freshness), page),
+                                   &error);
   }
   [[nodiscard]] partitioned_list list(key_prefix prefix, const list_page& page,
                                       partitioned_consistency freshness) const {
-    return block<partitioned_list>(reading(route_kind::list, prefix, std::move(freshness), page), nullptr);
+    return block<partitioned_list>(reading(detail::route_kind::list, prefix, std::move(freshness), page),
+                                   nullptr);
   }
 
   // Completes when the replicas on this host are that fresh: then get(key) sees it where is_local(key).
   // Signature: void(std::error_code). Errors: those of every read, see the class.
   template <class CompletionToken>
   auto async_read_barrier(partitioned_consistency freshness, CompletionToken&& token) const {
-    return call(reading(route_kind::barrier, {}, std::move(freshness)), std::forward<CompletionToken>(token));
+    return call(reading(detail::route_kind::barrier, {}, std::move(freshness)),
+                std::forward<CompletionToken>(token));
   }
   // The same, blocking.
   void read_barrier(partitioned_consistency freshness, std::error_code& error) const {
-    error = wait_for(reading(route_kind::barrier, {}, std::move(freshness))).error.code;
+    error = wait_for(reading(detail::route_kind::barrier, {}, std::move(freshness))).error.code;
   }
 
   // --- watches ---
@@ -494,7 +506,7 @@ class partitioned_map {
  private:
   using write = partitioned_write_result;
   using request = detail::partitioned_request;
-  using action = shard_change::action;
+  using action = detail::shard_change::action;
 
   CONFMAN_DECL partitioned_map(std::optional<executor_type> executor, options&& o, const partitioning& how,
                                std::nullptr_t);
@@ -510,7 +522,7 @@ class partitioned_map {
     template <class Handler>
     void read(const std::shared_ptr<target_type>& node, const std::string& key, Handler& handler) const {
       detail::initiate_partitioned<std::optional<map_entry>>{node}(
-          std::move(handler), reading(route_kind::get, key, linearizable));
+          std::move(handler), reading(detail::route_kind::get, key, linearizable));
     }
     template <class Handler>
     void write(const std::shared_ptr<target_type>& node, const std::string& key,
@@ -520,21 +532,22 @@ class partitioned_map {
     }
   };
 
-  [[nodiscard]] CONFMAN_DECL static request writing(std::size_t max_value_bytes, route_kind kind,
+  [[nodiscard]] CONFMAN_DECL static request writing(std::size_t max_value_bytes, detail::route_kind kind,
                                                     std::string_view key, std::string_view value,
                                                     std::uint64_t expected);
-  [[nodiscard]] request writing(route_kind kind, std::string_view key, std::string_view value = {},
+  [[nodiscard]] request writing(detail::route_kind kind, std::string_view key, std::string_view value = {},
                                 std::uint64_t expected = 0) const {
     return writing(options_.max_value_bytes, kind, key, value, expected);
   }
   [[nodiscard]] static request editing(std::string_view key, const detail::planned_update& plan,
                                        std::size_t max_value_bytes) {
     const bool puts = plan.wanted.what() == edit::action::put;
-    return writing(max_value_bytes, puts ? route_kind::compare_exchange : route_kind::compare_erase, key,
+    return writing(max_value_bytes,
+                   puts ? detail::route_kind::compare_exchange : detail::route_kind::compare_erase, key,
                    plan.wanted.value(), plan.seen);
   }
   [[nodiscard]] CONFMAN_DECL request committing(const transaction& t) const;
-  [[nodiscard]] CONFMAN_DECL static request reading(route_kind kind, std::string_view key,
+  [[nodiscard]] CONFMAN_DECL static request reading(detail::route_kind kind, std::string_view key,
                                                     partitioned_consistency freshness,
                                                     const list_page& page = {});
   [[nodiscard]] CONFMAN_DECL static request reading_many(std::vector<std::string> keys);
@@ -550,7 +563,7 @@ class partitioned_map {
   }
   template <class Result>
   detail::call_outcome<Result> attempt(request&& what) const {
-    route_answer answer = wait_for(std::move(what));
+    detail::route_answer answer = wait_for(std::move(what));
     detail::call_outcome<Result> done{answer.error};
     detail::make_result(std::move(answer), done.value);
     return done;
@@ -567,7 +580,7 @@ class partitioned_map {
       detail::throw_for_value(done.error);
     return std::move(done.value);
   }
-  [[nodiscard]] CONFMAN_DECL route_answer wait_for(request&& what) const;
+  [[nodiscard]] CONFMAN_DECL detail::route_answer wait_for(request&& what) const;
   [[nodiscard]] CONFMAN_DECL partitioned_watch
   begin_watch(partitioned_watch_options what,
               std::unique_ptr<detail::watch_delivery<partitioned_batch>> delivery) const;

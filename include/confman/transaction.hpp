@@ -18,11 +18,19 @@
 
 namespace confman {
 
-class map_reader;
-class map_view;
 namespace detail {
+
+class map_reader;
+
+}  // namespace detail
+
+class map_view;
+
+namespace detail {
+
 class scope_keys;
-}
+
+}  // namespace detail
 
 // What is to happen in one revision, if everything expected holds:
 //
@@ -143,6 +151,7 @@ namespace detail {
                                                         const map_reader* map = nullptr);
 
 }  // namespace detail
+
 }  // namespace confman
 
 #if !defined(CONFMAN_COMPILED)

@@ -5,7 +5,7 @@
 
 #include "confman/sim/detail/applications.hpp"
 
-namespace confman::sim {
+namespace confman::sim::detail {
 
 // A running member, as its application sees it.
 class applications::process final : public application_host {
@@ -280,4 +280,4 @@ void applications::submit(process& from, application_host::read_handler done) {
   at.submit(static_cast<read_operation&>(call));
 }
 
-}  // namespace confman::sim
+}  // namespace confman::sim::detail

@@ -5,6 +5,8 @@
 
 namespace confman::sim {
 
+using namespace detail;
+
 // A client that is answered by the node that executed its write may read there at once.
 void world::check_visible(const node& at, log_index written) const {
   if (at.executed() < written || at.map().revision() >= written.value()) return;

@@ -7,6 +7,8 @@
 
 namespace confman::sim {
 
+using namespace detail;
+
 micros world::next_decision() const {
   if (!troubled_) return never;
   if (replays_) return next_ < script_.size() ? script_[next_].at : never;

@@ -6,6 +6,8 @@
 
 namespace confman::sim {
 
+using namespace detail;
+
 failure disk::no_power(const char* operation, const std::string& path) {
   return {errc::storage_failed, std::string(operation) + " " + path + ": simulated loss of power"};
 }

@@ -7,6 +7,8 @@
 
 namespace confman::sim {
 
+using namespace detail;
+
 void world::heal_network() {
   shared_.net.heal();
   shared_.log.note(step::heal, node_id{});

@@ -2,7 +2,7 @@
 
 #include "confman/sim/detail/history.hpp"
 
-namespace confman::sim {
+namespace confman::sim::detail {
 
 history::call_id history::begin(node_id at, call_kind kind, std::uint32_t key, std::uint64_t token) {
   const call_id id = calls_.size();
@@ -131,16 +131,12 @@ void history::replay(node_id node, const entry& e, const apply_result& result) {
   applied_.push_back(done);
 }
 
-namespace detail {
-
 [[nodiscard]] inline bool erases(const command_view& c) noexcept {
   return c.kind == command_kind::erase || c.kind == command_kind::compare_erase;
 }
 [[nodiscard]] inline bool compares(const command_view& c) noexcept {
   return c.kind == command_kind::compare_exchange || c.kind == command_kind::compare_erase;
 }
-
-}  // namespace detail
 
 // What a command does to the model.
 void history::replay_command(const command_view& command, call& c, effect& done) {
@@ -283,13 +279,9 @@ bool history::replay_session(const command_view& command, call& c, effect& done,
   return true;
 }
 
-namespace detail {
-
 [[nodiscard]] inline bool says_not_applied(std::error_code code) noexcept {
   return code == errc::not_leader || code == errc::no_leader || code == errc::busy || code == errc::stopped;
 }
-
-}  // namespace detail
 
 void history::on_refused(node_id node, call_id id, std::error_code code) {
   call& c = calls_[id];
@@ -455,4 +447,4 @@ void history::on_lost(node_id node, call_id id, std::error_code code) {
   counts_.add(is_read(c.kind) ? counted::failed_reads : counted::unknown_writes);
 }
 
-}  // namespace confman::sim
+}  // namespace confman::sim::detail

@@ -16,9 +16,7 @@
 #define CONFMAN_SIM_SANITIZED 1
 #endif
 
-namespace confman::sim {
-
-namespace detail {
+namespace confman::sim::detail {
 
 #if defined(CONFMAN_SIM_SANITIZED)
 inline constexpr bool catch_wild_pointers = false;
@@ -27,8 +25,6 @@ inline constexpr long longest_world = 600;
 inline constexpr bool catch_wild_pointers = true;
 inline constexpr long longest_world = 60;
 #endif
-
-}  // namespace detail
 
 last_words::last_words(std::function<std::string(std::uint64_t seed)> replay) : replay_(std::move(replay)) {
   CONFMAN_ASSERT(only_ == nullptr, "one at a time handles the signals of a process");
@@ -73,4 +69,4 @@ void last_words::on_signal(int signal) {
   std::_Exit(1);
 }
 
-}  // namespace confman::sim
+}  // namespace confman::sim::detail

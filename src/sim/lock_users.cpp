@@ -6,7 +6,7 @@
 #include "confman/detail/map/transaction_items.hpp"
 #include "node_names.hpp"
 
-namespace confman::sim {
+namespace confman::sim::detail {
 
 using confman::detail::item_kind;
 using confman::detail::lease_holder;
@@ -387,4 +387,4 @@ void lock_users::fail_last_round() const {
                                                 std::to_string(patience() / 1000) + " ms");
 }
 
-}  // namespace confman::sim
+}  // namespace confman::sim::detail

@@ -7,6 +7,8 @@
 
 namespace confman::sim {
 
+using namespace detail;
+
 // Nothing that could have been committed may hang on this disk: of the voters of each configuration that is
 // or may come into force, a majority must be left on disks that have forgotten nothing; and founders must be
 // left that would refuse their votes to an empty log: one, or as many as keep the others from a majority.

@@ -4,7 +4,7 @@
 #include "confman/detail/map/transaction_items.hpp"
 #include "confman/sim/detail/memory_check.hpp"
 
-namespace confman::sim {
+namespace confman::sim::detail {
 
 void memory_check::at_most(std::uint64_t seen, std::uint64_t limit, const char* what) const {
   if (seen <= limit) return;
@@ -115,4 +115,4 @@ void memory_check::check_released(const raft_core& core) {
           "entries before its snapshot");
 }
 
-}  // namespace confman::sim
+}  // namespace confman::sim::detail

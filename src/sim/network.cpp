@@ -6,7 +6,7 @@
 #include "confman/sim/detail/trace.hpp"
 #include "confman/wire/message_codec.hpp"
 
-namespace confman::sim {
+namespace confman::sim::detail {
 
 micros network::draw_delay(node_id from, node_id to) {
   const micros jitter = calm_ ? std::min<micros>(plan_.jitter, 2000) : plan_.jitter;
@@ -210,4 +210,4 @@ std::optional<result<message>> network::take(std::uint32_t slot) {
   return decode_message(std::get<shared_bytes>(taken.m), newest_format);
 }
 
-}  // namespace confman::sim
+}  // namespace confman::sim::detail

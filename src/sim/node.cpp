@@ -3,7 +3,7 @@
 #include "confman/sim/detail/node.hpp"
 #include "node_names.hpp"
 
-namespace confman::sim {
+namespace confman::sim::detail {
 
 node::node(environment& world, node_id id)
     : world_(world),
@@ -510,4 +510,4 @@ void node::on_refused(node_id by) {
                                             std::to_string(by.value()) + ", with its own disk");
 }
 
-}  // namespace confman::sim
+}  // namespace confman::sim::detail

@@ -6,7 +6,7 @@
 
 // What a node checks of itself, and what it knows of damage to its disk.
 
-namespace confman::sim {
+namespace confman::sim::detail {
 
 // Save, load, save: the same bytes, and the same state.
 void node::check_round_trip(const map_capture& state) {
@@ -212,4 +212,4 @@ bool node::damage_noticed(const failure& why) const {
   return true;
 }
 
-}  // namespace confman::sim
+}  // namespace confman::sim::detail

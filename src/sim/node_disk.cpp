@@ -5,7 +5,7 @@
 
 #include "confman/sim/detail/node.hpp"
 
-namespace confman::sim {
+namespace confman::sim::detail {
 
 void node::fetch(const entry_fetch& what) {
   ++effects_;
@@ -246,4 +246,4 @@ void node::disk_failed(const failure& f) {
 
 // --- reports
 
-}  // namespace confman::sim
+}  // namespace confman::sim::detail

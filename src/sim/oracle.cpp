@@ -3,7 +3,7 @@
 #include "confman/sim/detail/oracle.hpp"
 #include "oracle_text.hpp"
 
-namespace confman::sim {
+namespace confman::sim::detail {
 
 std::string oracle::show(version v) {
   return std::to_string(v.term.value()) + ":" + std::to_string(v.index.value());
@@ -328,8 +328,6 @@ void oracle::on_step(node_id node, const raft_core& core) {
   check_memory(node, core);
 }
 
-namespace detail {
-
 // The learners and the priorities, whichever directories they are bound to.
 [[nodiscard]] inline bool same_rest(const configuration& a, const configuration& b) {
   const auto alike = [](const member& x, const member& y) {
@@ -340,8 +338,6 @@ namespace detail {
   };
   return all(a.incoming, b.incoming) && all(a.outgoing, b.outgoing) && all(a.learners, b.learners);
 }
-
-}  // namespace detail
 
 // At most one uncommitted change; none before the leader's own term has committed; and a node that can be
 // elected or can commit by the next configuration must ask somebody of the one before.
@@ -567,4 +563,4 @@ void oracle::on_captured(node_id node, const snapshot_meta& meta, std::uint64_t 
   on_published(node, meta.at.index, state_hash);
 }
 
-}  // namespace confman::sim
+}  // namespace confman::sim::detail

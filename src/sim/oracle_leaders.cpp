@@ -4,15 +4,11 @@
 #include "confman/sim/detail/oracle.hpp"
 #include "oracle_text.hpp"
 
-namespace confman::sim {
-
-namespace detail {
+namespace confman::sim::detail {
 
 [[nodiscard]] inline bool ends_in(const log_view& log, entry_type type) {
   return log.last_index() >= log.first_index() && log.at(log.last_index()).type == type;
 }
-
-}  // namespace detail
 
 // What a node takes for durable of its own log is what it would count if it led.
 void oracle::check_stable(node_id node, const raft_core& core) {
@@ -260,4 +256,4 @@ void oracle::check_transfer(node_id node, const message& m, const raft_core& cor
                                                   text(core.log().last_index()));
 }
 
-}  // namespace confman::sim
+}  // namespace confman::sim::detail

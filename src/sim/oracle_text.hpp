@@ -5,9 +5,7 @@
 
 #include "confman/api/core/ids.hpp"
 
-namespace confman::sim {
-
-namespace detail {
+namespace confman::sim::detail {
 
 inline std::string text(node_id n) {
   return "node " + std::to_string(n.value());
@@ -19,6 +17,4 @@ inline std::string text(term_t t) {
   return std::to_string(t.value());
 }
 
-}  // namespace detail
-
-}  // namespace confman::sim
+}  // namespace confman::sim::detail

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace confman::sim::partitions {
+namespace confman::sim::detail::partitions {
 
 static std::string directory_of(const std::string& key) {
   return key.substr(0, key.rfind('/') + 1);
@@ -310,4 +310,4 @@ void host_clients::learn(client& c, const call& ended) {
   c.known[edit.key] = edit.value ? seen_key{edit.key, revision, *edit.value} : seen_key{edit.key};
 }
 
-}  // namespace confman::sim::partitions
+}  // namespace confman::sim::detail::partitions

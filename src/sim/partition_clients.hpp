@@ -11,7 +11,7 @@
 
 #include "partition_machine.hpp"
 
-namespace confman::sim::partitions {
+namespace confman::sim::detail::partitions {
 
 class host_clients {
  public:
@@ -78,4 +78,4 @@ class host_clients {
   std::optional<promise> never_failing_;
 };
 
-}  // namespace confman::sim::partitions
+}  // namespace confman::sim::detail::partitions

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <cstdlib>
 
-namespace confman::sim::partitions {
+namespace confman::sim::detail::partitions {
 
 const char* name_of(promise which) noexcept {
   constexpr const char* names[] = {
@@ -291,4 +291,4 @@ void judge::at_end() const {
   }
 }
 
-}  // namespace confman::sim::partitions
+}  // namespace confman::sim::detail::partitions

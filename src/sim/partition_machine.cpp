@@ -3,7 +3,7 @@
 #include <cinttypes>
 #include <cstdio>
 
-namespace confman::sim::partitions {
+namespace confman::sim::detail::partitions {
 
 constexpr cluster_id hosts_cluster{0x5eed};
 constexpr const char* hosts_directory = "data";
@@ -452,4 +452,4 @@ host_picture machine::portray() {
   return seen;
 }
 
-}  // namespace confman::sim::partitions
+}  // namespace confman::sim::detail::partitions

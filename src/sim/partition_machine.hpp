@@ -17,7 +17,7 @@
 #include "confman/sim/disk.hpp"
 #include "partition_stage.hpp"
 
-namespace confman::sim::partitions {
+namespace confman::sim::detail::partitions {
 
 // No clock is behind this when a world begins: microseconds since 1970.
 inline constexpr std::int64_t first_time_of_day = 1'800'000'000'000'000;
@@ -151,4 +151,4 @@ class machine final : private host_owner {
 // By id, from 1 on.
 using machines = std::deque<machine>;
 
-}  // namespace confman::sim::partitions
+}  // namespace confman::sim::detail::partitions

@@ -5,7 +5,7 @@
 #include "confman/wire/message_codec.hpp"
 #include "partition_stage.hpp"
 
-namespace confman::sim::partitions {
+namespace confman::sim::detail::partitions {
 
 // For a trace: what kind of message it is, and for whom.
 static std::string kind_of(const message& m) {
@@ -77,4 +77,4 @@ void host_network::set_calm(bool calm) {
   if (calm) cut_until_.clear();
 }
 
-}  // namespace confman::sim::partitions
+}  // namespace confman::sim::detail::partitions

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace confman::sim::partitions {
+namespace confman::sim::detail::partitions {
 
 machine* cluster_operator::any_host() {
   std::vector<machine*> good;
@@ -124,4 +124,4 @@ void cluster_operator::rebalance() {
     throw invariant_violation(promise::spread, "no rebalancing: " + error.what);
 }
 
-}  // namespace confman::sim::partitions
+}  // namespace confman::sim::detail::partitions

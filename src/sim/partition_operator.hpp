@@ -7,7 +7,7 @@
 
 #include "partition_machine.hpp"
 
-namespace confman::sim::partitions {
+namespace confman::sim::detail::partitions {
 
 class cluster_operator {
  public:
@@ -49,4 +49,4 @@ class cluster_operator {
   std::set<node_id> doomed_;
 };
 
-}  // namespace confman::sim::partitions
+}  // namespace confman::sim::detail::partitions

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-namespace confman::sim::partitions {
+namespace confman::sim::detail::partitions {
 namespace {
 
 void demand(bool good, promise which, node_id host, group_id group, const char* otherwise) {
@@ -117,4 +117,4 @@ std::optional<invariant_violation> unsettled(const picture& cluster) {
   return {};
 }
 
-}  // namespace confman::sim::partitions
+}  // namespace confman::sim::detail::partitions

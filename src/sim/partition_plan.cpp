@@ -3,7 +3,7 @@
 #include "confman/sim/detail/dice.hpp"
 #include "confman/sim/detail/partition_world.hpp"
 
-namespace confman::sim::partitions {
+namespace confman::sim::detail::partitions {
 
 static host_options draw_host_options(dice& d) {
   host_options o;
@@ -85,4 +85,4 @@ std::string describe(const plan& p) {
       p.replay, p.jitter, p.in_order ? "" : " out of order", p.skew, p.clients);
 }
 
-}  // namespace confman::sim::partitions
+}  // namespace confman::sim::detail::partitions

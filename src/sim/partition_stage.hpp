@@ -16,7 +16,7 @@
 #include "confman/sim/detail/partition_judge.hpp"
 #include "confman/sim/detail/partition_world.hpp"
 
-namespace confman::sim::partitions {
+namespace confman::sim::detail::partitions {
 
 class stage {
  public:
@@ -102,4 +102,4 @@ class host_network {
   std::uint64_t digest_ = 0;
 };
 
-}  // namespace confman::sim::partitions
+}  // namespace confman::sim::detail::partitions

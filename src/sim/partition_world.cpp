@@ -5,7 +5,7 @@
 #include "partition_clients.hpp"
 #include "partition_operator.hpp"
 
-namespace confman::sim::partitions {
+namespace confman::sim::detail::partitions {
 namespace {
 
 class host_world {
@@ -258,4 +258,4 @@ run_result run(const plan& p, const std::function<void(const std::string&)>& tra
   return host_world(p, trace).run();
 }
 
-}  // namespace confman::sim::partitions
+}  // namespace confman::sim::detail::partitions

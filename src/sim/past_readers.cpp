@@ -4,7 +4,7 @@
 #include <map>
 #include <string>
 
-namespace confman::sim {
+namespace confman::sim::detail {
 
 // --- the account
 
@@ -162,4 +162,4 @@ void past_readers::finish() {
     for (int times = 0; times < 5 && n->up() && !n->dead(); ++times) read(*n);
 }
 
-}  // namespace confman::sim
+}  // namespace confman::sim::detail

@@ -11,6 +11,8 @@
 
 namespace confman::sim {
 
+using namespace detail;
+
 // Draws the voters whose directories are put back: never all of them.
 std::optional<decision> world::draw_put_back() {
   if (replays_) {

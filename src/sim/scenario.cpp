@@ -5,6 +5,8 @@
 
 namespace confman::sim {
 
+using namespace detail;
+
 namespace detail {
 
 inline void draw_cluster(scenario& s, dice& d) {

@@ -13,6 +13,8 @@
 
 namespace confman::sim {
 
+using namespace detail;
+
 namespace detail {
 
 inline constexpr const char* names_of_kinds[] = {

@@ -13,6 +13,8 @@
 
 namespace confman::sim {
 
+using namespace detail;
+
 bool seed_range::take_arguments(std::vector<std::string>& arguments) {
   std::vector<std::string> left;
   for (std::size_t i = 0; i < arguments.size(); ++i) {

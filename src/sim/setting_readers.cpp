@@ -8,9 +8,7 @@
 #include "confman/detail/settings/settings_source.hpp"
 #include "confman/setting.hpp"
 
-namespace confman::sim {
-
-namespace detail {
+namespace confman::sim::detail {
 
 // A member's map, as settings see it.
 class member_source final : public confman::detail::settings_source {
@@ -56,8 +54,6 @@ std::string refuse_odd(const std::string& text) {
 constexpr bool is_good(history::call_id by) noexcept {
   return by % 2 == 0;
 }
-
-}  // namespace detail
 
 std::uint64_t setting_account::on_value(node_id at, std::uint32_t key, std::string_view value,
                                         const past_account::reach& known, std::uint64_t right_at) const {
@@ -153,4 +149,4 @@ void setting_readers::finish() {
       at(*n).read(key, account_);
 }
 
-}  // namespace confman::sim
+}  // namespace confman::sim::detail

@@ -2,7 +2,7 @@
 
 #include "confman/sim/detail/settings.hpp"
 
-namespace confman::sim {
+namespace confman::sim::detail {
 
 scenario draw_settings(const scenario& plan, dice& d) {
   scenario s = plan;
@@ -36,4 +36,4 @@ scenario slowed(scenario plan) {
   return plan;
 }
 
-}  // namespace confman::sim
+}  // namespace confman::sim::detail

@@ -12,7 +12,7 @@
 #include "confman/sim/detail/shrink.hpp"
 #include "trial.hpp"
 
-namespace confman::sim::shrink {
+namespace confman::sim::detail::shrink {
 
 namespace detail {
 
@@ -170,4 +170,4 @@ bool to_file(const scenario& plan, const settings& how, const std::string& path,
   return false;
 }
 
-}  // namespace confman::sim::shrink
+}  // namespace confman::sim::detail::shrink

@@ -7,6 +7,8 @@
 
 namespace confman::sim {
 
+using namespace detail;
+
 // Nodes in `side` and the others no longer hear each other.
 decision world::part(const node& at, node_set side, cut_shape shape) {
   decision d = new_decision(decision_kind::partition, at);

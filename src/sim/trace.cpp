@@ -5,9 +5,7 @@
 
 #include "confman/sim/detail/trace.hpp"
 
-namespace confman::sim {
-
-namespace detail {
+namespace confman::sim::detail {
 
 struct step_words {
   const char* name;
@@ -112,8 +110,6 @@ struct message_digest {
   }
 };
 
-}  // namespace detail
-
 const char* message_name(std::size_t index) noexcept {
   static_assert(std::size(detail::names_of_messages) == std::variant_size_v<message_body>);
   return index < std::size(detail::names_of_messages) ? detail::names_of_messages[index] : "unknown message";
@@ -166,4 +162,4 @@ void trace::print(const trace_record& r) {
   std::puts(describe(r).c_str());
 }
 
-}  // namespace confman::sim
+}  // namespace confman::sim::detail

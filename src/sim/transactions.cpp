@@ -8,12 +8,18 @@
 
 namespace confman::sim {
 
+using namespace detail;
+
+namespace detail {
+
 using confman::detail::item_kind;
 using confman::detail::transaction_item;
 using confman::detail::transaction_reader;
 
 // Of a comment: as much of its 512 bytes as the rest surely leaves.
 constexpr std::size_t most_padding = 450;
+
+}  // namespace detail
 
 void world::issue_transaction(std::uint32_t who, node& at) {
   history& calls = shared_.clients;
@@ -75,6 +81,8 @@ void world::issue_transaction(std::uint32_t who, node& at) {
   submit_write(who, at, call_kind::transaction, id,
                {id, command.session, command.sequence, encode(command), 0});
 }
+
+namespace detail {
 
 void history::replay_transaction(const command_view& command, effect& done) {
   if (command.upload == 0) return replay_items(command.value, command.timestamp, done);
@@ -148,5 +156,7 @@ void history::replay_items(std::string_view items, std::int64_t timestamp, effec
     if (const std::uint32_t key = number_of(name); exists || revision_of(key) != 0)
       add_change(key, exists, done, timestamp, with_note, exists ? owner : 0);
 }
+
+}  // namespace detail
 
 }  // namespace confman::sim

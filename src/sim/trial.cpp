@@ -17,7 +17,7 @@
 #include "confman/sim/violation.hpp"
 #include "signals.hpp"
 
-namespace confman::sim::shrink::detail {
+namespace confman::sim::detail::shrink::detail {
 
 inline const char* why_it_ended(int signal) {
   return signal == sim::detail::out_of_time ? "no end within the processor time of a run"
@@ -122,4 +122,4 @@ verdict trial(const std::function<std::unique_ptr<world>()>& make, const setting
 
 #endif
 
-}  // namespace confman::sim::shrink::detail
+}  // namespace confman::sim::detail::shrink::detail

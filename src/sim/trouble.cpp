@@ -5,6 +5,8 @@
 
 namespace confman::sim {
 
+using namespace detail;
+
 survival world::draw_survival() {
   return dice_.pick(survival::none, survival::some, survival::some, survival::all, survival::cached,
                     survival::cached);

@@ -4,7 +4,7 @@
 
 #include "confman/sim/detail/watchers.hpp"
 
-namespace confman::sim {
+namespace confman::sim::detail {
 
 // --- the account
 
@@ -334,4 +334,4 @@ void watchers::finish() {
   }
 }
 
-}  // namespace confman::sim
+}  // namespace confman::sim::detail

@@ -9,6 +9,8 @@
 
 namespace confman::sim {
 
+using namespace detail;
+
 namespace detail {
 
 inline scenario possible(const scenario& plan) {
@@ -116,6 +118,8 @@ outcome world::run() {
   return {shared_.counts, shared_.log.hash(), shared_.log.count()};
 }
 
+namespace detail {
+
 // --- time
 
 // The others are for the disk's threads, or say that the queue waits no longer.
@@ -132,6 +136,8 @@ static bool comes_to_queue(event_kind kind) {
       return false;
   }
 }
+
+}  // namespace detail
 
 void world::dispatch(const event& e) {
   switch (e.kind) {

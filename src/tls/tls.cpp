@@ -17,6 +17,8 @@
 #include "credentials.hpp"
 
 namespace confman {
+
+using namespace detail;
 namespace detail::tls {
 namespace {
 

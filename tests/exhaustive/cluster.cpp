@@ -5,6 +5,8 @@
 
 namespace confman::exhaustive {
 
+using namespace confman::detail;
+
 namespace {
 
 // The receiver's term never falls below the one on its disk, and what answers a lower term is ignored without

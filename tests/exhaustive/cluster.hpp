@@ -13,6 +13,8 @@
 
 namespace confman::exhaustive {
 
+using namespace confman::detail;
+
 struct state {
   std::array<std::uint32_t, most_nodes> nodes{};
   std::uint32_t past = 0;               // the history

@@ -7,6 +7,8 @@
 
 namespace confman::exhaustive {
 
+using namespace confman::detail;
+
 namespace {
 
 // Nodes 1 to 3 with two entries of term 1 on each disk, the first of them committed; node 1 leads.

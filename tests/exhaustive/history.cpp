@@ -2,6 +2,8 @@
 
 namespace confman::exhaustive {
 
+using namespace confman::detail;
+
 namespace {
 
 std::string place(unsigned term, unsigned index) {

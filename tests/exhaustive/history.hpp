@@ -9,6 +9,8 @@
 
 namespace confman::exhaustive {
 
+using namespace confman::detail;
+
 // One step as the properties see it.
 struct happening {
   const scope& within;

@@ -4,6 +4,8 @@
 
 namespace confman::exhaustive {
 
+using namespace confman::detail;
+
 namespace {
 
 constexpr cluster_id cluster{7};

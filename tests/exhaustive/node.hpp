@@ -13,6 +13,8 @@
 
 namespace confman::exhaustive {
 
+using namespace confman::detail;
+
 using testing::hash128;
 
 // The entries of a log as far as properties need them: (term, chain hash) by index, from base on.

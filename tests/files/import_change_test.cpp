@@ -9,7 +9,7 @@
 using namespace confman::files;
 
 TEST_CASE("what an import would change") {
-  confman::map_state map;
+  confman::detail::map_state map;
   for (const auto& [key, value] :
        {std::pair{"/p/a", "1"}, {"/p/b", "2"}, {"/p/c", "3"}, {"/p2/a", "4"}, {"/q", "5"}})
     map_test::put(map, key, value);

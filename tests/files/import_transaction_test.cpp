@@ -10,10 +10,10 @@
 using namespace confman::files;
 
 TEST_CASE("an import happens as a whole, and over nobody's newer values") {
-  confman::map_state map;
+  confman::detail::map_state map;
   const auto commit = [&](const confman::transaction& t) {
     REQUIRE_MESSAGE(!t.problem(), t.problem().what);
-    const auto done = map_test::apply(map, confman::command_kind::transaction, {}, t.encoded());
+    const auto done = map_test::apply(map, confman::detail::command_kind::transaction, {}, t.encoded());
     map.publish();
     return done.code;
   };
@@ -25,10 +25,11 @@ TEST_CASE("an import happens as a whole, and over nobody's newer values") {
 
   // Whichever of the keys another writer was at, nothing is imported.
   for (const char* key : {"/p/b", "/p/c", "/p/d"}) {
-    confman::map_state newer;
+    confman::detail::map_state newer;
     for (const char* old : {"/p/a", "/p/b", "/p/c", "/q"}) map_test::put(newer, old, "1");
     map_test::put(newer, key, "theirs");
-    const auto refused = map_test::apply(newer, confman::command_kind::transaction, {}, import.encoded());
+    const auto refused =
+        map_test::apply(newer, confman::detail::command_kind::transaction, {}, import.encoded());
     CHECK(refused.code == confman::errc::compare_failed);
     newer.publish();
     CHECK(map_test::value_of(newer, key) == "theirs");
@@ -39,13 +40,13 @@ TEST_CASE("an import happens as a whole, and over nobody's newer values") {
 }
 
 TEST_CASE("an import writes an empty value, and doesn't take it for a missing one") {
-  confman::map_state map;
+  confman::detail::map_state map;
   map_test::put(map, "/p/a", "1");
   map.publish();
   const file_tree wanted{{{"/p/a", ""}, {"/p/b", ""}}, "/p"};
   const confman::transaction import =
       import_transaction(import_changes(map.read(), wanted, missing_keys::erase));
-  CHECK_FALSE(map_test::apply(map, confman::command_kind::transaction, {}, import.encoded()).code);
+  CHECK_FALSE(map_test::apply(map, confman::detail::command_kind::transaction, {}, import.encoded()).code);
   map.publish();
   CHECK(map.read().size() == 2);
   CHECK(import_changes(map.read(), wanted, missing_keys::erase).empty());

@@ -11,6 +11,7 @@
 #include "unit/runtime_mixed_cluster.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 
 static_assert(newest_format == unasked_format, "build this with CONFMAN_NEXT_FORMAT");

@@ -12,6 +12,7 @@
 namespace {
 
 using namespace confman;
+using namespace confman::detail;
 
 std::string framed(std::string_view body) {
   std::string bytes(frame_header_bytes, '\0');

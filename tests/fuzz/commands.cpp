@@ -18,6 +18,7 @@
 namespace {
 
 using namespace confman;
+using namespace confman::detail;
 
 std::vector<std::string> saved(const map_state& map) {
   std::vector<std::string> all;

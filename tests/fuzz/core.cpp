@@ -11,6 +11,7 @@
 namespace {
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 
 class peers {

@@ -14,6 +14,7 @@
 namespace {
 
 using namespace confman;
+using namespace confman::detail;
 
 struct stream_end {
   std::vector<std::pair<frame_kind, std::string>> frames;

@@ -13,10 +13,10 @@ namespace fuzz {
 // Of commands: they are numbered from 1 on.
 [[nodiscard]] inline std::size_t command_kinds() {
   static const std::size_t all = [] {
-    confman::command_view next;
+    confman::detail::command_view next;
     std::size_t known = 1;
     for (;; ++known) {
-      next.kind = static_cast<confman::command_kind>(known + 1);
+      next.kind = static_cast<confman::detail::command_kind>(known + 1);
       if (format_of(next) > confman::newest_format) return known;
     }
   }();

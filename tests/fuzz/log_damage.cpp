@@ -12,6 +12,7 @@
 namespace {
 
 using namespace confman;
+using namespace confman::detail;
 using confman_test::log_image;
 using confman_test::voided;
 

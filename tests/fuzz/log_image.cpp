@@ -10,6 +10,7 @@
 namespace {
 
 using namespace confman;
+using namespace confman::detail;
 namespace format = log_format;
 
 // Right most of the time, else close to it, or anything. `right` when the input is used up.

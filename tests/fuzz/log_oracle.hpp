@@ -44,6 +44,7 @@ inline void check_chain(const confman::recovered_log& found) {
 // A raft core that goes on from what was found, if it can be made of it; its next write.
 inline std::optional<confman::write_batch> go_on(const confman::recovered_log& found) {
   using namespace confman;
+  using namespace confman::detail;
   recovered_log recovered = found;
   configuration members;
   members.incoming.push_back({node_id(1), found.incarnation});
@@ -72,6 +73,7 @@ inline std::optional<confman::write_batch> go_on(const confman::recovered_log& f
 inline void check_opened(confman_test::image_file_system& fs, const confman::log_options& options,
                          std::optional<image_log> log, const confman::recovered_log& found) {
   using namespace confman;
+  using namespace confman::detail;
   check_chain(found);
   if (!found.entries.empty()) {
     const auto read = log->read(log->first_index(), log->last_index(), ~std::size_t{0} / 2);

@@ -15,12 +15,12 @@
 
 namespace fuzz {
 
-class lone_host final : public confman::host_owner {
+class lone_host final : public confman::detail::host_owner {
  public:
   static constexpr std::uint32_t partitions = 2;
 
-  [[nodiscard]] static confman::host_disk_options disk_options() {
-    confman::host_disk_options how;
+  [[nodiscard]] static confman::detail::host_disk_options disk_options() {
+    confman::detail::host_disk_options how;
     how.log.cluster = confman::cluster_id(7);
     how.log.node = confman::node_id(1);
     how.log.fresh_incarnation = confman::incarnation_id(101);
@@ -33,11 +33,11 @@ class lone_host final : public confman::host_owner {
 
   // With what the files hold.
   [[nodiscard]] confman::failure start() {
-    confman::recovered_host found;
+    confman::detail::recovered_host found;
     auto opened = disk::open(files, "data", disk_options(), cancelled_, found);
     if (!opened) return opened.error();
     disk_ = *std::move(opened);
-    confman::host_options o;
+    confman::detail::host_options o;
     o.group.raft.cluster = found.cluster;
     o.group.raft.self = confman::node_id(1);
     o.group.raft.incarnation = found.incarnation;
@@ -47,7 +47,7 @@ class lone_host final : public confman::host_owner {
     o.founders.incoming.push_back({confman::node_id(1), {}});
     o.partitions = partitions;
     groups.emplace(o, std::move(found.replicas), *this);
-    routes.emplace(confman::router_options{}, *groups, clock_);
+    routes.emplace(confman::detail::router_options{}, *groups, clock_);
     pass(12);
     return {};
   }
@@ -59,17 +59,17 @@ class lone_host final : public confman::host_owner {
     disk_.reset();
   }
 
-  void pass(confman::tick_count ticks) {
+  void pass(confman::detail::tick_count ticks) {
     for (; ticks != 0; --ticks) {
       ++now_;
       routes->tick();
       while (routes->pump() || !jobs_.empty())
-        for (const confman::disk_job& job : std::exchange(jobs_, {})) groups->done(disk_->run(job));
+        for (const confman::detail::disk_job& job : std::exchange(jobs_, {})) groups->done(disk_->run(job));
     }
   }
   // From host 2.
   std::error_code receive(std::uint8_t service, std::string_view bytes) {
-    const confman::raft_options& own = groups->options().group.raft;
+    const confman::detail::raft_options& own = groups->options().group.raft;
     return groups->receive({own.cluster,
                             {},
                             confman::node_id(2),
@@ -80,19 +80,19 @@ class lone_host final : public confman::host_owner {
   }
 
   const std::shared_ptr<confman::memory_file_system> files = std::make_shared<confman::memory_file_system>();
-  std::optional<confman::host> groups;
-  std::optional<confman::router> routes;
+  std::optional<confman::detail::host> groups;
+  std::optional<confman::detail::router> routes;
   std::vector<confman::host_message> sent;
 
  private:
-  using disk = confman::host_disk<confman::memory_file_system>;
+  using disk = confman::detail::host_disk<confman::memory_file_system>;
 
   void send(confman::message&& m) override {
     if (auto* const own = std::get_if<confman::host_message>(&m.body)) sent.push_back(std::move(*own));
   }
-  void run(confman::disk_job&& job) override { jobs_.push_back(std::move(job)); }
-  void run(confman::snapshot_job&&) override {}  // no input is long enough to need one
-  void destroy(confman::loaded_map&&) override {}
+  void run(confman::detail::disk_job&& job) override { jobs_.push_back(std::move(job)); }
+  void run(confman::detail::snapshot_job&&) override {}  // no input is long enough to need one
+  void destroy(confman::detail::loaded_map&&) override {}
   [[nodiscard]] confman::detail::boot_time boot_time() const override {
     return std::chrono::milliseconds(10 * now_ + 1);
   }
@@ -104,8 +104,8 @@ class lone_host final : public confman::host_owner {
   confman::hybrid_clock clock_{std::chrono::seconds(1),
                                [this] { return std::chrono::microseconds(wall_time()); }};
   std::unique_ptr<disk> disk_;
-  std::vector<confman::disk_job> jobs_;
-  confman::tick_count now_ = 0;
+  std::vector<confman::detail::disk_job> jobs_;
+  confman::detail::tick_count now_ = 0;
 };
 
 }  // namespace fuzz

@@ -15,6 +15,7 @@
 namespace {
 
 using namespace confman;
+using namespace confman::detail;
 
 struct known {
   std::string value;

@@ -16,6 +16,7 @@
 namespace {
 
 using namespace confman;
+using namespace confman::detail;
 namespace layout = confman::detail::state_format;
 using layout::tag;
 

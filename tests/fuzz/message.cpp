@@ -16,6 +16,7 @@
 namespace {
 
 using namespace confman;
+using namespace confman::detail;
 
 std::string encoded(const message& m) {
   gather_buffer out;

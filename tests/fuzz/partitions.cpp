@@ -14,6 +14,7 @@
 namespace {
 
 using namespace confman;
+using namespace confman::detail;
 using fuzz::lone_host;
 
 constexpr std::size_t longest_message = 1023;

@@ -12,6 +12,7 @@
 namespace {
 
 using namespace confman;
+using namespace confman::detail;
 
 constexpr std::size_t longest_piece = 1023;
 constexpr std::size_t reader_bytes = 1 << 20;

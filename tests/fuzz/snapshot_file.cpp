@@ -12,7 +12,8 @@
 namespace {
 
 using namespace confman;
-namespace format = confman::snapshot_format;
+using namespace confman::detail;
+namespace format = confman::detail::snapshot_format;
 using file_system_type = memory_file_system;
 using store_type = snapshot_store<file_system_type>;
 

@@ -17,6 +17,8 @@
 
 namespace confman::testing {
 
+using namespace confman::detail;
+
 inline constexpr cluster_id test_cluster{77};
 inline constexpr group_id test_group{3};
 

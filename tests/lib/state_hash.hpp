@@ -12,6 +12,8 @@
 
 namespace confman::testing {
 
+using namespace confman::detail;
+
 struct hash128 {
   std::uint64_t high = 0, low = 0;
   friend auto operator<=>(const hash128&, const hash128&) = default;

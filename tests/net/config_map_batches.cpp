@@ -9,6 +9,7 @@
 #include "net/net_harness.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 
 TEST_CASE("writers that leave one after the other, beside reads, all get their answers") {

@@ -10,6 +10,7 @@
 #include "net_harness.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 
 TEST_CASE("a member reads its map as it was, until it restarts from a snapshot") {

@@ -12,6 +12,7 @@
 #include "net_harness.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 
 TEST_CASE("a restarted member is ready once it has what was committed while it was away") {

@@ -22,6 +22,7 @@
 #include "net_harness.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 
 namespace {

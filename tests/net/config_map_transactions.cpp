@@ -17,6 +17,7 @@
 #include "net_harness.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 
 // A token whose operation begins when its result is called with a handler, as co_await does it.

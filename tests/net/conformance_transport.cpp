@@ -16,6 +16,7 @@
 namespace {
 
 using namespace confman;
+using namespace confman::detail;
 using conformance::transport_under_test;
 
 std::string texts(const std::vector<conformance::finding>& findings) {

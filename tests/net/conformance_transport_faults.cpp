@@ -19,6 +19,7 @@
 namespace {
 
 using namespace confman;
+using namespace confman::detail;
 
 enum class fault {
   none,

@@ -28,7 +28,7 @@ namespace {
 using confman::errc;
 using confman::failure;
 using file_log = confman::log<confman::native_file_system>;
-using queue = confman::disk_queue<file_log>;
+using queue = confman::detail::disk_queue<file_log>;
 using traits = confman::storage_traits<file_log>;
 
 struct fixture {

@@ -19,6 +19,7 @@
 namespace exposure_test {
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 namespace fs = std::filesystem;
 

@@ -18,6 +18,7 @@
 #include "lib/no_threads_left.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 
 TYPE_TO_STRING_AS("member", config_map);

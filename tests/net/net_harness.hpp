@@ -74,6 +74,8 @@
 
 namespace confman::testing {
 
+using namespace confman::detail;
+
 using namespace std::chrono_literals;
 
 using memory_map = basic_config_map<loopback_transport, memory_storage>;

@@ -8,6 +8,7 @@
 #include "net_harness.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 
 TEST_CASE("a blocking write on a follower can be read there at once") {

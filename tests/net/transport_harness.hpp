@@ -16,6 +16,7 @@
 namespace confman_test {
 
 using namespace confman;
+using namespace confman::detail;
 
 inline const cluster_id the_cluster{7};
 

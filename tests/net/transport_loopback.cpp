@@ -17,6 +17,7 @@
 namespace {
 
 using namespace confman;
+using namespace confman::detail;
 
 message make_message(std::uint64_t from, std::uint64_t to, std::uint64_t round) {
   return {cluster_id(1),     group_id(1), node_id(from),       node_id(to),

@@ -4,6 +4,7 @@
 #include "lib/core_harness.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 
 TEST_CASE("figure 2, State: currentTerm is 0 on first boot, votedFor none, the log empty, commitIndex 0") {

@@ -6,6 +6,7 @@
 #include "lib/core_harness.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 
 TEST_CASE("section 5.1: terms only grow, and stale ones are refused") {

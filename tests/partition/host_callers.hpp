@@ -10,6 +10,8 @@
 
 namespace confman::testing {
 
+using namespace confman::detail;
+
 struct noted_write final : write_operation {
   void complete(std::error_code code, const apply_result&) override { outcome = code; }
   partition_id partition = 0;

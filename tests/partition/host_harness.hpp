@@ -23,6 +23,8 @@
 
 namespace confman::testing {
 
+using namespace confman::detail;
+
 // The driver of a host: by default nothing but the host itself. A router, say, takes its place.
 class host_driver {
  public:

@@ -5,6 +5,7 @@
 #include "partition/host_callers.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 
 namespace {

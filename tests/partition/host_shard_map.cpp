@@ -8,6 +8,7 @@
 #include "confman/detail/core/random.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 
 namespace {
 

@@ -15,6 +15,7 @@
 namespace confman_test::shared {
 
 using namespace confman;
+using namespace confman::detail;
 using test_log = shared_log<crash_file_system>;
 using action = replica_write::action;
 

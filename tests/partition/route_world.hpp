@@ -21,6 +21,7 @@
 namespace route_test {
 
 using namespace confman;
+using namespace confman::detail;
 
 // An operation that owns what its request refers to.
 struct asked final : route_operation {

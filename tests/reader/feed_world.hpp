@@ -22,7 +22,8 @@
 namespace feed_test {
 
 using namespace confman;
-using namespace confman::readers;
+using namespace confman::detail;
+using namespace confman::detail::readers;
 using namespace std::chrono_literals;
 
 inline command_view committing(std::string_view items) {

@@ -8,8 +8,8 @@
 
 namespace {
 
-using small_map = confman::gossip::lww_map<std::uint64_t, std::uint64_t, std::uint64_t>;
-using confman::sim::dice;
+using small_map = confman::detail::gossip::lww_map<std::uint64_t, std::uint64_t, std::uint64_t>;
+using confman::sim::detail::dice;
 
 struct lww_write {
   std::uint64_t key;

@@ -4,7 +4,7 @@
 #include "confman/detail/gossip/swim.hpp"
 #include "confman/sim/detail/dice.hpp"
 
-namespace gossip = confman::gossip;
+namespace gossip = confman::detail::gossip;
 
 namespace {
 
@@ -57,7 +57,7 @@ TEST_CASE("gossip bytes: what no confman sends is refused") {
 
 TEST_CASE(
     "gossip bytes: whatever damaged bytes are accepted, a relay and a member go on saying what can be read") {
-  confman::sim::dice d(3);
+  confman::sim::detail::dice d(3);
   gossip::instant now{0};
   const gossip::swim_options options{.max_sources = 8};
   gossip::swim relay(confman::cluster_id(7), "b:2", 1, now, options),

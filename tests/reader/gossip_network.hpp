@@ -16,7 +16,7 @@
 namespace gossip_test {
 
 using namespace std::chrono_literals;
-namespace gossip = confman::gossip;
+namespace gossip = confman::detail::gossip;
 using gossip::health;
 
 // Process 0 is the member, 1 to n are relays.
@@ -121,7 +121,7 @@ class network {
     for (const std::string& one : p.swim->table().those(health::dead)) buried.emplace(e.to, one);
   }
 
-  confman::sim::dice dice_;
+  confman::sim::detail::dice dice_;
   gossip::swim_options options_;
   std::vector<process> processes_;
   confman::sim::timeline<event> time_;

@@ -6,8 +6,8 @@
 #include "confman/sim/detail/dice.hpp"
 
 using namespace std::chrono_literals;
-using confman::gossip::instant;
-using confman::gossip::phi_accrual;
+using confman::detail::gossip::instant;
+using confman::detail::gossip::phi_accrual;
 
 TEST_CASE("phi accrual: a regular heartbeat of 200 ms is given up after 480 ms") {
   phi_accrual detector;
@@ -34,7 +34,7 @@ TEST_CASE("phi accrual: phi is that of the normal distribution, and rises for as
 
 TEST_CASE("phi accrual: an irregular peer gets more time, and less again when it has calmed down") {
   phi_accrual detector;
-  confman::sim::dice d(1);
+  confman::sim::detail::dice d(1);
   instant now = 0s;
   for (int i = 0; i < 5000; ++i) {
     now += std::chrono::milliseconds(d.between(100, 900));

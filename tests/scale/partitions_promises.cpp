@@ -12,7 +12,8 @@ namespace judged_partitions {
 namespace {
 
 using namespace confman;
-using namespace confman::sim::partitions;
+using namespace confman::detail;
+using namespace confman::sim::detail::partitions;
 
 constexpr node_id one{1}, two{2}, three{3};
 

@@ -14,8 +14,8 @@
 namespace {
 
 namespace check = confman::check;
-namespace parts = confman::sim::partitions;
-using confman::route_kind;
+namespace parts = confman::sim::detail::partitions;
+using confman::detail::route_kind;
 
 std::uint64_t from_environment(const char* name, std::uint64_t otherwise) {
   const char* const text = std::getenv(name);
@@ -35,7 +35,8 @@ check::history history_of(const std::vector<parts::call>& calls) {
   check::history all;
   for (const parts::call& c : calls) {
     if (c.end == outcome::refused) continue;
-    if (!c.writes() && (c.end != outcome::answered || c.freshness != confman::route_freshness::read_index))
+    if (!c.writes() &&
+        (c.end != outcome::answered || c.freshness != confman::detail::route_freshness::read_index))
       continue;
     check::operation op;
     op.line = c.id;

@@ -201,7 +201,7 @@ class troubled_world {
   }
 
   world w_;
-  sim::dice& dice_;
+  sim::detail::dice& dice_;
   std::vector<process*> everyone_;
   micros write_gap_ = 0;
   bool writing_ = true;

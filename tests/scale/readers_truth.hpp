@@ -19,6 +19,7 @@
 namespace readers_sim {
 
 using namespace confman;
+using namespace confman::detail;
 using sim::micros;
 
 inline constexpr micros ms = 1000, second = 1000 * ms;

@@ -199,7 +199,7 @@ class world {
   [[nodiscard]] std::string who_is_not_current() const;
   [[nodiscard]] std::string what_gossip_has_wrong() const;
 
-  sim::dice dice;
+  sim::detail::dice dice;
   truth cluster;
   std::vector<std::unique_ptr<member>> members;
   std::vector<std::unique_ptr<reader>> readers;

@@ -12,6 +12,8 @@
 
 namespace confman::scripts {
 
+using namespace confman::detail;
+
 // The commands `committed` and `vote`: quorums; they keep nothing from one case to the next. Nothing if the
 // command is another. Throws script_error if the case makes no sense.
 [[nodiscard]] std::optional<std::string> run_quorum(const script_case& one);

@@ -5,6 +5,8 @@
 
 namespace confman::scripts {
 
+using namespace confman::detail;
+
 namespace {
 
 // The changes of a case, or what is wrong with them.
@@ -107,7 +109,7 @@ std::string members_script::enter_joint(const script_case& one, const std::vecto
 }
 
 std::string members_script::leave_joint() {
-  const auto next = confman::leave_joint(current_);
+  const auto next = confman::detail::leave_joint(current_);
   if (!next) return "can't leave a non-joint config\n";
   return adopt(*next, {}, *next);
 }

@@ -8,6 +8,8 @@
 
 namespace confman::scripts {
 
+using namespace confman::detail;
+
 namespace {
 
 constexpr std::uint64_t infinity = std::numeric_limits<std::uint64_t>::max();

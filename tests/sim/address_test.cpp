@@ -8,6 +8,7 @@
 #include "confman/sim/world.hpp"
 
 using namespace confman::sim;
+using namespace confman::sim::detail;
 using confman::node_id;
 
 namespace {

@@ -16,14 +16,15 @@
 
 namespace {
 
-using confman::command_kind;
-using confman::command_view;
 using confman::node_id;
+using confman::detail::command_kind;
+using confman::detail::command_view;
 using confman::detail::lease_state;
 using namespace confman::sim;
+using namespace confman::sim::detail;
 
 // Three members, to which nothing happens but what the test does.
-class stage final : private confman::write_operation {
+class stage final : private confman::detail::write_operation {
  public:
   explicit stage(const scenario& plan) : world_(plan, false) {
     for (unsigned i = 1; i <= plan.nodes; ++i) nodes_.push_back(std::make_unique<node>(world_, node_id(i)));
@@ -73,7 +74,7 @@ class stage final : private confman::write_operation {
     what.author = at.id();
     what.timestamp = world_.clients.stamp(call, at.id());
     id = call;
-    command = confman::encode(what);
+    command = confman::detail::encode(what);
     deadline = at.now() + 1000;
     answer_.reset();
     at.submit(static_cast<write_operation&>(*this));

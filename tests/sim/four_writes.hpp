@@ -10,13 +10,13 @@
 namespace confman_test {
 
 struct four_writes {
-  explicit four_writes(confman::history_limits limits = {}) : map(limits) {}
+  explicit four_writes(confman::detail::history_limits limits = {}) : map(limits) {}
 
   confman::sim::scenario plan;
-  confman::sim::trace log;
+  confman::sim::detail::trace log;
   confman::sim::statistics counts;
-  confman::sim::history calls{plan, log, counts};
-  confman::map_state map;
+  confman::sim::detail::history calls{plan, log, counts};
+  confman::detail::map_state map;
 
   // /k0 is written at 1, /k/1 at 2, /k0 again at 3, and erased at 4.
   void write_all() {
@@ -27,19 +27,20 @@ struct four_writes {
     map.publish();
   }
   void write(std::uint32_t key, std::uint64_t index, bool erase = false) {
-    using confman::sim::call_kind;
+    using confman::sim::detail::call_kind;
     const confman::node_id member{1};
     const auto call = calls.begin(member, erase ? call_kind::erase : call_kind::put, key);
-    confman::command_view command;
-    const std::string name = confman::sim::history::key_name(key), value = erase ? "" : calls.value_of(call);
-    command.kind = erase ? confman::command_kind::erase : confman::command_kind::put;
+    confman::detail::command_view command;
+    const std::string name = confman::sim::detail::history::key_name(key),
+                      value = erase ? "" : calls.value_of(call);
+    command.kind = erase ? confman::detail::command_kind::erase : confman::detail::command_kind::put;
     command.key = name;
     command.value = value;
     command.timestamp = calls.stamp(call, member);
     const confman::entry e{confman::term_t(1),
                            confman::log_index(index),
                            confman::entry_type::command,
-                           confman::encode(command),
+                           confman::detail::encode(command),
                            {}};
     calls.on_applied(member, e, map.apply(e));
   }

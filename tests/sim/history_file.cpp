@@ -10,9 +10,9 @@
 namespace history_file {
 namespace {
 
-using confman::command_kind;
 using confman::check::operation;
 using confman::check::operation_kind;
+using confman::detail::command_kind;
 using confman::sim::recorded_call;
 
 std::optional<operation_kind> kind_of(const recorded_call& call) {

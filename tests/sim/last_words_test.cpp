@@ -16,6 +16,7 @@
 namespace {
 
 using namespace confman::sim;
+using namespace confman::sim::detail;
 using confman_test::ended;
 
 // Runs seeds in a process of its own, with an application that does this when it begins.

@@ -13,15 +13,16 @@
 namespace {
 
 using confman::apply_result;
-using confman::command_kind;
-using confman::command_view;
 using confman::errc;
 using confman::log_index;
 using confman::node_id;
 using confman::term_t;
+using confman::detail::command_kind;
+using confman::detail::command_view;
 using confman::detail::item_kind;
 using confman_test::refuses;
 using namespace confman::sim;
+using namespace confman::sim::detail;
 
 const node_id one{1}, two{2};
 
@@ -31,11 +32,12 @@ struct lone_member {
   trace log;
   statistics counts;
   history calls{plan, log, counts};
-  confman::map_state map;
+  confman::detail::map_state map;
   std::uint64_t index = 0;
 
   confman::entry entry_of(const command_view& command) {
-    return {term_t(1), log_index(++index), confman::entry_type::command, confman::encode(command), {}};
+    return {
+        term_t(1), log_index(++index), confman::entry_type::command, confman::detail::encode(command), {}};
   }
   confman::entry numbers(command_kind kind, const std::vector<std::uint64_t>& all) {
     const std::string value = confman::detail::pack_numbers(all);

@@ -27,10 +27,10 @@
 
 namespace {
 
-using confman::sim::last_words;
 using confman::sim::outcome;
 using confman::sim::scenario;
 using confman::sim::world;
+using confman::sim::detail::last_words;
 
 struct settings {
   std::uint64_t seeds = confman_test::effort(200u);
@@ -115,7 +115,7 @@ bool shrink_seed(std::uint64_t seed) {
   const std::string path = "build/sim/failure-" + std::to_string(seed) + ".txt";
   std::error_code ignored;
   std::filesystem::create_directories("build/sim", ignored);
-  if (confman::sim::shrink::to_file(scenario::draw(seed), {}, path, "./tests/sim.sh")) return true;
+  if (confman::sim::detail::shrink::to_file(scenario::draw(seed), {}, path, "./tests/sim.sh")) return true;
   if (std::filesystem::exists(path))
     std::printf(
         "keep it as a test, once mended: cp %s tests/sim/scripts/NAME.txt, and leave in it what it is "
@@ -155,7 +155,7 @@ bool run_recorded(const settings& options) {
 
 // A line for each seed, of its world and of its partitioned world: the same on every platform.
 bool print_digests(const settings& options) {
-  namespace partitions = confman::sim::partitions;
+  namespace partitions = confman::sim::detail::partitions;
   bool good = true;
   for (std::uint64_t seed = options.first; seed - options.first < options.seeds; ++seed) {
     std::printf("seed %" PRIu64 ": ", seed);

@@ -13,8 +13,9 @@
 namespace {
 
 using namespace confman::sim;
+using namespace confman::sim::detail;
 using confman::node_id;
-using confman::raft_core;
+using confman::detail::raft_core;
 
 struct checked {
   scenario plan;
@@ -23,12 +24,12 @@ struct checked {
   memory_check::queues kept;
 
   static void work(raft_core& core) {
-    const confman::ready todo = core.take_ready(true);
+    const confman::detail::ready todo = core.take_ready(true);
     if (!todo.write.empty()) core.persisted(todo.write.seq);
   }
   // A founder alone: it leads, and commits what its disk has.
   static raft_core leader() {
-    confman::raft_options o;
+    confman::detail::raft_options o;
     o.cluster = confman::cluster_id{1};
     o.group = confman::group_id{1};
     o.self = node_id{1};
@@ -54,7 +55,7 @@ struct checked {
   // One with the same log of 20 entries, and a description of a snapshot of them.
   static std::pair<raft_core, confman::snapshot_meta> follower(const raft_core& core,
                                                                std::uint64_t snapshot) {
-    confman::raft_options o = core.options();
+    confman::detail::raft_options o = core.options();
     confman::configuration two = core.members();
     two.incoming.push_back({node_id{2}, {}});
     confman::recovered_log found;
@@ -212,7 +213,7 @@ TEST_CASE("a snapshot just after a leadership may leave more of the log than the
 
 TEST_CASE("an append is measured against its limits, but for a single entry") {
   checked c;
-  confman::raft_options limits;
+  confman::detail::raft_options limits;
   limits.max_append_entries = 2;
   limits.max_append_bytes = 1000;
   c.memory.restart(limits);
@@ -308,7 +309,7 @@ TEST_CASE("a leader's uncommitted tail is counted, and what it began with isn't 
     REQUIRE_FALSE(core.propose(confman::shared_bytes::copy(std::string(bytes, 'x'))).code);
   };
   const auto with = [](checked& c, std::size_t entries, std::size_t bytes) {
-    confman::raft_options limits;
+    confman::detail::raft_options limits;
     limits.max_uncommitted_entries = entries;
     limits.max_uncommitted_bytes = bytes;
     c.memory.restart(limits);
@@ -350,7 +351,7 @@ TEST_CASE("appends on their way to one follower are counted, and their bytes but
   };
   checked c;
   c.plan.max_value_bytes = 0;
-  confman::raft_options limits;
+  confman::detail::raft_options limits;
   limits.max_append_bytes = 1;
   const auto with = [&](std::size_t appends, std::size_t bytes) {
     limits.max_window_appends = appends;

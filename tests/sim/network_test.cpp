@@ -12,6 +12,7 @@ namespace {
 
 using confman::node_id;
 using namespace confman::sim;
+using namespace confman::sim::detail;
 
 const node_id one{1}, two{2};
 
@@ -46,7 +47,7 @@ struct linked {
 
 TEST_CASE("a frame is read whole and unchanged, or not at all") {
   confman::gather_buffer out;
-  confman::append_message_frame(heartbeat(), out);
+  confman::detail::append_message_frame(heartbeat(), out);
   const std::string whole = out.str();
   CHECK(network::gives_frame(whole));
   for (std::size_t i = 0; i < whole.size(); ++i) {

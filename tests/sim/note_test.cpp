@@ -14,13 +14,14 @@
 
 namespace {
 
-using confman::command_kind;
-using confman::command_view;
 using confman::log_index;
-using confman::map_state;
 using confman::term_t;
+using confman::detail::command_kind;
+using confman::detail::command_view;
 using confman::detail::item_kind;
+using confman::detail::map_state;
 using namespace confman::sim;
+using namespace confman::sim::detail;
 
 const confman::node_id one{1};
 
@@ -36,7 +37,7 @@ struct members {
   std::uint64_t index = 0;
 
   [[nodiscard]] confman::entry entry_of(const command_view& command) const {
-    return {term_t(1), log_index(index), confman::entry_type::command, confman::encode(command), {}};
+    return {term_t(1), log_index(index), confman::entry_type::command, confman::detail::encode(command), {}};
   }
   // `items` gets the value to put, and who says that he does it.
   template <class Items>

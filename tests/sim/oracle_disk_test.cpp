@@ -43,7 +43,7 @@ TEST_CASE("a log that is released or given up for no durable snapshot is found (
 
 TEST_CASE("an entry that is read back and isn't that of the log is found (5)") {
   written w;
-  const confman::raft_core& core = w.leader.core();
+  const confman::detail::raft_core& core = w.leader.core();
   std::vector<confman::entry> entries{core.log().at(log_index(1))};
   CHECK_NOTHROW(w.judge.on_fetched(one, log_index(1), entries, core));
   SUBCASE("another place") {
@@ -116,7 +116,7 @@ TEST_CASE("what a leader counts and isn't on a platter is found (3)") {
   // Seed 1450193: the word of a directory that is bound, or not yet, and was wiped since.
   SUBCASE("what a follower had when it was wiped") {
     for (const bool bound : {true, false}) {
-      auto& peer = const_cast<confman::progress&>(*leader->progress_of(two));
+      auto& peer = const_cast<confman::detail::progress&>(*leader->progress_of(two));
       peer.incarnation = bound ? incarnation_of(2) : confman::incarnation_id{};
       peer.answered_by = bound ? confman::incarnation_id{} : incarnation_of(2);
       cluster had, never;

@@ -16,7 +16,7 @@ recovered_log other_log(std::uint64_t term, std::uint64_t commit) {
 
 // Node 1 leads term 1 on another directory than the one it was started with.
 test_node next_directory() {
-  test_node node(1, voters(3), [](confman::raft_options& o) { o.incarnation = incarnation_of(9); });
+  test_node node(1, voters(3), [](confman::detail::raft_options& o) { o.incarnation = incarnation_of(9); });
   win(node, 3);
   return node;
 }
@@ -235,7 +235,7 @@ TEST_CASE("what a leader knows of a follower and can't be right is found (10, 22
   acknowledge(leader, 2, 1);
   c.put(two, leader.disk);
   // Damaged by hand: the core keeps it right.
-  auto& peer = const_cast<confman::progress&>(*leader->progress_of(two));
+  auto& peer = const_cast<confman::detail::progress&>(*leader->progress_of(two));
   SUBCASE("what is sent next") {
     CHECK_NOTHROW(c.judge.on_acknowledged(one, two, leader.core()));
     peer.next = peer.match;

@@ -18,9 +18,9 @@ recovered_log configured(const std::vector<std::uint64_t>& terms, const confman:
   recovered_log disk = disk_of(terms.back(), terms);
   confman::entry& last = disk.entries.back();
   last.type = confman::entry_type::configuration;
-  last.payload = confman::encode_configuration(members);
+  last.payload = confman::detail::encode_configuration(members);
   // The hash as a log gives it.
-  confman::log_view log;
+  confman::detail::log_view log;
   for (confman::entry& e : disk.entries) {
     log.append(e);
     e = log.at(e.index);
@@ -31,7 +31,7 @@ recovered_log configured(const std::vector<std::uint64_t>& terms, const confman:
 // Node 1 leads term 1 of these members, its first entry is committed, and it has begun this change.
 test_node changing(const confman::configuration& members, const confman::member_change& what,
                    std::uint64_t voter, std::size_t commands = 0, std::uint64_t lag = 0) {
-  test_node leader(1, members, [lag](confman::raft_options& o) { o.promotion_lag = lag; });
+  test_node leader(1, members, [lag](confman::detail::raft_options& o) { o.promotion_lag = lag; });
   win(leader, voter);
   acknowledge(leader, voter, 1);
   for (std::size_t i = 0; i < commands; ++i) propose(leader, "x");

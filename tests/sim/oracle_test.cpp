@@ -15,6 +15,7 @@ using confman::log_index;
 using confman::node_id;
 using confman::term_t;
 using namespace confman::sim;
+using namespace confman::sim::detail;
 
 const node_id one{1}, two{2}, three{3};
 
@@ -34,8 +35,8 @@ struct judged {
   statistics counts;
   oracle judge{3, log, counts};
 
-  static confman::raft_core core(confman::recovered_log found = {}) {
-    confman::raft_options options;
+  static confman::detail::raft_core core(confman::recovered_log found = {}) {
+    confman::detail::raft_options options;
     options.cluster = confman::cluster_id(1);
     options.self = one;
     options.incarnation = confman::incarnation_id(1);
@@ -164,15 +165,15 @@ TEST_CASE("a stale read, a lost write, a write twice and a refused write are fou
   statistics counts;
   history calls(plan, log, counts);
   const auto write = [&](history::call_id id, std::uint64_t index) {
-    confman::command_view command;
+    confman::detail::command_view command;
     const std::string key = history::key_name(0), value = calls.value_of(id);
     command.key = key;
     command.value = value;
     command.timestamp = calls.stamp(id, one);
     return confman::entry{
-        term_t(1), log_index(index), confman::entry_type::command, confman::encode(command), {}};
+        term_t(1), log_index(index), confman::entry_type::command, confman::detail::encode(command), {}};
   };
-  confman::map_state map;
+  confman::detail::map_state map;
   const auto apply = [&](const confman::entry& e) {
     const confman::apply_result result = map.apply(e);
     calls.on_applied(one, e, result);
@@ -185,7 +186,7 @@ TEST_CASE("a stale read, a lost write, a write twice and a refused write are fou
   SUBCASE("stale read") {
     calls.on_write(one, first, {}, result);
     const auto read = calls.begin(two, call_kind::read_linearizable, 0);
-    const confman::map_state behind;
+    const confman::detail::map_state behind;
     CHECK(broken_by([&] { calls.on_read(two, read, behind.read()); }) == invariant::linearizable);
   }
   SUBCASE("fresh read") {
@@ -209,7 +210,7 @@ TEST_CASE("a stale read, a lost write, a write twice and a refused write are fou
     apply(write(second, 2));
     calls.on_write(one, second, {}, {{}, {term_t(1), log_index(2)}, 2, 1, true});
     const auto third = calls.begin(two, call_kind::read_linearizable, 0);
-    const confman::map_state behind;
+    const confman::detail::map_state behind;
     CHECK(broken_by([&] { calls.on_read(two, third, behind.read()); }) == invariant::linearizable);
   }
   SUBCASE("lost at the end") {
@@ -227,12 +228,12 @@ TEST_CASE("a session lives as long as its time to live after its last use, and n
   std::uint64_t index = 0;
   std::uint64_t session = 0;
   // Each call takes a millisecond of log time; the session may be idle for three.
-  const auto next = [&](confman::command_kind kind) {
+  const auto next = [&](confman::detail::command_kind kind) {
     const auto id = calls.begin(one, call_kind::put, 0);
-    confman::command_view command;
+    confman::detail::command_view command;
     const std::string key = history::key_name(0), value = calls.value_of(id);
     command.kind = kind;
-    if (kind == confman::command_kind::put) {
+    if (kind == confman::detail::command_kind::put) {
       command.key = key;
       command.value = value;
       command.session = session;
@@ -243,21 +244,21 @@ TEST_CASE("a session lives as long as its time to live after its last use, and n
     command.author = one;
     command.timestamp = calls.stamp(id, one);
     return confman::entry{
-        term_t(1), log_index(++index), confman::entry_type::command, confman::encode(command), {}};
+        term_t(1), log_index(++index), confman::entry_type::command, confman::detail::encode(command), {}};
   };
   const auto answer = [&](std::error_code code) {
     return confman::apply_result{code, {term_t(1), log_index(index)}, index, 0, false, false};
   };
-  const auto open = next(confman::command_kind::session_open);
+  const auto open = next(confman::detail::command_kind::session_open);
   calls.on_applied(one, open, answer({}));
   session = index;
   for (int i = 0; i < 3; ++i) calls.begin(one, call_kind::put, 0);
   SUBCASE("too late, and taken all the same") {
-    const auto write = next(confman::command_kind::put);
+    const auto write = next(confman::detail::command_kind::put);
     CHECK(broken_by([&] { calls.on_applied(one, write, answer({})); }) == invariant::exactly_once);
   }
   SUBCASE("too late, and refused") {
-    const auto write = next(confman::command_kind::put);
+    const auto write = next(confman::detail::command_kind::put);
     CHECK_NOTHROW(calls.on_applied(one, write, answer(confman::errc::session_expired)));
   }
 }
@@ -267,17 +268,17 @@ TEST_CASE("a read whose state has a key too few for a scan is found") {
   trace log;
   statistics counts;
   history calls(plan, log, counts);
-  confman::map_state whole, lacking;
+  confman::detail::map_state whole, lacking;
   for (std::uint32_t key = 0; key < 2; ++key) {
     const auto id = calls.begin(one, call_kind::put, key);
-    confman::command_view command;
+    confman::detail::command_view command;
     const std::string name = history::key_name(key), value = calls.value_of(id);
     command.key = name;
     command.value = value;
     command.author = one;
     command.timestamp = calls.stamp(id, one);
     const confman::entry e{
-        term_t(1), log_index(key + 1), confman::entry_type::command, confman::encode(command), {}};
+        term_t(1), log_index(key + 1), confman::entry_type::command, confman::detail::encode(command), {}};
     calls.on_applied(one, e, whole.apply(e));
     if (key != 0) lacking.apply(e);
   }
@@ -294,20 +295,20 @@ TEST_CASE("an erase that compares is found when it erases what it should not, or
   trace log;
   statistics counts;
   history calls(plan, log, counts);
-  confman::map_state map;
+  confman::detail::map_state map;
   const auto next = [&](std::uint64_t index, call_kind kind, std::uint64_t expected) {
     const auto id = calls.begin(one, kind, 0);
-    confman::command_view command;
+    confman::detail::command_view command;
     const bool puts = kind == call_kind::put;
     const std::string key = history::key_name(0), value = puts ? calls.value_of(id) : "";
-    command.kind = puts ? confman::command_kind::put : confman::command_kind::compare_erase;
+    command.kind = puts ? confman::detail::command_kind::put : confman::detail::command_kind::compare_erase;
     command.key = key;
     command.value = value;
     command.expected_revision = expected;
     command.author = one;
     command.timestamp = calls.stamp(id, one);
     return confman::entry{
-        term_t(1), log_index(index), confman::entry_type::command, confman::encode(command), {}};
+        term_t(1), log_index(index), confman::entry_type::command, confman::detail::encode(command), {}};
   };
   const auto put = next(1, call_kind::put, 0);
   calls.on_applied(one, put, map.apply(put));
@@ -326,7 +327,7 @@ TEST_CASE("an erase that compares is found when it erases what it should not, or
     CHECK_NOTHROW(calls.on_applied(one, erase, result));
     const auto read = calls.begin(one, call_kind::read_local, 0);
     CHECK_NOTHROW(calls.on_read(one, read, map.read()));
-    confman::map_state kept;
+    confman::detail::map_state kept;
     kept.apply(put);
     kept.apply(next(2, call_kind::put, 0));
     kept.publish();
@@ -340,15 +341,16 @@ TEST_CASE("a read at a version that is answered from an older state is found") {
   trace log;
   statistics counts;
   history calls(plan, log, counts);
-  confman::map_state map;
+  confman::detail::map_state map;
   const auto id = calls.begin(one, call_kind::put, 0);
-  confman::command_view command;
+  confman::detail::command_view command;
   const std::string key = history::key_name(0), value = calls.value_of(id);
   command.key = key;
   command.value = value;
   command.author = one;
   command.timestamp = calls.stamp(id, one);
-  const confman::entry e{term_t(1), log_index(1), confman::entry_type::command, confman::encode(command), {}};
+  const confman::entry e{
+      term_t(1), log_index(1), confman::entry_type::command, confman::detail::encode(command), {}};
   const auto behind = map.read();
   calls.on_applied(one, e, map.apply(e));
   map.publish();

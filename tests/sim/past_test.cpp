@@ -23,6 +23,7 @@ using confman::log_index;
 using confman::term_t;
 using confman_test::refuses;
 using namespace confman::sim;
+using namespace confman::sim::detail;
 
 const confman::node_id one{1};
 
@@ -53,16 +54,16 @@ TEST_CASE("what a member says of the past is right, or refused") {
 
 TEST_CASE("another state than that of its revision is refused") {
   remembered r;
-  confman::map_state other;
+  confman::detail::map_state other;
   const auto fill = [&](std::initializer_list<std::uint64_t> indexes) {
     for (const std::uint64_t index : indexes) {
-      confman::command_view command;
+      confman::detail::command_view command;
       command.key = index == 2 ? "/k/1" : "/k0";
       const std::string value = r.calls.value_of(index);
       command.value = value;
       command.timestamp = r.calls.stamp(index, one);
       (void)other.apply(
-          {term_t(1), log_index(index), confman::entry_type::command, confman::encode(command), {}});
+          {term_t(1), log_index(index), confman::entry_type::command, confman::detail::encode(command), {}});
     }
     other.publish();
   };
@@ -124,7 +125,7 @@ TEST_CASE("the history of a key has each of its changes, or is refused") {
 
 TEST_CASE("a copy that is kept by a watch across snapshots is the map, or refused") {
   remembered r;
-  confman::map_state behind;
+  confman::detail::map_state behind;
   followed_copy copy(r.log);
   const auto id = behind.watches().add("", std::nullopt, {}, {}, true);
   REQUIRE(id);

@@ -16,6 +16,7 @@
 #include "lib/effort.hpp"
 
 using namespace confman::sim;
+using namespace confman::sim::detail;
 
 namespace {
 

@@ -48,7 +48,7 @@ share sum(const share* shares, std::size_t count) {
   return all;
 }
 
-void must_agree(const confman::sim::trace& log, const confman::sim::outcome& first,
+void must_agree(const confman::sim::detail::trace& log, const confman::sim::outcome& first,
                 const confman::sim::outcome& second) {
   if (first.trace_hash != second.trace_hash || first.trace_count != second.trace_count)
     log.fail(confman::sim::invariant::determinism, "two runs of one seed differ");

@@ -22,7 +22,7 @@ struct share {
 [[nodiscard]] share sum(const share* shares, std::size_t count);
 
 // Two runs of one seed, of which the first wrote this log. Throws sim::violation if they differ.
-void must_agree(const confman::sim::trace& log, const confman::sim::outcome& first,
+void must_agree(const confman::sim::detail::trace& log, const confman::sim::outcome& first,
                 const confman::sim::outcome& second);
 
 // A line for who waits.

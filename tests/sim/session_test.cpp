@@ -15,6 +15,7 @@ using confman::log_index;
 using confman::node_id;
 using confman::term_t;
 using namespace confman::sim;
+using namespace confman::sim::detail;
 using verdict = session_model::verdict;
 
 const node_id one{1};
@@ -25,7 +26,7 @@ struct in_session {
   trace log;
   statistics counts;
   history calls;
-  confman::map_state map;
+  confman::detail::map_state map;
   std::uint64_t session = 0;
   std::uint64_t sequence = 0;
   std::uint64_t acknowledged = 0;
@@ -41,8 +42,8 @@ struct in_session {
     return s;
   }
   void open() {
-    confman::command_view open;
-    open.kind = confman::command_kind::session_open;
+    confman::detail::command_view open;
+    open.kind = confman::detail::command_kind::session_open;
     open.time_to_live_ms = 5;
     open.author = one;
     open.timestamp = calls.stamp(calls.begin(one, call_kind::open_session, 0), one);
@@ -50,15 +51,16 @@ struct in_session {
     session = index;
     calls.on_applied(one, e, map.apply(e));
   }
-  confman::entry entry_of(const confman::command_view& command) {
-    return {term_t(1), log_index(++index), confman::entry_type::command, confman::encode(command), {}};
+  confman::entry entry_of(const confman::detail::command_view& command) {
+    return {
+        term_t(1), log_index(++index), confman::entry_type::command, confman::detail::encode(command), {}};
   }
   // A write of the session, after so many calls of others.
   confman::entry write(unsigned others) {
     for (unsigned i = 0; i < others; ++i) (void)calls.begin(one, call_kind::read_local, 0);
     const auto id = calls.begin(one, call_kind::put, 0);
     const std::string key = history::key_name(0), value = calls.value_of(id);
-    confman::command_view command;
+    confman::detail::command_view command;
     command.key = key;
     command.value = value;
     command.session = session;
@@ -228,8 +230,8 @@ TEST_CASE("a session that is kept alive or closed is so in the model, too") {
 
 TEST_CASE("a session that lives on after it was closed is found (11)") {
   in_session s;
-  confman::command_view close;
-  close.kind = confman::command_kind::session_close;
+  confman::detail::command_view close;
+  close.kind = confman::detail::command_kind::session_close;
   close.session = s.session;
   close.author = one;
   close.timestamp = s.calls.stamp(s.calls.begin(one, call_kind::upkeep, 0), one);

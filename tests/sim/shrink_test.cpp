@@ -12,6 +12,7 @@
 #include "lib/in_child.hpp"
 
 using namespace confman::sim;
+using namespace confman::sim::detail;
 
 namespace {
 

@@ -11,21 +11,22 @@ using confman::log_index;
 using confman::node_id;
 using confman::term_t;
 using namespace confman::sim;
+using namespace confman::sim::detail;
 
 // A node that sends a file of 1,000 bytes in pieces of 100, two of them at a time.
 struct sending {
   trace log;
   transfer_check check{node_id(1), log};
-  confman::snapshot_file file{{term_t(1), log_index(5)}, 77, 1000};
+  confman::detail::snapshot_file file{{term_t(1), log_index(5)}, 77, 1000};
 
   explicit sending(std::size_t bytes_per_tick = 0) {
-    confman::snapshot_transfer_options limits;
+    confman::detail::snapshot_transfer_options limits;
     limits.piece_bytes = 100;
     limits.window = 2;
     limits.bytes_per_tick = bytes_per_tick;
     check.restart(limits);
   }
-  bool refuses(std::uint64_t to, std::uint64_t offset, confman::tick_count now = 0) {
+  bool refuses(std::uint64_t to, std::uint64_t offset, confman::detail::tick_count now = 0) {
     try {
       check.on_read({node_id(to), file, offset, 100}, now);
     } catch (const violation& v) {

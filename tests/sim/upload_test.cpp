@@ -9,16 +9,17 @@ namespace {
 
 using confman::node_id;
 using namespace confman::sim;
+using namespace confman::sim::detail;
 
 struct uploading {
   upload_model model;
   std::uint64_t index = 0;
   std::int64_t now = 0;
 
-  static confman::command_view piece(std::uint64_t number, std::uint64_t offset, std::string_view value,
-                                     std::string_view key = "/k") {
-    confman::command_view c;
-    c.kind = confman::command_kind::upload_piece;
+  static confman::detail::command_view piece(std::uint64_t number, std::uint64_t offset,
+                                             std::string_view value, std::string_view key = "/k") {
+    confman::detail::command_view c;
+    c.kind = confman::detail::command_kind::upload_piece;
     c.key = key;
     c.author = node_id(1);
     c.upload = number;
@@ -27,7 +28,7 @@ struct uploading {
     c.value = value;
     return c;
   }
-  bool add(const confman::command_view& c) {
+  bool add(const confman::detail::command_view& c) {
     model.expire(++index, now);
     return model.add(c, index, now);
   }

@@ -18,12 +18,13 @@ using confman::errc;
 using confman::log_index;
 using confman::term_t;
 using namespace confman::sim;
+using namespace confman::sim::detail;
 
 const confman::node_id one{1};
 
 // A watch of all four.
 struct watched : confman_test::four_writes {
-  confman::watch_id id;
+  confman::detail::watch_id id;
   watch_account account{calls, log};
 
   watched() {

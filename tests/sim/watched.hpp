@@ -19,6 +19,7 @@ using confman::node_id;
 using confman::recovered_log;
 using confman::term_t;
 using namespace confman::sim;
+using namespace confman::sim::detail;
 using namespace confman::testing;
 
 inline const node_id one{1}, two{2}, three{3};

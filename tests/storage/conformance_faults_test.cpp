@@ -13,6 +13,7 @@
 namespace {
 
 using namespace confman;
+using namespace confman::detail;
 using confman::conformance::finding;
 
 enum class fault {

@@ -18,6 +18,7 @@
 namespace {
 
 using namespace confman;
+using namespace confman::detail;
 using confman::conformance::finding;
 using confman::conformance::storage_under_test;
 using confman_test::crash_file_system;

@@ -15,7 +15,7 @@ using confman::errc;
 using confman::failure;
 using confman::recovered_log;
 using test_log = confman::log<image_file_system>;
-namespace format = confman::log_format;
+namespace format = confman::detail::log_format;
 
 namespace {
 

@@ -268,12 +268,12 @@ TEST_CASE("a read that the disk refuses is an error of the disk, and the log goe
 }
 
 TEST_CASE("the index of places takes little memory, however small the batches are") {
-  confman::frame_index places;
+  confman::detail::frame_index places;
   for (std::uint64_t i = 0; i < 100000; ++i) places.add(log_index(i + 1), 1, 512 + 100 * i);
-  CHECK(places.size() <= 100 * 100000 / confman::frame_index::spacing + 1);
-  const confman::frame_place near = places.find(log_index(50000), {});
+  CHECK(places.size() <= 100 * 100000 / confman::detail::frame_index::spacing + 1);
+  const confman::detail::frame_place near = places.find(log_index(50000), {});
   CHECK(near.first <= log_index(50000));
-  CHECK(log_index(50000) - near.first <= confman::frame_index::spacing / 100 + 1);
+  CHECK(log_index(50000) - near.first <= confman::detail::frame_index::spacing / 100 + 1);
   places.truncate_from(near.first);
   CHECK(places.find(log_index(50000), {}).first < near.first);
   CHECK(places.find(log_index(0), {log_index(1), 77, 5}).sequence == 77);

@@ -254,11 +254,12 @@ TEST_CASE("a log, its snapshots and a backup have paths of more than 260 charact
     for (int i = 0; i < 10; ++i) REQUIRE_FALSE(log.append(model.batch({std::string(1000, 'a')})));
     REQUIRE_FALSE(log.sync());
     CHECK(log.check_place().what == "");
-    auto store = *confman::snapshot_store<native_file_system>::open(fs, deep + "/data", sample_options());
+    auto store =
+        *confman::detail::snapshot_store<native_file_system>::open(fs, deep + "/data", sample_options());
     auto writer = *store.begin(sample_meta(5));
     REQUIRE_FALSE(writer.write("block"));
-    const confman::snapshot_info made = *writer.commit();
-    CHECK(confman::export_snapshot(store, made.meta.at, deep + "/backup").what == "");
+    const confman::detail::snapshot_info made = *writer.commit();
+    CHECK(confman::detail::export_snapshot(store, made.meta.at, deep + "/backup").what == "");
     CHECK(read_all(fs, deep + "/backup") == read_all(fs, made.path));
   }
   REQUIRE(native_log::open(fs, deep + "/data", small_options(), found));

@@ -250,10 +250,10 @@ TEST_CASE("a backup may be read-only, a file of a locked directory may not") {
     if (::geteuid() == 0 && ::setuid(65534) != 0) return 0;  // a container with one user can't show it
     if (::access(path.c_str(), W_OK) != 0) return 0;         // nor can temporary files that are root's alone
     posix_file_system fs;
-    auto store = *confman::snapshot_store<posix_file_system>::open(fs, path, sample_options());
+    auto store = *confman::detail::snapshot_store<posix_file_system>::open(fs, path, sample_options());
     const std::string backup = store.begin(sample_meta(5))->commit()->path;
     if (::chmod(backup.c_str(), 0400) != 0) return 1;
-    if (!confman::import_snapshot(fs, backup, path + "/new", small_options(), sample_meta(5).members))
+    if (!confman::detail::import_snapshot(fs, backup, path + "/new", small_options(), sample_meta(5).members))
       return 2;
     const auto asks_for_rights = [](const failure& f) {
       return f.what.find("read and write permission") != std::string::npos;
@@ -378,7 +378,7 @@ int write_without_descriptors(const std::string& path) {
 }
 
 int receive_without_descriptors(const std::string& path) {
-  using store = confman::snapshot_store<posix_file_system>;
+  using store = confman::detail::snapshot_store<posix_file_system>;
   posix_file_system fs;
   recovered_log found;
   const result<disk_log> log = disk_log::open(fs, path, small_options(), found);

@@ -10,6 +10,7 @@
 
 TEST_CASE("a description of a later format is no damage: nobody is told to remove the file") {
   using namespace confman;
+  using namespace confman::detail;
   snapshot_format::header head;
   head.cluster = cluster_id(7);
   head.group = group_id(1);

@@ -5,7 +5,7 @@
 #include "snapshot_samples.hpp"
 
 using namespace confman_test;
-namespace format = confman::snapshot_format;
+namespace format = confman::detail::snapshot_format;
 
 namespace {
 

@@ -15,13 +15,13 @@ namespace confman_test {
 
 using confman::log_index;
 using confman::node_id;
-using confman::snapshot_info;
 using confman::snapshot_meta;
-using confman::snapshot_options;
 using confman::term_t;
 using confman::version;
-using test_store = confman::snapshot_store<crash_file_system>;
-using test_reader = confman::snapshot_reader<crash_file_system>;
+using confman::detail::snapshot_info;
+using confman::detail::snapshot_options;
+using test_store = confman::detail::snapshot_store<crash_file_system>;
+using test_reader = confman::detail::snapshot_reader<crash_file_system>;
 
 inline snapshot_meta sample_meta(std::uint64_t index, std::uint64_t term = 2) {
   snapshot_meta meta;

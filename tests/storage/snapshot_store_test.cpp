@@ -4,7 +4,7 @@
 #include "snapshot_samples.hpp"
 
 using namespace confman_test;
-namespace format = confman::snapshot_format;
+namespace format = confman::detail::snapshot_format;
 
 namespace {
 
@@ -313,9 +313,9 @@ TEST_CASE("a snapshot of another cluster or group, a newer format and a wrong na
     disk_image newer = image;
     std::string& bytes = newer[first_path];
     const std::size_t head = *format::header_size(bytes);
-    confman::log_format::put(bytes.data() + offset, value);
-    confman::log_format::put(bytes.data() + head - 4,
-                             confman::crc32c(std::string_view(bytes).substr(0, head - 4)));
+    confman::detail::log_format::put(bytes.data() + offset, value);
+    confman::detail::log_format::put(bytes.data() + head - 4,
+                                     confman::detail::crc32c(std::string_view(bytes).substr(0, head - 4)));
     crash_file_system other(newer);
     const auto store = test_store::open(other, "data", sample_options());
     CHECK(other.image() == newer);
@@ -333,7 +333,7 @@ TEST_CASE("a snapshot of another cluster or group, a newer format and a wrong na
 
 TEST_CASE("compressed snapshots are smaller, or refused by a build that can't read them") {
   const auto size = [](bool compress) { return one_snapshot(compress).at(first_path).size(); };
-  if (confman::zstd_available()) {
+  if (confman::detail::zstd_available()) {
     CHECK(size(true) + 2800 < size(false));
     return;
   }
@@ -341,9 +341,9 @@ TEST_CASE("compressed snapshots are smaller, or refused by a build that can't re
   disk_image image = one_snapshot();
   std::string& bytes = image[first_path];
   const std::size_t head = *format::header_size(bytes);
-  confman::log_format::put(bytes.data() + 32, std::uint32_t{1});
-  confman::log_format::put(bytes.data() + head - 4,
-                           confman::crc32c(std::string_view(bytes).substr(0, head - 4)));
+  confman::detail::log_format::put(bytes.data() + 32, std::uint32_t{1});
+  confman::detail::log_format::put(bytes.data() + head - 4,
+                                   confman::detail::crc32c(std::string_view(bytes).substr(0, head - 4)));
   crash_file_system fs(image);
   const auto store = test_store::open(fs, "data", sample_options());
   REQUIRE_FALSE(store);

@@ -9,8 +9,8 @@
 
 using namespace confman_test;
 using confman::log_options;
-using confman::preparation;
 using confman::recovered_log;
+using confman::detail::preparation;
 using test_log = confman::log<crash_file_system>;
 
 namespace {

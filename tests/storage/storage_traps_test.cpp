@@ -113,7 +113,7 @@ TEST_CASE(
   }
   // The header of one with the blocks and footer of the other.
   const std::string seventeen = fs.image().begin()->second, sixteen = other.image().begin()->second;
-  const std::size_t head = *confman::snapshot_format::header_size(seventeen);
+  const std::size_t head = *confman::detail::snapshot_format::header_size(seventeen);
   REQUIRE(seventeen.size() == sixteen.size());
   crash_file_system mixed(
       disk_image{{fs.image().begin()->first, seventeen.substr(0, head) + sixteen.substr(head)}});

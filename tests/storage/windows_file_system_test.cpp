@@ -104,11 +104,11 @@ TEST_CASE("a failure has the reason of Windows, with its number") {
 TEST_CASE("a backup may be read-only") {
   const scratch dir;
   windows_file_system fs;
-  auto store = *confman::snapshot_store<windows_file_system>::open(fs, dir.path(), sample_options());
+  auto store = *confman::detail::snapshot_store<windows_file_system>::open(fs, dir.path(), sample_options());
   const std::string backup = store.begin(sample_meta(5))->commit()->path;
   REQUIRE(::SetFileAttributesW(extended_path(backup)->c_str(), FILE_ATTRIBUTE_READONLY));
   const auto made =
-      confman::import_snapshot(fs, backup, dir / "new", small_options(), sample_meta(5).members);
+      confman::detail::import_snapshot(fs, backup, dir / "new", small_options(), sample_meta(5).members);
   CHECK(made.error().what == "");
   REQUIRE(::SetFileAttributesW(extended_path(backup)->c_str(), FILE_ATTRIBUTE_NORMAL));
 }
@@ -146,13 +146,13 @@ TEST_CASE("files stay in their locked directory when the host changes its workin
 TEST_CASE("a backup goes to a path with backslashes, and replaces no file whose name differs in case") {
   const scratch dir;
   windows_file_system fs;
-  auto store = *confman::snapshot_store<windows_file_system>::open(fs, dir.path(), sample_options());
+  auto store = *confman::detail::snapshot_store<windows_file_system>::open(fs, dir.path(), sample_options());
   auto writer = *store.begin(sample_meta(5));
   REQUIRE_FALSE(writer.write("block"));
   const confman::version at = writer.commit()->meta.at;
-  CHECK(confman::export_snapshot(store, at, dir.path() + "\\backup").what == "");
+  CHECK(confman::detail::export_snapshot(store, at, dir.path() + "\\backup").what == "");
   for (const char* name : {"\\backup", "\\BACKUP"})
-    CHECK(confman::export_snapshot(store, at, dir.path() + name).code == errc::bad_option);
+    CHECK(confman::detail::export_snapshot(store, at, dir.path() + name).code == errc::bad_option);
   CHECK(fs.list_directory(dir.path())->size() == 2);
 }
 

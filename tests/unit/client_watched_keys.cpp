@@ -11,6 +11,7 @@
 #include "confman/detail/watch/watch_events.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 
 namespace {
 

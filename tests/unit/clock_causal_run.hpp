@@ -19,7 +19,7 @@ struct event {
   std::bitset<events_in_run> history;  // what happened before this event, and itself
 };
 
-[[nodiscard]] inline std::vector<event> causal_run(confman::random_source& random) {
+[[nodiscard]] inline std::vector<event> causal_run(confman::detail::random_source& random) {
   std::vector<event> run(events_in_run);
   std::vector<std::bitset<events_in_run>> known(processes_in_run);
   for (std::size_t i = 0; i < run.size(); ++i) {

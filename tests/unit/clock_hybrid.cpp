@@ -19,6 +19,7 @@
 #include "unit/clock_threads.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace std::chrono_literals;
 using std::chrono::microseconds;
 

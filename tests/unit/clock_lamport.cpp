@@ -12,6 +12,7 @@
 #include "unit/clock_threads.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 
 TEST_CASE("Lamport's condition: what happened before has the lower number") {
   random_source random(1);

@@ -14,6 +14,7 @@
 #include "unit/clock_causal_run.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 
 namespace {
 

@@ -9,6 +9,7 @@
 #include "lib/effort.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 
 namespace {

@@ -11,6 +11,7 @@
 #include "confman/detail/core/configuration_log.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 
 namespace {
 

@@ -4,6 +4,7 @@
 #include "lib/core_harness.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 
 TEST_CASE("pre-vote: asking raises nobody's term and writes nothing") {

@@ -15,6 +15,7 @@
 #include "lib/effort.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 
 namespace {
 

@@ -6,6 +6,7 @@
 #include "lib/core_harness.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 
 namespace {

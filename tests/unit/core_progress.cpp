@@ -6,6 +6,7 @@
 #include "lib/core_harness.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 
 TEST_CASE("a replication window counts what is on its way, and an acknowledgement frees all before it") {

@@ -10,6 +10,7 @@
 #include "lib/state_hash.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 
 namespace {

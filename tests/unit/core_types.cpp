@@ -8,6 +8,7 @@
 #include "lib/core_harness.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 
 TEST_CASE("ids of different kinds don't mix, and 0 means none") {

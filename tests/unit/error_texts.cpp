@@ -8,6 +8,7 @@
 #include "confman/error.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 
 TEST_CASE("every code has a text of its own, which says what happened and what to do") {
   std::set<std::string> texts;

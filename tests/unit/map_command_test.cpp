@@ -10,10 +10,10 @@
 
 namespace {
 
-using confman::command_kind;
-using confman::command_view;
 using confman::errc;
 using confman::shared_bytes;
+using confman::detail::command_kind;
+using confman::detail::command_view;
 
 shared_bytes encoded_example() {
   command_view command;
@@ -117,7 +117,7 @@ TEST_CASE("random bytes give a command or bad_command") {
     } else {
       REQUIRE(decoded.error().code == (is_later(bytes) ? errc::format_unsupported : errc::bad_command));
     }
-    const auto answer = confman::decode_apply_result(shared);
+    const auto answer = confman::detail::decode_apply_result(shared);
     if (!answer) REQUIRE(answer.error().code == errc::bad_command);
   }
   CHECK(accepted > 100);
@@ -147,16 +147,16 @@ TEST_CASE("an answer survives encoding and decoding, and truncations are refused
   answer.previous_revision = 12;
   answer.existed = true;
   const shared_bytes bytes = encode(answer);
-  const auto decoded = confman::decode_apply_result(bytes);
+  const auto decoded = confman::detail::decode_apply_result(bytes);
   REQUIRE(decoded);
   CHECK(*decoded == answer);
   for (std::size_t size = 0; size < bytes.size(); ++size)
-    CHECK_FALSE(confman::decode_apply_result(bytes.slice(0, size)));
+    CHECK_FALSE(confman::detail::decode_apply_result(bytes.slice(0, size)));
 
   answer = {};
   answer.at.index = confman::log_index(1);
   answer.revision = 1;
-  const auto plain = confman::decode_apply_result(encode(answer));
+  const auto plain = confman::detail::decode_apply_result(encode(answer));
   REQUIRE(plain);
   CHECK(*plain == answer);
   CHECK_FALSE(plain->code);
@@ -167,13 +167,13 @@ TEST_CASE("an answer may say more than its code, in a format of its own") {
   answer.code = make_error_code(errc::format_unsupported);
   const shared_bytes bytes = encode(answer, "upgrade\nmember 3");
   std::string why = "before";
-  const auto decoded = confman::decode_apply_result(bytes, &why);
+  const auto decoded = confman::detail::decode_apply_result(bytes, &why);
   REQUIRE(decoded);
   CHECK(*decoded == answer);
   CHECK(why == "upgrade\\x0amember 3");  // a peer's text goes to a log
-  CHECK(encode(answer, std::string(5000, 'x')).size() == 28 + confman::max_reason_bytes);
-  CHECK_FALSE(confman::decode_apply_result(bytes.slice(0, 28)));
-  CHECK(confman::decode_apply_result(encode(answer), &why));
+  CHECK(encode(answer, std::string(5000, 'x')).size() == 28 + confman::detail::max_reason_bytes);
+  CHECK_FALSE(confman::detail::decode_apply_result(bytes.slice(0, 28)));
+  CHECK(confman::detail::decode_apply_result(encode(answer), &why));
   CHECK(why.empty());
 }
 

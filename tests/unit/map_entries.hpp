@@ -10,6 +10,7 @@
 namespace map_test {
 
 using namespace confman;
+using namespace confman::detail;
 
 inline entry make_entry(std::uint64_t index, const command_view& command) {
   entry e;

@@ -10,6 +10,7 @@
 #include "unit/map_replicas.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace map_test;
 
 namespace {

@@ -16,6 +16,7 @@
 #include "unit/runtime_group.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 using namespace std::chrono_literals;
 

@@ -10,6 +10,7 @@
 #include "confman/prometheus.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace std::chrono_literals;
 
 namespace {

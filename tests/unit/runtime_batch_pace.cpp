@@ -148,10 +148,10 @@ TEST_CASE("a writer isn't tied to a reader's pace where the rounds of other memb
   CHECK(held < 30);
 }
 
-struct request final : confman::node_request {
+struct request final : confman::detail::node_request {
   explicit request(bool waits = true) : patient(waits) {}
   [[nodiscard]] bool may_wait() const noexcept override { return patient; }
-  void deliver(confman::request_receiver&) override {}
+  void deliver(confman::detail::request_receiver&) override {}
   void discard() noexcept override {}
   bool patient;
 };
@@ -164,7 +164,7 @@ TEST_CASE("while writes are gathered the queue wakes up once") {
   box.pace().observe(now, 0, 0);
   REQUIRE(box.hold(now).has_value());
   request first, second, third, read(false);
-  std::vector<confman::node_request*> pushed{&first}, taken;
+  std::vector<confman::detail::node_request*> pushed{&first}, taken;
   CHECK(box.push(first) == batching_queue::pushed::queued);
   SUBCASE("for the last of them") {
     CHECK(box.push(second) == batching_queue::pushed::queued);
@@ -181,7 +181,7 @@ TEST_CASE("while writes are gathered the queue wakes up once") {
     CHECK(box.holds());
     CHECK_FALSE(box.hold(box.pace().deadline()).has_value());
   }
-  box.take([&](confman::node_request& m) { taken.push_back(&m); });
+  box.take([&](confman::detail::node_request& m) { taken.push_back(&m); });
   CHECK(taken == pushed);
   CHECK(box.push(first) == batching_queue::pushed::wake_queue);
 }

@@ -9,6 +9,7 @@
 #include "unit/runtime_group.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 
 namespace {

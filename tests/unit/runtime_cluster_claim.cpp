@@ -11,6 +11,7 @@
 #include "confman/storage/memory_file_system.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 
 namespace {
 

@@ -13,6 +13,7 @@
 #include "unit/runtime_mixed_cluster.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 
 namespace {

@@ -11,6 +11,7 @@
 #include "confman/error.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 
 namespace {
 

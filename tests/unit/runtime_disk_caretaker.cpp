@@ -15,7 +15,7 @@ namespace {
 struct storage_without_memory {
   std::promise<void> asked;
   [[nodiscard]] static bool wants_preparation() { return false; }
-  confman::preparation prepare() {
+  confman::detail::preparation prepare() {
     asked.set_value();
     throw std::bad_alloc();
   }
@@ -26,9 +26,9 @@ struct storage_without_memory {
 struct storage_without_space {
   std::atomic<int> steps{0};
   [[nodiscard]] static bool wants_preparation() { return true; }
-  confman::preparation prepare() {
+  confman::detail::preparation prepare() {
     ++steps;
-    return confman::preparation::behind;
+    return confman::detail::preparation::behind;
   }
   [[nodiscard]] confman::failure take_trouble() const {
     return {confman::errc::storage_failed, steps < 10 ? "no space" : "no rights"};
@@ -42,7 +42,7 @@ TEST_CASE("that the next segment can't be made is told once for each reason, and
   storage_without_space storage;
   std::vector<std::string> told;
   {
-    const confman::segment_preallocator<storage_without_space> preallocator(
+    const confman::detail::segment_preallocator<storage_without_space> preallocator(
         storage, [&](const confman::failure& what, bool ends) {
           told.push_back(what.what);
           CHECK_FALSE(ends);
@@ -56,6 +56,6 @@ TEST_CASE("that the next segment can't be made is told once for each reason, and
 
 TEST_CASE("without memory no segment is prepared, and the process goes on") {
   storage_without_memory storage;
-  const confman::segment_preallocator<storage_without_memory> preallocator(storage, {});
+  const confman::detail::segment_preallocator<storage_without_memory> preallocator(storage, {});
   storage.asked.get_future().wait();
 }

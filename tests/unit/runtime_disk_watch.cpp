@@ -5,8 +5,8 @@
 
 namespace {
 
-using confman::disk_monitor;
-using confman::tick_count;
+using confman::detail::disk_monitor;
+using confman::detail::tick_count;
 constexpr tick_count election = 30;
 constexpr std::uint64_t mib = std::uint64_t{1} << 20;
 

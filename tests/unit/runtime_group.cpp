@@ -8,6 +8,7 @@
 #include "runtime_group.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 
 TEST_CASE("acknowledgement before sync on a single node: a write completes when it is durable, once") {

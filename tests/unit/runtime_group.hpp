@@ -20,6 +20,8 @@
 
 namespace confman::testing {
 
+using namespace confman::detail;
+
 [[nodiscard]] inline bool is_forward(const message& m) {
   return std::holds_alternative<forward_request>(m.body);
 }

@@ -6,6 +6,7 @@
 #include "runtime_group.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 
 TEST_CASE("leader's disk stalls while heartbeats go on: after an election timeout it resigns, not before") {

@@ -10,6 +10,7 @@
 #include "confman/detail/node/handler_operation.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 
 namespace {
 

@@ -4,6 +4,7 @@
 #include "runtime_group.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 
 TEST_CASE("a write offered while the leader can't be reached waits for the next leader") {

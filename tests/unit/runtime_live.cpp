@@ -13,6 +13,7 @@
 #include "unit/runtime_group.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 using namespace std::chrono_literals;
 using confman::detail::lease_holder;

@@ -7,6 +7,7 @@
 #include "runtime_snapshots.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 
 TEST_CASE("a member that knows more than a snapshot it is sent stops, says so, and keeps its own history") {

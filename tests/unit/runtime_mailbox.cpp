@@ -17,7 +17,7 @@ struct letter {
   std::size_t number = 0;
 };
 
-using box = confman::mailbox<letter>;
+using box = confman::detail::mailbox<letter>;
 
 }  // namespace
 

@@ -15,6 +15,8 @@
 
 namespace confman::testing {
 
+using namespace confman::detail;
+
 // Members of any build, connected as tcp_transport does it: a hello each way, then messages as bytes, in the
 // newest format that both read.
 class mixed_cluster {

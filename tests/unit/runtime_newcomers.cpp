@@ -6,6 +6,7 @@
 #include "runtime_group.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 
 namespace {

@@ -28,6 +28,7 @@
 #include "lib/no_threads_left.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 
 namespace {
 

@@ -9,6 +9,7 @@
 #include "confman/options.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using std::chrono::milliseconds;
 
 namespace {

@@ -6,6 +6,7 @@
 #include "confman/detail/node/readiness.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 
 namespace {
 

@@ -16,10 +16,10 @@
 #include "runtime_snapshots.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 
 namespace {
-
 // A command as a member makes it: with its author and a time stamp.
 command_view command_of(std::uint64_t author, std::string_view key, std::string_view value,
                         std::int64_t stamp = 0) {

@@ -11,6 +11,7 @@
 #include "runtime_snapshots.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 
 namespace {

@@ -9,7 +9,7 @@ constexpr std::uint64_t mib = std::uint64_t{1} << 20;
 
 // How much of the log is applied, a MiB at a time, until a snapshot of so large a state is due.
 std::uint64_t log_before(std::uint64_t state_bytes) {
-  confman::snapshot_trigger pace(256 * mib, 1'000'000);
+  confman::detail::snapshot_trigger pace(256 * mib, 1'000'000);
   std::uint64_t applied = 0;
   for (; !pace.due(state_bytes) && applied < 10'000; ++applied) pace.applied(1, mib);
   return applied;
@@ -30,7 +30,7 @@ TEST_CASE("a large state waits for log of half its size, up to four times the le
 }
 
 TEST_CASE("the count of entries waits in the same proportion, and begins anew with each snapshot") {
-  confman::snapshot_trigger pace(1000, 10);
+  confman::detail::snapshot_trigger pace(1000, 10);
   pace.applied(10, 0);
   CHECK(pace.due(2000));
   CHECK_FALSE(pace.due(4000));

@@ -13,9 +13,9 @@
 #include "confman/detail/group/snapshot_transfer.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 
 namespace {
-
 const node_id leader(1), follower(2);
 
 snapshot_file file_of(std::uint64_t index, std::uint64_t bytes) {

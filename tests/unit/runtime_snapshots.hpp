@@ -9,6 +9,8 @@
 
 namespace confman::testing {
 
+using namespace confman::detail;
+
 using action = cluster_operation::action;
 
 // Small files in small pieces, a short tail, and only on request unless a test says otherwise.

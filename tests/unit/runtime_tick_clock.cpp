@@ -4,6 +4,7 @@
 #include "confman/detail/node/tick_clock.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace std::chrono_literals;
 
 namespace {

@@ -8,6 +8,7 @@
 #include "runtime_mixed_cluster.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 
 namespace {

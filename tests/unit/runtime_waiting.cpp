@@ -12,6 +12,7 @@
 #include "confman/detail/group/read_waiters.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 
 namespace {
 

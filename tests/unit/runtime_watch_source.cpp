@@ -13,6 +13,7 @@
 #include "confman/detail/watch/watch_source.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 
 namespace {
 

@@ -7,6 +7,7 @@
 #include "confman/detail/features/scope_keys.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using detail::scope_keys;
 
 TEST_CASE("a key in a scope stands behind the prefix, whether that ends with a slash or not") {

@@ -11,8 +11,9 @@
 #include "confman/options.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace std::chrono_literals;
-namespace p = confman::protocol;
+namespace p = confman::detail::protocol;
 
 namespace {
 

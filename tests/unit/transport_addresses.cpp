@@ -6,6 +6,7 @@
 #include "confman/detail/transport/tcp_link.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using confman::detail::peer_addresses;
 
 namespace {

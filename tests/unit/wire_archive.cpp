@@ -22,6 +22,7 @@
 namespace {
 
 using namespace confman;
+using namespace confman::detail;
 
 enum class color : std::uint8_t { red = 0, green = 1, blue = 2 };
 

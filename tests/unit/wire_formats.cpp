@@ -10,6 +10,7 @@
 #include "confman/detail/wire/archive.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 
 namespace {
 

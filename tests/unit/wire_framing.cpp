@@ -15,6 +15,7 @@
 namespace {
 
 using namespace confman;
+using namespace confman::detail;
 
 message make_message(std::uint64_t round, std::size_t payload) {
   message m;

@@ -15,6 +15,7 @@
 namespace {
 
 using namespace confman;
+using namespace confman::detail;
 using confman::detail::outbox;
 
 message wrap(message_body body) {

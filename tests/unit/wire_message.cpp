@@ -15,6 +15,7 @@
 namespace {
 
 using namespace confman;
+using namespace confman::detail;
 
 append_request make_append(const std::vector<std::string>& payloads) {
   append_request m;

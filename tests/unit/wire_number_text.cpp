@@ -66,7 +66,7 @@ TEST_CASE("number text: what is read as floating point, and where it ends") {
 }
 
 TEST_CASE("number text: every floating-point number reads back equal") {
-  confman::random_source dice(1);
+  confman::detail::random_source dice(1);
   for (int i = 0; i < 2000; ++i) {
     const auto wide = std::bit_cast<double>(dice.next());
     const auto narrow = std::bit_cast<float>(static_cast<std::uint32_t>(dice.next()));

@@ -8,6 +8,8 @@
 
 namespace confman::cli {
 
+using namespace confman::detail;
+
 result<backup_contents> read_backup(const std::string& path,
                                     const std::function<void(std::uint64_t, std::uint64_t)>& progress) {
   // regular_file refuses pipes and directories, and never asks for the right to write.

@@ -2,3 +2,9 @@
 #pragma once
 
 #include "confman/detail/storage/compression.hpp"
+
+namespace confman {
+using detail::compress_block;
+using detail::decompress_block;
+using detail::zstd_available;
+}  // namespace confman

@@ -14,8 +14,10 @@
 namespace confman {
 
 namespace detail {
+
 class settings_registry;
 class settings_binding;
+
 }  // namespace detail
 
 // What a setting's value comes from. A later one wins over those before it.

@@ -57,6 +57,7 @@ namespace detail {
                                                std::unique_ptr<setting_follower> follower);
 
 }  // namespace detail
+
 }  // namespace confman
 
 #if !defined(CONFMAN_COMPILED)

@@ -202,4 +202,5 @@ template <class T>
 }
 
 }  // namespace detail
+
 }  // namespace confman

@@ -381,6 +381,7 @@ template <class T>
 }
 
 }  // namespace detail
+
 }  // namespace confman
 
 #if !defined(CONFMAN_COMPILED)

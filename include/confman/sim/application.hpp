@@ -16,6 +16,10 @@
 #include "confman/api/map/record.hpp"
 #include "confman/detail/map/watch.hpp"
 
+namespace confman::sim::detail {
+using namespace confman::detail;
+}
+
 namespace confman::sim {
 
 // What an application can use of the member that it runs in. The simulated world implements it, and a few

@@ -234,18 +234,18 @@ class disk {
   static void clean(inode& n, bool keep_doomed);
   void close_all() noexcept;
   void lose_doomed_names();
-  void settle(inode& n, survival mode, std::uint64_t keep_per_mille, dice& own);
-  void turn_bit(inode& n, std::uint64_t at, dice& own);
-  void misdirect(inode& n, dice& own);
+  void settle(inode& n, survival mode, std::uint64_t keep_per_mille, detail::dice& own);
+  void turn_bit(inode& n, std::uint64_t at, detail::dice& own);
+  void misdirect(inode& n, detail::dice& own);
   void hurt(inode& n, std::uint64_t offset, const char* bytes);
-  [[nodiscard]] bool hurt_anything(const std::vector<std::uint32_t>& candidates, dice& own);
+  [[nodiscard]] bool hurt_anything(const std::vector<std::uint32_t>& candidates, detail::dice& own);
   [[nodiscard]] static bool is_clean(const inode& n, std::uint64_t offset) noexcept {
     return n.dirty_place[static_cast<std::size_t>(offset / sector_bytes)] == 0;
   }
   static void keep_old(inode& n);
   static std::string parent(const std::string& path);
 
-  dice dice_;
+  detail::dice dice_;
   effect_fuse* fuse_;
   std::vector<inode> inodes_;  // 0 is none
   std::map<std::string, std::uint32_t> names_;

@@ -9,6 +9,10 @@
 #include "confman/api/map/command.hpp"
 #include "confman/sim/timeline.hpp"
 
+namespace confman::sim::detail {
+using namespace confman::detail;
+}
+
 namespace confman::sim {
 
 struct recorded_call {
@@ -22,7 +26,7 @@ struct recorded_call {
   // ends it, with the whole value.
   bool write = false;
   bool sent = false;
-  command_kind command = command_kind::put;
+  detail::command_kind command = detail::command_kind::put;
   std::string key;
   std::string value;  // of a transaction: its items, as a log entry has them
   std::uint64_t expected_revision = 0;

@@ -15,15 +15,15 @@ namespace confman::sim {
 // What a world needs to carry out decisions instead of drawing them. A plain value.
 struct script {
   scenario plan;
-  std::vector<decision> decisions;
+  std::vector<detail::decision> decisions;
 };
 
 // The name of a kind, as in the text form.
-[[nodiscard]] const char* name_of(decision_kind kind) noexcept;
+[[nodiscard]] const char* name_of(detail::decision_kind kind) noexcept;
 
 // One decision in one line, without its end: "at TIME KIND FIELD=VALUE ...". Fields with their default are
 // left out.
-[[nodiscard]] std::string to_text(const decision& d);
+[[nodiscard]] std::string to_text(const detail::decision& d);
 
 // One line per field of the scenario ("NAME VALUE"), then one per decision.
 [[nodiscard]] std::string to_text(const script& s);

@@ -49,7 +49,7 @@ class world {
   explicit world(const scenario& plan, bool echo = false);
   // Carries out these decisions and no others, in the order of their times; those of equal times in the given
   // order.
-  world(const scenario& plan, std::vector<decision> decisions, bool echo = false);
+  world(const scenario& plan, std::vector<detail::decision> decisions, bool echo = false);
   ~world();
   world(const world&) = delete;
   world& operator=(const world&) = delete;
@@ -64,16 +64,16 @@ class world {
   outcome run();
 
   // For reports of a failure.
-  [[nodiscard]] const trace& log() const noexcept { return shared_.log; }
+  [[nodiscard]] const detail::trace& log() const noexcept { return shared_.log; }
   // What has happened so far; what its disks count is added at the end.
   [[nodiscard]] const statistics& counts() const noexcept { return shared_.counts; }
   // The scenario that it runs.
   [[nodiscard]] const scenario& plan() const noexcept { return shared_.plan; }
   // What was decided so far and has had an effect, in order.
-  [[nodiscard]] const std::vector<decision>& decisions() const noexcept { return decisions_; }
+  [[nodiscard]] const std::vector<detail::decision>& decisions() const noexcept { return decisions_; }
 
  private:
-  world(const scenario& plan, std::vector<decision>&& decisions, bool replays, bool echo);
+  world(const scenario& plan, std::vector<detail::decision>&& decisions, bool replays, bool echo);
 
   class write_call;
   class read_call;
@@ -88,7 +88,7 @@ class world {
     unsigned attempts = 0;
   };
   struct client {
-    dice own{0};                // what it draws changes nothing for the others
+    detail::dice own{0};        // what it draws changes nothing for the others
     std::uint32_t open = 0;     // calls under way
     std::uint64_t token = 0;    // the newest index it was told
     std::uint64_t session = 0;  // 0: none
@@ -100,26 +100,27 @@ class world {
   // time
   template <class Done>
   bool run_until(micros end, Done&& done);
-  void dispatch(const event& e);
-  void dispatch_to(node& n, const event& e);
-  void after(node& n);
+  void dispatch(const detail::event& e);
+  void dispatch_to(detail::node& n, const detail::event& e);
+  void after(detail::node& n);
 
   // clients
   void client_turn(std::uint32_t who);
   void issue(std::uint32_t who);
-  void issue_write(std::uint32_t who, node& at, call_kind kind, std::uint32_t key);
-  void issue_transaction(std::uint32_t who, node& at);
-  void submit_write(std::uint32_t who, node& at, call_kind kind, std::uint64_t id, write_again what);
+  void issue_write(std::uint32_t who, detail::node& at, detail::call_kind kind, std::uint32_t key);
+  void issue_transaction(std::uint32_t who, detail::node& at);
+  void submit_write(std::uint32_t who, detail::node& at, detail::call_kind kind, std::uint64_t id,
+                    write_again what);
   void send_again(std::uint32_t who);
-  void upload(std::uint32_t who, node& at, std::uint32_t key);
-  void upload(std::uint32_t who, node& at, std::uint64_t id, const command_view& write);
-  [[nodiscard]] bool write_through(const decision& d, node& at);
-  void issue_read(std::uint32_t who, node& at, call_kind kind, std::uint32_t key);
-  void cancel_one(dice& own);
-  void lose_calls(const node& n);
-  void check_visible(const node& at, log_index written) const;
+  void upload(std::uint32_t who, detail::node& at, std::uint32_t key);
+  void upload(std::uint32_t who, detail::node& at, std::uint64_t id, const detail::command_view& write);
+  [[nodiscard]] bool write_through(const detail::decision& d, detail::node& at);
+  void issue_read(std::uint32_t who, detail::node& at, detail::call_kind kind, std::uint32_t key);
+  void cancel_one(detail::dice& own);
+  void lose_calls(const detail::node& n);
+  void check_visible(const detail::node& at, log_index written) const;
   void check_deadlines() const;
-  [[nodiscard]] node* pick_running(dice& own);
+  [[nodiscard]] detail::node* pick_running(detail::dice& own);
 
   // decisions
   static constexpr micros never = ~micros{0};
@@ -131,69 +132,69 @@ class world {
   };
   [[nodiscard]] micros next_decision() const;
   void decide();
-  void perform(const decision& d);
-  [[nodiscard]] bool carry_out(const decision& d);
-  [[nodiscard]] bool strike(const decision& d, node& n);
-  void strike_disk(const decision& d, node& n);
-  void jump_wall_clock(const node& n, std::uint64_t seed, std::int64_t sign);
-  [[nodiscard]] bool strike_down(const decision& d, node& n);
-  [[nodiscard]] bool administer(const decision& d, node& n);
-  void partition(const decision& d);
-  void power_loss(const decision& d);
-  void arm(node& n, const decision& d);
-  void pause(node& n, const decision& d);
-  [[nodiscard]] bool rot(node& n, std::uint64_t seed);
-  [[nodiscard]] bool rot_tail(node& n, std::uint64_t seed);
-  [[nodiscard]] bool latent_rot(node& n, std::uint64_t seed);
-  [[nodiscard]] bool wipe(node& n);
-  [[nodiscard]] bool move(const node& n);
-  [[nodiscard]] bool change(const decision& d, node& at);
-  void submit(change_call& call, const decision& d, node& at);
-  void check_change(const node& at, const configuration& before,
+  void perform(const detail::decision& d);
+  [[nodiscard]] bool carry_out(const detail::decision& d);
+  [[nodiscard]] bool strike(const detail::decision& d, detail::node& n);
+  void strike_disk(const detail::decision& d, detail::node& n);
+  void jump_wall_clock(const detail::node& n, std::uint64_t seed, std::int64_t sign);
+  [[nodiscard]] bool strike_down(const detail::decision& d, detail::node& n);
+  [[nodiscard]] bool administer(const detail::decision& d, detail::node& n);
+  void partition(const detail::decision& d);
+  void power_loss(const detail::decision& d);
+  void arm(detail::node& n, const detail::decision& d);
+  void pause(detail::node& n, const detail::decision& d);
+  [[nodiscard]] bool rot(detail::node& n, std::uint64_t seed);
+  [[nodiscard]] bool rot_tail(detail::node& n, std::uint64_t seed);
+  [[nodiscard]] bool latent_rot(detail::node& n, std::uint64_t seed);
+  [[nodiscard]] bool wipe(detail::node& n);
+  [[nodiscard]] bool move(const detail::node& n);
+  [[nodiscard]] bool change(const detail::decision& d, detail::node& at);
+  void submit(change_call& call, const detail::decision& d, detail::node& at);
+  void check_change(const detail::node& at, const configuration& before,
                     const std::vector<member_change>& changes) const;
-  [[nodiscard]] bool invite(const decision& d, node& n);
-  [[nodiscard]] bool retire(const decision& d, node& n);
+  [[nodiscard]] bool invite(const detail::decision& d, detail::node& n);
+  [[nodiscard]] bool retire(const detail::decision& d, detail::node& n);
 
   // what becomes of nodes
-  void crash(node& n);
-  void crash(node& n, const aftermath& what);
-  void restart(node& n);
-  void resume(node& n);
+  void crash(detail::node& n);
+  void crash(detail::node& n, const aftermath& what);
+  void restart(detail::node& n);
+  void resume(detail::node& n);
 
   // drawing decisions
   void draw_trouble();
   void draw_fault(fault::set one);
-  void draw_partition(decision d);
-  void draw_leader_cut(decision d);
-  void defer(const decision& d);
-  void react_to_election(const node& n);
-  void react_to_hand_over(const node& n);
-  void react_to_crash(const node& n, bool was_up);
-  void react_to_change(const node& leader);
-  void react_to_end(const node& leader);
-  void react_to_last_piece(const node& n);
+  void draw_partition(detail::decision d);
+  void draw_leader_cut(detail::decision d);
+  void defer(const detail::decision& d);
+  void react_to_election(const detail::node& n);
+  void react_to_hand_over(const detail::node& n);
+  void react_to_crash(const detail::node& n, bool was_up);
+  void react_to_change(const detail::node& leader);
+  void react_to_end(const detail::node& leader);
+  void react_to_last_piece(const detail::node& n);
   void draw_go_between();
-  void go_between(const node& leader, const node& asks, node_set both);
-  [[nodiscard]] decision part(const node& at, node_set side, cut_shape shape);
-  [[nodiscard]] decision new_decision(decision_kind kind, const node& n);
-  void draw_fuse(decision& d, std::uint64_t least, std::uint64_t most);
-  void draw_aftermath(decision& d);
-  [[nodiscard]] node& pick_victim();
-  [[nodiscard]] node* leader();
+  void go_between(const detail::node& leader, const detail::node& asks, detail::node_set both);
+  [[nodiscard]] detail::decision part(const detail::node& at, detail::node_set side, detail::cut_shape shape);
+  [[nodiscard]] detail::decision new_decision(detail::decision_kind kind, const detail::node& n);
+  void draw_fuse(detail::decision& d, std::uint64_t least, std::uint64_t most);
+  void draw_aftermath(detail::decision& d);
+  [[nodiscard]] detail::node& pick_victim();
+  [[nodiscard]] detail::node* leader();
   [[nodiscard]] survival draw_survival();
 
   // the members
   void admin_turn();
-  void draw_changes(const configuration& members, decision& d);
-  [[nodiscard]] std::optional<member_edit> draw_change(const configuration& members);
+  void draw_changes(const configuration& members, detail::decision& d);
+  [[nodiscard]] std::optional<detail::member_edit> draw_change(const configuration& members);
   [[nodiscard]] bool draw_invitation(const configuration& members);
   void draw_retirement();
-  change_call& new_change(node& at);
-  [[nodiscard]] bool may_retire(const node& n) const;
-  [[nodiscard]] bool may_wipe(const node& victim) const;
+  change_call& new_change(detail::node& at);
+  [[nodiscard]] bool may_retire(const detail::node& n) const;
+  [[nodiscard]] bool may_wipe(const detail::node& victim) const;
   template <class Counts>
   [[nodiscard]] bool can_decide(const configuration& c, Counts&& counts) const;
-  [[nodiscard]] bool is_member(const node& n) const;
+  [[nodiscard]] bool is_member(const detail::node& n) const;
   template <class Holds>
   [[nodiscard]] bool for_waiting_changes(Holds&& holds, std::span<const member_change> first = {}) const;
 
@@ -205,21 +206,21 @@ class world {
   [[nodiscard]] bool votes_somewhere(node_id id) const;
   [[nodiscard]] bool sufficient(const std::vector<bool>& healed) const;
   void heal_network();
-  void heal(node& n);
-  [[nodiscard]] decision draw_quorum();
+  void heal(detail::node& n);
+  [[nodiscard]] detail::decision draw_quorum();
   void heal_quorum();
-  void heal_these(const decision& d);
-  void keep_quorum(const node& leader);
+  void heal_these(const detail::decision& d);
+  void keep_quorum(const detail::node& leader);
   [[nodiscard]] micros serve_by();
   template <class What>
   [[nodiscard]] bool is_behind(What&& what, std::uint64_t slack);
   [[nodiscard]] bool lacks_entries();
   [[nodiscard]] bool lacks_snapshot();
   void check_liveness();
-  void hide_leader(const node& from);
+  void hide_leader(const detail::node& from);
   void ruin();
-  [[nodiscard]] bool belongs(const node& n);
-  [[nodiscard]] node& pick_healed(dice& own);
+  [[nodiscard]] bool belongs(const detail::node& n);
+  [[nodiscard]] detail::node& pick_healed(detail::dice& own);
   void check_stability();
   void check_bound();
   void check_priorities();
@@ -232,34 +233,34 @@ class world {
   [[nodiscard]] bool converged();
 
   // directories that are put back
-  [[nodiscard]] std::optional<decision> draw_put_back();
-  [[nodiscard]] bool put_back(const decision& d);
+  [[nodiscard]] std::optional<detail::decision> draw_put_back();
+  [[nodiscard]] bool put_back(const detail::decision& d);
   [[nodiscard]] bool sound(const configuration& members) const;
-  void lose_history(node& n, dice& own);
-  void write_late(dice& own);
-  void write_for_a_while(dice& own, std::uint64_t writes);
+  void lose_history(detail::node& n, detail::dice& own);
+  void write_late(detail::dice& own);
+  void write_for_a_while(detail::dice& own, std::uint64_t writes);
   [[nodiscard]] bool agreed();
   void check_history(bool forked, bool replaced);
 
-  environment shared_;
-  dice dice_;  // of the decisions only
+  detail::environment shared_;
+  detail::dice dice_;  // of the decisions only
   std::vector<client> clients_;
-  std::vector<decision> decisions_;  // carried out
-  const bool replays_;               // carries out script_ instead of drawing
-  std::vector<decision> script_;     // without that of the quorum
-  std::optional<decision> quorum_script_;
-  std::size_t next_ = 0;          // in script_
-  std::deque<decision> pending_;  // drawn in answer to something, due a moment later
+  std::vector<detail::decision> decisions_;  // carried out
+  const bool replays_;                       // carries out script_ instead of drawing
+  std::vector<detail::decision> script_;     // without that of the quorum
+  std::optional<detail::decision> quorum_script_;
+  std::size_t next_ = 0;                  // in script_
+  std::deque<detail::decision> pending_;  // drawn in answer to something, due a moment later
   micros trouble_at_ = never;
   micros admin_at_ = never;
   std::uint32_t partitions_ = 0;
-  std::vector<std::unique_ptr<node>> nodes_;  // [i] has id i + 1
-  watchers watchers_{shared_, nodes_};
-  past_readers past_{shared_, nodes_};
-  setting_readers settings_{shared_, nodes_};
-  lock_users lock_users_{shared_, nodes_};
-  applications applications_{shared_};
-  fault_atlas atlas_{shared_.judge, nodes_};
+  std::vector<std::unique_ptr<detail::node>> nodes_;  // [i] has id i + 1
+  detail::watchers watchers_{shared_, nodes_};
+  detail::past_readers past_{shared_, nodes_};
+  detail::setting_readers settings_{shared_, nodes_};
+  detail::lock_users lock_users_{shared_, nodes_};
+  detail::applications applications_{shared_};
+  detail::fault_atlas atlas_{shared_.judge, nodes_};
   std::list<write_call> writes_;
   std::list<read_call> reads_;
   std::vector<write_call*> free_writes_;

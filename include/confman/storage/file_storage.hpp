@@ -17,9 +17,11 @@ template <file_system FileSystem>
 class log;
 
 namespace detail {
+
 [[nodiscard]] CONFMAN_DECL result<std::unique_ptr<log<native_file_system>>> open_log(
     const std::string& directory, const log_options& options, recovered_log& recovered);
-}
+
+}  // namespace detail
 
 // Durable. A log<native_file_system>, of which files that include this compile nothing. What the functions
 // do: storage/log.hpp.

@@ -66,7 +66,7 @@ class log {
     const bool void_all =
         batch.reset ||
         (batch.truncate_from && *batch.truncate_from == start_.at.index + 1 && segments_.size() > 1);
-    if (void_all || frame + log_format::frame_header_bytes > active().capacity - offset_)
+    if (void_all || frame + detail::log_format::frame_header_bytes > active().capacity - offset_)
       if (failure f = roll(frame)) return fail(std::move(f));
     if (void_all) release_to_ = active().sequence;
     if (failure f = write_frame(records_, 0)) return fail(std::move(f));
@@ -106,8 +106,9 @@ class log {
     last = std::min(last, from + max_bytes / sizeof(entry));
     std::vector<chain_hash> hashes;
     for (log_index i = from - 1; i <= last; ++i) hashes.push_back(hash_at(i));
-    const frame_place oldest{first_index(), segments_.front().sequence, log_format::segment_header_bytes};
-    const frame_place end{{}, active().sequence, offset_};
+    const detail::frame_place oldest{first_index(), segments_.front().sequence,
+                                     detail::log_format::segment_header_bytes};
+    const detail::frame_place end{{}, active().sequence, offset_};
     if (failure f = reader_.read(directory_, terms_, places_.find(from, oldest), end, from, std::move(hashes),
                                  max_bytes, found))
       return f;
@@ -121,18 +122,18 @@ class log {
   [[nodiscard]] result<bool> maintain() {
     if (failed_) return stopped();
     if (vouched_ < content_frame_ && synced_ >= content_frame_ &&
-        active().capacity - offset_ >= 2 * log_format::frame_header_bytes) {
+        active().capacity - offset_ >= 2 * detail::log_format::frame_header_bytes) {
       start_frame();
       if (failure f = write_frame(0, 0)) return fail(std::move(f));
     }
-    return !prepared_beside_ && directory_.spares().prepare() != preparation::nothing_to_do;
+    return !prepared_beside_ && directory_.spares().prepare() != detail::preparation::nothing_to_do;
   }
 
   // ---- any thread, one at a time, also beside the log's own
 
   // Fills a small part of the next segment; call it while it is behind what is written, and now and then
   // while it is ahead. Without that the segment is made when it is needed, and the batch that needs it waits.
-  preparation prepare() { return directory_.spares().prepare(); }
+  detail::preparation prepare() { return directory_.spares().prepare(); }
   // Why that has failed lately, if it did: an early sign of a full disk, or of rights that are gone.
   [[nodiscard]] failure take_trouble() { return directory_.spares().take_trouble(); }
   [[nodiscard]] bool wants_preparation() const noexcept { return directory_.spares().wanted(); }
@@ -250,7 +251,7 @@ class log {
   // Fills pieces_ and buffer_ with the frame of the batch; the frame header comes last, in write_frame(). The
   // views point into the batch and into buffer_, which doesn't grow meanwhile. Returns the frame's size.
   std::uint64_t encode(const write_batch& batch) {
-    namespace format = log_format;
+    namespace format = detail::log_format;
     std::size_t room = format::frame_header_bytes + format::reset_bytes + format::truncate_bytes +
                        format::state_bytes + format::alignment;
     for (const entry& e : batch.entries)
@@ -298,7 +299,7 @@ class log {
   }
 
   // An empty frame in buffer_, with room for `room` bytes.
-  void start_frame(std::size_t room = log_format::frame_header_bytes) {
+  void start_frame(std::size_t room = detail::log_format::frame_header_bytes) {
     if (buffer_.size() < room) buffer_.resize(room);
     pieces_.clear();
     frame_bytes_ = 0;
@@ -307,22 +308,23 @@ class log {
   // Writes the frame in pieces_ (or, without any, an empty one) at the end of the active segment.
   [[nodiscard]] failure write_frame(std::uint32_t records, std::uint32_t flags) {
     if (pieces_.empty()) {
-      pieces_.emplace_back(buffer_.data(), log_format::frame_header_bytes);
-      frame_bytes_ = log_format::frame_header_bytes;
+      pieces_.emplace_back(buffer_.data(), detail::log_format::frame_header_bytes);
+      frame_bytes_ = detail::log_format::frame_header_bytes;
     }
     const std::uint32_t seed =
-        log_format::place(directory_.who().incarnation, active().sequence).seed(offset_);
-    log_format::frame_header header;
+        detail::log_format::place(directory_.who().incarnation, active().sequence).seed(offset_);
+    detail::log_format::frame_header header;
     header.number = next_frame_;
     header.synced = synced_;
-    header.body_bytes = frame_bytes_ - log_format::frame_header_bytes;
+    header.body_bytes = frame_bytes_ - detail::log_format::frame_header_bytes;
     header.previous = link_;
     header.flags = flags;
     header.records = records;
-    header.body_checksum = crc32c(pieces_.front().substr(log_format::frame_header_bytes), seed);
+    header.body_checksum =
+        detail::crc32c(pieces_.front().substr(detail::log_format::frame_header_bytes), seed);
     for (std::size_t i = 1; i < pieces_.size(); ++i)
-      header.body_checksum = crc32c(pieces_[i], header.body_checksum);
-    log_format::encode(buffer_.data(), header, seed);
+      header.body_checksum = detail::crc32c(pieces_[i], header.body_checksum);
+    detail::log_format::encode(buffer_.data(), header, seed);
     if constexpr (requires { FileSystem::block_bytes; }) fill_last_block();
     unsynced_ = true;
     if (failure f = fs_->write(*file_, offset_, pieces_)) return f;
@@ -384,20 +386,20 @@ class log {
   // written to the new.
   [[nodiscard]] failure roll(std::uint64_t frame) {
     if (failure f = sync_active()) return f;
-    log_format::segment_header header = next_header(frame);
+    detail::log_format::segment_header header = next_header(frame);
     header.sequence = active().sequence + 1;
     header.first_frame = next_frame_ + 1;
     header.previous = link_;
     result<file> made = directory_.create_segment(header);
     if (!made) return made.error();
     // The frame that waits in buffer_ and pieces_ must survive the seal.
-    std::string waiting(log_format::frame_header_bytes, '\0');
+    std::string waiting(detail::log_format::frame_header_bytes, '\0');
     std::swap(waiting, buffer_);
     std::vector<std::string_view> waiting_pieces;
     std::swap(waiting_pieces, pieces_);
     const std::uint64_t waiting_bytes = frame_bytes_;
     start_frame();
-    if (failure f = write_frame(0, log_format::frame_header::seal)) return f;
+    if (failure f = write_frame(0, detail::log_format::frame_header::seal)) return f;
     if (failure f = sync_active()) return f;
     buffer_ = std::move(waiting);
     pieces_ = std::move(waiting_pieces);
@@ -406,26 +408,26 @@ class log {
     return {};
   }
 
-  [[nodiscard]] log_format::segment_header next_header(std::uint64_t frame) const {
-    log_format::segment_header header;
-    const log_format::identity& who = directory_.who();
+  [[nodiscard]] detail::log_format::segment_header next_header(std::uint64_t frame) const {
+    detail::log_format::segment_header header;
+    const detail::log_format::identity& who = directory_.who();
     header.cluster = who.cluster;
     header.node = who.node;
     header.group = who.group;
     header.incarnation = who.incarnation;
     // A seal follows the last frame of every segment, so room for one is always kept.
-    header.capacity = std::max(options_.segment_bytes,
-                               log_format::segment_header_bytes + frame + log_format::frame_header_bytes);
+    header.capacity = std::max(options_.segment_bytes, detail::log_format::segment_header_bytes + frame +
+                                                           detail::log_format::frame_header_bytes);
     header.state = state_;
     header.base = last_place();
     header.start = start_;
     return header;
   }
 
-  void begin_segment(file f, const log_format::segment_header& header) {
+  void begin_segment(file f, const detail::log_format::segment_header& header) {
     file_ = std::move(f);
     segments_.push_back({header.sequence, header.capacity, header.base, true});
-    offset_ = log_format::segment_header_bytes;
+    offset_ = detail::log_format::segment_header_bytes;
     link_ = header.checksum;
   }
 
@@ -437,7 +439,7 @@ class log {
 
   // Frees all segments before segments_[keep].
   [[nodiscard]] failure release(std::size_t keep) {
-    log_format::identity who = directory_.who();
+    detail::log_format::identity who = directory_.who();
     who.first_segment = segments_[keep].sequence;
     who.known_frame = synced_;
     if (failure f = directory_.save(who)) return f;
@@ -456,29 +458,29 @@ class log {
   // No open has ever succeeded here: what an interrupted one left doesn't count.
   [[nodiscard]] failure create_first();
   // Reads first, decides, and only then writes: the tail is settled when the log was found sound.
-  [[nodiscard]] failure replay(const log_format::identity& who, recovered_log& out);
-  [[nodiscard]] failure read_headers(const log_format::identity& who,
-                                     std::vector<log_format::segment_header>& headers);
-  [[nodiscard]] failure read_header(const log_format::identity& who, std::uint64_t sequence,
-                                    log_format::segment_header& header);
-  [[nodiscard]] failure read_segment(const log_format::segment_header& header, std::string& bytes);
+  [[nodiscard]] failure replay(const detail::log_format::identity& who, recovered_log& out);
+  [[nodiscard]] failure read_headers(const detail::log_format::identity& who,
+                                     std::vector<detail::log_format::segment_header>& headers);
+  [[nodiscard]] failure read_header(const detail::log_format::identity& who, std::uint64_t sequence,
+                                    detail::log_format::segment_header& header);
+  [[nodiscard]] failure read_segment(const detail::log_format::segment_header& header, std::string& bytes);
   // The segment before headers[last] has no seal. That is the trace of a crash in roll() if headers[last] is
   // the last segment and nothing was ever written to it.
-  [[nodiscard]] failure check_unused(const std::vector<log_format::segment_header>& headers, std::size_t last,
-                                     const log_replay& replayed);
+  [[nodiscard]] failure check_unused(const std::vector<detail::log_format::segment_header>& headers,
+                                     std::size_t last, const detail::log_replay& replayed);
   // Makes durable what was found, and nothing else. What no later write vouches for is written again, since
   // after a failed sync in an earlier run it may be in the page cache only. Then whatever follows is zeroed.
-  [[nodiscard]] failure settle(const std::vector<log_format::segment_header>& headers,
-                               const log_replay& replayed, const std::string& bytes,
+  [[nodiscard]] failure settle(const std::vector<detail::log_format::segment_header>& headers,
+                               const detail::log_replay& replayed, const std::string& bytes,
                                std::optional<std::uint64_t> seal, bool drop_last);
   [[nodiscard]] failure rewrite_seal(std::uint64_t sequence, std::uint64_t offset);
-  [[nodiscard]] failure adopt(const std::vector<log_format::segment_header>& headers, log_replay& replayed,
-                              recovered_log& out);
+  [[nodiscard]] failure adopt(const std::vector<detail::log_format::segment_header>& headers,
+                              detail::log_replay& replayed, recovered_log& out);
 
   FileSystem* fs_;
   log_options options_;
-  log_directory<FileSystem> directory_;
-  log_reader<FileSystem> reader_;
+  detail::log_directory<FileSystem> directory_;
+  detail::log_reader<FileSystem> reader_;
   std::optional<file> file_;            // of the active segment
   std::vector<segment_info> segments_;  // the last one is active
   std::uint64_t offset_ = 0;            // where the next frame goes
@@ -496,8 +498,8 @@ class log {
   hard_state state_;
   log_place start_;                 // just before the oldest entry kept
   std::vector<chain_hash> hashes_;  // of the entries kept
-  term_runs terms_;                 // of the entries kept
-  frame_index places_;              // of frames with entries
+  detail::term_runs terms_;         // of the entries kept
+  detail::frame_index places_;      // of frames with entries
 
   std::string buffer_;  // frame header, record heads and small payloads of one batch
   std::vector<std::string_view> pieces_;

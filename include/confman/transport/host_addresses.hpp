@@ -27,4 +27,5 @@ namespace detail {
 }
 
 }  // namespace detail
+
 }  // namespace confman

@@ -68,14 +68,14 @@ struct tcp_options {
   std::size_t max_handshakes = 32;
   std::size_t handshakes_per_second = 25;
 
-  std::shared_ptr<security> tls{};                  // null: plain text
-  std::shared_ptr<connection_counters> counters{};  // may be null
+  std::shared_ptr<security> tls{};                          // null: plain text
+  std::shared_ptr<detail::connection_counters> counters{};  // may be null
   // Gets the descriptor of a connection that began with a client's preamble, and owns it. The preamble is
   // read, and nothing else; the socket doesn't block, no program that the host starts inherits it, and it has
   // no other options set. On Windows it is tied to no completion port. Called on the thread that accepts,
   // between start() and the return of stop(), which waits for it: it must neither block nor throw. Empty:
   // clients get a refusal frame with not_allowed.
-  std::function<void(native_socket descriptor)> on_client{};
+  std::function<void(detail::native_socket descriptor)> on_client{};
   // Logs one warning if the port accepts connections without TLS at an address beyond loopback.
   bool warn_without_tls = true;
 };

@@ -18,8 +18,10 @@
 namespace confman {
 
 namespace detail {
+
 class tcp_engine;
-}
+
+}  // namespace detail
 
 // One outgoing connection per peer to send on; what peers send arrives on connections they made.
 //

@@ -22,12 +22,14 @@ inline constexpr std::size_t max_snapshot_piece_bytes = (std::size_t{256} << 10)
 inline constexpr std::size_t shared_block_bytes = 4096;
 
 namespace detail {
+
 inline constexpr format_number format_not_given = 0;
 // This is the format of 0.2.0, the last release that announces nothing.
 inline constexpr format_number last_unannounced_format = 2;
 // A map with a custom transport announces its newest format in bits 56 to 62 of a heartbeat's round.
 inline constexpr unsigned announcement_shift = 56;
 inline constexpr std::uint64_t announcement_bits = std::uint64_t{0x7f} << announcement_shift;
+
 }  // namespace detail
 
 // A transport that negotiates passes `format`, the newest that both ends of the connection read, to each

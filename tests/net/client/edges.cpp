@@ -39,6 +39,8 @@ std::atomic<int> allocations_to_fail{0};  // on the thread that does a client's 
 #endif
 
 namespace confman::testing {
+
+using namespace confman::detail;
 namespace {
 
 TEST_CASE("client: an empty value is not a missing key, for a transaction, a watch or a setting") {

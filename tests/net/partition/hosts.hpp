@@ -10,6 +10,8 @@
 
 namespace confman::testing {
 
+using namespace confman::detail;
+
 inline bool says(const std::string& text, const std::string& part) {
   const bool found = text.find(part) != std::string::npos;
   if (!found) MESSAGE(text);

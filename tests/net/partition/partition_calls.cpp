@@ -9,6 +9,7 @@
 #include "lib/deferred.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 
 namespace {

@@ -2,6 +2,7 @@
 #include "hosts.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 
 TEST_CASE("a partitioned watch that ends with an error raises a warning") {

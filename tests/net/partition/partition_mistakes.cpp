@@ -4,6 +4,7 @@
 #include "confman/restore.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 
 TEST_CASE("options that can't work are named, and nothing is made") {

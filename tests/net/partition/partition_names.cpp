@@ -2,6 +2,7 @@
 #include "hosts.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 
 TEST_CASE("a host with a mistyped name of its cluster is told both names") {

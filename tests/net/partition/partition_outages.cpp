@@ -2,6 +2,7 @@
 #include "hosts.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 
 TEST_CASE("a watch leaves a stale replica on its own host, and get(key) then finds what it has reported") {

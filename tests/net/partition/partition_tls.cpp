@@ -3,6 +3,7 @@
 #include "net/tls/certificates.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 
 TEST_CASE("hosts speak TLS, and one without a certificate can't join") {

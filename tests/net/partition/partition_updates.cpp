@@ -7,6 +7,7 @@
 #include "hosts.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 
 TEST_CASE("a partitioned update retries after a conflict, also on a host without the partition") {

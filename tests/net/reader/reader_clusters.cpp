@@ -4,6 +4,8 @@
 #include "confman/detail/protocol/protocol.hpp"
 
 namespace confman::testing {
+
+using namespace confman::detail;
 namespace {
 
 // Runs the only member of a new cluster at an address that another cluster has used.

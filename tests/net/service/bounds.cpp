@@ -8,6 +8,7 @@
 #include "net/service/raw_client.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 
 namespace {

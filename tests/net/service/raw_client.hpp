@@ -16,7 +16,9 @@
 
 namespace confman::testing {
 
-namespace p = confman::protocol;
+using namespace confman::detail;
+
+namespace p = confman::detail::protocol;
 
 class raw_client {
  public:

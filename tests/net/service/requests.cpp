@@ -6,6 +6,7 @@
 #include "net/service/raw_client.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 
 TEST_CASE("a client reads and writes at any member, and a session's write happens once") {

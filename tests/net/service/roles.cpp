@@ -6,6 +6,7 @@
 #include "net/shell.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 
 namespace {

@@ -7,6 +7,7 @@
 #endif
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 
 TEST_CASE("bytes of a slow request count as they arrive, until it ends or gives way") {

@@ -10,6 +10,7 @@
 #include "net/transport_harness.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 using confman::detail::stream;
 using confman_test::tcp_node;

@@ -10,6 +10,7 @@
 #include "confman/setting.hpp"
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 
 namespace {

@@ -15,6 +15,7 @@
 #endif
 
 using namespace confman;
+using namespace confman::detail;
 using namespace confman::testing;
 
 namespace {

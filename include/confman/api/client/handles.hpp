@@ -13,8 +13,10 @@
 namespace confman {
 
 namespace detail {
+
 class watch_stream;
 struct client_lease;
+
 }  // namespace detail
 
 // Keeps a watch going, and its executor busy: destroying it ends the watch. After that no call begins; one

@@ -40,6 +40,8 @@ struct forced_t {
 };
 inline constexpr forced_t forced{};
 
+namespace detail {
+
 // The joint configuration through which `changes` come into force: incoming is what was asked for, outgoing
 // are the voters of `current`. A voter that becomes a learner waits in learners_next until the joint phase is
 // left.
@@ -86,6 +88,8 @@ inline constexpr forced_t forced{};
 // added. Errors: bad_change if current is joint or more than one voter would change, last_voter.
 [[nodiscard]] CONFMAN_DECL result<configuration> change_one_leniently(const configuration& current,
                                                                       std::span<const member_change> changes);
+
+}  // namespace detail
 
 }  // namespace confman
 

@@ -172,7 +172,7 @@ auto live_settings<Map>::begin_write(detail::setting_write<Change> write, Comple
   };
   const detail::map_update_store store{
       map.options_.self, map.options_.max_value_bytes, {refused, &refused->why}};
-  const std::shared_ptr<any_node>& node = map.node_that_calls();
+  const std::shared_ptr<detail::any_node>& node = map.node_that_calls();
   return detail::start_update(store, node, key, std::move(change), map.options_.request_timeout,
                               node->executor(), std::forward<CompletionToken>(token));
 }

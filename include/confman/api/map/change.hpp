@@ -77,6 +77,8 @@ struct watch_batch : change_batch {
   std::vector<map_entry> before;
 };
 
+namespace detail {
+
 // The bounds of one watch's buffer. What is replayed from the history on add() doesn't count: it's shared
 // with it. A value of more than max_piece_bytes is taken in whatever
 // the bytes, if nothing else is there.
@@ -94,5 +96,7 @@ struct history_limits {
   // The bound of the replaced records, for map_state::at(); 0: none are kept.
   std::size_t replaced_bytes = 0;
 };
+
+}  // namespace detail
 
 }  // namespace confman

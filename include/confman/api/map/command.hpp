@@ -16,6 +16,8 @@
 
 namespace confman {
 
+namespace detail {
+
 enum class command_kind : std::uint8_t {
   put = 1,
   erase = 2,
@@ -68,6 +70,8 @@ struct command_view {
   friend bool operator==(const command_view&, const command_view&) = default;
 };
 
+}  // namespace detail
+
 // What applying an entry did. Every replica computes the same answer.
 struct apply_result {
   // None, compare_failed, bad_command, session_expired, busy, upload_expired; bad_option: a transaction that
@@ -84,10 +88,10 @@ struct apply_result {
   friend bool operator==(const apply_result&, const apply_result&) = default;
 };
 
+namespace detail {
+
 // The format that such a command belongs to. It may be proposed once the cluster writes that one.
 [[nodiscard]] CONFMAN_DECL format_number format_of(const command_view& command) noexcept;
-
-namespace detail {
 
 // The `value` of commands about live sessions: numbers of 64 bits, one after the other. live_open: the
 // process's data directory, and the cluster; the others: ids.
@@ -100,8 +104,6 @@ namespace detail {
 [[nodiscard]] constexpr bool is_of_live_sessions(command_kind kind) noexcept {
   return kind >= command_kind::live_open && kind <= command_kind::live_revoke;
 }
-
-}  // namespace detail
 
 // Little-endian: u8 format, u8 kind and flags, u16 key bytes, u32 value bytes, u64 argument,
 // i64 timestamp, u64 author, sections by flag and kind, key, value (docs/format/command.md). One allocation
@@ -125,6 +127,8 @@ inline constexpr std::size_t max_reason_bytes = 1024;
 // Any bytes give an answer or errc::bad_command. `why` gets the sentence, if there is one.
 [[nodiscard]] CONFMAN_DECL result<apply_result> decode_apply_result(const shared_bytes& bytes,
                                                                     std::string* why = nullptr);
+
+}  // namespace detail
 
 }  // namespace confman
 

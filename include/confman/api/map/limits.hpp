@@ -66,6 +66,7 @@ namespace detail {
 [[nodiscard]] CONFMAN_DECL failure doubt_prefix(std::string_view prefix);
 
 }  // namespace detail
+
 }  // namespace confman
 
 #if !defined(CONFMAN_COMPILED)

@@ -18,9 +18,16 @@
 namespace confman {
 
 namespace detail {
+class map_reader;
+class state_encoder;
+}  // namespace detail
+
+namespace detail {
+
 struct map_core;
 class map_history;
 class past_version;
+
 }  // namespace detail
 
 // The lookups that guards and snapshots share. Every call sees the same version of the whole map.
@@ -94,7 +101,7 @@ class read_guard : public map_view {
   ~read_guard() { detail::epoch_domain::leave(slot_); }
 
  private:
-  friend class map_reader;
+  friend class detail::map_reader;
   explicit read_guard(const detail::epoch_domain& epochs) : read_guard(epochs, epochs.enter()) {}
   read_guard(const detail::epoch_domain& epochs, detail::reader_slot* slot) noexcept
       : map_view(static_cast<const detail::published_state*>(epochs.load_published()), true), slot_(slot) {}
@@ -121,8 +128,8 @@ class map_snapshot : public map_view {
   }
 
  private:
-  friend class map_reader;
-  friend class state_encoder;
+  friend class detail::map_reader;
+  friend class detail::state_encoder;
   friend class detail::map_history;
   friend class detail::past_version;
   // Precondition: `state` is protected by a guard of this thread.

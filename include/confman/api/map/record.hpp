@@ -15,8 +15,10 @@
 namespace confman {
 
 namespace detail {
+
 class record_builder;
-}
+
+}  // namespace detail
 
 // One key with its value, immutable once made. The header is 40 bytes, because there is one per key: terms,
 // authors and counters are kept in as few bits as nearly all have, and a record for which that's too few

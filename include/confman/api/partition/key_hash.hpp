@@ -11,6 +11,8 @@ namespace confman {
 // A logical partition, from 0 on.
 using partition_id = std::uint32_t;
 
+namespace detail {
+
 // The text between the key's first '{' and the next '}'; nothing if there are no such braces, or nothing
 // is between them. Keys of one tag are in one partition.
 [[nodiscard]] constexpr std::optional<std::string_view> key_tag(std::string_view key) noexcept {
@@ -36,5 +38,7 @@ using partition_id = std::uint32_t;
 [[nodiscard]] constexpr partition_id partition_of(std::string_view key, std::uint32_t count) noexcept {
   return static_cast<partition_id>((key_hash(key) >> 32) * count >> 32);
 }
+
+}  // namespace detail
 
 }  // namespace confman

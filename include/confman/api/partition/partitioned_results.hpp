@@ -84,13 +84,13 @@ struct partitioned_consistency {
   // NOLINTNEXTLINE(google-explicit-constructor): the words are those of config_map
   partitioned_consistency(consistency how) : wait_for(how.wait_for) {}
 
-  std::optional<read_mode> wait_for;       // nothing: no wait
-  std::optional<version_vector> versions;  // for read_mode::applied_version
+  std::optional<detail::read_mode> wait_for;  // nothing: no wait
+  std::optional<version_vector> versions;     // for read_mode::applied_version
 };
 
 // After the writes whose `versions` these are, on whichever host: read your own writes.
 [[nodiscard]] inline partitioned_consistency at_least(version_vector versions) {
-  partitioned_consistency freshness(consistency{read_mode::applied_version, {}});
+  partitioned_consistency freshness(consistency{detail::read_mode::applied_version, {}});
   freshness.versions = std::move(versions);
   return freshness;
 }

@@ -13,6 +13,8 @@
 
 namespace confman {
 
+namespace detail {
+
 inline constexpr std::uint32_t max_partitions = 1024;
 inline constexpr std::uint32_t max_replicas = 7;
 inline constexpr std::uint32_t max_hosts = 256;
@@ -29,6 +31,8 @@ inline constexpr group_id meta_group{1};
 [[nodiscard]] constexpr partition_id partition_of(group_id group) noexcept {
   return static_cast<partition_id>(group.value() - 2);
 }
+
+}  // namespace detail
 
 // A host's duty in the cluster.
 enum class host_state : std::uint8_t {
@@ -90,6 +94,8 @@ struct shard_map {
   friend bool operator==(const shard_map&, const shard_map&) = default;
 };
 
+namespace detail {
+
 // An operator's change to the shard map.
 struct shard_change {
   enum class action : std::uint8_t {
@@ -134,6 +140,8 @@ CONFMAN_DECL bool replenish(shard_map& map);
 [[nodiscard]] CONFMAN_DECL std::string encode_shard_map(const shard_map& map);
 // Any bytes give a map that keeps the rules above, or bad_command, or format_unsupported.
 [[nodiscard]] CONFMAN_DECL result<shard_map> decode_shard_map(std::string_view bytes);
+
+}  // namespace detail
 
 }  // namespace confman
 

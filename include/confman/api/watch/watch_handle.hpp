@@ -82,6 +82,7 @@ struct watch_target {
                                                     watch_target target);
 
 }  // namespace detail
+
 }  // namespace confman
 
 #if !defined(CONFMAN_COMPILED)

@@ -180,6 +180,7 @@ namespace detail {
                                                      watch_end_function on_end);
 
 }  // namespace detail
+
 }  // namespace confman
 
 #if !defined(CONFMAN_COMPILED)

@@ -11,7 +11,7 @@
 #include "confman/config.hpp"
 #include "confman/detail/async/caught.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // Thread safety: all methods may be called from any thread, close() not from the thread itself.
 class background_thread {
@@ -69,7 +69,7 @@ class background_thread {
   std::unique_ptr<asio::thread_pool> thread_;
 };
 
-}  // namespace confman
+}  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/async/impl/background_thread.ipp"

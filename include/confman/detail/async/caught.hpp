@@ -11,7 +11,7 @@
 #include "confman/detail/platform/remedies.hpp"
 #include "confman/error.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 [[nodiscard]] inline failure no_more_threads() {
   return {std::make_error_code(std::errc::resource_unavailable_try_again),
@@ -53,4 +53,4 @@ template <class Work>
   }
 }
 
-}  // namespace confman
+}  // namespace confman::detail

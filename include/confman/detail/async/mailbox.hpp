@@ -6,7 +6,7 @@
 #include <cstddef>
 #include <utility>
 
-namespace confman {
+namespace confman::detail {
 
 // Item must have a member `Item* next_item`. Any thread pushes, one thread at a time takes. Items are not
 // owned. Pushing and taking are sequentially consistent, so that an owner may pair them with flags of its
@@ -78,4 +78,4 @@ class mailbox {
   std::atomic<std::size_t> waiting_{0};
 };
 
-}  // namespace confman
+}  // namespace confman::detail

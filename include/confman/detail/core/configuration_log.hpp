@@ -12,7 +12,7 @@
 #include "confman/api/core/snapshot_meta.hpp"
 #include "confman/error.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // The payload of a configuration entry: format byte 1, auto_leave (u8), then for each of the four lists
 // (incoming, outgoing, learners, learners_next) a count (u32) and for each member id and incarnation (u64
@@ -74,7 +74,7 @@ class configuration_log {
   std::vector<placed> history_;  // never empty
 };
 
-}  // namespace confman
+}  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/core/impl/configuration_log.ipp"

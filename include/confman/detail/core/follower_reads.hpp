@@ -9,7 +9,7 @@
 #include "confman/api/core/ids.hpp"
 #include "confman/detail/core/request_numbers.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // A follower's reads that wait for the leader's answer. A context never repeats, not even across restarts: an
 // answer meant for an earlier run would carry an index that is too old.
@@ -69,4 +69,4 @@ class follower_reads {
   questions waiting_;
 };
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -11,7 +11,7 @@
 #include "confman/api/core/log_place.hpp"
 #include "confman/config.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 //   floor                     base                          last
 //     | only where terms begin  |  entries, in memory           |
@@ -154,4 +154,4 @@ class log_view {
   std::size_t bytes_ = 0;
 };
 
-}  // namespace confman
+}  // namespace confman::detail

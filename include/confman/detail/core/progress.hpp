@@ -7,7 +7,7 @@
 
 #include "confman/detail/core/log_view.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // The appends that are on their way to one follower, bounded in number and bytes (thesis, 10.2.1:
 // pipelining).
@@ -122,4 +122,4 @@ struct progress {
   }
 };
 
-}  // namespace confman
+}  // namespace confman::detail

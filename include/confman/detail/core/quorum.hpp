@@ -9,7 +9,7 @@
 
 #include "confman/api/core/configuration.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 [[nodiscard]] constexpr std::size_t majority(std::size_t voters) noexcept {
   return voters / 2 + 1;
@@ -64,4 +64,4 @@ template <class Answer>
   return incoming == outgoing ? incoming : vote_result::pending;
 }
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -20,7 +20,7 @@
 #include "confman/detail/core/write_window.hpp"
 #include "confman/error.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // Whether a core can be made of it: errc::format_unsupported for a configuration entry that this build can't
 // read, which a newer one must have written; errc::log_damaged when entries were released and no snapshot
@@ -424,7 +424,7 @@ class raft_core {
   log_index checked_applied_;
 };
 
-}  // namespace confman
+}  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/core/impl/election.ipp"

@@ -6,7 +6,7 @@
 
 #include "confman/api/core/ids.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 struct raft_options {
   cluster_id cluster;
@@ -41,4 +41,4 @@ struct raft_options {
   std::size_t max_cached_bytes = 64 << 20;
 };
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -3,7 +3,7 @@
 
 #include <cstdint>
 
-namespace confman {
+namespace confman::detail {
 
 class random_source {
  public:
@@ -28,4 +28,4 @@ class random_source {
   std::uint64_t state_;
 };
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -10,7 +10,7 @@
 
 #include "confman/api/core/ids.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // A flag in a heartbeat's round: the heartbeat needs no answer. So an idle cluster is quiet. Members that
 // don't know the flag answer all the same, and give it back with the round.
@@ -84,4 +84,4 @@ class read_rounds {
   std::deque<batch> batches_;
 };
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -9,7 +9,7 @@
 #include "confman/api/core/role.hpp"
 #include "confman/detail/core/raft_options.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // The read may be answered from any state that has applied at least `index` (thesis, 6.4).
 struct read_answer {
@@ -43,4 +43,4 @@ struct ready {
   std::vector<entry_fetch> fetches;
 };
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -5,7 +5,7 @@
 
 #include "confman/api/core/ids.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // Where the numbers of a process's requests begin, so that they never repeat: neither those of an earlier
 // start of this data directory, nor those of another directory that spoke for the same id and counted its
@@ -15,4 +15,4 @@ namespace confman {
   return (((incarnation.value() * 0x9E3779B97F4A7C15u) >> 2) & upper) + (boot << 32);
 }
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -14,7 +14,7 @@
 
 #include "confman/detail/core/raft_core.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // Takes values apart and calls sink(std::uint64_t) for each number in them. An entry's payload is not shown:
 // its hash stands for it. `Message`: called as show(state_visitor&, const message&) for the messages that a
@@ -103,4 +103,4 @@ void raft_core::visit_state(Visitor& visit) const {
         checked_commit_, checked_applied_);
 }
 
-}  // namespace confman
+}  // namespace confman::detail

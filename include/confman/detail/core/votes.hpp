@@ -7,7 +7,7 @@
 
 #include "confman/detail/core/quorum.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 class votes {
  public:
@@ -65,4 +65,4 @@ class votes {
   std::map<node_id, answer> answers_;
 };
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -10,7 +10,7 @@
 #include "confman/config.hpp"
 #include "confman/detail/core/log_view.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // Term, vote, truncation and entries share one sequence, so that one acknowledgement covers all before it.
 //
@@ -139,4 +139,4 @@ class write_window {
   std::deque<write> in_flight_;
 };
 
-}  // namespace confman
+}  // namespace confman::detail

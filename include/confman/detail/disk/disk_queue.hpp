@@ -29,7 +29,7 @@
 #include "confman/error.hpp"
 #include "confman/storage/file_system.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // A thread beside the disk's own that makes the next segment and watches the directory, so that neither
 // waits for the other.
@@ -398,4 +398,4 @@ class disk_queue {
   std::unique_ptr<asio::thread_pool> thread_;   // likewise
 };
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -10,7 +10,7 @@
 #include "confman/detail/map/map_state.hpp"
 #include "confman/error.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // Applies to `map` what recovery has left on the disk (recovered_log::left), a few megabytes at a time, and
 // calls `applied(entry, result)` for each. Preconditions: check_recovered() has found no failure, and `map`
@@ -57,4 +57,4 @@ template <class Storage, class Applied>
   return done;
 }
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -17,7 +17,7 @@
 #include "confman/detail/storage/snapshot_backup.hpp"
 #include "confman/detail/storage/snapshot_store.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // Between the map's stream of blocks and the store's files. Synchronous; one thread at a time. A lack of
 // memory is an error, too, and costs the one snapshot.
@@ -233,4 +233,4 @@ class snapshot_worker {
   snapshot_file receiving_file_;
 };
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -21,13 +21,13 @@ template <class CompletionToken>
 auto any_config_map::async_commit(const transaction& t, const once& token_of_session,
                                   CompletionToken&& token) {
   return asio::async_initiate<CompletionToken, void(std::error_code, commit_result)>(
-      detail::initiate_commit<any_node>(node_that_calls()), token,
+      detail::initiate_commit<detail::any_node>(node_that_calls()), token,
       detail::prepare_commit(options_, t, token_of_session));
 }
 
 template <class Change, class CompletionToken>
 auto any_config_map::async_update(std::string_view key, Change change, CompletionToken&& token) {
-  const std::shared_ptr<any_node>& node = node_that_calls();
+  const std::shared_ptr<detail::any_node>& node = node_that_calls();
   return detail::start_update(detail::map_update_store{options_.self, options_.max_value_bytes}, node, key,
                               std::move(change), options_.request_timeout, node->executor(),
                               std::forward<CompletionToken>(token));
@@ -68,9 +68,9 @@ write_result any_config_map::update(std::string_view key, Change change) {
   return done;
 }
 
-// The members of any_config_map that open live sessions.
-
 namespace detail {
+
+// The members of any_config_map that open live sessions.
 
 [[nodiscard]] CONFMAN_DECL live_session hold_live(std::weak_ptr<any_node> node,
                                                   std::shared_ptr<lease_state> lease);
@@ -123,7 +123,7 @@ auto any_config_map::async_open_live(std::chrono::milliseconds time_to_live, Com
 template <class CompletionToken>
 auto any_config_map::async_revoke_live(std::uint64_t live_session_id, CompletionToken&& token) {
   return asio::async_initiate<CompletionToken, void(std::error_code, write_result)>(
-      detail::initiate_write<any_node>(node_that_calls()), token,
+      detail::initiate_write<detail::any_node>(node_that_calls()), token,
       detail::prepare_revocation(options_, live_session_id));
 }
 
@@ -173,7 +173,7 @@ auto any_config_map::async_run(CompletionToken&& token) {
 template <class CompletionToken>
 auto any_config_map::async_ready(CompletionToken&& token) {
   return asio::async_initiate<CompletionToken, void(std::error_code)>(
-      detail::initiate_ready<any_node>(node_that_calls()), token,
+      detail::initiate_ready<detail::any_node>(node_that_calls()), token,
       detail::finish_ready{node_->executor(), settings_});
 }
 
@@ -181,8 +181,9 @@ template <class CompletionToken>
 auto any_config_map::async_get(std::string_view key, consistency freshness, CompletionToken&& token) {
   const std::error_code refused = validate_key(key).code;
   return asio::async_initiate<CompletionToken, void(std::error_code, std::optional<map_entry>)>(
-      detail::initiate_read<any_node>(node_that_calls()), token, refused ? std::nullopt : freshness.wait_for,
-      freshness.token, detail::finish_get{map_, std::string(key), refused});
+      detail::initiate_read<detail::any_node>(node_that_calls()), token,
+      refused ? std::nullopt : freshness.wait_for, freshness.token,
+      detail::finish_get{map_, std::string(key), refused});
 }
 
 template <class CompletionToken>
@@ -190,57 +191,57 @@ auto any_config_map::async_list(key_prefix prefix, consistency freshness, Comple
   auto lists =
       detail::change_answer(std::forward<CompletionToken>(token), detail::list_below{std::string(prefix)});
   return asio::async_initiate<decltype(lists), void(std::error_code, std::optional<map_snapshot>)>(
-      detail::initiate_read<any_node>(node_that_calls()), lists, freshness.wait_for, freshness.token,
+      detail::initiate_read<detail::any_node>(node_that_calls()), lists, freshness.wait_for, freshness.token,
       detail::finish_snapshot{map_});
 }
 
 template <class CompletionToken>
 auto any_config_map::async_read_barrier(consistency freshness, CompletionToken&& token) {
   return asio::async_initiate<CompletionToken, void(std::error_code)>(
-      detail::initiate_read<any_node>(node_that_calls()), token, freshness.wait_for, freshness.token,
+      detail::initiate_read<detail::any_node>(node_that_calls()), token, freshness.wait_for, freshness.token,
       detail::finish_plain{});
 }
 
 template <class CompletionToken>
 auto any_config_map::async_change_members(std::vector<member_change> changes, CompletionToken&& token) {
-  return cluster({cluster_operation::action::change_members, std::move(changes), {}}, detail::finish_at{},
-                 std::forward<CompletionToken>(token));
+  return cluster({detail::cluster_operation::action::change_members, std::move(changes), {}},
+                 detail::finish_at{}, std::forward<CompletionToken>(token));
 }
 
 template <class CompletionToken>
 auto any_config_map::async_change_members(std::vector<member_change> changes, forced_t,
                                           CompletionToken&& token) {
-  return cluster({cluster_operation::action::change_members, std::move(changes), {}, true},
+  return cluster({detail::cluster_operation::action::change_members, std::move(changes), {}, true},
                  detail::finish_at{}, std::forward<CompletionToken>(token));
 }
 
 template <class CompletionToken>
 auto any_config_map::async_transfer_leadership(std::uint64_t to, CompletionToken&& token) {
-  return cluster<void(std::error_code)>({cluster_operation::action::transfer, {}, node_id(to)},
+  return cluster<void(std::error_code)>({detail::cluster_operation::action::transfer, {}, node_id(to)},
                                         detail::finish_without_place{}, std::forward<CompletionToken>(token));
 }
 
 template <class CompletionToken>
 auto any_config_map::async_backup(std::string path, CompletionToken&& token) {
   path = detail::from_here(path);
-  return cluster({cluster_operation::action::snapshot, {}, {}},
-                 detail::finish_backup<any_node>{node_.get(), std::move(path)},
+  return cluster({detail::cluster_operation::action::snapshot, {}, {}},
+                 detail::finish_backup<detail::any_node>{node_.get(), std::move(path)},
                  std::forward<CompletionToken>(token));
 }
 
 template <class CompletionToken>
-auto any_config_map::write(command_kind kind, std::string_view key, std::string_view value,
+auto any_config_map::write(detail::command_kind kind, std::string_view key, std::string_view value,
                            std::uint64_t expected, const once& token_of_session, CompletionToken&& token) {
   return asio::async_initiate<CompletionToken, void(std::error_code, write_result)>(
-      detail::initiate_write<any_node>(node_that_calls()), token,
+      detail::initiate_write<detail::any_node>(node_that_calls()), token,
       detail::prepare(options_, kind, key, value, expected, token_of_session));
 }
 
 template <class CompletionToken>
-auto any_config_map::session(command_kind kind, std::uint64_t id, std::chrono::milliseconds time_to_live,
-                             CompletionToken&& token) {
+auto any_config_map::session(detail::command_kind kind, std::uint64_t id,
+                             std::chrono::milliseconds time_to_live, CompletionToken&& token) {
   return asio::async_initiate<CompletionToken, void(std::error_code, write_result)>(
-      detail::initiate_write<any_node>(node_that_calls()), token,
+      detail::initiate_write<detail::any_node>(node_that_calls()), token,
       detail::prepare_session(options_, kind, id, time_to_live));
 }
 

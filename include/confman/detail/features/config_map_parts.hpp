@@ -20,9 +20,9 @@
 #include "confman/options.hpp"
 #include "confman/transaction.hpp"
 
-namespace confman::service {
+namespace confman::detail::service {
 class lock_order;
-}
+}  // namespace confman::detail::service
 
 namespace confman::detail {
 

@@ -15,7 +15,13 @@
 #include "confman/error.hpp"
 
 namespace confman {
+
+namespace detail {
+
 class any_node;
+
+}  // namespace detail
+
 class settings;
 }  // namespace confman
 

@@ -10,7 +10,7 @@
 #include "confman/api/core/ids.hpp"
 #include "confman/error.hpp"
 
-namespace confman::gossip {
+namespace confman::detail::gossip {
 
 inline constexpr std::uint8_t format_version = 1;
 // No message is larger, so each fits a request of the clients' protocol.
@@ -76,7 +76,7 @@ struct message {
 // Errors: protocol_mismatch for a later version; bad_frame for any other bytes that no confman sends.
 [[nodiscard]] CONFMAN_DECL result<message> decode(std::string_view bytes);
 
-}  // namespace confman::gossip
+}  // namespace confman::detail::gossip
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/gossip/impl/message.ipp"

@@ -10,7 +10,7 @@
 
 #include "confman/config.hpp"
 
-namespace confman::gossip {
+namespace confman::detail::gossip {
 
 using duration = std::chrono::microseconds;
 // A reading of the caller's monotonic clock, from any origin. No reading is ever sent to another process.
@@ -69,7 +69,7 @@ class phi_accrual {
   std::optional<instant> last_;
 };
 
-}  // namespace confman::gossip
+}  // namespace confman::detail::gossip
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/gossip/impl/phi_accrual.ipp"

@@ -16,7 +16,7 @@
 #include "confman/detail/gossip/message.hpp"
 #include "confman/detail/gossip/phi_accrual.hpp"
 
-namespace confman::gossip {
+namespace confman::detail::gossip {
 
 // A map in which the last writer wins: copies that have seen the same writes are equal, in whatever order and
 // however often they saw them.
@@ -143,7 +143,7 @@ class source_table {
   std::int64_t latest_ = 0;
 };
 
-}  // namespace confman::gossip
+}  // namespace confman::detail::gossip
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/gossip/impl/source_table.ipp"

@@ -15,7 +15,7 @@
 #include "confman/detail/gossip/phi_accrual.hpp"
 #include "confman/detail/gossip/source_table.hpp"
 
-namespace confman::gossip {
+namespace confman::detail::gossip {
 
 // All other times are multiples of `period`: docs/format/gossip.md.
 struct swim_options {
@@ -123,7 +123,7 @@ class swim {
   bool learning_ = true;  // the last exchange of tables named relays that were not known
 };
 
-}  // namespace confman::gossip
+}  // namespace confman::detail::gossip
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/gossip/impl/swim.ipp"

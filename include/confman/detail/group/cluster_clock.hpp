@@ -11,7 +11,7 @@
 #include "confman/detail/group/group_owner.hpp"
 #include "confman/detail/group/operation.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // Members say what time it is whenever they answer a leader. It takes the lower median of the voters, so a
 // clock that is ahead moves nothing, and puts it into the log before the first write in each tenth of a
@@ -52,7 +52,7 @@ class cluster_clock {
   std::map<node_id, std::int64_t> distances_;  // of the others' clocks from steady()
 };
 
-}  // namespace confman
+}  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/group/impl/cluster_clock.ipp"

@@ -13,7 +13,7 @@
 #include "confman/detail/group/group_owner.hpp"
 #include "confman/detail/group/operation.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // Every member listens, and the leader acts. A newer format is written only when *all* members, learners
 // included, have lately said that they read it: a member that is away may come back as an older build, so it
@@ -101,7 +101,7 @@ class cluster_format {
   std::map<node_id, word> heard_;
 };
 
-}  // namespace confman
+}  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/group/impl/cluster_format.ipp"

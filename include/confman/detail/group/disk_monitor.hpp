@@ -6,7 +6,7 @@
 
 #include "confman/detail/group/operation.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // Free of I/O and clocks. Writes come one after the other. A small one is given an election timeout, whatever
 // happened before: a disk that stops answering is noticed then. A large one is given the time that its bytes
@@ -61,4 +61,4 @@ class disk_monitor {
   bool under_way_ = false;
 };
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -12,7 +12,7 @@
 #include "confman/detail/core/request_numbers.hpp"
 #include "confman/detail/group/operation.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // A forwarded write, and the answer to it.
 struct answered_write {
@@ -144,7 +144,7 @@ class forward_filter {
   std::map<std::pair<node_id, std::uint64_t>, window> seen_;  // by process, see first_request()
 };
 
-}  // namespace confman
+}  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/group/impl/forwarding.ipp"

@@ -22,7 +22,7 @@
 #include "confman/detail/group/read_waiters.hpp"
 #include "confman/detail/map/map_state.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 struct group_options {
   raft_options raft;
@@ -267,7 +267,7 @@ class group {
   std::optional<term_t> members_term_;
 };
 
-}  // namespace confman
+}  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/group/impl/group.ipp"

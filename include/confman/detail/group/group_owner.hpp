@@ -13,7 +13,7 @@
 #include "confman/detail/map/state_loader.hpp"
 #include "confman/error.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // The group calls these on its queue, inside its inputs. They must neither block nor call into the group.
 // Where a function of the group is named, the owner calls it later with the answer.
@@ -82,4 +82,4 @@ class group_owner {
   ~group_owner() = default;
 };
 
-}  // namespace confman
+}  // namespace confman::detail

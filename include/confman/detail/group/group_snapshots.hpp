@@ -16,7 +16,7 @@
 #include "confman/detail/map/map_state.hpp"
 #include "confman/detail/map/state_loader.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // When a snapshot is taken, and how much of the log is kept behind it for followers that are a little late.
 struct snapshot_policy {
@@ -151,7 +151,7 @@ class group_snapshots {
   tick_count retry_at_ = 0;
 };
 
-}  // namespace confman
+}  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/group/impl/group_snapshots.ipp"

@@ -21,7 +21,7 @@
 #include "confman/detail/map/map_state.hpp"
 #include "confman/error.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // Decides whether a write may be proposed.
 
@@ -380,7 +380,7 @@ class group_writes {
   std::uint64_t turns_ = 0;
 };
 
-}  // namespace confman
+}  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/group/impl/group_writes.ipp"

@@ -15,7 +15,7 @@
 #include "confman/error.hpp"
 #include "confman/transport/address.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 struct join_plan {
   std::vector<node_id> contacts;  // members, or some of them; empty: this node doesn't ask
@@ -61,7 +61,7 @@ class joining {
 [[nodiscard]] CONFMAN_DECL join_response answer_join(raft_core& core, node_id from,
                                                      incarnation_id incarnation, const join_request& request);
 
-}  // namespace confman
+}  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/group/impl/joining.ipp"

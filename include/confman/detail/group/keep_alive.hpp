@@ -17,7 +17,7 @@
 #include "confman/detail/group/operation.hpp"
 #include "confman/detail/map/map_state.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 struct live_options {
   std::chrono::microseconds tick{10'000};  // the length of a tick
@@ -39,15 +39,11 @@ struct live_options {
   }
 };
 
-namespace detail {
-
 // The lease that a member may promise a client while its own lasts for `left`. The member's clock may be fast
 // and the client's slow.
 [[nodiscard]] constexpr std::chrono::milliseconds client_lease_within(boot_time left) {
   return std::chrono::floor<std::chrono::milliseconds>(live_options{}.shortest(left));
 }
-
-}  // namespace detail
 
 // Every fifth of the shortest time to live the leader is told that this process is there, and which of its
 // sessions nobody here wants any more: those that were given up, or lost, or left by an earlier run of this
@@ -124,7 +120,7 @@ class keep_alive {
   tick_count looked_at_ = 0;
 };
 
-}  // namespace confman
+}  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/group/impl/keep_alive.ipp"

@@ -18,7 +18,7 @@
 #include "confman/detail/group/read_waiters.hpp"
 #include "confman/detail/map/map_state.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // The leader's side of live sessions: when those of a silent process end.
 
@@ -136,7 +136,7 @@ class live_sessions {
   tick_count restless_since_ = 0;  // no leader has led for long since then
 };
 
-}  // namespace confman
+}  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/group/impl/live_sessions.ipp"

@@ -16,7 +16,7 @@
 #include "confman/detail/group/operation.hpp"
 #include "confman/error.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // Members that are reached at other addresses than the log has for them: the leader corrects the log.
 
@@ -189,7 +189,7 @@ class member_changes {
   std::vector<waiting> waiting_;
 };
 
-}  // namespace confman
+}  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/group/impl/member_changes.ipp"

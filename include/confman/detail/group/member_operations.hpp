@@ -8,7 +8,7 @@
 #include "confman/api/core/joint_change.hpp"
 #include "confman/detail/group/operation.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // An operation on the cluster. Same rules as write_operation.
 class cluster_operation {
@@ -37,4 +37,4 @@ class cluster_operation {
   ~cluster_operation() = default;
 };
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -11,7 +11,7 @@
 #include "confman/api/map/command.hpp"
 #include "confman/detail/group/lease_state.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // Time, for the runtime, is the number of ticks since the group was made.
 using tick_count = std::uint64_t;
@@ -68,4 +68,4 @@ class read_operation {
   ~read_operation() = default;
 };
 
-}  // namespace confman
+}  // namespace confman::detail

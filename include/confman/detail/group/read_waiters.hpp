@@ -8,7 +8,7 @@
 #include "confman/config.hpp"
 #include "confman/detail/group/operation.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 class read_waiters {
  public:
@@ -58,7 +58,7 @@ class read_waiters {
   std::multimap<log_index, read_operation*> until_applied_;
 };
 
-}  // namespace confman
+}  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/group/impl/read_waiters.ipp"

@@ -14,7 +14,7 @@
 #include "confman/config.hpp"
 #include "confman/detail/group/operation.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // A durable snapshot file: what it contains, and which bytes exactly.
 struct snapshot_file {
@@ -157,7 +157,7 @@ class incoming_snapshot {
   std::vector<piece_write> waiting_;
 };
 
-}  // namespace confman
+}  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/group/impl/snapshot_transfer.ipp"

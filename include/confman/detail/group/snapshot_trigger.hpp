@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <cstdint>
 
-namespace confman {
+namespace confman::detail {
 
 // The entries that were applied since the newest snapshot.
 struct executed_entries {
@@ -47,4 +47,4 @@ class snapshot_trigger {
   executed_entries since_;
 };
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -8,7 +8,7 @@
 #include "confman/config.hpp"
 #include "confman/detail/map/trie.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // A partitioned map keeps its own records under this prefix. No text in UTF-8 begins so, and such keys come
 // after all others. When no transaction is under way or abandoned, there is no such key.
@@ -18,8 +18,6 @@ inline constexpr std::string_view reserved_prefix = "/\xff";
 [[nodiscard]] constexpr bool is_reserved_key(std::string_view key) noexcept {
   return key.size() >= 2 && key[1] == reserved_prefix[1] && key[0] == reserved_prefix[0];
 }
-
-namespace detail {
 
 // The key that locks `key`, and the one that locks all keys below `directory`. The last three bytes of the
 // longest keys don't fit, so such keys share a lock.
@@ -44,8 +42,7 @@ namespace detail {
 [[nodiscard]] CONFMAN_DECL bool needs_no_room(std::string_view items) noexcept;
 inline constexpr std::string_view roomless_upload_key = "/\xffu";
 
-}  // namespace detail
-}  // namespace confman
+}  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/map/impl/intents.ipp"

@@ -11,7 +11,7 @@
 #include "confman/detail/map/session_table.hpp"
 #include "confman/detail/map/upload_table.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // Keys, sessions, uploads in progress and log time as they were. Costs memory only for what changes while it
 // is held. Thread safety: may be used and destroyed on any thread, by one at a time.
@@ -43,4 +43,4 @@ class map_capture {
   detail::shared_piece<detail::live_table::rows> live_;
 };
 
-}  // namespace confman
+}  // namespace confman::detail

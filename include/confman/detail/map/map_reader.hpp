@@ -18,14 +18,13 @@ namespace confman {
 
 struct change;
 struct difference;
-class watch_hub;
 
 namespace detail {
 
+class watch_hub;
+
 // The answer to who asks for the past of a member that keeps none. `what` it was, to begin the sentence.
 [[nodiscard]] CONFMAN_DECL failure no_history(const std::string& what);
-
-}  // namespace detail
 
 // Part of map_state, its writer. Threads: any.
 class map_reader {
@@ -71,5 +70,7 @@ class map_reader {
  private:
   const detail::epoch_domain& epochs_;  // of the core, whose type readers don't know
 };
+
+}  // namespace detail
 
 }  // namespace confman

@@ -31,9 +31,7 @@
 #include "confman/detail/map/upload_table.hpp"
 #include "confman/detail/map/watch.hpp"
 
-namespace confman {
-
-namespace detail {
+namespace confman::detail {
 
 // The part of a map that its snapshots keep alive after it.
 struct map_core {
@@ -53,8 +51,6 @@ struct map_core {
 [[nodiscard]] CONFMAN_DECL std::size_t largest_branch(std::string_view items) noexcept;
 
 struct transaction_plan;
-
-}  // namespace detail
 
 class loaded_map;
 
@@ -266,7 +262,7 @@ class map_state : public map_reader {
   std::size_t retired_before_ = 0;
 };
 
-}  // namespace confman
+}  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/map/impl/map_live.ipp"

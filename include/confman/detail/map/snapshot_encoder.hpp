@@ -3,8 +3,8 @@
 
 #include "confman/detail/map/state_encoder.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 using snapshot_encoder = state_encoder;
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -3,8 +3,8 @@
 
 #include "confman/detail/map/state_loader.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 using snapshot_loader = state_loader;
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -12,7 +12,7 @@
 #include "confman/detail/map/map_capture.hpp"
 #include "confman/detail/map/trie.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // The same state gives the same bytes, whatever its history. Takes memory for two blocks. Thread safety: one
 // thread at a time, any thread.
@@ -66,7 +66,7 @@ class state_encoder {
   char* end_ = nullptr;
 };
 
-}  // namespace confman
+}  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/map/impl/state_encoder.ipp"

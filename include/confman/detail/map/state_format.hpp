@@ -10,8 +10,12 @@
 
 namespace confman {
 
+namespace detail {
+
 // No block of a snapshot stream is larger.
 inline constexpr std::size_t max_state_block_bytes = std::size_t{256} << 10;
+
+}  // namespace detail
 
 namespace detail::state_format {
 

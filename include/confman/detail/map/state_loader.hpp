@@ -26,9 +26,7 @@
 #include "confman/detail/map/upload_table.hpp"
 #include "confman/error.hpp"
 
-namespace confman {
-
-namespace detail {
+namespace confman::detail {
 
 // A state without a map around it.
 struct loaded_state {
@@ -66,8 +64,6 @@ struct loaded_state {
   std::unique_ptr<trie_node_pool> pool = std::make_unique<trie_node_pool>();
   trie_editor<nothing_retired> tree{*pool, retire};
 };
-
-}  // namespace detail
 
 // A state that was loaded and checked, to be adopted by a map. Thread safety: none; may go to another thread.
 class loaded_map {
@@ -159,7 +155,7 @@ class state_loader {
   std::uint64_t missing_ = 0;
 };
 
-}  // namespace confman
+}  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/map/impl/state_loader.ipp"

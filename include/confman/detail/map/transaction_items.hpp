@@ -89,6 +89,7 @@ class transaction_reader {
 }
 
 }  // namespace detail
+
 }  // namespace confman
 
 #if !defined(CONFMAN_COMPILED)

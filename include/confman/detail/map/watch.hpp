@@ -25,7 +25,7 @@
 #include "confman/detail/map/watch_selection.hpp"
 #include "confman/error.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 using watch_id = tagged<struct watch_id_tag>;
 
@@ -216,7 +216,7 @@ template <class Map>
   }
 }
 
-}  // namespace confman
+}  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/map/impl/watch.ipp"

@@ -21,7 +21,7 @@
 #include "confman/error.hpp"
 #include "confman/metrics.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 class map_state;
 
@@ -78,7 +78,7 @@ class any_node : public detail::node_base {
   const watch_limits watch_limits_;
 };
 
-}  // namespace confman
+}  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/node/impl/any_node.ipp"

@@ -27,7 +27,7 @@
 #include "confman/error.hpp"
 #include "confman/storage/file_system.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // Which cluster the options mean, and what confman has found out about it.
 struct expected_cluster {
@@ -37,13 +37,11 @@ struct expected_cluster {
   bool began_unnamed = false;                    // found out: the id isn't made of a name
 };
 
-namespace detail {
 // `kind`: 1 for a cluster of members, 2 for one with a name.
 [[nodiscard]] inline cluster_id cluster_made_of(std::uint64_t kind, std::string_view text) {
   const chain_hash hash = extend_chain(chain_hash(0), term_t(kind), 0, text);
   return cluster_id(hash.value() == 0 ? 1 : hash.value());
 }
-}  // namespace detail
 
 [[nodiscard]] inline cluster_id cluster_of_name(std::string_view name) {
   return detail::cluster_made_of(2, name);
@@ -53,8 +51,6 @@ namespace detail {
   for (const auto& [id, address] : members) text += std::to_string(id) + "@" + address + ";";
   return detail::cluster_made_of(1, text);
 }
-
-namespace detail {
 
 // Whether the id is that of a cluster without a name that began with all or some of these members.
 [[nodiscard]] inline bool made_of_members(cluster_id id,
@@ -176,8 +172,6 @@ template <file_system FileSystem, class Options>
               "'. Nothing was changed. Correct options.cluster, or choose another directory"};
 }
 
-}  // namespace detail
-
 // Before the data directory is opened, on the thread that opens it: finds the id of the cluster and sets it
 // in `options` (node_options). An existing directory says it; a new one gets what the options make of it, or,
 // where the node joins a running cluster, what the members say: that may take 10 s, and ends when `cancelled`
@@ -244,4 +238,4 @@ void remember_cluster(const Options& options, const StorageTraits& traits = {}) 
   (void)fs->rename(path + ".new", path);
 }
 
-}  // namespace confman
+}  // namespace confman::detail

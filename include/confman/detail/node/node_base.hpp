@@ -21,7 +21,7 @@
 #include "confman/event.hpp"
 #include "confman/metrics.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // Names for operations, and which of them were cancelled.
 
@@ -53,7 +53,7 @@ class operation_numbers {
   std::size_t next_cancelled_ = 0;
 };
 
-}  // namespace confman
+}  // namespace confman::detail
 
 namespace confman::detail {
 

@@ -12,7 +12,7 @@
 #include "confman/event.hpp"
 #include "confman/storage/log_options.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 struct node_options {
   failure invalid;      // why these options can't be used; reported when the node is run
@@ -33,4 +33,4 @@ struct node_options {
   bool own_callbacks = false;  // the host has no executor: its callbacks run on a thread of the map's own
 };
 
-}  // namespace confman
+}  // namespace confman::detail

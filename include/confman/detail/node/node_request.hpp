@@ -10,7 +10,7 @@
 #include "confman/detail/group/operation.hpp"
 #include "confman/detail/monitor/request_meter.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // Fewer bytes cost less than the sync and the messages that a write needs anyway.
 inline constexpr std::size_t small_write_bytes = std::size_t{16} << 10;
@@ -69,4 +69,4 @@ class request_receiver {
   ~request_receiver() = default;
 };
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -10,7 +10,7 @@
 #include "confman/detail/group/operation.hpp"
 #include "confman/error.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // A node that has become ready stays ready. A member becomes ready when one of its own linearizable reads
 // succeeds, so its state then holds all that was committed when it first heard of a leader.
@@ -84,4 +84,4 @@ class readiness final : private read_operation {
   std::error_code ended_;
 };
 
-}  // namespace confman
+}  // namespace confman::detail

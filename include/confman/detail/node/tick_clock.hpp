@@ -6,7 +6,7 @@
 
 #include "confman/detail/group/operation.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // Free of clocks itself: the caller says what time it is.
 class tick_clock {
@@ -56,4 +56,4 @@ class tick_clock {
   bool planned_ = false;
 };
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -12,12 +12,10 @@
 #include "confman/detail/partition/host_options.hpp"
 #include "confman/detail/partition/host_owner.hpp"
 
-namespace confman {
+namespace confman::detail {
 
-namespace detail {
 class host_groups;
 class shard_controller;
-}  // namespace detail
 
 // The group that a message between hosts is for; 0: a host_message. message::group holds more than that.
 [[nodiscard]] constexpr group_id group_of(const message& m) noexcept {
@@ -137,7 +135,7 @@ class host {
   std::unique_ptr<detail::shard_controller> controller_;
 };
 
-}  // namespace confman
+}  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/partition/impl/host.ipp"

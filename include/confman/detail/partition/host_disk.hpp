@@ -59,7 +59,7 @@ class replica_replay {
 
 }  // namespace confman::detail
 
-namespace confman {
+namespace confman::detail {
 
 struct host_disk_options {
   // `group` and `begin_at` are not used. `committed_bytes` holds for each group.
@@ -296,7 +296,7 @@ class host_disk {
   std::map<replica_id, std::unique_ptr<worker>> workers_;  // the snapshots' thread
 };
 
-}  // namespace confman
+}  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/partition/impl/host_disk_replay.ipp"

@@ -13,7 +13,7 @@
 #include "confman/detail/partition/host_write.hpp"
 #include "confman/error.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // --- the start ---
 
@@ -87,4 +87,4 @@ struct snapshot_answer {
   std::variant<taken, read, received, settled, removed> what;
 };
 
-}  // namespace confman
+}  // namespace confman::detail

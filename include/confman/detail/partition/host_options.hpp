@@ -7,7 +7,7 @@
 #include "confman/api/partition/shard_map.hpp"
 #include "confman/detail/group/group.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 struct host_options {
   // Of each group, so its bounds count for each. Of `raft`, cluster, self, incarnation, boot and seed are the
@@ -43,4 +43,4 @@ class shard_operation {
   ~shard_operation() = default;
 };
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -11,7 +11,7 @@
 #include "confman/detail/group/group_owner.hpp"
 #include "confman/detail/partition/host_disk_jobs.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // The host calls these on its queue, inside its inputs. They must neither block nor call the host's inputs.
 class host_owner {
@@ -89,4 +89,4 @@ class host_listener {
   ~host_listener() = default;
 };
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -11,7 +11,7 @@
 #include "confman/detail/group/snapshot_trigger.hpp"
 #include "confman/detail/map/map_state.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // One replica of a group on this host. A replica that comes back after it has left has another generation,
 // and nothing of the old one. Those of the founding, and all of the directory, have generation 0.
@@ -48,4 +48,4 @@ struct recovered_replica {
   executed_entries since;
 };
 
-}  // namespace confman
+}  // namespace confman::detail

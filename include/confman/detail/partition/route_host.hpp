@@ -4,7 +4,7 @@
 #include "confman/api/partition/shard_map.hpp"
 #include "confman/detail/partition/host_owner.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // Each function is that of the same name in class host. Tests put a cluster here whose every step they
 // choose.
@@ -32,4 +32,4 @@ class route_host {
   [[nodiscard]] virtual const map_state* state(group_id group) const noexcept = 0;
 };
 
-}  // namespace confman
+}  // namespace confman::detail

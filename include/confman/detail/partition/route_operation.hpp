@@ -14,7 +14,7 @@
 #include "confman/detail/map/intents.hpp"
 #include "confman/transaction.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // The largest value of a partitioned map: it has to fit into one answer from another host.
 inline constexpr std::size_t max_partitioned_value_bytes = max_transaction_bytes;
@@ -95,4 +95,4 @@ class route_operation {
   ~route_operation() = default;
 };
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -9,14 +9,12 @@
 #include "confman/detail/partition/route_operation.hpp"
 #include "confman/detail/partition/router_options.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 class host;
 class host_listener;
 class route_host;
-namespace detail {
 class read_floors;
-}
 
 // Free of I/O, threads and clocks, like the host below it. The owner gives messages and the disk's answers to
 // the host, and operations to the router. It calls tick(), quiet_ticks(), pump() and stop() of the router in
@@ -74,7 +72,7 @@ class router {
   std::unique_ptr<parts> parts_;
 };
 
-}  // namespace confman
+}  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/partition/impl/router.ipp"

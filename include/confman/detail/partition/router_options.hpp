@@ -6,7 +6,7 @@
 
 #include "confman/detail/group/operation.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 struct router_options {
   // Another one at each start of the process: names of requests and transactions are made of it.
@@ -35,4 +35,4 @@ struct router_counters {
   std::uint64_t bad_messages = 0;  // from other hosts, dropped
 };
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -13,7 +13,7 @@
 #include "confman/detail/partition/shared_log_index.hpp"
 #include "confman/storage/log.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // The batches of all groups are records inside the entries of one `log`, which sees to crashes and damage.
 // One thread at a time. Format: docs/format/shared_log.md.
@@ -254,4 +254,4 @@ class shared_log {
   failure failed_;
 };
 
-}  // namespace confman
+}  // namespace confman::detail

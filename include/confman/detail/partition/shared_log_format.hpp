@@ -11,7 +11,7 @@
 #include "confman/config.hpp"
 #include "confman/error.hpp"
 
-namespace confman::shared_log_format {
+namespace confman::detail::shared_log_format {
 
 inline constexpr std::uint8_t format_version = 1;  // the first byte of each block
 inline constexpr std::size_t record_head_bytes = 13;
@@ -72,7 +72,7 @@ CONFMAN_DECL void encode(std::string& out, const record& r, std::span<const entr
 // Takes the first of the entries of a record that decode() has accepted.
 CONFMAN_DECL entry_view take_entry(std::string_view& entries) noexcept;
 
-}  // namespace confman::shared_log_format
+}  // namespace confman::detail::shared_log_format
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/partition/impl/shared_log_format.ipp"

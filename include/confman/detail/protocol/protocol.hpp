@@ -29,7 +29,7 @@
 #include "confman/metrics.hpp"
 #include "confman/transaction.hpp"
 
-namespace confman::protocol {
+namespace confman::detail::protocol {
 
 inline constexpr std::uint16_t newest_version = 1;
 inline constexpr std::uint16_t oldest_version = 1;
@@ -379,7 +379,7 @@ inline constexpr std::size_t request_head_bytes = frame_header_bytes + 8 + 1;
 [[nodiscard]] CONFMAN_DECL result<request> decode_request(const frame& from);
 [[nodiscard]] CONFMAN_DECL result<answer> decode_answer(const frame& from);
 
-}  // namespace confman::protocol
+}  // namespace confman::detail::protocol
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/protocol/impl/protocol.ipp"

@@ -6,7 +6,7 @@
 
 #include "confman/detail/protocol/protocol.hpp"
 
-namespace confman::protocol::codec {
+namespace confman::detail::protocol::codec {
 
 // `a` is a writer or a reader of protocol.ipp. a.within(x, first, last) is an enumerator, a.require() a rule
 // that a reader checks.
@@ -218,4 +218,4 @@ void fields(auto& a, gossip& x) {
   a(x.bytes);
 }
 
-}  // namespace confman::protocol::codec
+}  // namespace confman::detail::protocol::codec

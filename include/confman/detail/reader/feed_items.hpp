@@ -14,7 +14,7 @@
 #include "confman/detail/map/record_cache.hpp"
 #include "confman/detail/wire/archive.hpp"
 
-namespace confman::readers {
+namespace confman::detail::readers {
 
 // Cuts a delivery into pages. A value that doesn't fit goes on in the next page. Not thread-safe.
 class page_writer {
@@ -66,7 +66,7 @@ class page_reader {
   std::optional<detail::record_builder> value_;
 };
 
-}  // namespace confman::readers
+}  // namespace confman::detail::readers
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/reader/impl/feed_items.ipp"

@@ -15,7 +15,7 @@
 #include "confman/detail/wire/archive.hpp"
 #include "confman/error.hpp"
 
-namespace confman::readers {
+namespace confman::detail::readers {
 
 using gossip::duration;
 using gossip::instant;
@@ -143,16 +143,16 @@ struct feed_answer {
 [[nodiscard]] CONFMAN_DECL instant fresh_as_of(instant asked, instant answered, std::uint64_t held_us,
                                                std::uint64_t age_us) noexcept;
 
-}  // namespace confman::readers
+}  // namespace confman::detail::readers
 
-namespace confman {
+namespace confman::detail {
 template <>
 inline constexpr std::uint64_t last_enumerator<readers::urgency> = 2;
 template <>
 inline constexpr std::uint64_t last_enumerator<readers::verdict> = 6;
 template <>
 inline constexpr std::uint64_t last_enumerator<readers::delivery_kind> = 3;
-}  // namespace confman
+}  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/reader/impl/feed_messages.ipp"

@@ -18,7 +18,7 @@
 #include "confman/detail/reader/feed_items.hpp"
 #include "confman/detail/reader/feed_messages.hpp"
 
-namespace confman::readers {
+namespace confman::detail::readers {
 
 struct source_options {
   // So many readers are welcome, relays before others. Further ones are sent to other sources, and are fed
@@ -157,7 +157,7 @@ class feed_source {
   instant next_round_ = instant::min();  // changes wait until then
 };
 
-}  // namespace confman::readers
+}  // namespace confman::detail::readers
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/reader/impl/feed_source.ipp"

@@ -12,7 +12,7 @@
 #include "confman/detail/map/watch.hpp"
 #include "confman/detail/reader/feed_source.hpp"
 
-namespace confman::readers {
+namespace confman::detail::readers {
 
 class member_owner : public source_owner {
  public:
@@ -76,7 +76,7 @@ class member_feed {
   instant next_proof_ = instant::min();
 };
 
-}  // namespace confman::readers
+}  // namespace confman::detail::readers
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/reader/impl/member_feed.ipp"

@@ -14,7 +14,7 @@
 #include "confman/detail/reader/feed_items.hpp"
 #include "confman/detail/reader/feed_messages.hpp"
 
-namespace confman::readers {
+namespace confman::detail::readers {
 
 // Builds a whole state beside the one that is being read. Not thread-safe.
 class state_builder {
@@ -74,7 +74,7 @@ class mirror {
   std::unique_ptr<delivery> delivery_;
 };
 
-}  // namespace confman::readers
+}  // namespace confman::detail::readers
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/reader/impl/mirror.ipp"

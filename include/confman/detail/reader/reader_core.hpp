@@ -17,7 +17,7 @@
 #include "confman/detail/reader/state_file.hpp"
 #include "confman/event.hpp"
 
-namespace confman::readers {
+namespace confman::detail::readers {
 
 struct core_options {
   std::vector<std::string> sources;  // addresses of members or relays; at least one
@@ -251,7 +251,7 @@ class reader_core {
   instant next_collect_ = instant::max();
 };
 
-}  // namespace confman::readers
+}  // namespace confman::detail::readers
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/reader/impl/reader_core.ipp"

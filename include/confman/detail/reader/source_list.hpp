@@ -11,7 +11,7 @@
 #include "confman/detail/core/random.hpp"
 #include "confman/detail/reader/feed_messages.hpp"
 
-namespace confman::readers {
+namespace confman::detail::readers {
 
 // Has a bound: the addresses that it was made with stay, and of the others the newest. Not thread-safe.
 class source_list {
@@ -71,7 +71,7 @@ class source_list {
   random_source random_;
 };
 
-}  // namespace confman::readers
+}  // namespace confman::detail::readers
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/reader/impl/source_list.ipp"

@@ -15,7 +15,7 @@
 #include "confman/detail/reader/feed_messages.hpp"
 #include "confman/storage/file_system.hpp"
 
-namespace confman::readers {
+namespace confman::detail::readers {
 
 inline constexpr std::string_view state_file_name = "reader.state";
 
@@ -89,7 +89,7 @@ template <file_system FileSystem>
   return std::optional<saved_state>(*std::move(found));
 }
 
-}  // namespace confman::readers
+}  // namespace confman::detail::readers
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/reader/impl/state_file.ipp"

@@ -10,7 +10,7 @@
 #include "confman/detail/protocol/protocol.hpp"
 #include "confman/transport/security.hpp"
 
-namespace confman::service {
+namespace confman::detail::service {
 
 struct caller {
   std::string role;                     // empty: a plain client
@@ -46,7 +46,7 @@ struct caller {
 [[nodiscard]] CONFMAN_DECL std::uint64_t sip_hash(std::uint64_t key0, std::uint64_t key1,
                                                   std::string_view bytes) noexcept;
 
-}  // namespace confman::service
+}  // namespace confman::detail::service
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/service/impl/access.ipp"

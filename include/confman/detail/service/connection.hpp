@@ -19,7 +19,7 @@
 #include "confman/detail/service/server.hpp"
 #include "confman/detail/transport/stream.hpp"
 
-namespace confman::service {
+namespace confman::detail::service {
 
 // Cuts a client's bytes into requests, without I/O.
 
@@ -203,7 +203,7 @@ class connection : public std::enable_shared_from_this<connection> {
   bool finishing_ = false;
 };
 
-}  // namespace confman::service
+}  // namespace confman::detail::service
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/service/impl/connection.ipp"

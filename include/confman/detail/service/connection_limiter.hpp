@@ -14,7 +14,7 @@
 #include "confman/detail/transport/socket_calls.hpp"
 #include "confman/error.hpp"
 
-namespace confman::service {
+namespace confman::detail::service {
 
 // Thread safety: enter() from one thread at a time; tickets may go on any thread. Must outlive its tickets.
 class connection_limiter {
@@ -67,4 +67,4 @@ class connection_limiter {
   std::atomic<std::uint64_t> turned_away_{0};
 };
 
-}  // namespace confman::service
+}  // namespace confman::detail::service

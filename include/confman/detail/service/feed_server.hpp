@@ -14,7 +14,7 @@
 #include "confman/detail/node/boot_clock.hpp"
 #include "confman/detail/reader/feed_source.hpp"
 
-namespace confman::service {
+namespace confman::detail::service {
 
 struct request_context;
 
@@ -68,4 +68,4 @@ class feed_server : public std::enable_shared_from_this<feed_server> {
   readers::link_id last_link_ = 0;
 };
 
-}  // namespace confman::service
+}  // namespace confman::detail::service

@@ -13,7 +13,7 @@
 #include "confman/detail/protocol/protocol.hpp"
 #include "confman/detail/service/connection.hpp"
 
-namespace confman::service {
+namespace confman::detail::service {
 
 // Errors: protocol_mismatch, wrong_cluster.
 [[nodiscard]] CONFMAN_DECL result<protocol::welcome> make_welcome(server& home, const caller& who,
@@ -99,4 +99,4 @@ CONFMAN_DECL void handle(const request_context& o, protocol::gossip&& r);
 CONFMAN_DECL void handle(const request_context& o, protocol::lock&& r);
 CONFMAN_DECL void handle(const request_context& o, protocol::renew_lock&& r);
 
-}  // namespace confman::service
+}  // namespace confman::detail::service

@@ -24,7 +24,7 @@
 #include "confman/metrics.hpp"
 #include "confman/transaction.hpp"
 
-namespace confman::service {
+namespace confman::detail::service {
 
 // A lock that this member has for a client. Destroying it releases the lock. While it lives, an orderly end
 // of the map leaves the lock to run out, since the client may still believe in it.
@@ -115,4 +115,4 @@ class served_map : public served_source {
   ~served_map() = default;
 };
 
-}  // namespace confman::service
+}  // namespace confman::detail::service

@@ -26,7 +26,7 @@
 #include "confman/error.hpp"
 #include "confman/options.hpp"
 
-namespace confman::service {
+namespace confman::detail::service {
 
 // How much of a processor the clients' service may take. No clocks: its owner tells the times.
 
@@ -279,4 +279,4 @@ class server {
   std::unordered_map<const connection*, std::shared_ptr<connection>> connections_;  // last: they use the rest
 };
 
-}  // namespace confman::service
+}  // namespace confman::detail::service

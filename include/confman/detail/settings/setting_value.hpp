@@ -97,6 +97,7 @@ CONFMAN_DECL void end_override(setting_value& value, const void* id) noexcept;
 [[noreturn, gnu::cold]] CONFMAN_DECL void read_too_early() noexcept;
 
 }  // namespace detail
+
 }  // namespace confman
 
 #if !defined(CONFMAN_COMPILED)

@@ -19,6 +19,8 @@
 
 namespace confman {
 
+namespace detail {
+
 // A file system of any type, for snapshots of a node that is compiled before that type is known.
 
 // What the functions do: see the concept file_system.
@@ -54,8 +56,6 @@ class any_file_system {
 };
 
 static_assert(file_system<any_file_system>);
-
-namespace detail {
 
 template <file_system FileSystem>
 class file_system_behind final : public any_file_system {
@@ -122,7 +122,6 @@ class file_system_behind final : public any_file_system {
   const std::shared_ptr<FileSystem> own_;
 };
 
-}  // namespace detail
 // `Blocks`: see storage_traits. What the functions do: docs/develop/custom-policies.md.
 template <bool Blocks>
 class any_storage {
@@ -142,13 +141,15 @@ class any_storage {
   [[nodiscard]] virtual std::uint64_t stored_bytes() = 0;
 };
 
+}  // namespace detail
+
 // Each node has its own: these are the functions of the type behind it.
 template <bool Blocks>
-struct storage_traits<any_storage<Blocks>> {
+struct storage_traits<detail::any_storage<Blocks>> {
   static constexpr bool blocks = Blocks;
-  using file_system = any_file_system;
-  using opening = result<std::unique_ptr<any_storage<Blocks>>>(const std::string& directory,
-                                                               const log_options&, recovered_log&);
+  using file_system = detail::any_file_system;
+  using opening = result<std::unique_ptr<detail::any_storage<Blocks>>>(const std::string& directory,
+                                                                       const log_options&, recovered_log&);
 
   std::function<std::shared_ptr<file_system>()> make_file_system;
   std::function<opening> open;
@@ -214,6 +215,7 @@ template <class Storage>
 }
 
 }  // namespace detail
+
 }  // namespace confman
 
 #if !defined(CONFMAN_COMPILED)

@@ -6,7 +6,7 @@
 
 #include "confman/error.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // Whether this build can compress and decompress (CMake: CONFMAN_ZSTD, which defines CONFMAN_HAS_ZSTD).
 [[nodiscard]] CONFMAN_DECL bool zstd_available() noexcept;
@@ -20,7 +20,7 @@ namespace confman {
 // `bytes` say. False when they don't give exactly `size` bytes, or this build has no zstd. Any thread.
 [[nodiscard]] CONFMAN_DECL bool decompress_block(std::string_view bytes, std::size_t size, std::string& into);
 
-}  // namespace confman
+}  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/storage/impl/compression.ipp"

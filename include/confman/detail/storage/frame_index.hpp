@@ -8,7 +8,7 @@
 
 #include "confman/api/core/ids.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 struct frame_place {
   log_index first;  // the first entry in it
@@ -53,4 +53,4 @@ class frame_index {
   std::vector<frame_place> places_;  // ascending in all three
 };
 
-}  // namespace confman
+}  // namespace confman::detail

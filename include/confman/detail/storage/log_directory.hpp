@@ -15,7 +15,7 @@
 #include "confman/storage/file_system.hpp"
 #include "confman/storage/log_options.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // A log that all groups of a process share has this for its group: see detail/partition/shared_log.hpp.
 inline constexpr group_id all_groups{~std::uint64_t{0}};
@@ -257,4 +257,4 @@ class log_directory {
   std::unique_ptr<spare_segments<FileSystem>> spares_;  // apart: its mutexes can't move
 };
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -12,7 +12,7 @@
 #include "confman/api/core/hard_state.hpp"
 #include "confman/detail/wire/crc32c.hpp"
 
-namespace confman::log_format {
+namespace confman::detail::log_format {
 
 inline constexpr std::uint32_t version = 1;
 inline constexpr std::size_t identity_bytes = 128;
@@ -141,7 +141,7 @@ CONFMAN_DECL void put_reset(char* at, const log_place& reset) noexcept;
 [[nodiscard]] CONFMAN_DECL std::optional<std::uint64_t> parse_name(std::string_view prefix,
                                                                    std::string_view name);
 
-}  // namespace confman::log_format
+}  // namespace confman::detail::log_format
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/storage/impl/log_format.ipp"

@@ -15,7 +15,7 @@
 #include "confman/detail/storage/log_replay.hpp"
 #include "confman/detail/storage/term_runs.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // Used by log<FileSystem> only; same thread. What it returns is proven: each frame header by its checksum,
 // each entry by the term and the chain hash that the log remembers for it, which covers term, type
@@ -182,4 +182,4 @@ class log_reader {
   std::vector<entry>* into_ = nullptr;
 };
 
-}  // namespace confman
+}  // namespace confman::detail

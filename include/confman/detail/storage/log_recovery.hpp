@@ -15,7 +15,7 @@ namespace confman {
 
 template <file_system FileSystem>
 failure log<FileSystem>::recover(recovered_log& out) {
-  log_format::identity who = directory_.who();
+  detail::log_format::identity who = directory_.who();
   if (who.first_segment == 0) {
     if (failure f = create_first()) return f;
   } else if (failure f = replay(who, out)) {
@@ -41,7 +41,7 @@ template <file_system FileSystem>
 failure log<FileSystem>::create_first() {
   if (failure f = directory_.remove_leftovers(~std::uint64_t{0})) return f;
   if (options_.begin_at) start_ = *options_.begin_at;
-  log_format::segment_header header = next_header(0);
+  detail::log_format::segment_header header = next_header(0);
   header.sequence = 1;
   result<file> made = directory_.create_segment(header);
   if (!made) return made.error();
@@ -50,15 +50,15 @@ failure log<FileSystem>::create_first() {
 }
 
 template <file_system FileSystem>
-failure log<FileSystem>::replay(const log_format::identity& who, recovered_log& out) {
-  std::vector<log_format::segment_header> headers;
+failure log<FileSystem>::replay(const detail::log_format::identity& who, recovered_log& out) {
+  std::vector<detail::log_format::segment_header> headers;
   if (failure f = read_headers(who, headers)) return f;
-  log_replay replayed(who, headers.front());
+  detail::log_replay replayed(who, headers.front());
   std::string bytes;
   std::optional<std::uint64_t> seal;  // where the last segment but one was sealed
   bool drop_last = false;
   for (std::size_t i = 0; i < headers.size() && !drop_last; ++i) {
-    const log_format::segment_header* next = i + 1 < headers.size() ? &headers[i + 1] : nullptr;
+    const detail::log_format::segment_header* next = i + 1 < headers.size() ? &headers[i + 1] : nullptr;
     if (i != 0) seal = replayed.end().last_frame;
     if (failure f = read_segment(headers[i], bytes)) return f;
     if (failure f = replayed.segment(directory_.segment_path(headers[i].sequence), bytes, headers[i], next))
@@ -74,8 +74,8 @@ failure log<FileSystem>::replay(const log_format::identity& who, recovered_log& 
 }
 
 template <file_system FileSystem>
-failure log<FileSystem>::read_headers(const log_format::identity& who,
-                                      std::vector<log_format::segment_header>& headers) {
+failure log<FileSystem>::read_headers(const detail::log_format::identity& who,
+                                      std::vector<detail::log_format::segment_header>& headers) {
   const result<std::vector<std::uint64_t>> found = directory_.segments();
   if (!found) return found.error();
   std::uint64_t expected = who.first_segment;
@@ -87,37 +87,37 @@ failure log<FileSystem>::read_headers(const log_format::identity& who,
     ++expected;
   }
   if (!headers.empty() && found->back() == expected - 1) return {};
-  return log_replay::damage(directory_.segment_path(expected), 0, "the segment is missing");
+  return detail::log_replay::damage(directory_.segment_path(expected), 0, "the segment is missing");
 }
 
 template <file_system FileSystem>
-failure log<FileSystem>::read_header(const log_format::identity& who, std::uint64_t sequence,
-                                     log_format::segment_header& header) {
+failure log<FileSystem>::read_header(const detail::log_format::identity& who, std::uint64_t sequence,
+                                     detail::log_format::segment_header& header) {
   const std::string path = directory_.segment_path(sequence);
-  std::string bytes(log_format::segment_header_bytes, '\0');
+  std::string bytes(detail::log_format::segment_header_bytes, '\0');
   result<file> f = directory_.open_segment(sequence);
   if (!f) return f.error();
   const result<std::size_t> got = fs_->read(*f, 0, {bytes.data(), bytes.size()});
   if (!got) return got.error();
   bytes.resize(*got);
   std::uint32_t version = 0;
-  const log_format::decoded outcome = log_format::decode(bytes, header, version);
-  if (outcome == log_format::decoded::other_version)
+  const detail::log_format::decoded outcome = detail::log_format::decode(bytes, header, version);
+  if (outcome == detail::log_format::decoded::other_version)
     return {errc::format_unsupported,
             path + " has format version " + std::to_string(version) + ", but this build reads version " +
-                std::to_string(log_format::version) +
+                std::to_string(detail::log_format::version) +
                 ". Nothing was changed. Start the confman version that wrote the file"};
-  if (outcome == log_format::decoded::damaged)
-    return log_replay::damage(path, 0, "the segment header is unreadable");
+  if (outcome == detail::log_format::decoded::damaged)
+    return detail::log_replay::damage(path, 0, "the segment header is unreadable");
   if (header.cluster != who.cluster || header.node != who.node || header.group != who.group ||
       header.incarnation != who.incarnation || header.sequence != sequence)
-    return log_replay::damage(path, 0,
-                              "the segment belongs to another log, or to another position in this log");
+    return detail::log_replay::damage(
+        path, 0, "the segment belongs to another log, or to another position in this log");
   return {};
 }
 
 template <file_system FileSystem>
-failure log<FileSystem>::read_segment(const log_format::segment_header& header, std::string& bytes) {
+failure log<FileSystem>::read_segment(const detail::log_format::segment_header& header, std::string& bytes) {
   result<file> f = directory_.open_segment(header.sequence);
   if (!f) return f.error();
   const result<std::uint64_t> size = fs_->size(*f);
@@ -130,25 +130,26 @@ failure log<FileSystem>::read_segment(const log_format::segment_header& header, 
 }
 
 template <file_system FileSystem>
-failure log<FileSystem>::check_unused(const std::vector<log_format::segment_header>& headers,
-                                      std::size_t last, const log_replay& replayed) {
+failure log<FileSystem>::check_unused(const std::vector<detail::log_format::segment_header>& headers,
+                                      std::size_t last, const detail::log_replay& replayed) {
   const std::string before = directory_.segment_path(headers[last - 1].sequence);
   std::string bytes;
   if (failure f = read_segment(headers[last], bytes)) return f;
   if (last + 1 == headers.size() &&
-      !log_replay::find_proof(bytes, headers[last], log_format::segment_header_bytes,
-                              replayed.last_frame() + 1))
+      !detail::log_replay::find_proof(bytes, headers[last], detail::log_format::segment_header_bytes,
+                                      replayed.last_frame() + 1))
     return {};
-  return log_replay::damage(before, replayed.end().offset,
-                            "the segment has no end marker (seal), although the next segment is in use");
+  return detail::log_replay::damage(
+      before, replayed.end().offset,
+      "the segment has no end marker (seal), although the next segment is in use");
 }
 
 template <file_system FileSystem>
-failure log<FileSystem>::settle(const std::vector<log_format::segment_header>& headers,
-                                const log_replay& replayed, const std::string& bytes,
+failure log<FileSystem>::settle(const std::vector<detail::log_format::segment_header>& headers,
+                                const detail::log_replay& replayed, const std::string& bytes,
                                 std::optional<std::uint64_t> seal, bool drop_last) {
-  const log_replay::ending& end = replayed.end();
-  const log_format::segment_header& header = headers.back();
+  const detail::log_replay::ending& end = replayed.end();
+  const detail::log_format::segment_header& header = headers.back();
   if (drop_last)
     if (failure f = fs_->remove(directory_.segment_path(header.sequence + 1))) return f;
   if (failure f = directory_.remove_leftovers(headers.front().sequence - 1)) return f;
@@ -168,7 +169,7 @@ failure log<FileSystem>::settle(const std::vector<log_format::segment_header>& h
 
 template <file_system FileSystem>
 failure log<FileSystem>::rewrite_seal(std::uint64_t sequence, std::uint64_t offset) {
-  char bytes[log_format::frame_header_bytes] = {};
+  char bytes[detail::log_format::frame_header_bytes] = {};
   result<file> f = directory_.open_segment(sequence);
   if (!f) return f.error();
   const result<std::size_t> got = fs_->read(*f, offset, bytes);
@@ -179,10 +180,10 @@ failure log<FileSystem>::rewrite_seal(std::uint64_t sequence, std::uint64_t offs
 }
 
 template <file_system FileSystem>
-failure log<FileSystem>::adopt(const std::vector<log_format::segment_header>& headers, log_replay& replayed,
-                               recovered_log& out) {
+failure log<FileSystem>::adopt(const std::vector<detail::log_format::segment_header>& headers,
+                               detail::log_replay& replayed, recovered_log& out) {
   const std::optional<std::size_t> reset = replayed.reset_in();
-  for (const log_format::segment_header& h : headers) {
+  for (const detail::log_format::segment_header& h : headers) {
     if (reset == segments_.size()) release_to_ = h.sequence;  // it becomes the first one, at once
     segments_.push_back({h.sequence, h.capacity, h.base, true});
     note_truncation(replayed.lowest_truncations()[segments_.size() - 1], segments_.size());

@@ -13,7 +13,7 @@
 #include "confman/detail/storage/log_format.hpp"
 #include "confman/error.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // Replays segments in order. How it tells damage from a torn tail: a batch is written only after the one
 // before was synced, or together with it before one sync; each frame, each segment header and the identity
@@ -133,7 +133,7 @@ class log_replay {
   std::vector<std::pair<std::uint64_t, std::uint64_t>> frames_;  // of this segment: number, offset
 };
 
-}  // namespace confman
+}  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/storage/impl/log_replay.ipp"

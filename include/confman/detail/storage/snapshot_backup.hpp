@@ -14,9 +14,7 @@
 #include "confman/detail/storage/snapshot_store.hpp"
 #include "confman/storage/log.hpp"
 
-namespace confman {
-
-namespace detail {
+namespace confman::detail {
 
 // Whether a file with this description could be read again.
 [[nodiscard]] inline failure check_import(const log_options& identity, const snapshot_meta& meta) {
@@ -28,7 +26,7 @@ namespace detail {
       if (m.address.size() > 0xffff)
         return {errc::bad_option, "restore: the address of member " + std::to_string(m.id.value()) + " has " +
                                       std::to_string(m.address.size()) + " bytes, but the limit is 65,535"};
-  const auto head = confman::snapshot_format::encode({identity.cluster, identity.group, {}, meta});
+  const auto head = confman::detail::snapshot_format::encode({identity.cluster, identity.group, {}, meta});
   return head ? failure{} : head.error();
 }
 
@@ -39,13 +37,13 @@ template <file_system FileSystem, class GoOn>
   result<typename FileSystem::file> f = fs.open_file(to, open_mode::create);
   if (!f) return f.error();
   if (failure e = fs.resize(*f, 0)) return e;
-  std::string piece(confman::snapshot_format::max_block_bytes, '\0');
+  std::string piece(confman::detail::snapshot_format::max_block_bytes, '\0');
   std::uint64_t unsynced = 0;
   for (std::uint64_t at = 0; at < from.size();) {
     if (failure e = go_on()) return e;
     const result<std::size_t> got = from.read_raw(at, {piece.data(), piece.size()});
     if (!got) return got.error();
-    if (*got == 0) return confman::snapshot_format::damage(from.path(), at, "the file is truncated");
+    if (*got == 0) return confman::detail::snapshot_format::damage(from.path(), at, "the file is truncated");
     const std::string_view bytes(piece.data(), *got);
     if (failure e = fs.write(*f, at, {&bytes, 1})) return e;
     at += *got;
@@ -55,8 +53,6 @@ template <file_system FileSystem, class GoOn>
   }
   return fs.sync(*f);
 }
-
-}  // namespace detail
 
 // Copies the snapshot at `at`, verified, to `path`: aside, synced, renamed. The file is all that
 // import_snapshot() needs. One thread, the store's. Errors: bad_option (there is a file already),
@@ -151,4 +147,4 @@ template <file_system FileSystem>
   return created.error();
 }
 
-}  // namespace confman
+}  // namespace confman::detail

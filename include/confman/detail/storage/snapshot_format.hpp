@@ -10,7 +10,7 @@
 #include "confman/detail/storage/log_format.hpp"
 #include "confman/error.hpp"
 
-namespace confman::snapshot_format {
+namespace confman::detail::snapshot_format {
 
 inline constexpr std::uint32_t version = 1;
 inline constexpr std::size_t block_head_bytes = 16;
@@ -93,7 +93,7 @@ struct partial_key {
 [[nodiscard]] CONFMAN_DECL bool is_temporary_name(std::string_view name) noexcept;
 [[nodiscard]] CONFMAN_DECL std::optional<partial_key> parse_partial_name(std::string_view name);
 
-}  // namespace confman::snapshot_format
+}  // namespace confman::detail::snapshot_format
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/storage/impl/snapshot_format.ipp"

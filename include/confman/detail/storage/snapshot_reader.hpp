@@ -13,7 +13,7 @@
 #include "confman/detail/storage/snapshot_format.hpp"
 #include "confman/storage/file_system.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // The blocks of a file that begins like a snapshot, from the first one on, each proven by its checksum.
 // Memory: one block. Used by the classes below and by snapshot_receiver.
@@ -212,4 +212,4 @@ class snapshot_reader {
   std::string compressed_;  // the stored form of a block
 };
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -11,7 +11,7 @@
 
 #include "confman/detail/storage/snapshot_store.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // From snapshot_store::receive(). One thread at a time, the store's. When it is destroyed before a successful
 // finish(), the part received stays for the next attempt. A restart trusts of it only the blocks whose
@@ -188,4 +188,4 @@ class snapshot_receiver {
   failure failed_;
 };
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -12,7 +12,7 @@
 #include "confman/detail/storage/snapshot_format.hpp"
 #include "confman/detail/storage/snapshot_reader.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 struct snapshot_options {
   // The cluster and group that the snapshots belong to: the same on every member.
@@ -287,7 +287,7 @@ class snapshot_store {
   std::uint64_t next_temporary_ = 1;
 };
 
-}  // namespace confman
+}  // namespace confman::detail
 
 #include "confman/detail/storage/snapshot_receiver.hpp"
 #include "confman/detail/storage/snapshot_writer.hpp"

@@ -10,7 +10,7 @@
 #include "confman/detail/storage/compression.hpp"
 #include "confman/detail/storage/snapshot_store.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // From snapshot_store::begin(). One thread at a time, the store's. Without a successful commit() the file is
 // removed when this is destroyed. The same meta and blocks give the same bytes (with compression: with the
@@ -156,4 +156,4 @@ class snapshot_writer {
   std::string compressed_;
 };
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -15,7 +15,7 @@
 #include "confman/storage/file_system.hpp"
 #include "confman/storage/log_options.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // How far the preparation of the next segment has come.
 enum class preparation {
@@ -185,4 +185,4 @@ class spare_segments {
   failure trouble_;
 };
 
-}  // namespace confman
+}  // namespace confman::detail

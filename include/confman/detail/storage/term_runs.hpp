@@ -8,7 +8,7 @@
 
 #include "confman/api/core/ids.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // The terms of entries as runs: a log has few terms.
 class term_runs {
@@ -38,4 +38,4 @@ class term_runs {
   std::vector<std::pair<log_index, term_t>> runs_;  // the first entry of each run, and its term
 };
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -17,6 +17,8 @@ namespace confman {
 class loopback_transport;
 class tcp_transport;
 
+namespace detail {
+
 // See docs/develop/custom-policies.md for what each function does. Those that a transport lacks do nothing.
 class any_transport {
  public:
@@ -38,8 +40,6 @@ class any_transport {
   [[nodiscard]] virtual std::optional<result<cluster_id>> ask_cluster(
       incarnation_id incarnation, const std::atomic<bool>& cancelled) const = 0;
 };
-
-namespace detail {
 
 template <class Transport>
 class transport_behind final : public any_transport {
@@ -95,4 +95,5 @@ class transport_behind final : public any_transport {
 };
 
 }  // namespace detail
+
 }  // namespace confman

@@ -15,7 +15,7 @@
 #include "confman/api/core/ids.hpp"
 #include "confman/error.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // Why a connection, of a member or of a client, was not let in.
 enum class refusal_reason : std::uint8_t {
@@ -89,4 +89,4 @@ struct connection_counters {
   std::map<node_id, std::shared_ptr<link>> links_;
 };
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -18,7 +18,7 @@
 #include "confman/wire/gather_buffer.hpp"
 #include "confman/wire/message_codec.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 inline constexpr std::uint16_t protocol_version = newest_format;         // the newest that this build speaks
 inline constexpr std::uint16_t oldest_protocol_version = oldest_format;  // and the oldest
@@ -162,7 +162,7 @@ struct hello_expectation {
 // unknown_peer with a sentence that says what differs, where, and what to do.
 [[nodiscard]] CONFMAN_DECL failure check_hello(const hello& theirs, const hello_expectation& ours);
 
-}  // namespace confman
+}  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/transport/impl/framing.ipp"

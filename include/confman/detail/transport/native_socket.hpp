@@ -3,7 +3,7 @@
 
 #include <cstdint>
 
-namespace confman {
+namespace confman::detail {
 
 #if defined(_WIN32)
 using native_socket = std::uintptr_t;  // a SOCKET
@@ -12,4 +12,4 @@ using native_socket = std::uintptr_t;  // a SOCKET
 using native_socket = int;
 #endif
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -23,13 +23,11 @@
 #include "confman/api/core/shared_bytes.hpp"
 #include "confman/error.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // The largest enumerator a reader accepts; specialise it for enums whose values come from peers or disks.
 template <class Enum>
 inline constexpr std::uint64_t last_enumerator = std::numeric_limits<std::uint64_t>::max();
-
-namespace detail {
 
 template <class T>
 struct is_vector : std::false_type {};
@@ -64,8 +62,6 @@ template <class U>
   }
   return value;
 }
-
-}  // namespace detail
 
 // A sink that only counts.
 class byte_counter {
@@ -319,4 +315,4 @@ class bounded_reader {
   bool sliced_ = false;
 };
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -9,7 +9,7 @@
 #include "confman/api/core/configuration.hpp"
 #include "confman/sim/scenario.hpp"
 
-namespace confman::sim {
+namespace confman::sim::detail {
 
 // A member is reached where the log says that it is, where the options of the asking process say so, or where
 // it was heard from; and a member that can reach another one is reached by it as well, over the same
@@ -70,4 +70,4 @@ class address_book {
   std::array<view, size> views_{};
 };
 
-}  // namespace confman::sim
+}  // namespace confman::sim::detail

@@ -11,7 +11,7 @@
 #include "confman/sim/application.hpp"
 #include "confman/sim/detail/node.hpp"
 
-namespace confman::sim {
+namespace confman::sim::detail {
 
 // They live and die with the processes of their members, call the members' groups as clients do, and are
 // called back by events of the world. Every write of theirs is checked like that of any client.
@@ -57,4 +57,4 @@ class applications {
   bool stopped_ = false;
 };
 
-}  // namespace confman::sim
+}  // namespace confman::sim::detail

@@ -9,7 +9,7 @@
 #include "confman/sim/disk.hpp"
 #include "confman/sim/timeline.hpp"
 
-namespace confman::sim {
+namespace confman::sim::detail {
 
 enum class decision_kind : std::uint8_t {
   // faults
@@ -108,4 +108,4 @@ struct decision {
   friend bool operator==(const decision&, const decision&) = default;
 };
 
-}  // namespace confman::sim
+}  // namespace confman::sim::detail

@@ -5,7 +5,11 @@
 
 #include "confman/detail/core/random.hpp"
 
-namespace confman::sim {
+namespace confman::sim::detail {
+using namespace confman::detail;
+}
+
+namespace confman::sim::detail {
 
 // A seeded source of decisions. Two dice with the same seed decide alike, for ever and on every machine.
 // Draw at most once among the arguments of a call or the operands of a sum: each compiler evaluates those in
@@ -46,4 +50,4 @@ class dice {
   random_source source_;
 };
 
-}  // namespace confman::sim
+}  // namespace confman::sim::detail

@@ -3,7 +3,7 @@
 
 #include <cstdint>
 
-namespace confman::sim {
+namespace confman::sim::detail {
 
 enum class event_kind : std::uint8_t {
   tick,         // a node's clock
@@ -36,4 +36,4 @@ struct event {
   std::uint32_t slot = 0;  // which message, client, partition or peer
 };
 
-}  // namespace confman::sim
+}  // namespace confman::sim::detail

@@ -7,7 +7,7 @@
 
 #include "confman/sim/detail/node.hpp"
 
-namespace confman::sim {
+namespace confman::sim::detail {
 
 // Damage is drawn only where it can be survived, so that what is lost all the same is the product's fault.
 // Looked at only when damage is drawn; what it costs doesn't matter.
@@ -46,4 +46,4 @@ class fault_atlas {
   const std::vector<std::unique_ptr<node>>& nodes_;
 };
 
-}  // namespace confman::sim
+}  // namespace confman::sim::detail

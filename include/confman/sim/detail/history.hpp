@@ -26,7 +26,7 @@
 #include "confman/sim/scenario.hpp"
 #include "confman/sim/statistics.hpp"
 
-namespace confman::sim {
+namespace confman::sim::detail {
 
 enum class call_kind : std::uint8_t {
   put,
@@ -287,4 +287,4 @@ void history::finish(const TermAt& term_at) {
   }
 }
 
-}  // namespace confman::sim
+}  // namespace confman::sim::detail

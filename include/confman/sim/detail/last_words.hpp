@@ -13,6 +13,8 @@ namespace confman::sim {
 
 class world;
 
+namespace detail {
+
 // While it lives, the signals of a failed assertion (SIGABRT), of a wild pointer and the like, and of a world
 // that takes more than a minute of a processor (SIGVTALRM; ten under a sanitizer, which also keeps those of
 // pointers, as it says more about them) print the seed, the scenario, what happened last and the commands
@@ -42,5 +44,7 @@ class last_words {
   std::uint64_t seed_ = 0;
   const world* world_ = nullptr;
 };
+
+}  // namespace detail
 
 }  // namespace confman::sim

@@ -11,7 +11,7 @@
 #include "confman/sim/detail/dice.hpp"
 #include "confman/sim/detail/node.hpp"
 
-namespace confman::sim {
+namespace confman::sim::detail {
 
 // What the owners of live sessions believe, next to what the cluster has done (invariants 18 and 19). Throws
 // violation.
@@ -115,4 +115,4 @@ class lock_users {
   bool last_round_ = false;
 };
 
-}  // namespace confman::sim
+}  // namespace confman::sim::detail

@@ -11,7 +11,11 @@
 #include "confman/api/core/ids.hpp"
 #include "confman/detail/storage/log_format.hpp"
 
-namespace confman::sim {
+namespace confman::sim::detail {
+using namespace confman::detail;
+}
+
+namespace confman::sim::detail {
 
 // Knows the log's format and rules (docs/format/log.md), but nothing of what the log does: it sees the
 // batches that the log is given and when they were synced. O(1) amortised.
@@ -126,4 +130,4 @@ class log_account {
   std::uint64_t largest_ = 0;  // capacity of any segment
 };
 
-}  // namespace confman::sim
+}  // namespace confman::sim::detail

@@ -10,7 +10,7 @@
 #include "confman/sim/detail/trace.hpp"
 #include "confman/sim/scenario.hpp"
 
-namespace confman::sim {
+namespace confman::sim::detail {
 
 // One process's account of what it keeps. on_step() after each of its inputs costs O(1) per entry, and O(1)
 // per peer of a leader. A limit that is broken throws sim::violation.
@@ -92,4 +92,4 @@ class memory_check {
   std::size_t tail_bytes_ = 0;
 };
 
-}  // namespace confman::sim
+}  // namespace confman::sim::detail

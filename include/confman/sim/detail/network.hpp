@@ -18,7 +18,7 @@
 #include "confman/sim/statistics.hpp"
 #include "confman/sim/timeline.hpp"
 
-namespace confman::sim {
+namespace confman::sim::detail {
 
 // Draws each message's fate when it is sent, and schedules its delivery (event_kind::deliver, slot = message)
 // for what arrives. With scenario::encode a message travels as the bytes of the real codec.
@@ -113,4 +113,4 @@ class network {
   std::vector<old_message> answers_;  // ... to a new leader
 };
 
-}  // namespace confman::sim
+}  // namespace confman::sim::detail

@@ -30,7 +30,7 @@
 #include "confman/sim/timeline.hpp"
 #include "confman/storage/log.hpp"
 
-namespace confman::sim {
+namespace confman::sim::detail {
 
 // What every part of a world shares.
 struct environment {
@@ -325,4 +325,4 @@ class node final : private group_owner {
   std::optional<group> group_;
 };
 
-}  // namespace confman::sim
+}  // namespace confman::sim::detail

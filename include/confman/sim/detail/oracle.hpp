@@ -14,7 +14,11 @@
 #include "confman/sim/detail/trace.hpp"
 #include "confman/sim/statistics.hpp"
 
-namespace confman::sim {
+namespace confman::sim::detail {
+using namespace confman::detail;
+}
+
+namespace confman::sim::detail {
 
 // Knows what no node knows: what is on every platter, who voted for whom, what was ever committed. Every
 // check is O(1) per event or per entry. A broken promise throws sim::violation, which names the invariant (1
@@ -233,4 +237,4 @@ class oracle {
   std::vector<std::optional<std::uint64_t>> states_;                 // by index: hash of the state
 };
 
-}  // namespace confman::sim
+}  // namespace confman::sim::detail

@@ -10,7 +10,11 @@
 #include "confman/detail/partition/route_operation.hpp"
 #include "confman/sim/timeline.hpp"
 
-namespace confman::sim::partitions {
+namespace confman::sim::detail {
+using namespace confman::detail;
+}
+
+namespace confman::sim::detail::partitions {
 
 // The invariants of a partitioned world: tests/scale/README.md.
 enum class promise : std::uint8_t {
@@ -112,4 +116,4 @@ inline constexpr std::string_view bank_prefix = "/bank/";
 // One line for a person.
 [[nodiscard]] std::string describe(const call& c);
 
-}  // namespace confman::sim::partitions
+}  // namespace confman::sim::detail::partitions

@@ -12,7 +12,7 @@
 #include "confman/detail/map/map_state.hpp"
 #include "confman/sim/detail/partition_call.hpp"
 
-namespace confman::sim::partitions {
+namespace confman::sim::detail::partitions {
 
 // Executes each entry on a map of its own when the first replica does, and notes how the users' keys change.
 // It knows nothing of routing, sessions or two phases. The functions that are told something throw
@@ -103,4 +103,4 @@ class judge {
   std::map<std::string, std::vector<std::uint64_t>> owed_;
 };
 
-}  // namespace confman::sim::partitions
+}  // namespace confman::sim::detail::partitions

@@ -12,7 +12,7 @@
 #include "confman/detail/partition/host_write.hpp"
 #include "confman/sim/detail/partition_call.hpp"
 
-namespace confman::sim::partitions {
+namespace confman::sim::detail::partitions {
 
 // One replica, as its host has it.
 struct replica_picture {
@@ -46,4 +46,4 @@ struct picture {
 // The first thing that isn't as it should be when no fault and no work has come for a while.
 [[nodiscard]] std::optional<invariant_violation> unsettled(const picture& cluster);
 
-}  // namespace confman::sim::partitions
+}  // namespace confman::sim::detail::partitions

@@ -11,7 +11,7 @@
 #include "confman/detail/partition/host_options.hpp"
 #include "confman/sim/detail/partition_call.hpp"
 
-namespace confman::sim::partitions {
+namespace confman::sim::detail::partitions {
 
 // The faults of a world; a plan has some of these.
 enum trouble : unsigned {
@@ -84,4 +84,4 @@ struct run_result {
 // happens.
 [[nodiscard]] run_result run(const plan& p, const std::function<void(const std::string&)>& trace = {});
 
-}  // namespace confman::sim::partitions
+}  // namespace confman::sim::detail::partitions

@@ -14,7 +14,7 @@
 #include "confman/sim/detail/history.hpp"
 #include "confman/sim/detail/node.hpp"
 
-namespace confman::sim {
+namespace confman::sim::detail {
 
 // What members say of the past, next to the committed changes (invariants 24 and 25). Throws violation.
 class past_account {
@@ -69,4 +69,4 @@ class past_readers {
   std::deque<std::pair<node_id, map_snapshot>> held_;
 };
 
-}  // namespace confman::sim
+}  // namespace confman::sim::detail

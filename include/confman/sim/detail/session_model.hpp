@@ -9,7 +9,11 @@
 
 #include "confman/api/map/limits.hpp"
 
-namespace confman::sim {
+namespace confman::sim::detail {
+using namespace confman::detail;
+}
+
+namespace confman::sim::detail {
 
 // The map keeps tables that are fast, small and part of its snapshots; this keeps two maps. It is fed with
 // the commands in the order of the log.
@@ -90,4 +94,4 @@ class session_model {
   std::map<std::uint64_t, session> sessions_;
 };
 
-}  // namespace confman::sim
+}  // namespace confman::sim::detail

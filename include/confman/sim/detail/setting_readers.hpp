@@ -11,7 +11,7 @@
 #include "confman/sim/detail/node.hpp"
 #include "confman/sim/detail/past_readers.hpp"
 
-namespace confman::sim {
+namespace confman::sim::detail {
 
 // The values of settings whose rules refuse the odd writes, next to the committed changes (invariant 26).
 // Throws violation.
@@ -58,4 +58,4 @@ class setting_readers {
   std::vector<std::unique_ptr<program>> programs_;  // by node
 };
 
-}  // namespace confman::sim
+}  // namespace confman::sim::detail

@@ -4,7 +4,7 @@
 #include "confman/sim/detail/dice.hpp"
 #include "confman/sim/scenario.hpp"
 
-namespace confman::sim {
+namespace confman::sim::detail {
 
 // The scenario as one node sees it, the next time it starts: with scenario::mixed its limits are drawn anew.
 // What all must agree on (ticks, the members' names) stays.
@@ -25,4 +25,4 @@ namespace confman::sim {
   return s.piece_bytes * s.piece_window < 4000;
 }
 
-}  // namespace confman::sim
+}  // namespace confman::sim::detail

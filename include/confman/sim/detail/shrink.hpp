@@ -15,7 +15,7 @@
 #pragma push_macro("small")
 #undef small
 
-namespace confman::sim::shrink {
+namespace confman::sim::detail::shrink {
 
 // How a run in a process of its own ended.
 struct verdict {
@@ -56,6 +56,6 @@ struct outcome {
 [[nodiscard]] bool to_file(const scenario& plan, const settings& how, const std::string& path,
                            const std::string& command);
 
-}  // namespace confman::sim::shrink
+}  // namespace confman::sim::detail::shrink
 
 #pragma pop_macro("small")

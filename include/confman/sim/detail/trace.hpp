@@ -12,7 +12,7 @@
 #include "confman/sim/timeline.hpp"
 #include "confman/sim/violation.hpp"
 
-namespace confman::sim {
+namespace confman::sim::detail {
 
 enum class step : std::uint8_t {
   start,
@@ -126,4 +126,4 @@ class trace {
   bool echo_;
 };
 
-}  // namespace confman::sim
+}  // namespace confman::sim::detail

@@ -10,7 +10,11 @@
 #include "confman/detail/group/snapshot_transfer.hpp"
 #include "confman/sim/detail/trace.hpp"
 
-namespace confman::sim {
+namespace confman::sim::detail {
+using namespace confman::detail;
+}
+
+namespace confman::sim::detail {
 
 // One process's account of the pieces that it reads for others. A limit that is broken throws sim::violation.
 class transfer_check {
@@ -59,4 +63,4 @@ class transfer_check {
   tick_count refilled_ = 0;
 };
 
-}  // namespace confman::sim
+}  // namespace confman::sim::detail

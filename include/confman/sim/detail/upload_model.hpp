@@ -11,7 +11,11 @@
 #include "confman/api/map/command.hpp"
 #include "confman/api/map/limits.hpp"
 
-namespace confman::sim {
+namespace confman::sim::detail {
+using namespace confman::detail;
+}
+
+namespace confman::sim::detail {
 
 // Fed with the commands in the order of the log; `now` is log time.
 class upload_model {
@@ -82,4 +86,4 @@ class upload_model {
   std::map<id, upload> uploads_;
 };
 
-}  // namespace confman::sim
+}  // namespace confman::sim::detail

@@ -12,7 +12,7 @@
 #include "confman/sim/detail/history.hpp"
 #include "confman/sim/detail/node.hpp"
 
-namespace confman::sim {
+namespace confman::sim::detail {
 
 // What one watcher was given so far, next to the committed changes of its prefix (invariant 17). It outlives
 // a watch: a watcher that goes on at another node continues the same account.
@@ -134,4 +134,4 @@ class watchers {
   bool troubled_ = true;  // until everything is to be taken
 };
 
-}  // namespace confman::sim
+}  // namespace confman::sim::detail

@@ -5,7 +5,7 @@
 #include "confman/detail/async/background_thread.hpp"
 #include "confman/detail/transport/quiet_thread.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 CONFMAN_DECL void background_thread::close() {
   const std::lock_guard lock(mutex_);
@@ -26,4 +26,4 @@ CONFMAN_DECL bool background_thread::begin() {
   }
 }
 
-}  // namespace confman
+}  // namespace confman::detail

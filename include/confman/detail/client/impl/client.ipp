@@ -99,23 +99,24 @@ CONFMAN_DECL failure client::last_failure() const {
 // --- writes
 
 CONFMAN_DECL write_result client::put(std::string_view key, std::string_view value, error_out error) {
-  return detail::blocking(engine_, detail::plan_write(command_kind::put, key, value), error);
+  return detail::blocking(engine_, detail::plan_write(detail::command_kind::put, key, value), error);
 }
 
 CONFMAN_DECL write_result client::erase(std::string_view key, error_out error) {
-  return detail::blocking(engine_, detail::plan_write(command_kind::erase, key, {}), error);
+  return detail::blocking(engine_, detail::plan_write(detail::command_kind::erase, key, {}), error);
 }
 
 CONFMAN_DECL write_result client::compare_exchange(std::string_view key, std::uint64_t expected_revision,
                                                    std::string_view value, error_out error) {
   return detail::blocking(
-      engine_, detail::plan_write(command_kind::compare_exchange, key, value, expected_revision), error);
+      engine_, detail::plan_write(detail::command_kind::compare_exchange, key, value, expected_revision),
+      error);
 }
 
 CONFMAN_DECL write_result client::compare_erase(std::string_view key, std::uint64_t expected_revision,
                                                 error_out error) {
-  return detail::blocking(engine_,
-                          detail::plan_write(command_kind::compare_erase, key, {}, expected_revision), error);
+  return detail::blocking(
+      engine_, detail::plan_write(detail::command_kind::compare_erase, key, {}, expected_revision), error);
 }
 
 CONFMAN_DECL commit_result client::commit(const transaction& t, error_out error) {
@@ -164,10 +165,10 @@ CONFMAN_DECL void client::list_pages(const list_options& what,
   const std::shared_ptr<detail::client_engine> engine = engine_;
   detail::page_reader pages(engine, engine->next_number(), detail::list_request(what), false);
   for (;;) {
-    protocol::answer answer = pages.next();
+    detail::protocol::answer answer = pages.next();
     if (answer.error) return error.set(std::move(answer.error));
     listing page;
-    detail::add_page(*engine, page, std::get<protocol::list_page>(answer.body));
+    detail::add_page(*engine, page, std::get<detail::protocol::list_page>(answer.body));
     if (!on_page(page) || answer.last) return error.set({});
   }
 }

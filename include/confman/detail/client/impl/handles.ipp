@@ -86,7 +86,8 @@ CONFMAN_DECL failure client_lock::release_and_wait() {
     const auto [error, first] = detail::wait_for(
         lease->engine,
         detail::plan_entry({detail::call_kind::read,
-                            protocol::holder{lease->lock, detail::freshness_of(linearizable)}, name}));
+                            detail::protocol::holder{lease->lock, detail::freshness_of(linearizable)},
+                            name}));
     if (error || !first || first->key() != lease->granted.place) return error;
     if (std::chrono::steady_clock::now() >= deadline)
       return {

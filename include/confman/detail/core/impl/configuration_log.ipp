@@ -8,9 +8,7 @@
 #include "confman/api/core/joint_change.hpp"
 #include "confman/detail/core/configuration_log.hpp"
 
-namespace confman {
-
-namespace detail {
+namespace confman::detail {
 
 constexpr char configuration_format = 1;
 constexpr std::size_t member_head_bytes = 8 + 8 + 1 + 2;
@@ -46,8 +44,6 @@ inline bool take_members(std::string_view& bytes, std::vector<member>& list) {
   }
   return true;
 }
-
-}  // namespace detail
 
 CONFMAN_DECL shared_bytes encode_configuration(const configuration& members) {
   std::string bytes(1, detail::configuration_format);
@@ -114,4 +110,4 @@ CONFMAN_DECL result<snapshot_meta> decode_snapshot_meta(std::string_view bytes) 
   return meta;
 }
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -2,7 +2,7 @@
 
 #include "confman/detail/core/raft_core.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 CONFMAN_DECL void raft_core::reset_election_timer() {
   election_elapsed_ = 0;
@@ -166,4 +166,4 @@ CONFMAN_DECL std::error_code raft_core::become_follower_of(const message& m) {
   return {};
 }
 
-}  // namespace confman
+}  // namespace confman::detail

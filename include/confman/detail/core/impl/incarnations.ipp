@@ -13,9 +13,7 @@
 
 #include "confman/detail/core/raft_core.hpp"
 
-namespace confman {
-
-namespace detail {
+namespace confman::detail {
 
 // The messages that we accept from an id that isn't in our configuration, because the sender may have a newer
 // one:
@@ -50,8 +48,6 @@ bool bind_members(std::initializer_list<std::vector<member>*> lists, Incarnation
   }
   return changed;
 }
-
-}  // namespace detail
 
 // --- whose word counts ---
 
@@ -167,4 +163,4 @@ CONFMAN_DECL void raft_core::bind_answered() {
   if (bound) append_configuration(std::move(next));
 }
 
-}  // namespace confman
+}  // namespace confman::detail

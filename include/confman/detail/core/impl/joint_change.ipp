@@ -7,9 +7,7 @@
 
 #include "confman/api/core/joint_change.hpp"
 
-namespace confman {
-
-namespace detail {
+namespace confman::detail {
 
 inline std::string member_name(node_id id) {
   return "member " + std::to_string(id.value());
@@ -144,8 +142,6 @@ inline failure check_list(const std::vector<member>& list) {
   return {};
 }
 
-}  // namespace detail
-
 CONFMAN_DECL failure check_configuration(const configuration& c) {
   if (c.incoming.empty()) return detail::broken(1, {}, "there is no voter");
   for (const auto* list : {&c.incoming, &c.outgoing, &c.learners, &c.learners_next})
@@ -246,4 +242,4 @@ CONFMAN_DECL result<configuration> leave_joint(const configuration& joint) {
   return next;
 }
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -4,7 +4,7 @@
 
 #include "confman/detail/core/raft_core.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // Learners and non-members never stand for election. A voter of priority 0 lets all others go first, but not
 // for ever. Say that in {1,2} node 2 has priority 0 and the longer log: node 1 asks for its vote in vain, or
@@ -117,4 +117,4 @@ CONFMAN_DECL void raft_core::resign() {
   check_invariants();
 }
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -4,7 +4,7 @@
 
 #include "confman/detail/core/raft_core.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // --- who is a voter ---
 
@@ -204,4 +204,4 @@ CONFMAN_DECL void raft_core::follow_commit() {
   }
 }
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -4,9 +4,7 @@
 
 #include "confman/detail/core/raft_core.hpp"
 
-namespace confman {
-
-namespace detail {
+namespace confman::detail {
 
 // Whether the log has an entry of the same index and term as the snapshot's end, but after another history.
 [[nodiscard]] inline bool diverges(const recovered_log& recovered, const snapshot_meta& snapshot) {
@@ -48,8 +46,6 @@ namespace detail {
     return bad("the newest snapshot", recovered.snapshot->at.term);
   return {};
 }
-
-}  // namespace detail
 
 CONFMAN_DECL failure snapshot_of_another_log(const snapshot_meta& snapshot) {
   return {errc::log_diverged,
@@ -115,8 +111,6 @@ CONFMAN_DECL raft_core::raft_core(const raft_options& options, configuration boo
   reset_election_timer();
 }
 
-namespace detail {
-
 template <class T, class... Types>
 concept one_of = (std::is_same_v<T, Types> || ...);
 
@@ -126,8 +120,6 @@ struct overloaded : Function... {
 };
 template <class... Function>
 overloaded(Function...) -> overloaded<Function...>;
-
-}  // namespace detail
 
 CONFMAN_DECL std::error_code raft_core::check_envelope(const message& m) const {
   if (m.cluster != options_.cluster || m.group != options_.group) return errc::wrong_cluster;
@@ -393,4 +385,4 @@ CONFMAN_DECL void raft_core::check_invariants() {
   checked_applied_ = applied_;
 }
 
-}  // namespace confman
+}  // namespace confman::detail

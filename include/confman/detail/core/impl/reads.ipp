@@ -4,7 +4,7 @@
 
 #include "confman/detail/core/raft_core.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 CONFMAN_DECL std::error_code raft_core::read(read_id id) {
   const leader_role* self = as_leader();
@@ -92,4 +92,4 @@ CONFMAN_DECL void raft_core::release_reads() {
   new_remote_reads_.clear();
 }
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -2,7 +2,7 @@
 
 #include "confman/detail/core/raft_core.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 CONFMAN_DECL raft_core::proposed raft_core::propose(shared_bytes command) {
   if (!is_leader()) return {errc::not_leader, {}};
@@ -328,4 +328,4 @@ CONFMAN_DECL std::error_code raft_core::on_commit_notice(const message& m, const
   return {};
 }
 
-}  // namespace confman
+}  // namespace confman::detail

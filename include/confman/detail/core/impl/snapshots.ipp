@@ -2,7 +2,7 @@
 
 #include "confman/detail/core/raft_core.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // After a crash the log either reaches the snapshot's end, with the same entry there: then it goes on after
 // it. Or the crash came between a snapshot's arrival and the log's reset: then the reset is done now (paper,
@@ -234,4 +234,4 @@ CONFMAN_DECL void raft_core::ask_silent_peers() {
   }
 }
 
-}  // namespace confman
+}  // namespace confman::detail

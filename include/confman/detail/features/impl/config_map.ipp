@@ -230,7 +230,7 @@ CONFMAN_DECL confman::metrics any_config_map::metrics() const {
   m.id = node_id(options_.self);  // also if the options are bad
   m.keys = map_->read().size();
   if (node_->forked()) return m;  // the parent's threads may have held any lock
-  const watch_hub::figures watches = node_->map().watches().measure();
+  const detail::watch_hub::figures watches = node_->map().watches().measure();
   m.watches = watches.watches;
   m.watches_lagged = watches.lagged;
   m.watch_history_bytes = watches.history_bytes;

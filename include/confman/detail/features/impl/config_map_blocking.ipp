@@ -89,7 +89,7 @@ CONFMAN_DECL any_config_map::any_config_map(options o, bool own_callbacks)
       owned_(own_callbacks ? detail::make_context_of_calls(events_) : nullptr),
       settings_(std::make_shared<detail::settings_of_map>(events_)) {}
 
-CONFMAN_DECL void any_config_map::live_in(std::shared_ptr<any_node> node) {
+CONFMAN_DECL void any_config_map::live_in(std::shared_ptr<detail::any_node> node) {
   node_ = std::move(node);
   map_ = &node_->map();
 }
@@ -123,7 +123,7 @@ CONFMAN_DECL any_config_map::executor_type any_config_map::own_executor() const 
   return owned_->get_executor();
 }
 
-CONFMAN_DECL const std::shared_ptr<any_node>& any_config_map::node_that_calls() const {
+CONFMAN_DECL const std::shared_ptr<detail::any_node>& any_config_map::node_that_calls() const {
   if (owned_) (void)owned_->start();
   return node_;
 }
@@ -137,7 +137,7 @@ CONFMAN_DECL failure any_config_map::start() {
   try {
     if (owned_ && !owned_->start()) return failure(errc::process_forked);
   } catch (const std::system_error&) {
-    return no_more_threads();
+    return detail::no_more_threads();
   }
   ended_ = std::make_shared<detail::blocking_read>();
   const auto started = std::make_shared<detail::blocking_read>();
@@ -162,7 +162,7 @@ CONFMAN_DECL failure any_config_map::wait() {
   return reason(*node, code);
 }
 
-CONFMAN_DECL failure any_config_map::reason(const any_node& node, std::error_code code) {
+CONFMAN_DECL failure any_config_map::reason(const detail::any_node& node, std::error_code code) {
   if (!code) return {};
   failure last = node.last_failure();
   return last.code == code ? last : failure(code, "config_map: " + code.message());
@@ -221,7 +221,7 @@ CONFMAN_DECL std::vector<map_entry> any_config_map::list(key_prefix prefix, cons
 
 CONFMAN_DECL void any_config_map::read_barrier(consistency freshness, std::error_code& error) const {
   error.clear();
-  const std::optional<read_mode> mode = freshness.wait_for;
+  const std::optional<detail::read_mode> mode = freshness.wait_for;
   if (!mode) return;
   if (!may_block()) {
     error = errc::would_deadlock;
@@ -261,7 +261,7 @@ CONFMAN_DECL std::optional<map_entry> any_config_map::get(std::string_view key, 
 CONFMAN_DECL detail::call_outcome<version> any_config_map::cluster_blocking(
     detail::cluster_request request, std::optional<std::string> backup_path) {
   if (!may_block()) return {failure(errc::would_deadlock)};
-  const bool has_deadline = request.what != cluster_operation::action::snapshot;
+  const bool has_deadline = request.what != detail::cluster_operation::action::snapshot;
   const auto operation = detail::make_blocking<detail::blocking_cluster>();
   operation->id = node_->next_operation();
   std::move(request).fill(*operation);
@@ -282,7 +282,7 @@ CONFMAN_DECL detail::call_outcome<version> any_config_map::cluster_blocking(
 
 CONFMAN_DECL failure any_config_map::backup(std::string path) {
   path = detail::from_here(path);
-  return cluster_blocking({cluster_operation::action::snapshot, {}, {}}, std::move(path)).error;
+  return cluster_blocking({detail::cluster_operation::action::snapshot, {}, {}}, std::move(path)).error;
 }
 
 CONFMAN_DECL detail::call_outcome<write_result> any_config_map::run_blocking(
@@ -302,73 +302,73 @@ CONFMAN_DECL detail::call_outcome<write_result> any_config_map::run_blocking(
 
 CONFMAN_DECL write_result any_config_map::put(std::string_view key, std::string_view value,
                                               const once& token_of_session, std::error_code& error) {
-  return write_blocking(command_kind::put, key, value, 0, error, token_of_session);
+  return write_blocking(detail::command_kind::put, key, value, 0, error, token_of_session);
 }
 
 CONFMAN_DECL write_result any_config_map::erase(std::string_view key, const once& token_of_session,
                                                 std::error_code& error) {
-  return write_blocking(command_kind::erase, key, {}, 0, error, token_of_session);
+  return write_blocking(detail::command_kind::erase, key, {}, 0, error, token_of_session);
 }
 
 CONFMAN_DECL write_result any_config_map::put(std::string_view key, std::string_view value,
                                               std::error_code& error) {
-  return write_blocking(command_kind::put, key, value, 0, error);
+  return write_blocking(detail::command_kind::put, key, value, 0, error);
 }
 
 CONFMAN_DECL write_result any_config_map::put(std::string_view key, std::string_view value) {
-  return write_throwing(command_kind::put, key, value, 0);
+  return write_throwing(detail::command_kind::put, key, value, 0);
 }
 
 CONFMAN_DECL write_result any_config_map::erase(std::string_view key, std::error_code& error) {
-  return write_blocking(command_kind::erase, key, {}, 0, error);
+  return write_blocking(detail::command_kind::erase, key, {}, 0, error);
 }
 
 CONFMAN_DECL write_result any_config_map::erase(std::string_view key) {
-  return write_throwing(command_kind::erase, key, {}, 0);
+  return write_throwing(detail::command_kind::erase, key, {}, 0);
 }
 
 CONFMAN_DECL write_result any_config_map::compare_exchange(std::string_view key,
                                                            std::uint64_t expected_revision,
                                                            std::string_view value, std::error_code& error) {
-  return write_blocking(command_kind::compare_exchange, key, value, expected_revision, error);
+  return write_blocking(detail::command_kind::compare_exchange, key, value, expected_revision, error);
 }
 
 CONFMAN_DECL write_result any_config_map::compare_erase(std::string_view key, std::uint64_t expected_revision,
                                                         std::error_code& error) {
-  return write_blocking(command_kind::compare_erase, key, {}, expected_revision, error);
+  return write_blocking(detail::command_kind::compare_erase, key, {}, expected_revision, error);
 }
 
 CONFMAN_DECL write_result any_config_map::compare_exchange(std::string_view key,
                                                            std::uint64_t expected_revision,
                                                            std::string_view value) {
-  return write_throwing(command_kind::compare_exchange, key, value, expected_revision);
+  return write_throwing(detail::command_kind::compare_exchange, key, value, expected_revision);
 }
 
 CONFMAN_DECL write_result any_config_map::compare_erase(std::string_view key,
                                                         std::uint64_t expected_revision) {
-  return write_throwing(command_kind::compare_erase, key, {}, expected_revision);
+  return write_throwing(detail::command_kind::compare_erase, key, {}, expected_revision);
 }
 
 CONFMAN_DECL write_result any_config_map::put(std::string_view key, std::string_view value, failure& error) {
-  return write_explained(command_kind::put, key, value, 0, error);
+  return write_explained(detail::command_kind::put, key, value, 0, error);
 }
 
 CONFMAN_DECL write_result any_config_map::erase(std::string_view key, failure& error) {
-  return write_explained(command_kind::erase, key, {}, 0, error);
+  return write_explained(detail::command_kind::erase, key, {}, 0, error);
 }
 
 CONFMAN_DECL write_result any_config_map::compare_exchange(std::string_view key,
                                                            std::uint64_t expected_revision,
                                                            std::string_view value, failure& error) {
-  return write_explained(command_kind::compare_exchange, key, value, expected_revision, error);
+  return write_explained(detail::command_kind::compare_exchange, key, value, expected_revision, error);
 }
 
 CONFMAN_DECL write_result any_config_map::compare_erase(std::string_view key, std::uint64_t expected_revision,
                                                         failure& error) {
-  return write_explained(command_kind::compare_erase, key, {}, expected_revision, error);
+  return write_explained(detail::command_kind::compare_erase, key, {}, expected_revision, error);
 }
 
-CONFMAN_DECL write_result any_config_map::write_explained(command_kind kind, std::string_view key,
+CONFMAN_DECL write_result any_config_map::write_explained(detail::command_kind kind, std::string_view key,
                                                           std::string_view value, std::uint64_t expected,
                                                           failure& error) {
   result<detail::prepared_write> write = detail::prepare(options_, kind, key, value, expected, {});
@@ -379,7 +379,7 @@ CONFMAN_DECL write_result any_config_map::write_explained(command_kind kind, std
   return done.value;
 }
 
-CONFMAN_DECL write_result any_config_map::write_throwing(command_kind kind, std::string_view key,
+CONFMAN_DECL write_result any_config_map::write_throwing(detail::command_kind kind, std::string_view key,
                                                          std::string_view value, std::uint64_t expected) {
   return detail::or_throw([&](failure& error) { return write_explained(kind, key, value, expected, error); });
 }
@@ -404,19 +404,20 @@ CONFMAN_DECL commit_result any_config_map::commit(const transaction& t) {
 }
 
 CONFMAN_DECL failure any_config_map::change_members(std::vector<member_change> changes) {
-  return cluster_blocking({cluster_operation::action::change_members, std::move(changes), {}}).error;
+  return cluster_blocking({detail::cluster_operation::action::change_members, std::move(changes), {}}).error;
 }
 
 CONFMAN_DECL failure any_config_map::change_members(std::vector<member_change> changes, forced_t) {
-  return cluster_blocking({cluster_operation::action::change_members, std::move(changes), {}, true}).error;
+  return cluster_blocking({detail::cluster_operation::action::change_members, std::move(changes), {}, true})
+      .error;
 }
 
 CONFMAN_DECL failure any_config_map::transfer_leadership(std::uint64_t to) {
-  return cluster_blocking({cluster_operation::action::transfer, {}, node_id(to)}).error;
+  return cluster_blocking({detail::cluster_operation::action::transfer, {}, node_id(to)}).error;
 }
 
 CONFMAN_DECL result<version> any_config_map::take_snapshot() {
-  const auto answer = cluster_blocking({cluster_operation::action::snapshot, {}, {}});
+  const auto answer = cluster_blocking({detail::cluster_operation::action::snapshot, {}, {}});
   if (answer.error) return answer.error;
   return answer.value;
 }
@@ -424,12 +425,12 @@ CONFMAN_DECL result<version> any_config_map::take_snapshot() {
 CONFMAN_DECL std::uint64_t any_config_map::open_session(std::chrono::milliseconds time_to_live,
                                                         std::error_code& error) {
   const auto done =
-      run_blocking(detail::prepare_session(options_, command_kind::session_open, 0, time_to_live));
+      run_blocking(detail::prepare_session(options_, detail::command_kind::session_open, 0, time_to_live));
   error = done.error.code;
   return done.value.revision;
 }
 
-CONFMAN_DECL write_result any_config_map::write_blocking(command_kind kind, std::string_view key,
+CONFMAN_DECL write_result any_config_map::write_blocking(detail::command_kind kind, std::string_view key,
                                                          std::string_view value, std::uint64_t expected,
                                                          std::error_code& error,
                                                          const once& token_of_session) {

@@ -228,11 +228,11 @@ CONFMAN_DECL tcp_options any_config_map::options_of_tcp() {
   tcp_options tcp = detail::translate_tcp(options_);
   tcp.tls = options_.tls;
   tcp.warn_without_tls = options_.clients.enabled;
-  tcp.counters = connections_ = std::make_shared<connection_counters>();
+  tcp.counters = connections_ = std::make_shared<detail::connection_counters>();
   const auto clients = std::make_shared<detail::client_service>(*this, connections_);
   clients_ = clients;
   // The transport has stopped before the map gives the service up.
-  tcp.on_client = [service = clients.get()](native_socket descriptor) { service->take(descriptor); };
+  tcp.on_client = [service = clients.get()](detail::native_socket descriptor) { service->take(descriptor); };
   return tcp;
 }
 

@@ -233,20 +233,20 @@ inline result<survived_state> load_survivor(const std::string& survivor, const s
 }  // namespace detail
 
 CONFMAN_DECL failure restore(const std::string& backup, const options& o) {
-  const result<node_options> n = detail::translate_new_member(o, "restore");
+  const result<detail::node_options> n = detail::translate_new_member(o, "restore");
   if (!n) return n.error();
   if (failure f = detail::check_directory_is_new(o.directory)) return f;
   native_file_system fs;
-  const auto from = snapshot_reader<native_file_system>::open(fs, backup);
+  const auto from = detail::snapshot_reader<native_file_system>::open(fs, backup);
   if (!from) return from.error();
   if (from->header().cluster == n->log.cluster) return detail::same_cluster("the backup '" + backup + "'", o);
-  const auto made = import_snapshot(fs, backup, o.directory, n->log, n->members);
+  const auto made = detail::import_snapshot(fs, backup, o.directory, n->log, n->members);
   return made ? failure{} : made.error();
 }
 
 CONFMAN_DECL result<recovery_report> recover_lost_majority(const std::string& survivor, const options& o,
                                                            lost_writes confirmation) {
-  const result<node_options> n = detail::translate_new_member(o, "recovery");
+  const result<detail::node_options> n = detail::translate_new_member(o, "recovery");
   if (!n) return n.error();
   if (o.members.size() != 1)
     return failure(errc::bad_option,
@@ -258,16 +258,16 @@ CONFMAN_DECL result<recovery_report> recover_lost_majority(const std::string& su
                    "recovery: '" + o.directory +
                        "' is the root of a drive, but recovery needs a parent directory for a temporary copy "
                        "of the surviving member's data: choose a subdirectory. Nothing was changed");
-  const result<log_format::identity> who = detail::read_identity(survivor);
+  const result<detail::log_format::identity> who = detail::read_identity(survivor);
   if (!who) return who.error();
-  if (who->group == all_groups)
+  if (who->group == detail::all_groups)
     return failure(errc::bad_option, "recovery: '" + survivor +
                                          "' belongs to a partitioned_map, and only a config_map can be "
                                          "recovered from one surviving member. Nothing was changed");
   native_file_system fs;
   if (who->cluster == n->log.cluster || detail::name_in(fs, survivor) == o.cluster)
     return detail::same_cluster("'" + survivor + "'", o);
-  const auto lock = fs.lock(survivor + '/' + log_format::lock_name);
+  const auto lock = fs.lock(survivor + '/' + detail::log_format::lock_name);
   if (!lock) return lock.error();
   detail::scratch_directory scratch(detail::without_slashes(o.directory) + ".recovery");
   if (failure f = scratch.copy_from(survivor)) return f;
@@ -279,7 +279,7 @@ CONFMAN_DECL result<recovery_report> recover_lost_majority(const std::string& su
                                          "lost_writes::i_know_that_acknowledged_writes_may_be_lost");
   if (o.on_log) o.on_log({severity::warning, event_kind::life, errc::outcome_unknown, state->report.what});
   if (o.on_event) o.on_event({errc::outcome_unknown, state->report.what});
-  const auto made = import_snapshot(fs, state->snapshot, o.directory, n->log, n->members);
+  const auto made = detail::import_snapshot(fs, state->snapshot, o.directory, n->log, n->members);
   if (!made) return made.error();
   return state->report;
 }

@@ -4,7 +4,7 @@
 #include "confman/detail/gossip/message.hpp"
 #include "confman/detail/wire/archive.hpp"
 
-namespace confman::gossip {
+namespace confman::detail::gossip {
 
 namespace detail {
 
@@ -72,4 +72,4 @@ CONFMAN_DECL result<message> decode(std::string_view bytes) {
   return m;
 }
 
-}  // namespace confman::gossip
+}  // namespace confman::detail::gossip

@@ -5,7 +5,7 @@
 
 #include "confman/detail/gossip/phi_accrual.hpp"
 
-namespace confman::gossip {
+namespace confman::detail::gossip {
 
 namespace detail {
 
@@ -70,4 +70,4 @@ CONFMAN_DECL double phi_accrual::phi_after(duration silence) const noexcept {
   return detail::phi_of((static_cast<double>(silence.count()) - mean_) / deviation_);
 }
 
-}  // namespace confman::gossip
+}  // namespace confman::detail::gossip

@@ -5,7 +5,7 @@
 
 #include "confman/detail/gossip/source_table.hpp"
 
-namespace confman::gossip {
+namespace confman::detail::gossip {
 
 CONFMAN_DECL source_table::map::cell source_table::cell_of(const rumour& r) {
   map::cell cell{{r.incarnation, r.state}, std::nullopt};
@@ -155,4 +155,4 @@ CONFMAN_DECL std::vector<rumour> source_table::take_news(std::size_t count, std:
   return told;
 }
 
-}  // namespace confman::gossip
+}  // namespace confman::detail::gossip

@@ -5,7 +5,7 @@
 
 #include "confman/detail/gossip/swim.hpp"
 
-namespace confman::gossip {
+namespace confman::detail::gossip {
 
 namespace detail {
 
@@ -321,4 +321,4 @@ CONFMAN_DECL void swim::advance(std::uint64_t sequence, probe& p, instant now) {
   send(p.target, message_kind::probe, 0, p.target);  // carries the suspicion; its ack, the refutation
 }
 
-}  // namespace confman::gossip
+}  // namespace confman::detail::gossip

@@ -7,7 +7,7 @@
 #include "confman/clock/hybrid_clock.hpp"
 #include "confman/detail/group/cluster_clock.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 CONFMAN_DECL void cluster_clock::restart() noexcept {
   next_ = 0;
@@ -76,4 +76,4 @@ CONFMAN_DECL void cluster_clock::propose() {
   if (!core_.propose(encode(stamp)).code) next_ = now_ + period_;
 }
 
-}  // namespace confman
+}  // namespace confman::detail

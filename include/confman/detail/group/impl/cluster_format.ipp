@@ -2,7 +2,7 @@
 
 #include "confman/detail/group/cluster_format.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 CONFMAN_DECL void cluster_format::heard(node_id from, format_number reads, tick_count now) {
   heard_[from] = {reads, now};
@@ -108,4 +108,4 @@ CONFMAN_DECL void cluster_format::follow(format_number written, group_owner& own
   owner.require_format(written);
 }
 
-}  // namespace confman
+}  // namespace confman::detail

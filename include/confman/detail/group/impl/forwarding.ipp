@@ -4,7 +4,7 @@
 
 #include "confman/detail/group/forwarding.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 CONFMAN_DECL std::uint64_t forwarded_writes::add(write_operation& operation, version now) {
   term_ = now.term;
@@ -106,4 +106,4 @@ CONFMAN_DECL bool forward_filter::accept(term_t term, node_id from, std::uint64_
   return true;
 }
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -2,7 +2,7 @@
 
 #include "confman/detail/group/group.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 CONFMAN_DECL group::group(const group_options& options, configuration bootstrap, recovered_log recovered,
                           group_owner& owner, map_state& map, std::optional<snapshot_file> newest_snapshot,
@@ -482,4 +482,4 @@ CONFMAN_DECL void group::fail(const failure& why) {
   owner_.on_failed(failed_);
 }
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -2,7 +2,7 @@
 
 #include "confman/detail/group/group_snapshots.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 CONFMAN_DECL group_snapshots::group_snapshots(const snapshot_policy& policy, raft_core& core,
                                               group_owner& owner, map_state& map,
@@ -214,4 +214,4 @@ CONFMAN_DECL void group_snapshots::act(node_id from, incoming_snapshot::step&& s
   if (step.answer) send(from, *step.answer);
 }
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -5,7 +5,7 @@
 #include "confman/detail/group/group_writes.hpp"
 #include "confman/detail/map/intents.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 CONFMAN_DECL std::size_t group_writes::waiting() const noexcept {
   return proposals_.size() + forwarded_.size() + again_.size() + unsent_.size() + held_.size() +
@@ -343,4 +343,4 @@ CONFMAN_DECL failure write_gate::notice() {
           used_text(used) + ": puts will be refused soon; erase keys, or raise that limit on every member"};
 }
 
-}  // namespace confman
+}  // namespace confman::detail

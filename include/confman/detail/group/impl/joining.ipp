@@ -2,7 +2,7 @@
 
 #include "confman/detail/group/joining.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 CONFMAN_DECL node_id joining::ask(tick_count now, const raft_core& core) {
   if (const member* me = core.members().find_member(core.options().self); me && !core.change_under_way()) {
@@ -76,4 +76,4 @@ CONFMAN_DECL join_response answer_join(raft_core& core, node_id from, incarnatio
   return answer;
 }
 
-}  // namespace confman
+}  // namespace confman::detail

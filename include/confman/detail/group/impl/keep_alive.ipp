@@ -7,7 +7,7 @@
 #include "confman/detail/core/request_numbers.hpp"
 #include "confman/detail/group/keep_alive.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 CONFMAN_DECL keep_alive::keep_alive(const raft_core& core, const group_owner& owner, const map_state& map,
                                     const live_options& options)
@@ -196,4 +196,4 @@ CONFMAN_DECL void keep_alive::answered(const live_response& answer, tick_count n
   asked_.erase(asked_.begin(), std::next(asked));
 }
 
-}  // namespace confman
+}  // namespace confman::detail

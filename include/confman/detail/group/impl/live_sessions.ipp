@@ -6,7 +6,7 @@
 
 #include "confman/detail/group/live_sessions.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // Waits until this node is known to lead still. If it has lost its term, the next leader answers the read,
 // but hasn't heard the process: that confirms nothing. Owns itself.
@@ -260,4 +260,4 @@ CONFMAN_DECL bool lease_expiry::propose(const std::vector<std::uint64_t>& ids) {
   return true;
 }
 
-}  // namespace confman
+}  // namespace confman::detail

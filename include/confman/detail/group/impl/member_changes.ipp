@@ -2,7 +2,7 @@
 
 #include "confman/detail/group/member_changes.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 CONFMAN_DECL void member_changes::submit(cluster_operation& operation) {
   waiting w{&operation, {}, new_voters(operation.changes)};
@@ -253,4 +253,4 @@ CONFMAN_DECL bool moved_members::drop_doubles(const configuration& members,
   return !double_ones.empty();
 }
 
-}  // namespace confman
+}  // namespace confman::detail

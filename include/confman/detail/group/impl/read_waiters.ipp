@@ -2,7 +2,7 @@
 
 #include "confman/detail/group/read_waiters.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 CONFMAN_DECL read_id read_waiters::ask(read_operation& operation) {
   ++last_;
@@ -27,4 +27,4 @@ CONFMAN_DECL std::vector<read_operation*> read_waiters::applied(log_index index)
   return done;
 }
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -2,7 +2,7 @@
 
 #include "confman/detail/group/snapshot_transfer.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 CONFMAN_DECL bool outgoing_snapshots::sending(node_id to, const snapshot_file& file) const noexcept {
   const auto it = transfers_.find(to);
@@ -208,4 +208,4 @@ CONFMAN_DECL snapshot_piece_response incoming_snapshot::answer_for(const snapsho
   return {file.at, file.digest, next, installed};
 }
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -170,14 +170,14 @@ inline constexpr std::size_t piece_bytes = 16;
 
 }  // namespace detail::command_codec
 
+namespace detail {
+
 CONFMAN_DECL format_number format_of(const command_view& command) noexcept {
   if (command.kind == command_kind::raise_format) return command.format;
   if (command.guarded) return 2;
   return static_cast<format_number>(
       detail::command_codec::format_of_kind(static_cast<unsigned>(command.kind)));
 }
-
-namespace detail {
 
 CONFMAN_DECL std::string pack_numbers(const std::vector<std::uint64_t>& numbers) {
   std::string bytes(numbers.size() * sizeof(std::uint64_t), '\0');
@@ -189,8 +189,6 @@ CONFMAN_DECL std::string pack_numbers(const std::vector<std::uint64_t>& numbers)
 CONFMAN_DECL std::uint64_t packed_number(std::string_view value, std::size_t which) noexcept {
   return command_codec::load<std::uint64_t>(value.data() + which * sizeof(std::uint64_t));
 }
-
-}  // namespace detail
 
 CONFMAN_DECL shared_bytes encode(const command_view& command) {
   namespace codec = detail::command_codec;
@@ -329,5 +327,7 @@ CONFMAN_DECL result<apply_result> decode_apply_result(const shared_bytes& bytes,
   answer.existed = answer.previous_revision != 0;
   return answer;
 }
+
+}  // namespace detail
 
 }  // namespace confman

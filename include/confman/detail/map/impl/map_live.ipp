@@ -8,7 +8,7 @@
 
 #include "confman/detail/map/map_state.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 CONFMAN_DECL void map_state::apply_live(const command_view& command, apply_result& answer) {
   switch (command.kind) {
@@ -69,4 +69,4 @@ CONFMAN_DECL void map_state::end_live(const command_view& command) {
   live_.close(ended);
 }
 
-}  // namespace confman
+}  // namespace confman::detail

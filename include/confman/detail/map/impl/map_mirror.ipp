@@ -5,7 +5,7 @@
 
 #include "confman/detail/map/map_state.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 CONFMAN_DECL void map_state::take(change made) {
   CONFMAN_ASSERT(made.revision() > published_revision_, "a mirror never goes back");
@@ -44,4 +44,4 @@ CONFMAN_DECL void map_state::reach(version to) {
   if (to.index != next_.at.index) advance(to);
 }
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -10,9 +10,7 @@
 #include "confman/detail/map/state_loader.hpp"
 #include "confman/detail/platform/prefetch.hpp"
 
-namespace confman {
-
-namespace detail {
+namespace confman::detail {
 
 [[nodiscard]] inline published_state* make_state(trie_node_pool& pool) {
   return ::new (pool.allocate(sizeof(published_state))) published_state();
@@ -45,8 +43,6 @@ CONFMAN_DECL map_core::~map_core() {
   last->~published_state();
   garbage.pool().free(const_cast<published_state*>(last), sizeof(published_state));
 }
-
-}  // namespace detail
 
 CONFMAN_DECL map_reader::map_reader(std::shared_ptr<detail::map_core> core) noexcept
     : core_(std::move(core)), epochs_(core_->epochs) {}
@@ -494,4 +490,4 @@ CONFMAN_DECL map_state::memory_figures map_state::memory() const noexcept {
   return figures;
 }
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -9,9 +9,7 @@
 #include "confman/detail/map/transaction_plan.hpp"
 #include "confman/detail/map/trie.hpp"
 
-namespace confman {
-
-namespace detail {
+namespace confman::detail {
 
 CONFMAN_DECL std::size_t largest_branch(std::string_view items) noexcept {
   std::size_t most = 0, sum = 0;
@@ -28,8 +26,6 @@ CONFMAN_DECL std::size_t largest_branch(std::string_view items) noexcept {
   }
   return most;
 }
-
-}  // namespace detail
 
 CONFMAN_DECL void map_state::commit(const command_view& command, apply_result& answer) {
   if (command.upload == 0) return commit_items(command.value, command, answer);
@@ -98,4 +94,4 @@ CONFMAN_DECL void map_state::commit_items(std::string_view items, const command_
   }
 }
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -11,7 +11,7 @@
 #include "confman/detail/wire/archive.hpp"
 #include "confman/detail/wire/crc32c.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 CONFMAN_DECL state_encoder::state_encoder(map_capture state)
     : state_(std::move(state)),
@@ -179,4 +179,4 @@ CONFMAN_DECL void state_encoder::put_rest() {
   rest_.remove_prefix(fits);
 }
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -9,7 +9,7 @@
 #include "confman/detail/wire/archive.hpp"
 #include "confman/detail/wire/crc32c.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 CONFMAN_DECL state_loader::state_loader(format_number reads)
     : reads_(reads), state_(std::make_unique<detail::loaded_state>()) {}
@@ -369,4 +369,4 @@ CONFMAN_DECL result<loaded_map> state_loader::finish() {
   return loaded_map(std::move(state_));
 }
 
-}  // namespace confman
+}  // namespace confman::detail

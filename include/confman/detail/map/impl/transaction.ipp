@@ -315,4 +315,5 @@ CONFMAN_DECL commit_result explain_commit(std::string_view items, std::error_cod
 }
 
 }  // namespace detail
+
 }  // namespace confman

@@ -10,9 +10,7 @@
 #include "confman/detail/map/watch.hpp"
 #include "confman/detail/platform/prefetch.hpp"
 
-namespace confman {
-
-namespace detail {
+namespace confman::detail {
 
 struct watch_entry {
   std::shared_ptr<const watch_selection> what;
@@ -154,8 +152,6 @@ inline void begin_anew(watch_entry& w, const map_snapshot& now) {
   w.gap = std::make_unique<snapshot_gap>(std::nullopt, now, w.what);
   w.through = 0;
 }
-
-}  // namespace detail
 
 template <class Visitor>
 void watch_hub::for_each_group(Visitor&& visit) {
@@ -587,4 +583,4 @@ CONFMAN_DECL void watch_hub::notify(std::vector<watch_list>&& lists) {
   if (count <= few || !elsewhere_ || !elsewhere_(work)) work();
 }
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -187,9 +187,9 @@ CONFMAN_DECL std::vector<metric_family> metric_families(const metrics& m) {
   return all.take();
 }
 
-// The text format of Prometheus, version 0.0.4.
-
 namespace detail {
+
+// The text format of Prometheus, version 0.0.4.
 
 // Appends name="value" to a list of labels.
 inline void append_label(std::string& list, std::string_view name, std::string_view value) {

@@ -6,7 +6,7 @@
 #include "confman/detail/map/map_state.hpp"
 #include "confman/detail/node/any_node.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 CONFMAN_DECL any_node::any_node(detail::node_setup setup, const history_limits& history,
                                 const watch_limits& watches)
@@ -20,4 +20,4 @@ CONFMAN_DECL any_node::any_node(detail::node_setup setup, map_reader& map, const
 
 CONFMAN_DECL any_node::~any_node() = default;
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -213,11 +213,11 @@ CONFMAN_DECL void node_base::count_events(metrics& m) const {
 
 }  // namespace confman::detail
 
-namespace confman {
+namespace confman::detail {
 
 CONFMAN_DECL std::uint64_t operation_numbers::random_salt() {
   std::random_device device;
   return std::uint64_t{device()} << 32 | device();
 }
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -231,7 +231,7 @@ CONFMAN_DECL failure validate(const options& o) {
 }
 
 CONFMAN_DECL cluster_id identify_cluster(const options& o) {
-  return o.cluster.empty() ? cluster_of_members(o.members) : cluster_of_name(o.cluster);
+  return o.cluster.empty() ? detail::cluster_of_members(o.members) : detail::cluster_of_name(o.cluster);
 }
 
 }  // namespace confman

@@ -35,7 +35,7 @@
 #include "confman/detail/node/raft_runtime.hpp"
 #include "confman/storage/storage_traits.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 // node_base describes the threads and the lifetime. A member has a second, standby thread, which runs the
 // queue while the first one is blocked in a disk write.
@@ -513,4 +513,4 @@ class member_node final : public any_node, private group_owner, private request_
   node_status status_;
 };
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -94,13 +94,13 @@ class reader_node final : private reader_with_core,
   // --- reader_links::receiver
   CONFMAN_DECL void on_feed(readers::link_id source, const readers::feed_answer& answer) override;
   CONFMAN_DECL void on_lost(readers::link_id source, const failure& why) override;
-  CONFMAN_DECL void on_gossip_answer(const confman::gossip::message* answer) override;
+  CONFMAN_DECL void on_gossip_answer(const confman::detail::gossip::message* answer) override;
 
   // --- readers::reader_owner
   void dial(readers::link_id source, const std::string& address) override { links_->dial(source, address); }
   void ask(readers::link_id source, readers::feed_request&& what) override { links_->ask(source, what); }
   void close(readers::link_id source) override { links_->close(source); }
-  void gossip(confman::gossip::envelope&& what) override { links_->tell(what); }
+  void gossip(confman::detail::gossip::envelope&& what) override { links_->tell(what); }
   CONFMAN_DECL void answer(readers::link_id reader, readers::feed_answer&& what) override;
   CONFMAN_DECL void hang_up(readers::link_id reader) override;
   CONFMAN_DECL void save(readers::state_to_save&& what) override;

@@ -5,7 +5,7 @@
 #include "confman/detail/partition/host.hpp"
 #include "confman/detail/partition/shard_controller.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 CONFMAN_DECL host::host(const host_options& options, std::vector<recovered_replica> found, host_owner& owner)
     : groups_(std::make_unique<detail::host_groups>(options, owner)),
@@ -198,4 +198,4 @@ CONFMAN_DECL std::vector<replica_id> host::replicas() const {
   return all;
 }
 
-}  // namespace confman
+}  // namespace confman::detail

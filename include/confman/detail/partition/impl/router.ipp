@@ -10,7 +10,7 @@
 #include "confman/detail/partition/router.hpp"
 #include "confman/detail/partition/transaction_recovery.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 class router::parts final : public host_listener, private detail::route_receiver {
  public:
@@ -313,4 +313,4 @@ CONFMAN_DECL const router_counters& router::counters() const noexcept {
   return parts_->links.counters;
 }
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -8,9 +8,7 @@
 #include "confman/detail/partition/route_host.hpp"
 #include "confman/detail/partition/router.hpp"
 
-namespace confman {
-
-namespace detail {
+namespace confman::detail {
 
 class routed_host final : public route_host {
  public:
@@ -41,9 +39,7 @@ class routed_host final : public route_host {
   host& host_;
 };
 
-}  // namespace detail
-
 CONFMAN_DECL router::router(const router_options& options, host& below, hybrid_clock& clock)
     : router(options, std::make_unique<detail::routed_host>(below), clock) {}
 
-}  // namespace confman
+}  // namespace confman::detail

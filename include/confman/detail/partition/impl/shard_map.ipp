@@ -9,9 +9,7 @@
 #include "confman/api/partition/shard_map.hpp"
 #include "confman/detail/wire/archive.hpp"
 
-namespace confman {
-
-namespace detail {
+namespace confman::detail {
 
 // Changes a shard map so that the active hosts carry about the same.
 class shard_planner {
@@ -215,8 +213,6 @@ inline void rebalance_shards(shard_map& map) {
   return {};
 }
 
-}  // namespace detail
-
 CONFMAN_DECL shard_map found_shard_map(const std::vector<member>& founders, std::uint32_t partitions,
                                        std::uint32_t replicas) {
   shard_map map;
@@ -309,8 +305,6 @@ CONFMAN_DECL std::size_t replicas_on(const shard_map& map, node_id host) noexcep
   return static_cast<std::size_t>(std::count_if(map.shards.begin(), map.shards.end(), has));
 }
 
-namespace detail {
-
 inline constexpr std::uint8_t shard_map_version = 1;
 
 // A count, and then `each` of so many. `least`: the bytes of the smallest.
@@ -345,8 +339,6 @@ template <class T>
     if (std::exchange(before, one.id) >= one.id) return false;
   return true;
 }
-
-}  // namespace detail
 
 CONFMAN_DECL std::string encode_shard_map(const shard_map& map) {
   std::string bytes;
@@ -396,4 +388,4 @@ CONFMAN_DECL result<shard_map> decode_shard_map(std::string_view bytes) {
   return map;
 }
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -5,7 +5,7 @@
 #include "confman/detail/partition/shared_log_format.hpp"
 #include "confman/detail/storage/log_format.hpp"
 
-namespace confman::shared_log_format {
+namespace confman::detail::shared_log_format {
 
 // Numbers one behind the other. The caller has checked the room.
 template <class T>
@@ -141,4 +141,4 @@ CONFMAN_DECL entry_view take_entry(std::string_view& entries) noexcept {
   return e;
 }
 
-}  // namespace confman::shared_log_format
+}  // namespace confman::detail::shared_log_format

@@ -13,7 +13,7 @@
 #include "confman/detail/wire/archive.hpp"
 #include "confman/detail/wire/crc32c.hpp"
 
-namespace confman::protocol {
+namespace confman::detail::protocol {
 
 namespace codec {
 
@@ -271,4 +271,4 @@ CONFMAN_DECL result<answer> decode_answer(const frame& from) {
   return got;
 }
 
-}  // namespace confman::protocol
+}  // namespace confman::detail::protocol

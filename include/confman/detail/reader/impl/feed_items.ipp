@@ -8,7 +8,7 @@
 #include "confman/detail/map/transaction_items.hpp"
 #include "confman/detail/reader/feed_items.hpp"
 
-namespace confman::readers {
+namespace confman::detail::readers {
 
 CONFMAN_DECL page_writer::page_writer(std::optional<map_snapshot> before, map_snapshot after,
                                       std::string_view prefix)
@@ -118,4 +118,4 @@ CONFMAN_DECL void page_reader::go_on(bounded_reader& in, std::vector<change>& in
   value_.reset();
 }
 
-}  // namespace confman::readers
+}  // namespace confman::detail::readers

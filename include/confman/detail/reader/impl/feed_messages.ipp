@@ -7,7 +7,7 @@
 #include "confman/detail/reader/feed_messages.hpp"
 #include "confman/detail/wire/crc32c.hpp"
 
-namespace confman::readers {
+namespace confman::detail::readers {
 
 namespace message_bytes {
 
@@ -85,4 +85,4 @@ CONFMAN_DECL instant fresh_as_of(instant asked, instant answered, std::uint64_t 
   return left - age - age / 63 - duration(1);  // the last for what the divisions cut off
 }
 
-}  // namespace confman::readers
+}  // namespace confman::detail::readers

@@ -7,7 +7,7 @@
 #include "confman/detail/map/map_state.hpp"
 #include "confman/detail/reader/feed_source.hpp"
 
-namespace confman::readers {
+namespace confman::detail::readers {
 
 [[nodiscard]] inline std::optional<std::uint64_t> age_at(instant now, std::optional<instant> fresh) noexcept {
   if (!fresh) return std::nullopt;
@@ -295,4 +295,4 @@ CONFMAN_DECL feed_answer feed_source::compose(const feed_request& request, verdi
   return answer;
 }
 
-}  // namespace confman::readers
+}  // namespace confman::detail::readers

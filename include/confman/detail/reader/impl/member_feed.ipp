@@ -5,7 +5,7 @@
 
 #include "confman/detail/reader/member_feed.hpp"
 
-namespace confman::readers {
+namespace confman::detail::readers {
 
 CONFMAN_DECL member_feed::member_feed(map_reader& map, cluster_identity cluster,
                                       const source_options& options, member_owner& owner,
@@ -115,4 +115,4 @@ CONFMAN_DECL instant member_feed::next_time() const noexcept {
   return due;
 }
 
-}  // namespace confman::readers
+}  // namespace confman::detail::readers

@@ -7,7 +7,7 @@
 
 #include "confman/detail/reader/mirror.hpp"
 
-namespace confman::readers {
+namespace confman::detail::readers {
 
 CONFMAN_DECL void state_builder::add(const record& r) {
   [[maybe_unused]] const record* const there = state_->tree.seek(r.key());
@@ -201,4 +201,4 @@ CONFMAN_DECL std::optional<duration> mirror::collect() {
   return std::nullopt;
 }
 
-}  // namespace confman::readers
+}  // namespace confman::detail::readers

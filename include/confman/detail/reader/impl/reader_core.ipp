@@ -7,7 +7,7 @@
 
 #include "confman/detail/reader/reader_core.hpp"
 
-namespace confman::readers {
+namespace confman::detail::readers {
 
 CONFMAN_DECL reader_core::reader_core(core_options options, reader_owner& owner, std::uint64_t seed)
     : options_(std::move(options)),
@@ -484,4 +484,4 @@ CONFMAN_DECL void reader_core::run_gossip(instant now) {
   for (gossip::envelope& e : relay.swim->take_outgoing()) owner_.gossip(std::move(e));
 }
 
-}  // namespace confman::readers
+}  // namespace confman::detail::readers

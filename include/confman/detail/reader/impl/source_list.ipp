@@ -6,7 +6,7 @@
 
 #include "confman/detail/reader/source_list.hpp"
 
-namespace confman::readers {
+namespace confman::detail::readers {
 
 CONFMAN_DECL source_list::source_list(const std::vector<std::string>& addresses, std::uint64_t seed)
     : random_(seed) {
@@ -128,4 +128,4 @@ CONFMAN_DECL std::size_t source_list::relays() const noexcept {
   return count;
 }
 
-}  // namespace confman::readers
+}  // namespace confman::detail::readers

@@ -8,7 +8,7 @@
 
 #include "confman/detail/reader/reader_core.hpp"
 
-namespace confman::readers {
+namespace confman::detail::readers {
 
 // Two levels of relays feed 2,000 relays, so one on the third has probably missed a better place.
 CONFMAN_DECL bool reader_core::is_deep() const noexcept {
@@ -225,4 +225,4 @@ CONFMAN_DECL void reader_core::take_source(link from, const feed_answer& answer,
                               std::to_string(answer.path.size() + 1) + " (the number of hops to a member)"});
 }
 
-}  // namespace confman::readers
+}  // namespace confman::detail::readers

@@ -9,7 +9,7 @@
 #include "confman/detail/reader/state_file.hpp"
 #include "confman/detail/wire/crc32c.hpp"
 
-namespace confman::readers {
+namespace confman::detail::readers {
 
 namespace file_format {
 
@@ -142,4 +142,4 @@ CONFMAN_DECL result<saved_state> read_state(const file_supply& read, const std::
   return saved_state{std::move(head->cluster), std::string(prefix), built.finish(head->at)};
 }
 
-}  // namespace confman::readers
+}  // namespace confman::detail::readers

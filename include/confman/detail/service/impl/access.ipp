@@ -8,7 +8,7 @@
 #include "confman/detail/service/access.hpp"
 #include "confman/detail/wire/archive.hpp"
 
-namespace confman::service {
+namespace confman::detail::service {
 
 // The rights that each kind of request needs.
 class judge {
@@ -240,4 +240,4 @@ CONFMAN_DECL bool is_proven(const configuration& members, std::string_view role,
   return std::find(all.begin(), all.end(), session.proof) != all.end();
 }
 
-}  // namespace confman::service
+}  // namespace confman::detail::service

@@ -11,7 +11,7 @@
 #include "confman/detail/wire/archive.hpp"
 #include "confman/detail/wire/crc32c.hpp"
 
-namespace confman::service {
+namespace confman::detail::service {
 
 // Smaller requests and answers pass whatever the others have: a client with large ones shuts nobody out.
 inline constexpr std::size_t small_request_bytes = 4096;
@@ -513,4 +513,4 @@ CONFMAN_DECL void request_reader::drop(std::size_t size) {
   std::string(bytes_, std::exchange(at_, 0)).swap(bytes_);
 }
 
-}  // namespace confman::service
+}  // namespace confman::detail::service

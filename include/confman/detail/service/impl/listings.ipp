@@ -12,7 +12,7 @@
 #include "confman/detail/service/requests.hpp"
 #include "confman/storage/file_system.hpp"
 
-namespace confman::service {
+namespace confman::detail::service {
 
 struct page {
   protocol::answer_body body;
@@ -276,4 +276,4 @@ CONFMAN_DECL void handle(const request_context& o, protocol::backup&&) {
   });
 }
 
-}  // namespace confman::service
+}  // namespace confman::detail::service

@@ -11,7 +11,7 @@
 #include "confman/detail/group/keep_alive.hpp"
 #include "confman/detail/service/requests.hpp"
 
-namespace confman::service {
+namespace confman::detail::service {
 
 // The client believes in the lock for a lease from when it has sent its renewal. A lease is shorter than the
 // member's own certainty, and the member doesn't release the lock before it is over, unless the client says
@@ -121,4 +121,4 @@ CONFMAN_DECL void handle(const request_context& o, protocol::renew_lock&& r) {
             "contact with the cluster; acquire the lock again"});
 }
 
-}  // namespace confman::service
+}  // namespace confman::detail::service

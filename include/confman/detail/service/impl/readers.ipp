@@ -12,7 +12,7 @@
 #include "confman/detail/service/feed_server.hpp"
 #include "confman/detail/service/requests.hpp"
 
-namespace confman::service {
+namespace confman::detail::service {
 
 // It lasts as long as its connection, under an id that no request can have.
 class feed_server::fed_reader final : public task {
@@ -190,4 +190,4 @@ CONFMAN_DECL void handle(const request_context& o, protocol::gossip&& r) {
   o.answer(protocol::carried_answer{reply ? encode(*reply) : std::string()});
 }
 
-}  // namespace confman::service
+}  // namespace confman::detail::service

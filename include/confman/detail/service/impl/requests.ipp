@@ -9,7 +9,7 @@
 
 #include "confman/detail/service/requests.hpp"
 
-namespace confman::service {
+namespace confman::detail::service {
 
 template <class Request, std::size_t I = 0>
 [[nodiscard]] constexpr std::size_t kind_of() noexcept {
@@ -264,4 +264,4 @@ CONFMAN_DECL void serve(connection& client, protocol::request&& asked, std::size
   std::visit([&o](auto& body) { handle(o, std::move(body)); }, asked.body);
 }
 
-}  // namespace confman::service
+}  // namespace confman::detail::service

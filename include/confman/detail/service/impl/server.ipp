@@ -9,7 +9,7 @@
 #include "confman/detail/service/server.hpp"
 #include "confman/detail/storage/file_paths.hpp"
 
-namespace confman::service {
+namespace confman::detail::service {
 
 CONFMAN_DECL server::server(const executor_type& on, served_source& of, std::shared_ptr<feed_server> feeds,
                             const options& given, connection_counters& counts)
@@ -153,4 +153,4 @@ CONFMAN_DECL void server::make_round() {
     client->guard([&] { client->look(now, running); });
 }
 
-}  // namespace confman::service
+}  // namespace confman::detail::service

@@ -13,7 +13,7 @@
 #include "confman/detail/map/watch.hpp"
 #include "confman/detail/service/requests.hpp"
 
-namespace confman::service {
+namespace confman::detail::service {
 
 // A watch of the map costs its writer time, and keeps values alive, while nobody takes its changes. So a
 // client's watch has one only as long as the client keeps up. Otherwise it is just the revision up to which
@@ -247,4 +247,4 @@ CONFMAN_DECL void handle(const request_context& o, protocol::watch&& r) {
   watch->begin();
 }
 
-}  // namespace confman::service
+}  // namespace confman::detail::service

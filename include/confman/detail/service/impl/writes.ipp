@@ -10,7 +10,7 @@
 #include "confman/detail/map/watch.hpp"
 #include "confman/detail/service/requests.hpp"
 
-namespace confman::service {
+namespace confman::detail::service {
 
 // Without TLS all clients have one role, and need no proof. If there is one, it shows that the session is
 // this cluster's: a cluster that was founded anew gives the same ids again.
@@ -272,4 +272,4 @@ CONFMAN_DECL void handle(const request_context& o, protocol::close_session&& r) 
   change_session(o, command_kind::session_close, r.session);
 }
 
-}  // namespace confman::service
+}  // namespace confman::detail::service

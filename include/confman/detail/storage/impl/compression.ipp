@@ -6,7 +6,7 @@
 #include <zstd.h>
 #endif
 
-namespace confman {
+namespace confman::detail {
 
 #if defined(CONFMAN_HAS_ZSTD)
 
@@ -43,4 +43,4 @@ CONFMAN_DECL bool decompress_block(std::string_view, std::size_t, std::string&) 
 
 #endif
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -8,14 +8,18 @@
 
 namespace confman {
 
-CONFMAN_DECL result<std::unique_ptr<log<native_file_system>>> detail::open_log(const std::string& directory,
-                                                                               const log_options& options,
-                                                                               recovered_log& recovered) {
+namespace detail {
+
+CONFMAN_DECL result<std::unique_ptr<log<native_file_system>>> open_log(const std::string& directory,
+                                                                       const log_options& options,
+                                                                       recovered_log& recovered) {
   auto opened =
       log<native_file_system>::open(*storage_on_disk::make_file_system(), directory, options, recovered);
   if (!opened) return opened.error();
   return std::make_unique<log<native_file_system>>(*std::move(opened));
 }
+
+}  // namespace detail
 
 CONFMAN_DECL result<std::unique_ptr<file_storage>> file_storage::open(const std::string& directory,
                                                                       const log_options& options,

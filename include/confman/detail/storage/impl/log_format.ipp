@@ -2,7 +2,7 @@
 
 #include "confman/detail/storage/log_format.hpp"
 
-namespace confman::log_format {
+namespace confman::detail::log_format {
 
 namespace detail {
 
@@ -196,4 +196,4 @@ CONFMAN_DECL std::optional<std::uint64_t> parse_name(std::string_view prefix, st
   return number;
 }
 
-}  // namespace confman::log_format
+}  // namespace confman::detail::log_format

@@ -6,7 +6,7 @@
 #include "confman/detail/storage/file_paths.hpp"
 #include "confman/detail/storage/log_replay.hpp"
 
-namespace confman {
+namespace confman::detail {
 
 CONFMAN_DECL failure log_replay::damage(const std::string& path, std::uint64_t offset,
                                         const std::string& why) {
@@ -324,4 +324,4 @@ CONFMAN_DECL failure log_replay::reset(const std::string& path, std::uint64_t of
   return {};
 }
 
-}  // namespace confman
+}  // namespace confman::detail

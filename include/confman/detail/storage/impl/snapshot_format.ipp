@@ -8,7 +8,7 @@
 #include "confman/detail/storage/file_paths.hpp"
 #include "confman/detail/storage/snapshot_format.hpp"
 
-namespace confman::snapshot_format {
+namespace confman::detail::snapshot_format {
 
 namespace detail {
 
@@ -196,4 +196,4 @@ CONFMAN_DECL std::optional<partial_key> parse_partial_name(std::string_view name
   return partial_key{{term_t((*numbers)[1]), log_index((*numbers)[0])}, (*numbers)[2], (*numbers)[3]};
 }
 
-}  // namespace confman::snapshot_format
+}  // namespace confman::detail::snapshot_format

@@ -10,9 +10,7 @@
 #include "confman/detail/wire/crc32c.hpp"
 #include "confman/wire/message_codec.hpp"
 
-namespace confman {
-
-namespace detail {
+namespace confman::detail {
 
 inline constexpr std::uint32_t hello_magic = 0x4E4D4643;  // "CFMN" as bytes
 
@@ -62,8 +60,6 @@ void append_frame(frame_kind kind, gather_buffer& out, F write_body) {
                 ": upgrade this member to the peer's confman version, and keep its data directory"};
   return {};
 }
-
-}  // namespace detail
 
 CONFMAN_DECL frame_reader::frame_reader(std::size_t max_body, std::size_t capacity)
     : max_body_(max_body), capacity_(std::max<std::size_t>(capacity, 512)), buffer_(new char[capacity_]) {}
@@ -250,4 +246,4 @@ CONFMAN_DECL failure check_hello(const hello& theirs, const hello_expectation& o
   return {};
 }
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -8,9 +8,7 @@
 #include "confman/detail/platform/crc32c_instructions.hpp"
 #include "confman/detail/wire/crc32c.hpp"
 
-namespace confman {
-
-namespace detail {
+namespace confman::detail {
 
 using crc32c_tables = std::array<std::array<std::uint32_t, 256>, 8>;
 
@@ -96,8 +94,6 @@ CONFMAN_WITH_CRC32C inline std::uint32_t crc32c_by_instructions(std::string_view
 }
 #endif
 
-}  // namespace detail
-
 CONFMAN_DECL std::uint32_t crc32c(std::string_view bytes, std::uint32_t previous) noexcept {
 #if defined(CONFMAN_WITH_CRC32C)
   static const bool has_instructions = detail::processor_has_crc32c();
@@ -106,4 +102,4 @@ CONFMAN_DECL std::uint32_t crc32c(std::string_view bytes, std::uint32_t previous
   return detail::crc32c_by_table(bytes, previous);
 }
 
-}  // namespace confman
+}  // namespace confman::detail

@@ -11,6 +11,8 @@
 
 namespace confman {
 
+namespace detail {
+
 template <>
 inline constexpr std::uint64_t last_enumerator<entry_type> =
     static_cast<std::uint64_t>(entry_type::configuration);
@@ -20,8 +22,6 @@ inline constexpr std::uint64_t last_enumerator<join_status> =
 template <>
 inline constexpr std::uint64_t last_enumerator<forward_status> =
     static_cast<std::uint64_t>(forward_status::busy);
-
-namespace detail {
 
 // What a message is called on the wire. Numbers are never reused or changed, whatever the order of the
 // variant; 0 isn't one, so that a type without a number doesn't compile.
@@ -374,7 +374,7 @@ CONFMAN_DECL format_number format_of(const message& m) noexcept {
 }
 
 CONFMAN_DECL std::size_t encoded_message_size(const message& m, format_number format) {
-  byte_counter counter;
+  detail::byte_counter counter;
   detail::write_message(counter, m, detail::format_to_write(m, format));
   return counter.size();
 }

@@ -101,17 +101,18 @@ CONFMAN_DECL failure validate(const options& o, const partitioning& how) {
     return bad(
         "options.cluster is empty: the hosts of a partitioned_map identify their cluster by name; set the "
         "same name on every host");
-  if (o.members.size() > max_hosts)
-    return bad(fmt::format("options.members has {} hosts: list at most {}", o.members.size(), max_hosts));
-  if (how.partitions < 1 || how.partitions > max_partitions)
+  if (o.members.size() > detail::max_hosts)
+    return bad(
+        fmt::format("options.members has {} hosts: list at most {}", o.members.size(), detail::max_hosts));
+  if (how.partitions < 1 || how.partitions > detail::max_partitions)
     return bad(
         fmt::format("partitioning.partitions is {}: choose 1 to {}, ideally several times the largest number "
                     "of hosts that you expect",
-                    how.partitions, max_partitions));
-  if (how.replicas < 1 || how.replicas > max_replicas)
+                    how.partitions, detail::max_partitions));
+  if (how.replicas < 1 || how.replicas > detail::max_replicas)
     return bad(fmt::format(
         "partitioning.replicas is {}: choose 1 to {}; with 3, a partition survives the loss of one host",
-        how.replicas, max_replicas));
+        how.replicas, detail::max_replicas));
   if (how.change_timeout < std::chrono::milliseconds(1) || how.change_timeout > std::chrono::hours(24))
     return bad(fmt::format("partitioning.change_timeout is {} ms: choose 1 to 86400000 ms (a day)",
                            how.change_timeout.count()));

@@ -132,7 +132,7 @@ CONFMAN_DECL failure partitioned_map::start() {
   try {
     if (owned_ && !owned_->start()) return failure(errc::process_forked);
   } catch (const std::system_error&) {
-    return no_more_threads();
+    return detail::no_more_threads();
   }
   ended_ = std::make_shared<detail::blocking_read>();
   const auto started = std::make_shared<detail::blocking_read>();
@@ -203,21 +203,21 @@ CONFMAN_DECL failure partitioned_map::wait_until_ready(std::chrono::milliseconds
 
 // --- calls ---
 
-CONFMAN_DECL route_answer partitioned_map::wait_for(request&& what) const {
+CONFMAN_DECL detail::route_answer partitioned_map::wait_for(request&& what) const {
   const bool changes = what.change || what.route.writes();
   const auto limit = (what.change ? how_.change_timeout : options_.request_timeout) + std::chrono::seconds(1);
   // A callback that reads a key must not begin to fail when the key's partition moves away.
-  if (what.route.kind == route_kind::get && what.route.freshness == route_freshness::stale)
+  if (what.route.kind == detail::route_kind::get && what.route.freshness == detail::route_freshness::stale)
     node_->begin();
   else if (!what.refused)
     what.refused = check_blocking();
-  const auto call =
-      detail::make_blocking<detail::blocking_completion<detail::partitioned_completion<route_answer>>>();
+  const auto call = detail::make_blocking<
+      detail::blocking_completion<detail::partitioned_completion<detail::route_answer>>>();
   call->id = node_->next_operation();
   node_->submit(*call, std::move(what));
   // The queue ends the call before this limit, with an error that says more.
   auto done = call->wait_for(limit, changes ? errc::outcome_unknown : errc::timed_out);
-  route_answer answer = std::move(done.value);
+  detail::route_answer answer = std::move(done.value);
   answer.error.code = done.error.code;
   if (answer.error && answer.error.what.empty()) answer.error.what = answer.error.code.message();
   return answer;
@@ -225,7 +225,7 @@ CONFMAN_DECL route_answer partitioned_map::wait_for(request&& what) const {
 
 CONFMAN_DECL partition_id partitioned_map::partition_of(std::string_view key) const noexcept {
   const std::uint32_t known = replicas_.partitions();
-  return confman::partition_of(key, known != 0 ? known : std::max(how_.partitions, 1u));
+  return confman::detail::partition_of(key, known != 0 ? known : std::max(how_.partitions, 1u));
 }
 
 CONFMAN_DECL bool partitioned_map::is_local(std::string_view key) const noexcept {
@@ -239,18 +239,20 @@ CONFMAN_DECL bool partitioned_map::is_local(std::string_view key) const noexcept
 
 CONFMAN_DECL std::optional<map_entry> partitioned_map::get(std::string_view key) const {
   std::optional<map_entry> found;
-  if (is_reserved_key(key) || replicas_.get(key, found) || !detail::is_valid_key(key)) return found;
-  return block<std::optional<map_entry>>(reading(route_kind::get, key, local), nullptr);
+  if (detail::is_reserved_key(key) || replicas_.get(key, found) || !detail::is_valid_key(key)) return found;
+  return block<std::optional<map_entry>>(reading(detail::route_kind::get, key, local), nullptr);
 }
 
-CONFMAN_DECL partitioned_map::request partitioned_map::writing(std::size_t max_value_bytes, route_kind kind,
-                                                               std::string_view key, std::string_view value,
+CONFMAN_DECL partitioned_map::request partitioned_map::writing(std::size_t max_value_bytes,
+                                                               detail::route_kind kind, std::string_view key,
+                                                               std::string_view value,
                                                                std::uint64_t expected) {
   request r;
   r.refused = detail::check_partitioned_key(key);
   if (!r.refused) r.refused = validate_value(key, value.size(), max_value_bytes);
-  if (!r.refused && value.size() > max_partitioned_value_bytes) {  // the router's refusal, before the copy
-    route_request large;
+  if (!r.refused &&
+      value.size() > detail::max_partitioned_value_bytes) {  // the router's refusal, before the copy
+    detail::route_request large;
     large.key = key;
     large.value = value;
     r.refused = detail::check_request(large);
@@ -266,7 +268,7 @@ CONFMAN_DECL partitioned_map::request partitioned_map::writing(std::size_t max_v
 
 CONFMAN_DECL partitioned_map::request partitioned_map::committing(const transaction& t) const {
   request r;
-  r.route.kind = route_kind::commit;
+  r.route.kind = detail::route_kind::commit;
   r.refused = t.problem();
   if (r.refused) return r;
   r.bytes = t.encoded();
@@ -276,7 +278,7 @@ CONFMAN_DECL partitioned_map::request partitioned_map::committing(const transact
   return r;
 }
 
-CONFMAN_DECL partitioned_map::request partitioned_map::reading(route_kind kind, std::string_view key,
+CONFMAN_DECL partitioned_map::request partitioned_map::reading(detail::route_kind kind, std::string_view key,
                                                                partitioned_consistency freshness,
                                                                const list_page& page) {
   request r;
@@ -284,11 +286,11 @@ CONFMAN_DECL partitioned_map::request partitioned_map::reading(route_kind kind, 
   r.route.limit = page.limit;
   r.bytes.append(key).append(page.start_after);
   r.key_bytes = key.size();
-  if (kind == route_kind::get) r.refused = detail::check_partitioned_key(key);
-  if (freshness.wait_for == read_mode::read_index) {
-    r.route.freshness = route_freshness::read_index;
+  if (kind == detail::route_kind::get) r.refused = detail::check_partitioned_key(key);
+  if (freshness.wait_for == detail::read_mode::read_index) {
+    r.route.freshness = detail::route_freshness::read_index;
   } else if (freshness.versions) {
-    r.route.freshness = route_freshness::at_least;
+    r.route.freshness = detail::route_freshness::at_least;
     r.route.versions = *std::move(freshness.versions);
   } else if (freshness.wait_for) {
     r.refused = {errc::bad_option,
@@ -300,8 +302,8 @@ CONFMAN_DECL partitioned_map::request partitioned_map::reading(route_kind kind, 
 
 CONFMAN_DECL partitioned_map::request partitioned_map::reading_many(std::vector<std::string> keys) {
   request r;
-  r.route.kind = route_kind::get_many;
-  r.route.freshness = route_freshness::read_index;
+  r.route.kind = detail::route_kind::get_many;
+  r.route.freshness = detail::route_freshness::read_index;
   r.route.keys = std::move(keys);
   return r;
 }
@@ -309,7 +311,7 @@ CONFMAN_DECL partitioned_map::request partitioned_map::reading_many(std::vector<
 CONFMAN_DECL partitioned_map::request partitioned_map::changing(action what, std::uint64_t host_id,
                                                                 partition_id partition, std::uint64_t to) {
   request r;
-  r.change = shard_change{what, partition, node_id(host_id), node_id(to)};
+  r.change = detail::shard_change{what, partition, node_id(host_id), node_id(to)};
   return r;
 }
 

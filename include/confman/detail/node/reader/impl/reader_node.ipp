@@ -58,8 +58,9 @@ class reader_node::relay final : public service::feed_server, public service::se
     node_.core_.on_gone(link);
     node_.settle();
   }
-  std::optional<confman::gossip::message> on_gossip(const confman::gossip::message& m) override {
-    std::optional<confman::gossip::message> reply = node_.core_.on_gossip(m, service::feed_time());
+  std::optional<confman::detail::gossip::message> on_gossip(
+      const confman::detail::gossip::message& m) override {
+    std::optional<confman::detail::gossip::message> reply = node_.core_.on_gossip(m, service::feed_time());
     node_.settle();
     return reply;
   }
@@ -370,7 +371,7 @@ CONFMAN_DECL void reader_node::on_lost(readers::link_id source, const failure& w
   settle();
 }
 
-CONFMAN_DECL void reader_node::on_gossip_answer(const confman::gossip::message* answer) {
+CONFMAN_DECL void reader_node::on_gossip_answer(const confman::detail::gossip::message* answer) {
   if (answer) (void)core_.on_gossip(*answer, service::feed_time());
   settle();
 }
