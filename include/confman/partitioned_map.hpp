@@ -18,7 +18,7 @@
 
 #include "confman/api/map/key_prefix.hpp"
 #include "confman/detail/async/owned_context.hpp"
-#include "confman/detail/features/update.hpp"
+#include "confman/detail/async/update.hpp"
 #include "confman/detail/node/host/host_calls.hpp"
 #include "confman/detail/watch/watch_delivery.hpp"
 #include "confman/options.hpp"

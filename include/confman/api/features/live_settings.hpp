@@ -11,9 +11,9 @@
 #include <utility>
 
 #include "confman/api/node/client_session.hpp"
+#include "confman/detail/async/update.hpp"
 #include "confman/detail/features/config_map_parts.hpp"
 #include "confman/detail/features/config_map_settings.hpp"
-#include "confman/detail/features/update.hpp"
 #include "confman/options.hpp"
 
 namespace confman {

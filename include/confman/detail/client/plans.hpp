@@ -16,8 +16,8 @@
 #include "confman/api/map/difference.hpp"
 #include "confman/api/node/lock_options.hpp"
 #include "confman/config.hpp"
+#include "confman/detail/async/update.hpp"
 #include "confman/detail/client/plan.hpp"
-#include "confman/detail/features/update.hpp"
 #include "confman/transaction.hpp"
 
 namespace confman::detail {

@@ -1,7 +1,7 @@
 #pragma once
 
 #include "confman/api/map/limits.hpp"
-#include "confman/detail/features/update.hpp"
+#include "confman/detail/async/update.hpp"
 
 namespace confman::detail {
 

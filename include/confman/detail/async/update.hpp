@@ -158,5 +158,5 @@ auto start_update(Store store, std::shared_ptr<typename Store::target_type> targ
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/features/impl/update.ipp"
+#include "confman/detail/async/impl/update.ipp"
 #endif
