@@ -21,7 +21,10 @@ MAX_FILE_LINES = 600
 MAX_FUNCTION_LINES = 70
 
 # Exceptions that can't stand in the file itself: path -> reason.
-LONG_FILES = {}
+LONG_FILES = {
+    'include/confman/config_map.hpp': 'it declares one class, and the comments are its reference',
+    'include/confman/partitioned_map.hpp': 'it declares one class, and the comments are its reference',
+}
 
 # These programs and data stand for those of users. Only their format and paths of this machine are checked.
 KEPT_AS_WRITTEN = 'tests/promises/'

@@ -152,7 +152,7 @@ class client {
   template <class Change, class CompletionToken>
   auto async_update(std::string_view key, Change change, CompletionToken&& token) {
     const detail::initiate_call where = calling();
-    return detail::start_update(detail::client_update_store{where}, where.door, key, std::move(change),
+    return detail::start_update(detail::client_update_store{where}, where.dispatcher, key, std::move(change),
                                 request_timeout(), executor_, std::forward<CompletionToken>(token));
   }
   // The same, blocking: `change` runs on this thread, and may throw.

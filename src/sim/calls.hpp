@@ -5,6 +5,8 @@
 
 namespace confman::sim {
 
+using namespace detail;
+
 // A write of a client on its way; goes back to the pool when it is answered, or when its node is gone.
 class world::write_call final : public write_operation {
  public:

@@ -8,6 +8,8 @@
 
 namespace confman::sim {
 
+using namespace detail;
+
 template <class Done>
 bool world::run_until(micros end, Done&& done) {
   // A world that does this much in its time is one that goes round in circles.

@@ -12,10 +12,10 @@ using namespace map_test;
 
 namespace {
 
-enum class release { all, all_but_oldest, every_other };
+enum class freed { all, all_but_oldest, every_other };
 
 // Steps that the map takes for each version, with `count` of them held at the same time.
-double steps_per_version(std::size_t count, release which) {
+double steps_per_version(std::size_t count, freed which) {
   const std::size_t keys = 4 * count;  // none is written twice: what is replaced is older than all versions
   map_state map(history_limits{0, 0});
   for (std::size_t i = 0; i < keys; ++i) put(map, "/" + std::to_string(i));
@@ -34,8 +34,8 @@ double steps_per_version(std::size_t count, release which) {
     if (held.size() > count) held.pop_front();
   }
   std::deque<map_snapshot> kept;
-  if (which == release::all_but_oldest) kept.push_back(held.front());
-  if (which == release::every_other)
+  if (which == freed::all_but_oldest) kept.push_back(held.front());
+  if (which == freed::every_other)
     for (std::size_t i = 0; i < count; i += 2) kept.push_back(held[i]);
   held.clear();
   while (next != keys) write();
@@ -50,7 +50,7 @@ double steps_per_version(std::size_t count, release which) {
 }  // namespace
 
 TEST_CASE("freeing what versions held costs each of them the same, however many there are") {
-  for (const release which : {release::all, release::all_but_oldest, release::every_other}) {
+  for (const freed which : {freed::all, freed::all_but_oldest, freed::every_other}) {
     CAPTURE(static_cast<int>(which));
     constexpr std::size_t thousands = confman_test::every_nth == 1 ? 6400 : 1600;
     const double few = steps_per_version(400, which), many = steps_per_version(thousands, which);

@@ -364,7 +364,7 @@ TEST_CASE("metrics: a failure's severity and kind") {
   CHECK(of(source::group, errc::state_full) == "warning bound");
   CHECK(of(source::group, errc::storage_failed) == "warning disk");
   CHECK(of(source::group, errc::snapshot_damaged) == "warning snapshot");
-  CHECK(of(source::host, errc::bad_value) == "warning host");
+  CHECK(of(source::application, errc::bad_value) == "warning host");
 }
 
 TEST_CASE("metrics: on_log gets all, on_event the failures alone, and none of those is crowded out") {

@@ -31,7 +31,7 @@ class busy_source final : public detail::watch_source, private request_receiver 
   void notified() override { got = take(); }
   map_reader* map() noexcept override { return &state; }
   [[nodiscard]] watch_limits limits() const override { return {}; }
-  [[nodiscard]] asio::any_io_executor host() const noexcept override { return io_.get_executor(); }
+  [[nodiscard]] asio::any_io_executor application() const noexcept override { return io_.get_executor(); }
   void when_ready(read_operation& who) override { who.complete({}); }
   [[nodiscard]] std::error_code send(node_request& read) override {
     if (answers.at(asked) == errc::busy) return answers[asked++];
