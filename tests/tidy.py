@@ -87,6 +87,8 @@ PRIVATE_PATHS = re.compile(r'(?<![\w.$}/-])/wo' r'rk(?=[/\s"\'),.:]|$)|\.\./sha'
 UNFINISHED = re.compile(r'\b(TO' r'DO|FIX' r'ME)\b')
 SLEEPS = re.compile(r'\b(sleep_for|sleep_until|usleep|nanosleep|system_clock)\b')
 INCLUDE = re.compile(r'^\s*#\s*include\s*([<"])([^>"]+)[>"]')
+DEFINITION = re.compile(r'(class|struct|enum class|enum) \w+( .*)? \{|'
+                        r'(using|concept|inline constexpr .*) \w+ =')
 
 
 class Report:
@@ -178,6 +180,21 @@ def check_includes(report, path, lines):
             report.check(match.group(1) == '<', path, number,
                          f'"{target}": write confman/... in full, and <> for other libraries')
             check_foreign_include(report, path, number, layer, target)
+
+
+def check_namespaces(report, path, lines):
+    """An internal header declares no public type or constant. clang-format does not indent namespaces."""
+    if not re.match(r'include/confman/(.*/)?detail/', path):
+        return
+    names = []
+    for number, line in enumerate(lines, 1):
+        if opened := re.fullmatch(r'namespace ([\w:]*) ?\{', line):
+            names.append(opened.group(1))
+        elif line.startswith('}  // namespace'):
+            del names[-1:]
+        elif names and DEFINITION.match(line):
+            report.check('detail' in '::'.join(names).split('::'), path, number,
+                         'an internal header defines a public name: put it into a detail namespace')
 
 
 def check_fmt_header(report, path, lines):
@@ -308,6 +325,7 @@ def check_tree(root):
             report.check('#pragma once' in lines, path, 1, '#pragma once is missing')
         if path.endswith(CPP):
             check_includes(report, path, lines)
+            check_namespaces(report, path, lines)
             check_fmt_header(report, path, lines)
             check_functions(report, path, text)
     check_bodies_are_compiled(report, root, paths)

@@ -16,6 +16,12 @@ CASES = [
     ('clean header', {'include/confman/detail/core/a.hpp': header('#include <vector>')}, None),
     ('up the layers', {'include/confman/storage/a.hpp': header('#include "confman/detail/map/b.hpp"')},
      'storage may not include detail/map/b.hpp'),
+    ('a public type in an internal header',
+     {'include/confman/detail/map/a.hpp':
+      header('namespace confman {\nstruct a {};\n}  // namespace confman')}, 'defines a public name'),
+    ('an internal type in an internal header',
+     {'include/confman/detail/map/a.hpp':
+      header('namespace confman::detail {\nstruct a {};\n}  // namespace confman::detail')}, None),
     ('down the layers',
      {'include/confman/detail/map/a.hpp': header('#include "confman/detail/core/b.hpp"')}, None),
     ('ipp counts as its folder',
