@@ -131,8 +131,8 @@ class host {
   [[nodiscard]] CONFMAN_DECL std::vector<replica_id> replicas() const;
 
  private:
-  std::unique_ptr<detail::host_groups> groups_;
-  std::unique_ptr<detail::shard_controller> controller_;
+  std::unique_ptr<host_groups> groups_;
+  std::unique_ptr<shard_controller> controller_;
 };
 
 }  // namespace confman::detail

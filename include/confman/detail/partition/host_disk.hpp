@@ -57,10 +57,6 @@ class replica_replay {
   std::size_t waiting_bytes_ = 0;
 };
 
-}  // namespace confman::detail
-
-namespace confman::detail {
-
 struct host_disk_options {
   // `group` and `begin_at` are not used. `committed_bytes` holds for each group.
   log_options log;
@@ -187,11 +183,11 @@ class host_disk {
       return failure(f.code, "group " + std::to_string(found.replicas[n].id.group.value()) + " in " +
                                  directory_ + ": " + f.what);
     };
-    std::vector<detail::replica_replay> replays;
+    std::vector<replica_replay> replays;
     found.replicas.resize(log_.replicas().size());
     for (const auto& kept : log_.replicas()) {
       const group_id group = kept.first;
-      const detail::stored_replica& stored = kept.second;
+      const stored_replica& stored = kept.second;
       recovered_replica& replica = found.replicas[replays.size()];
       replica.id = {group, stored.about.generation};
       replica.log.cluster = found.cluster;
@@ -209,7 +205,7 @@ class host_disk {
     return {};
   }
 
-  [[nodiscard]] static failure load_snapshot(worker& w, const detail::stored_replica& stored,
+  [[nodiscard]] static failure load_snapshot(worker& w, const stored_replica& stored,
                                              recovered_replica& replica) {
     auto loaded = w.load_newest();
     if (!loaded) return loaded.error();

@@ -45,7 +45,7 @@ class router {
   CONFMAN_DECL void set_listener(host_listener* listener) noexcept;
   // Makes the router obey and raise the floors of a replica_table instead of its own. Call it before the
   // first operation. `floors` must outlive the router.
-  CONFMAN_DECL void share_floors(detail::read_floors& floors) noexcept;
+  CONFMAN_DECL void share_floors(read_floors& floors) noexcept;
 
   // Checks the request, too. Before the host knows the shard map, operations wait for it.
   CONFMAN_DECL void submit(route_operation& operation);

@@ -88,14 +88,14 @@ class shared_log {
   [[nodiscard]] result<std::vector<entry>> read(const replica_id& id, log_index from, log_index last,
                                                 std::size_t max_bytes) {
     if (failed_) return failed_;
-    const detail::stored_replica* replica = index_.find(id);
+    const stored_replica* replica = index_.find(id);
     if (!replica || from <= replica->about.base.at.index)
       return failure(errc::compacted, "entry " + std::to_string(from.value()) + " of group " +
                                           std::to_string(id.group.value()) + " is no longer in the log");
     last = std::min(last, replica->about.last);
     std::vector<entry> found;
     const auto& runs = replica->runs.all();
-    detail::stored_blocks blocks;
+    stored_blocks blocks;
     std::uint64_t scanned = 0;
     std::size_t taken = 0;
     for (std::size_t i = replica->runs.find(from); from <= last; ++i) {
@@ -125,7 +125,7 @@ class shared_log {
   template <class Take>
   [[nodiscard]] failure read_all(const std::atomic<bool>& cancelled, Take&& take) {
     std::vector<std::size_t> done(index_.replicas().size());
-    detail::stored_blocks blocks;
+    stored_blocks blocks;
     for (;;) {
       std::uint64_t next = index_.end();
       std::size_t n = 0;
@@ -150,7 +150,7 @@ class shared_log {
     }
   }
 
-  [[nodiscard]] const std::map<group_id, detail::stored_replica>& replicas() const noexcept {
+  [[nodiscard]] const std::map<group_id, stored_replica>& replicas() const noexcept {
     return index_.replicas();
   }
   // For its size, and for the work of a caretaker.
@@ -179,7 +179,7 @@ class shared_log {
   [[nodiscard]] failure replay(const std::atomic<bool>& cancelled) {
     for (log_index next = log_.first_index(); next <= log_.last_index();) {
       if (cancelled.load(std::memory_order_relaxed)) return given_up();
-      const result<detail::stored_blocks> blocks = log_.read(next, log_.last_index(), read_bytes);
+      const result<stored_blocks> blocks = log_.read(next, log_.last_index(), read_bytes);
       if (!blocks) return blocks.error();
       for (const entry& block : *blocks)
         if (failure f = index_.replay(block)) return f;
@@ -206,7 +206,7 @@ class shared_log {
   [[nodiscard]] result<bool> move_some() {
     const std::optional<std::uint64_t> next = index_.plan_moves(slack_);
     if (next) {
-      detail::stored_blocks blocks;
+      stored_blocks blocks;
       failure f = read_blocks(*next, index_.last_to_copy(*next + step_bytes_), read_bytes, blocks);
       if (!f) f = index_.copy_from(blocks);
       if (f)
@@ -224,20 +224,20 @@ class shared_log {
 
   // From the block at position `from` to that at `to`; at least one.
   [[nodiscard]] failure read_blocks(std::uint64_t from, std::uint64_t to, std::size_t max_bytes,
-                                    detail::stored_blocks& into) {
+                                    stored_blocks& into) {
     into.clear();
-    result<detail::stored_blocks> blocks = log_.read(index_.block_at(from), index_.block_at(to), max_bytes);
+    result<stored_blocks> blocks = log_.read(index_.block_at(from), index_.block_at(to), max_bytes);
     if (!blocks) return blocks.error();
     into = *std::move(blocks);
     return {};
   }
 
   // The position of the last run that is worth reading together with runs[i].
-  [[nodiscard]] static std::uint64_t close_by(const std::deque<detail::stored_run>& runs, std::size_t i,
+  [[nodiscard]] static std::uint64_t close_by(const std::deque<stored_run>& runs, std::size_t i,
                                               log_index last, std::size_t wanted_bytes) {
     const std::uint64_t from = runs[i].position;
     for (std::uint64_t bytes = runs[i].bytes; i + 1 < runs.size() && bytes < wanted_bytes; ++i) {
-      const detail::stored_run& next = runs[i + 1];
+      const stored_run& next = runs[i + 1];
       const std::uint64_t gap = next.position - (runs[i].position + runs[i].bytes);
       if (next.first > last || gap > seek_bytes || next.position - from > read_bytes / 2) break;
       bytes += next.bytes;
@@ -248,7 +248,7 @@ class shared_log {
   log<FileSystem> log_;
   std::uint64_t step_bytes_;
   std::uint64_t slack_;
-  detail::shared_log_index index_;
+  shared_log_index index_;
   std::uint64_t owed_ = 0;  // bytes to search before the next write
   bool interrupted_ = false;
   failure failed_;

@@ -8,8 +8,8 @@
 namespace confman::detail {
 
 CONFMAN_DECL host::host(const host_options& options, std::vector<recovered_replica> found, host_owner& owner)
-    : groups_(std::make_unique<detail::host_groups>(options, owner)),
-      controller_(std::make_unique<detail::shard_controller>(*groups_, std::move(found))) {}
+    : groups_(std::make_unique<host_groups>(options, owner)),
+      controller_(std::make_unique<shard_controller>(*groups_, std::move(found))) {}
 
 // The groups abandon operations of the keeper.
 CONFMAN_DECL host::~host() {
@@ -48,7 +48,7 @@ CONFMAN_DECL void host::heard_at(node_id peer, const std::string& address) {
 }
 
 CONFMAN_DECL bool host::pump() {
-  detail::host_groups& groups = *groups_;
+  host_groups& groups = *groups_;
   groups.pump();
   if (groups.running() && std::exchange(groups.news, false)) {
     controller_->proceed();
@@ -75,14 +75,14 @@ CONFMAN_DECL void host::storage_failed(const failure& error) {
 }
 
 CONFMAN_DECL void host::submit(partition_id partition, write_operation& operation) {
-  detail::hosted_replica* const r = groups_->find(group_of(partition));
+  hosted_replica* const r = groups_->find(group_of(partition));
   if (!groups_->running()) return operation.complete(errc::stopped, {});
   if (!r) return operation.complete(errc::not_a_member, {});
   groups_->busy(*r).submit(operation);
 }
 
 CONFMAN_DECL void host::submit(partition_id partition, read_operation& operation) {
-  detail::hosted_replica* const r = groups_->find(group_of(partition));
+  hosted_replica* const r = groups_->find(group_of(partition));
   if (!groups_->running()) return operation.complete(errc::stopped);
   if (!r) return operation.complete(errc::not_a_member);
   if (operation.mode == read_mode::applied_version && operation.token.index <= r->core().applied())
@@ -91,7 +91,7 @@ CONFMAN_DECL void host::submit(partition_id partition, read_operation& operation
 }
 
 CONFMAN_DECL void host::cancel(partition_id partition, std::uint64_t id, std::error_code code) {
-  detail::hosted_replica* const r = groups_->find(group_of(partition));
+  hosted_replica* const r = groups_->find(group_of(partition));
   if (r && !r->quiesced) groups_->touch(*r).cancel(id, code);
 }
 
@@ -114,13 +114,13 @@ CONFMAN_DECL void host::hand_over() {
 
 CONFMAN_DECL bool host::handing_over() const {
   bool any = false;
-  groups_->for_each([&any](const detail::hosted_replica& r) { any = any || r.raft.handing_over(); });
+  groups_->for_each([&any](const hosted_replica& r) { any = any || r.raft.handing_over(); });
   return any;
 }
 
 CONFMAN_DECL void host::stop() {
   if (std::exchange(groups_->stopped, true)) return;
-  groups_->for_each([](detail::hosted_replica& r) { r.raft.stop(); });
+  groups_->for_each([](hosted_replica& r) { r.raft.stop(); });
   controller_->stop();
 }
 
@@ -149,7 +149,7 @@ CONFMAN_DECL bool host::write_in_flight() const noexcept {
 }
 
 CONFMAN_DECL host_figures host::figures() const noexcept {
-  const detail::host_groups& g = *groups_;
+  const host_groups& g = *groups_;
   return {g.size(), g.awake(), g.group_turns, g.wakes, g.beats, g.writes};
 }
 
@@ -162,39 +162,39 @@ CONFMAN_DECL bool host::ready() const noexcept {
 }
 
 CONFMAN_DECL bool host::silent(node_id peer) const noexcept {
-  const detail::host_peer* const p = groups_->peer(peer);
+  const host_peer* const p = groups_->peer(peer);
   return peer != self() && (!p || p->silent || p->broken);
 }
 
 CONFMAN_DECL bool host::serves(partition_id partition) const noexcept {
-  const detail::hosted_replica* const r = groups_->find(group_of(partition));
+  const hosted_replica* const r = groups_->find(group_of(partition));
   return r && r->serving;
 }
 
 CONFMAN_DECL node_id host::leader_of(partition_id partition) const noexcept {
-  const detail::hosted_replica* const r = groups_->find(group_of(partition));
+  const hosted_replica* const r = groups_->find(group_of(partition));
   if (r && r->core().leader()) return r->core().leader();
   return partition < partitions() ? shards().shards[partition].leader : node_id{};
 }
 
 CONFMAN_DECL map_state* host::state(group_id which) const noexcept {
-  const detail::hosted_replica* const r = groups_->find(which);
+  const hosted_replica* const r = groups_->find(which);
   return r ? r->map.get() : nullptr;
 }
 
 CONFMAN_DECL const group* host::find(group_id which) const noexcept {
-  const detail::hosted_replica* const r = groups_->find(which);
+  const hosted_replica* const r = groups_->find(which);
   return r ? &r->raft : nullptr;
 }
 
 CONFMAN_DECL bool host::rests(group_id which) const noexcept {
-  const detail::hosted_replica* const r = groups_->find(which);
+  const hosted_replica* const r = groups_->find(which);
   return r && r->quiesced;
 }
 
 CONFMAN_DECL std::vector<replica_id> host::replicas() const {
   std::vector<replica_id> all;
-  groups_->for_each([&all](const detail::hosted_replica& r) { all.push_back(r.id); });
+  groups_->for_each([&all](const hosted_replica& r) { all.push_back(r.id); });
   return all;
 }
 

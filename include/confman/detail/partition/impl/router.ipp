@@ -12,7 +12,7 @@
 
 namespace confman::detail {
 
-class router::parts final : public host_listener, private detail::route_receiver {
+class router::parts final : public host_listener, private route_receiver {
  public:
   parts(const router_options& options, route_host& below, hybrid_clock& clock)
       : links(options, below, clock, *this) {
@@ -29,7 +29,7 @@ class router::parts final : public host_listener, private detail::route_receiver
     if (stopped_)
       return refuse(operation, {errc::stopped,
                                 "the map is not running: it was stopped, or it failed (see last_failure())"});
-    if (failure wrong = detail::check_request(operation.request)) return refuse(operation, std::move(wrong));
+    if (failure wrong = check_request(operation.request)) return refuse(operation, std::move(wrong));
     if (std::max(waiters_.size(), writes_.size() + reads_.size()) >= links.options.max_waiting)
       return refuse(operation, failure(errc::busy));
     waiter& w = waiters_.add();
@@ -97,7 +97,7 @@ class router::parts final : public host_listener, private detail::route_receiver
   // --- notes of the host ---
 
   void on_message(node_id from, std::uint8_t service, shared_bytes&& bytes) override {
-    if (service == detail::route_service_number) {
+    if (service == route_service_number) {
       if (!stopped_) batches_.emplace_back(from, std::move(bytes));
     } else if (listener) {
       listener->on_message(from, service, std::move(bytes));
@@ -118,7 +118,7 @@ class router::parts final : public host_listener, private detail::route_receiver
   }
 
   std::unique_ptr<route_host> own_host;  // first, since it goes last
-  detail::route_links links;
+  route_links links;
   host_listener* listener = nullptr;
   std::size_t waiting_writes = 0, waiting_reads = 0;
 
@@ -129,10 +129,10 @@ class router::parts final : public host_listener, private detail::route_receiver
     partition_id partition = 0;  // of a write
   };
 
-  void receive(node_id from, detail::routed_write&& m) override { service_.receive(from, std::move(m)); }
-  void receive(node_id from, detail::write_reply&& m) override { writes_.receive(from, m); }
-  void receive(node_id from, detail::routed_query&& m) override { service_.receive(from, std::move(m)); }
-  void receive(node_id from, detail::query_reply&& m) override { reads_.receive(from, std::move(m)); }
+  void receive(node_id from, routed_write&& m) override { service_.receive(from, std::move(m)); }
+  void receive(node_id from, write_reply&& m) override { writes_.receive(from, m); }
+  void receive(node_id from, routed_query&& m) override { service_.receive(from, std::move(m)); }
+  void receive(node_id from, query_reply&& m) override { reads_.receive(from, std::move(m)); }
 
   [[nodiscard]] bool has_notes() const noexcept {
     return service_.can_proceed() || !batches_.empty() || !changed_.empty() || !unreachable_.empty();
@@ -164,7 +164,7 @@ class router::parts final : public host_listener, private detail::route_receiver
   void begin(waiter& w) {
     const route_request& request = w.operation->request;
     if (request.kind == route_kind::commit) return begin_commit(w);
-    if (!request.writes()) return detail::gather(calls_, request, w.operation->deadline, handler_of(w));
+    if (!request.writes()) return gather(calls_, request, w.operation->deadline, handler_of(w));
     constexpr command_kind kinds[] = {command_kind::put, command_kind::erase, command_kind::compare_exchange,
                                       command_kind::compare_erase};
     const bool puts = request.kind == route_kind::put || request.kind == route_kind::compare_exchange;
@@ -176,20 +176,18 @@ class router::parts final : public host_listener, private detail::route_receiver
 
   void begin_commit(waiter& w) {
     const std::string_view items = w.operation->request.value;
-    result<std::vector<detail::transaction_part>> split =
-        detail::split_transaction(items, links.partitions());
+    result<std::vector<transaction_part>> split = split_transaction(items, links.partitions());
     if (!split) return refuse(take(w), split.error());
     if (split->size() == 1)
       return write(w,
                    {split->front().partition, w.operation->deadline, command_kind::transaction, {}, items});
-    detail::transaction_coordinator::commit(calls_, *std::move(split), items, w.operation->deadline,
-                                            handler_of(w));
+    transaction_coordinator::commit(calls_, *std::move(split), items, w.operation->deadline, handler_of(w));
   }
 
   // The handler is small enough to need no allocation.
-  void write(waiter& w, const detail::partition_write& what) {
+  void write(waiter& w, const partition_write& what) {
     w.partition = what.partition;
-    writes_.write(what, [this, id = w.id](const detail::stamped_result& outcome) {
+    writes_.write(what, [this, id = w.id](const stamped_result& outcome) {
       waiter* const still = waiters_.find(id);
       if (!still) return;
       route_answer answer;
@@ -203,7 +201,7 @@ class router::parts final : public host_listener, private detail::route_receiver
     });
   }
 
-  [[nodiscard]] detail::route_handler handler_of(const waiter& w) {
+  [[nodiscard]] route_handler handler_of(const waiter& w) {
     return [this, id = w.id](route_answer&& answer) {
       if (waiter* const still = waiters_.find(id)) complete(take(*still), std::move(answer));
     };
@@ -228,7 +226,7 @@ class router::parts final : public host_listener, private detail::route_receiver
   }
   static void complete(route_operation& operation, route_answer&& answer) {
     if (answer.error || operation.request.kind == route_kind::commit)
-      detail::explain_answer(operation.request, answer);
+      explain_answer(operation.request, answer);
     operation.complete(std::move(answer));
   }
   static void refuse(route_operation& operation, failure why) {
@@ -237,12 +235,12 @@ class router::parts final : public host_listener, private detail::route_receiver
     complete(operation, std::move(answer));
   }
 
-  detail::route_service service_{links};
-  detail::route_reads reads_{links};
-  detail::route_writes writes_{links, reads_};
-  const detail::route_calls calls_{links, reads_, writes_};
-  detail::transaction_recovery recovery_{calls_, service_};
-  detail::route_table<waiter> waiters_{0};
+  route_service service_{links};
+  route_reads reads_{links};
+  route_writes writes_{links, reads_};
+  const route_calls calls_{links, reads_, writes_};
+  transaction_recovery recovery_{calls_, service_};
+  route_table<waiter> waiters_{0};
   // The ids of all waiters, or empty. It lasts from a cancel() to the next tick, so that many cancels share
   // one walk over the waiters, and calls that nobody cancels cost no allocation.
   std::unordered_multimap<std::uint64_t, std::uint64_t> by_operation_;
@@ -269,7 +267,7 @@ CONFMAN_DECL void router::set_listener(host_listener* listener) noexcept {
   parts_->listener = listener;
 }
 
-CONFMAN_DECL void router::share_floors(detail::read_floors& floors) noexcept {
+CONFMAN_DECL void router::share_floors(read_floors& floors) noexcept {
   parts_->links.shared_floors = &floors;
 }
 

@@ -40,6 +40,6 @@ class routed_host final : public route_host {
 };
 
 CONFMAN_DECL router::router(const router_options& options, host& below, hybrid_clock& clock)
-    : router(options, std::make_unique<detail::routed_host>(below), clock) {}
+    : router(options, std::make_unique<routed_host>(below), clock) {}
 
 }  // namespace confman::detail

@@ -241,15 +241,15 @@ CONFMAN_DECL result<shard_map> begin_change(shard_map map, const shard_change& c
   using action = shard_change::action;
   failure error;
   if (change.what == action::rebalance)
-    detail::rebalance_shards(map);
+    rebalance_shards(map);
   else if (change.what != action::move && change.what != action::lead)
-    error = detail::begin_host_change(map, change);
+    error = begin_host_change(map, change);
   else if (change.partition >= map.shards.size())
     error = {errc::bad_change, "there is no partition " + std::to_string(change.partition) +
                                    "; the cluster has " + std::to_string(map.shards.size()) +
                                    ", numbered from 0"};
   else
-    error = change.what == action::move ? detail::begin_move(map, change) : detail::begin_lead(map, change);
+    error = change.what == action::move ? begin_move(map, change) : begin_lead(map, change);
   if (error) return error;
   return map;
 }
@@ -282,14 +282,14 @@ CONFMAN_DECL void finish_move(shard& moved) {
 CONFMAN_DECL void add_host(shard_map& map, node_id id, bool rebalance) {
   const auto later = [id](const shard_host& h) { return h.id > id; };
   map.hosts.insert(std::find_if(map.hosts.begin(), map.hosts.end(), later), {id, host_state::active});
-  if (rebalance) detail::rebalance_shards(map);
+  if (rebalance) rebalance_shards(map);
 }
 
 CONFMAN_DECL bool replenish(shard_map& map) {
-  detail::shard_planner planner(map);
+  shard_planner planner(map);
   bool changed = false;
   for (shard& s : map.shards) {
-    while (detail::shard_planner::staying(s) < map.replicas) {
+    while (shard_planner::staying(s) < map.replicas) {
       const node_id to = planner.taker(s);
       if (!to) break;
       planner.give(s, to);
@@ -344,7 +344,7 @@ CONFMAN_DECL std::string encode_shard_map(const shard_map& map) {
   std::string bytes;
   bounded_writer a(bytes);
   const auto count = [&a](const auto& list) { a(static_cast<std::uint32_t>(list.size())); };
-  a(detail::shard_map_version, map.replicas);
+  a(shard_map_version, map.replicas);
   count(map.founders);
   for (const member& m : map.founders) a(m.id, m.incarnation);
   count(map.hosts);
@@ -363,24 +363,24 @@ CONFMAN_DECL result<shard_map> decode_shard_map(std::string_view bytes) {
   shard_map map;
   std::uint8_t written = 0;
   a(written);
-  if (written > detail::shard_map_version)
+  if (written > shard_map_version)
     return failure(errc::format_unsupported,
                    "the shard map was written by a newer confman: run that version on this host, with the "
                    "same data directory");
   a(map.replicas);
   if (written == 0 || map.replicas == 0 || map.replicas > max_replicas) a.fail("its header is invalid");
-  detail::read_shard_list(a, map.founders, 16, max_hosts, [&](member& m) { a(m.id, m.incarnation); });
-  detail::read_shard_list(a, map.hosts, 9, max_hosts, [&](shard_host& h) {
+  read_shard_list(a, map.founders, 16, max_hosts, [&](member& m) { a(m.id, m.incarnation); });
+  read_shard_list(a, map.hosts, 9, max_hosts, [&](shard_host& h) {
     a(h.id, h.state);
     if (h.state > host_state::leaving) a.fail("a host's state is unknown");
   });
-  if (!detail::has_rising_ids(map.founders) || !detail::has_rising_ids(map.hosts))
+  if (!has_rising_ids(map.founders) || !has_rising_ids(map.hosts))
     a.fail("the host ids are not in ascending order");
-  detail::read_shard_list(a, map.shards, 30, max_partitions, [&](shard& s) {
+  read_shard_list(a, map.shards, 30, max_partitions, [&](shard& s) {
     a(s.leader, s.generations, s.moving);
-    detail::read_shard_list(a, s.replicas, 13, max_hosts,
-                            [&](shard_replica& r) { a(r.host, r.generation, r.leaving); });
-    if (const char* fault = detail::fault_of_shard(map, s)) a.fail(fault);
+    read_shard_list(a, s.replicas, 13, max_hosts,
+                    [&](shard_replica& r) { a(r.host, r.generation, r.leaving); });
+    if (const char* fault = fault_of_shard(map, s)) a.fail(fault);
   });
   if (!a.complete())
     return failure(errc::bad_command, a.error(errc::bad_command, "the shard map is invalid").what +
