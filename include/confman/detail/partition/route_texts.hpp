@@ -6,6 +6,8 @@
 
 namespace confman::detail {
 
+// Returns why a user may not read or write this key, if it is invalid or reserved.
+[[nodiscard]] CONFMAN_DECL failure check_partitioned_key(std::string_view key);
 // All that can be told of a request without the shard map; the items of a commit are checked with it.
 [[nodiscard]] CONFMAN_DECL failure check_request(const route_request& request);
 // Gives an error its sentence, unless it has one, and a commit its result.

@@ -7,13 +7,13 @@
 
 namespace confman::detail {
 
-namespace route_texts {
-
-[[nodiscard]] inline failure check_key(std::string_view key) {
+CONFMAN_DECL failure check_partitioned_key(std::string_view key) {
   if (is_valid_key(key) && !is_reserved_key(key)) return {};
   if (failure wrong = validate_key(key)) return wrong;
   return refuse_reserved(key);
 }
+
+namespace route_texts {
 
 [[nodiscard]] inline std::string subject(const route_request& request) {
   switch (request.kind) {
@@ -70,7 +70,7 @@ CONFMAN_DECL failure check_request(const route_request& request) {
                                     std::to_string(max_key_bytes) + " bytes"};
   }
   if (request.kind != route_kind::get_many) {
-    if (request.value.size() <= max_partitioned_value_bytes) return route_texts::check_key(request.key);
+    if (request.value.size() <= max_partitioned_value_bytes) return check_partitioned_key(request.key);
     return {errc::value_too_large, "the value of " + quoted(request.key) + " has " +
                                        std::to_string(request.value.size()) +
                                        " bytes, but the limit in a partitioned map is " +
@@ -81,7 +81,7 @@ CONFMAN_DECL failure check_request(const route_request& request) {
                                   " keys, but at most " + std::to_string(max_keys_read_together) +
                                   " can be read at once; split it into several reads"};
   for (const std::string& key : request.keys)
-    if (failure wrong = route_texts::check_key(key)) return wrong;
+    if (failure wrong = check_partitioned_key(key)) return wrong;
   return {};
 }
 

@@ -18,11 +18,6 @@ namespace confman {
 
 namespace detail {
 
-[[nodiscard]] inline failure check_partitioned_key(std::string_view key) {
-  if (failure error = validate_key(key)) return error;
-  return refuse_reserved(key);
-}
-
 CONFMAN_DECL void make_result(route_answer&& answer, partitioned_write_result& out) {
   static_cast<apply_result&>(out) = answer.applied;
   out.partition = answer.partition;
