@@ -437,7 +437,7 @@ host_picture machine::portray() {
       return ++part.reserved_keys != 0;
     });
     part.serves = replica.group == meta_group || here.serves(partition_of(replica.group));
-    part.rests = here.rests(replica.group);
+    part.rests = here.quiesced(replica.group);
   }
   for (const replica_id replica : process_->storage->replicas()) seen.stored.insert(replica);
   const result<std::vector<std::string>> names = disk_.list_directory(hosts_directory);

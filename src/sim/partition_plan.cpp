@@ -12,7 +12,7 @@ static host_options draw_host_options(dice& d) {
   o.meta_voters = d.pick(3u, 5u);
   o.rebalance_on_join = d.chance(800);
   o.max_moves = d.pick(1u, 4u);
-  o.rest_after = d.pick<tick_count>(2, 10, 20);
+  o.quiesce_after = d.pick<tick_count>(2, 10, 20);
   raft_options& raft = o.group.raft;
   raft.heartbeat_ticks = d.pick(2u, 5u);
   raft.election_ticks = 6 * raft.heartbeat_ticks;
@@ -80,7 +80,7 @@ std::string describe(const plan& p) {
       "snapshots each {} entries, troubles {} each {} us, changes each {} us, loss {}, duplicates {}, "
       "replays {}, "
       "jitter {} us{}, skew {} us, {} clients",
-      p.seed, p.founders, p.newcomers, p.host.partitions, p.host.replicas, p.timeout(), p.host.rest_after,
+      p.seed, p.founders, p.newcomers, p.host.partitions, p.host.replicas, p.timeout(), p.host.quiesce_after,
       group.snapshots.log_entries, p.troubles, p.trouble_interval, p.change_interval, p.loss, p.duplication,
       p.replay, p.jitter, p.in_order ? "" : " out of order", p.skew, p.clients);
 }

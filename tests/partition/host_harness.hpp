@@ -65,7 +65,9 @@ class test_host final : public host_owner {
     table->serve(partition, state);
   }
   void on_shard_map(const shard_map& map) override { table->set_shards(map); }
-  void on_rest(partition_id partition, bool rests) override { table->set_quiesced(partition, rests); }
+  void on_quiesced(partition_id partition, bool quiesced) override {
+    table->set_quiesced(partition, quiesced);
+  }
 
   const node_id id;
   host_cluster& cluster;

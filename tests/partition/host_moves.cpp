@@ -371,10 +371,10 @@ TEST_CASE("host: one that joins is ready only when the cluster survives the loss
 TEST_CASE("host: it tells its owner which replicas rest") {
   called_cluster c({.partitions = 2});
   c.calm_down();
-  CHECK(c[3].table->rests(0));
+  CHECK(c[3].table->quiesced(0));
   c.isolate(3);
   c.step(200);
-  CHECK(!c[3].table->rests(0));
+  CHECK(!c[3].table->quiesced(0));
 }
 
 TEST_CASE("host: after a restart, a ready host doesn't serve a leaving replica that has a backlog") {

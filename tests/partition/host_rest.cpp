@@ -63,7 +63,7 @@ TEST_CASE(
 }
 
 TEST_CASE("host: groups that are awake share one beat for each peer, and its answer") {
-  called_cluster c({.partitions = 16, .tune = [](host_options& o) { o.rest_after = 0; }});
+  called_cluster c({.partitions = 16, .tune = [](host_options& o) { o.quiesce_after = 0; }});
   REQUIRE(c.run_until([&] { return c.steady(); }));
   c.step(30);
   const term_t term = c[1]->find(group_of(3))->core().term();
@@ -140,7 +140,7 @@ TEST_CASE("host: groups that rest get new leaders when a host dies, rest without
 
 TEST_CASE("host: a group rests although a dead follower lacks entries that only the disk has") {
   called_cluster c({.partitions = 1, .tune = [](host_options& o) {
-                      o.rest_after = 100;
+                      o.quiesce_after = 100;
                       o.group.raft.max_cached_bytes = 1;
                     }});
   c.calm_down();
@@ -156,7 +156,7 @@ TEST_CASE("host: a learner that was away is caught up, though it never asks for 
   const node_id leader = c.leader(meta_group), learner(leader == node_id(4) ? 3 : 4);
   c.isolate(learner.value());
   CHECK(!c.await(c.begin(leader.value(), {shard_change::action::lead, 0, node_id(2)})));
-  REQUIRE(c.run_until([&] { return c[leader]->rests(meta_group); }));
+  REQUIRE(c.run_until([&] { return c[leader]->quiesced(meta_group); }));
   c.heal();
   CHECK(c.run_until([&] { return c[learner]->shards().shards[0].leader == node_id(2); }, 50));
 }
@@ -177,7 +177,7 @@ TEST_CASE("host: a host that restarts before anybody misses it leaves no group a
   c.crash(1);
   c.start(1);
   c.step(6);
-  CHECK(!c[2]->rests(group_of(0)));
+  CHECK(!c[2]->quiesced(group_of(0)));
   c.calm_down();
   c.check_placement();
 }
@@ -215,7 +215,7 @@ TEST_CASE("host: no group rests while a follower that runs lacks entries") {
   c.loses = [](const message& m) { return m.to == node_id(3) && group_of(m) == group_of(0); };
   const noted_write& w = c.put(1, 0);
   c.step(200);
-  CHECK(!c[1]->rests(group_of(0)));
+  CHECK(!c[1]->quiesced(group_of(0)));
   c.loses = nullptr;
   c.calm_down();
   CHECK(c[3]->state(group_of(0))->get(w.key));

@@ -163,7 +163,7 @@ TEST_CASE("a partitioned world notices disks that only say that they sync") {
 }
 
 TEST_CASE("a partitioned world notices groups that never rest") {
-  const std::string fault = first_fault([](parts::plan& plan) { plan.host.rest_after = 0; });
+  const std::string fault = first_fault([](parts::plan& plan) { plan.host.quiesce_after = 0; });
   CHECK_MESSAGE(fault.find(": rest: ") != std::string::npos, fault);
 }
 

@@ -61,18 +61,18 @@ struct quiesced_group {
 };
 
 // Names a list of rest marks for ever.
-struct rest_list_id {
+struct quiesced_list_id {
   std::uint64_t boot = 0;  // of the host that made it
   std::uint64_t number = 0;
 
-  friend bool operator==(const rest_list_id&, const rest_list_id&) = default;
+  friend bool operator==(const quiesced_list_id&, const quiesced_list_id&) = default;
 };
 
 struct coalesced_heartbeat {
   std::uint64_t sequence = 0;  // grows within a boot
   bool stopping = false;       // the sender wants to lead nothing
-  rest_list_id mine;           // the sender's list for the receiver, which still holds
-  rest_list_id yours;          // the receiver's list that the sender has
+  quiesced_list_id mine;       // the sender's list for the receiver, which still holds
+  quiesced_list_id yours;      // the receiver's list that the sender has
   // The list `mine`, by group, until the receiver has said that it has it.
   std::optional<std::vector<quiesced_group>> marks;
   std::vector<group_heartbeat> group_beats;

@@ -126,7 +126,7 @@ class host {
   // Null without a replica here. Valid until the next pump().
   [[nodiscard]] CONFMAN_DECL map_state* state(group_id which) const noexcept;
   [[nodiscard]] CONFMAN_DECL const group* find(group_id which) const noexcept;
-  [[nodiscard]] CONFMAN_DECL bool rests(group_id which) const noexcept;
+  [[nodiscard]] CONFMAN_DECL bool quiesced(group_id which) const noexcept;
   // All that are here, by group.
   [[nodiscard]] CONFMAN_DECL std::vector<replica_id> replicas() const;
 

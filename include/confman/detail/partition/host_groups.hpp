@@ -39,13 +39,13 @@ class host_time {
     return agreed_ ? (boot + *agreed_).count() : 0;
   }
 
-  // `heard`: the clocks that this host has heard, out of `voters`. `hearsay`: another host's result. It only
-  // serves a host that has none and reaches too few voters: hosts that kept copying would fall behind.
-  void agree(const std::vector<distance>& heard, std::size_t voters, std::optional<distance> hearsay) {
+  // `heard`: the clocks that this host has heard, out of `voters`. `peer_estimate`: another host's result. It
+  // only serves a host that has none and reaches too few voters: hosts that kept copying would fall behind.
+  void agree(const std::vector<distance>& heard, std::size_t voters, std::optional<distance> peer_estimate) {
     if (2 * heard.size() > voters)
       agreed_ = lower_median(heard);
     else if (!agreed_)
-      agreed_ = hearsay;
+      agreed_ = peer_estimate;
   }
 
  private:
@@ -62,7 +62,7 @@ class hosted_replica final : private group_owner {
 
   [[nodiscard]] const raft_core& core() const noexcept { return raft.core(); }
   [[nodiscard]] bool leads() const noexcept { return core().role() == role::leader; }
-  [[nodiscard]] bool is_directory() const noexcept { return id.group == meta_group; }
+  [[nodiscard]] bool is_meta_group() const noexcept { return id.group == meta_group; }
   // By its own configuration.
   [[nodiscard]] CONFMAN_DECL bool votes() const noexcept;
   // For what it sends to `follower` as the leader.
@@ -123,7 +123,7 @@ struct host_peer {
 
   // The groups that it leads and lets rest. A beat that names this list stands for a heartbeat of each.
   std::vector<quiesced_group> theirs;
-  rest_list_id theirs_id;
+  quiesced_list_id theirs_id;
   std::uint64_t boot = 0;
   tick_count proved_at = 0;
   bool doubted = true;  // the list wasn't named for too long: nothing rests by it
@@ -243,7 +243,7 @@ class host_groups {
   void hear(node_id id, host_peer& p, const message& m, coalesced_heartbeat& beat);
   void take_list(node_id id, host_peer& p, std::vector<quiesced_group>&& marks);
   void watch_peers();
-  void compare_clocks(std::optional<host_time::distance> hearsay);
+  void compare_clocks(std::optional<host_time::distance> peer_estimate);
   [[nodiscard]] host_time::distance since_boot() const {
     return std::chrono::duration_cast<host_time::distance>(owner_.boot_time());
   }

@@ -22,7 +22,7 @@ struct host_options {
   std::uint32_t meta_voters = 5;  // so many hosts vote in the directory, the others learn
   bool rebalance_on_join = true;  // a new host gets its share by itself
   std::uint32_t max_moves = 4;    // replicas that this host fills at a time, as their leader
-  tick_count rest_after = 20;     // a group rests when its leader had no work for so long; 0: never
+  tick_count quiesce_after = 20;  // a group rests when its leader had no work for so long; 0: never
   history_limits history;         // of the state of each replica that the host makes
 };
 

@@ -56,7 +56,7 @@ class host_owner {
   // From now on this state answers local reads of the partition; null: none does. See host::serves().
   virtual void on_serving(partition_id, const std::shared_ptr<map_state>&) {}
   // The replica of the partition has begun to rest, or has stopped resting.
-  virtual void on_rest(partition_id, bool /*rests*/) {}
+  virtual void on_quiesced(partition_id, bool /*quiesced*/) {}
   virtual void on_shard_map(const shard_map&) {}
   virtual void on_role(replica_id, role, term_t, node_id /*leader, 0 for none*/) {}
   virtual void on_applied(replica_id, const entry&, const apply_result&) {}

@@ -49,7 +49,7 @@ class replica_table {
     return partition < partitions() && readable_[partition].load() != nullptr;
   }
   // Whether the replica here rests. It does so only while its leader confirms that it has every entry.
-  [[nodiscard]] bool rests(partition_id partition) const noexcept { return quiesced_[partition].load(); }
+  [[nodiscard]] bool quiesced(partition_id partition) const noexcept { return quiesced_[partition].load(); }
   // The router and the watches raise these.
   [[nodiscard]] read_floors& floors() const noexcept { return floors_; }
   // A watch is about to report this revision, so later reads must not be older. Raises the floor, unless
@@ -64,7 +64,7 @@ class replica_table {
   // Writer.
   CONFMAN_DECL void set_shards(const shard_map& shards);
   // Writer.
-  void set_quiesced(partition_id partition, bool rests) noexcept { quiesced_[partition].store(rests); }
+  void set_quiesced(partition_id partition, bool quiesced) noexcept { quiesced_[partition].store(quiesced); }
   // Writer: this state answers reads of the partition from now on; null: none does.
   CONFMAN_DECL void serve(partition_id partition, std::shared_ptr<map_reader> map);
   // Writer: the host is ready, so reads have to stay local from now on wherever is_fully_replicated() holds.

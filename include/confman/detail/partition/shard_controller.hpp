@@ -94,7 +94,7 @@ class shard_controller {
   [[nodiscard]] bool awaits_meta_vote() const;
   void end_edit();
   void edit();
-  void tend_hosts(shard_map& next) const;
+  void update_hosts(shard_map& next) const;
   void begin_requests(shard_map& next);
   void end_requests(bool current);
   [[nodiscard]] bool is_done(const request& r) const;
@@ -129,7 +129,7 @@ class shard_controller {
   [[nodiscard]] node_id self() const noexcept { return groups_.raft().self; }
 
   host_groups& groups_;
-  hosted_replica* directory_ = nullptr;
+  hosted_replica* meta_ = nullptr;
   std::vector<recovered_replica> found_;  // they begin when the shard map is known
   shard_map map_;
   std::uint64_t revision_ = 0;  // of its key
@@ -145,7 +145,7 @@ class shard_controller {
   controller_write edit_;
   tick_count edit_at_ = 0;  // not before
   std::vector<request> requests_;
-  std::vector<std::unique_ptr<reconciler>> steerings_;  // by group
+  std::vector<std::unique_ptr<reconciler>> reconcilers_;  // by group
 };
 
 }  // namespace confman::detail

@@ -29,7 +29,7 @@ class transaction_recovery {
   static constexpr tick_count sweep_interval = 5;
   // The leader acts first, and so does a host on which something waits for a lock. Others take so many
   // times as long.
-  static constexpr tick_count reluctance = 3;
+  static constexpr tick_count backoff_factor = 3;
 
   struct sighting {
     tick_count since = 0;

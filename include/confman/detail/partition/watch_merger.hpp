@@ -122,22 +122,22 @@ class watch_merger {
     partition_id partition = 0;
   };
 
-  CONFMAN_DECL void make_merger(std::uint64_t id, watched& w, time now);
+  CONFMAN_DECL void make_streams(std::uint64_t id, watched& w, time now);
   // The hosts that have the partition, this one first.
   [[nodiscard]] CONFMAN_DECL std::vector<node_id> hosts_of(partition_id partition) const;
   // A feed of this host costs no messages. `after` is 0 in the middle of a difference.
   [[nodiscard]] CONFMAN_DECL bool can_go_on_here(partition_id partition, std::uint64_t after) const;
   // Asks the leg's feed, or begins one at the next host.
-  CONFMAN_DECL void ask(stream_name name, const watched& w, partition_stream& l, time now);
+  CONFMAN_DECL void ask(stream_name name, const watched& w, partition_stream& s, time now);
   // These three may end the watch.
   CONFMAN_DECL void take_answer(stream_name name, watch_answer&& answer, time now);
   CONFMAN_DECL void go_on(stream_name name, time now);
   CONFMAN_DECL void end(std::uint64_t id, failure why);
   // Returns false if get(key) would miss a change of this page: see replica_table::try_show().
-  [[nodiscard]] CONFMAN_DECL bool try_show(partition_id partition, partition_stream& l,
+  [[nodiscard]] CONFMAN_DECL bool try_show(partition_id partition, partition_stream& s,
                                            const watch_batch& page) const;
   CONFMAN_DECL void release_held(time now);
-  CONFMAN_DECL void give_up_stream(partition_stream& l, bool tell);
+  CONFMAN_DECL void give_up_stream(partition_stream& s, bool tell);
   CONFMAN_DECL void notice_beginning(std::uint64_t id, watched& w);
   [[nodiscard]] CONFMAN_DECL static version_vector reached(const watched& w);
   // Those legs for which pick(leg) is true give up their feed, if they have one, and go on.
@@ -145,8 +145,8 @@ class watch_merger {
 
   // Returns the revision at which the leg waits for changes, or nothing if it needs no check.
   [[nodiscard]] CONFMAN_DECL std::optional<std::uint64_t> waits_at(partition_id partition,
-                                                                   const partition_stream& l) const;
-  CONFMAN_DECL void ask_another(partition_id partition, partition_check& c, node_id feeding,
+                                                                   const partition_stream& s) const;
+  CONFMAN_DECL void ask_another(partition_id partition, partition_check& c, node_id source,
                                 std::uint64_t position);
   CONFMAN_DECL void take_check(partition_check& c, node_id from, const watch_answer& answer);
   // Returns true once when a majority of the replicas has stopped answering.

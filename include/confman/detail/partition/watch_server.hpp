@@ -44,7 +44,7 @@ class watch_server {
   // Some times a second while wants_ticks().
   CONFMAN_DECL void tick(time now);
   [[nodiscard]] bool wants_ticks() const noexcept { return for_others_ != 0; }
-  [[nodiscard]] std::size_t size() const noexcept { return feeds_.size(); }
+  [[nodiscard]] std::size_t size() const noexcept { return streams_.size(); }
   // Ends all feeds, and tells nobody.
   CONFMAN_DECL void clear();
 
@@ -55,7 +55,7 @@ class watch_server {
   // Nobody has asked for so long. An asker that was only slow begins another feed.
   static constexpr time forgotten_after{30'000};
 
-  struct stream_id {
+  struct served_stream {
     partition_id partition = 0;
     std::shared_ptr<map_reader> map;
     watch_id id;
@@ -65,7 +65,7 @@ class watch_server {
     watch_answer taken;    // while it goes in pages
     std::size_t sent = 0;  // changes of that
   };
-  using place = std::map<name, stream_id>::iterator;
+  using place = std::map<name, served_stream>::iterator;
 
   CONFMAN_DECL void begin(name which, const watch_question& question, time now);
   // These may end the feed.
@@ -77,7 +77,7 @@ class watch_server {
   const replica_table& replicas_;
   const watch_limits limits_;
   const hooks to_;
-  std::map<name, stream_id> feeds_;
+  std::map<name, served_stream> streams_;
   std::size_t for_others_ = 0;  // feeds of other hosts
 };
 

@@ -122,7 +122,9 @@ class host_node final : public any_host_node, private host_owner {
   void on_stamp(std::int64_t stamp) override { clock_.start_after(hybrid_time(stamp)); }
   CONFMAN_DECL void on_replica(replica_id id, const std::shared_ptr<map_state>& map) override;
   CONFMAN_DECL void on_serving(partition_id partition, const std::shared_ptr<map_state>& map) override;
-  void on_rest(partition_id partition, bool rests) override { replicas_.set_quiesced(partition, rests); }
+  void on_quiesced(partition_id partition, bool quiesced) override {
+    replicas_.set_quiesced(partition, quiesced);
+  }
   CONFMAN_DECL void on_shard_map(const shard_map& shards) override;
   CONFMAN_DECL void on_role(replica_id id, confman::role now, term_t, node_id leader) override;
   CONFMAN_DECL void on_refused(node_id by) override;

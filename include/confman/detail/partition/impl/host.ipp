@@ -187,7 +187,7 @@ CONFMAN_DECL const group* host::find(group_id which) const noexcept {
   return r ? &r->raft : nullptr;
 }
 
-CONFMAN_DECL bool host::rests(group_id which) const noexcept {
+CONFMAN_DECL bool host::quiesced(group_id which) const noexcept {
   const hosted_replica* const r = groups_->find(which);
   return r && r->quiesced;
 }

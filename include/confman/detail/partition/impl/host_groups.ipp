@@ -68,7 +68,7 @@ CONFMAN_DECL void host_groups::drop(replica_id id) {
   for (auto* list : {&awake_, &due_, &held_}) std::erase(*list, r.get());
   lists_stale_ = true;
   if (r->serving) owner_.on_serving(partition_of(id.group), nullptr);
-  if (r->quiesced) owner_.on_rest(partition_of(id.group), false);
+  if (r->quiesced) owner_.on_quiesced(partition_of(id.group), false);
   r->raft.stop();
   r->map->watches().close();
   std::shared_ptr<map_state> state = r->map;
@@ -250,7 +250,7 @@ CONFMAN_DECL void host_groups::pump() {
       r->held = true;
       held_.push_back(r);
     }
-    if (r->is_directory())
+    if (r->is_meta_group())
       news = true;
     else if (r->changed)
       notice(*r);

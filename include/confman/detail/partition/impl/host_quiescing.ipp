@@ -22,7 +22,7 @@ namespace confman::detail {
 }
 
 // Whether this list of its leader lets a follower rest as it stands.
-[[nodiscard]] inline bool rests_by(const std::vector<quiesced_group>& marks, const hosted_replica& r) {
+[[nodiscard]] inline bool quiesced_by(const std::vector<quiesced_group>& marks, const hosted_replica& r) {
   const quiesced_group* const mark = find_quiesced_group(marks, r.id.group);
   return mark && mark->term == r.core().term() && mark->commit == r.core().log().last_index();
 }
@@ -93,7 +93,7 @@ CONFMAN_DECL void host_groups::hear(node_id id, host_peer& p, const message& m, 
   const host_time::distance boot = since_boot();
   p.clock = host_time::distance_of(beat.own_time, boot);
   if (!time_.agreed()) compare_clocks(host_time::distance_of(beat.cluster_time, boot));
-  p.has_mine = beat.yours == rest_list_id{raft().boot, p.mine_number};
+  p.has_mine = beat.yours == quiesced_list_id{raft().boot, p.mine_number};
   if (beat.marks && beat.mine != p.theirs_id) {
     take_list(id, p, *std::move(beat.marks));
     p.theirs_id = beat.mine;
@@ -106,7 +106,7 @@ CONFMAN_DECL void host_groups::hear(node_id id, host_peer& p, const message& m, 
 CONFMAN_DECL void host_groups::take_list(node_id id, host_peer& p, std::vector<quiesced_group>&& marks) {
   for (const quiesced_group& old : p.theirs) {
     hosted_replica* const r = find(replica_route::unpack(old.route).group);
-    if (r && r->quiesced && r->core().leader() == id && !rests_by(marks, *r)) touch(*r);
+    if (r && r->quiesced && r->core().leader() == id && !quiesced_by(marks, *r)) touch(*r);
   }
   p.theirs = std::move(marks);
 }
@@ -133,7 +133,7 @@ CONFMAN_DECL void host_groups::watch_peers() {
 }
 
 // The way that a beat takes makes a clock look late, never early.
-CONFMAN_DECL void host_groups::compare_clocks(std::optional<host_time::distance> hearsay) {
+CONFMAN_DECL void host_groups::compare_clocks(std::optional<host_time::distance> peer_estimate) {
   const std::vector<member>& voters = find(meta_group)->core().members().incoming;
   std::vector<host_time::distance> heard;
   for (const member& voter : voters) {
@@ -147,7 +147,7 @@ CONFMAN_DECL void host_groups::compare_clocks(std::optional<host_time::distance>
     if (clock) heard.push_back(*clock);
   }
   const bool knew = time_.agreed().has_value();
-  time_.agree(heard, voters.size(), hearsay);
+  time_.agree(heard, voters.size(), peer_estimate);
   if (!time_.agreed()) return;
   owner_.on_time(*time_.agreed());
   news = news || !knew;  // the host may be ready now
@@ -165,17 +165,17 @@ CONFMAN_DECL void host_groups::wake_led_with(node_id id) {
 // later nor votes later than if it had been awake, but for the grace.
 CONFMAN_DECL void host_groups::wake(hosted_replica& r) {
   r.quiesced = false;
-  if (!r.is_directory()) owner_.on_rest(partition_of(r.id.group), false);
+  if (!r.is_meta_group()) owner_.on_quiesced(partition_of(r.id.group), false);
   awake_.push_back(&r);
   ++wakes;
-  const tick_count rested = turn_at_ - r.raft.now();
+  const tick_count elapsed = turn_at_ - r.raft.now();
   tick_count missed = 0;
   if (r.leads()) {
     lists_stale_ = true;
   } else if (const host_peer* const leader = peer(r.core().leader())) {
-    missed = std::min({rested, since(leader->proved_at + grace()), 2 * tick_count{raft().election_ticks}});
+    missed = std::min({elapsed, since(leader->proved_at + grace()), 2 * tick_count{raft().election_ticks}});
   }
-  r.raft.rested(rested - missed);
+  r.raft.rested(elapsed - missed);
   r.raft.tick(missed);
 }
 
@@ -194,7 +194,7 @@ CONFMAN_DECL void host_groups::remind(hosted_replica& r) {
 // --- falling asleep ---
 
 CONFMAN_DECL bool host_groups::leader_may_quiesce(const hosted_replica& r) {
-  if (stopping || now_ - r.worked_at < options_.rest_after) return false;
+  if (stopping || now_ - r.worked_at < options_.quiesce_after) return false;
   const raft_core& core = r.core();
   for (const node_id id : core.members().ids()) {
     if (id == raft().self) continue;
@@ -207,16 +207,16 @@ CONFMAN_DECL bool host_groups::leader_may_quiesce(const hosted_replica& r) {
 
 CONFMAN_DECL bool host_groups::follower_may_quiesce(const hosted_replica& r) const {
   const host_peer* const leader = peer(r.core().leader());
-  return leader && !leader->doubted && rests_by(leader->theirs, r);
+  return leader && !leader->doubted && quiesced_by(leader->theirs, r);
 }
 
 CONFMAN_DECL void host_groups::quiesce_idle_groups() {
-  if (options_.rest_after == 0) return;
+  if (options_.quiesce_after == 0) return;
   std::erase_if(awake_, [this](hosted_replica* r) {
     if (r->due || r->held || r->collects || !r->raft.idle()) return false;
     r->quiesced = r->leads() ? leader_may_quiesce(*r) : follower_may_quiesce(*r);
     lists_stale_ = lists_stale_ || (r->quiesced && r->leads());
-    if (r->quiesced && !r->is_directory()) owner_.on_rest(partition_of(r->id.group), true);
+    if (r->quiesced && !r->is_meta_group()) owner_.on_quiesced(partition_of(r->id.group), true);
     return r->quiesced;
   });
 }

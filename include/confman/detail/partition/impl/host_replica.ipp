@@ -25,14 +25,14 @@ CONFMAN_DECL bool hosted_replica::votes() const noexcept {
 // A leader's messages rely on what the follower has acknowledged, so a later replica on that host must not
 // get them. The directory has one replica on each host, and a wiped one has to hear that it is refused.
 CONFMAN_DECL group_id hosted_replica::route_to(node_id follower) const noexcept {
-  const member* const to = is_directory() ? nullptr : core().members().find_member(follower);
+  const member* const to = is_meta_group() ? nullptr : core().members().find_member(follower);
   return replica_route{id.group, id.generation, to ? replica_route::tag_of(to->incarnation) : 0}.packed();
 }
 
 // A partition refuses only replicas that a move has left behind, which the shard map ends. Their heir on that
 // host could take the refusal for news that it has lost its log.
 CONFMAN_DECL void hosted_replica::send(message&& m) {
-  if (std::holds_alternative<refused>(m.body) && !is_directory()) return;
+  if (std::holds_alternative<refused>(m.body) && !is_meta_group()) return;
   const auto* const beat = std::get_if<heartbeat>(&m.body);
   const bool to_follower = beat || std::holds_alternative<append_request>(m.body) ||
                            std::holds_alternative<commit_notice>(m.body) ||
@@ -113,7 +113,7 @@ CONFMAN_DECL void hosted_replica::on_refused(node_id by) {
 
 CONFMAN_DECL void hosted_replica::on_members(const configuration& members) {
   changed = all.news = true;
-  if (!is_directory()) return;
+  if (!is_meta_group()) return;
   all.follow(members);
   all.owner_.on_hosts(members);
 }
@@ -128,13 +128,13 @@ CONFMAN_DECL void hosted_replica::on_installed(const snapshot_meta& meta) {
 }
 
 CONFMAN_DECL void hosted_replica::on_event(const failure& what) {
-  if (is_directory()) return all.owner_.on_event(named(what));
+  if (is_meta_group()) return all.owner_.on_event(named(what));
   all.report(named(what));
 }
 
 CONFMAN_DECL failure hosted_replica::named(const failure& what) const {
   const std::string name =
-      is_directory() ? "the shard map's group" : "partition " + std::to_string(partition_of(id.group));
+      is_meta_group() ? "the shard map's group" : "partition " + std::to_string(partition_of(id.group));
   // A group's advice of last resort is recover_lost_majority(), which takes no directory of a host.
   std::string text = what.what;
   if (const std::size_t advice = text.find("recover_lost_majority"); advice != std::string::npos)

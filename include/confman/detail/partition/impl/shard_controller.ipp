@@ -16,11 +16,11 @@ CONFMAN_DECL shard_controller::shard_controller(host_groups& groups, std::vector
   const configuration& founders = groups.options().founders;
   for (recovered_replica& r : found) {
     if (r.id.group == meta_group)
-      directory_ = &groups.start(std::move(r), founders, false);
+      meta_ = &groups.start(std::move(r), founders, false);
     else
       found_.push_back(std::move(r));
   }
-  if (!directory_) directory_ = &groups.create({meta_group, 0}, founders, false);
+  if (!meta_) meta_ = &groups.create({meta_group, 0}, founders, false);
 }
 
 CONFMAN_DECL shard_controller::~shard_controller() {
@@ -49,18 +49,18 @@ CONFMAN_DECL void shard_controller::proceed() {
 // what it promised. So the disk learns that a map is committed before it learns of anything done for that
 // map: after a restart the map is never an older one.
 CONFMAN_DECL bool shard_controller::follow_map() {
-  const raft_core& core = directory_->core();
+  const raft_core& core = meta_->core();
   if (core.applied() < core.commit()) return false;
-  const std::optional<map_entry> stored = directory_->map->get(shard_map_key);
+  const std::optional<map_entry> stored = meta_->map->get(shard_map_key);
   if (!stored || stored->modify_revision() == revision_) return true;
-  if (directory_->raft.write_in_flight() || core.stable() < core.applied()) return false;
+  if (meta_->raft.write_in_flight() || core.stable() < core.applied()) return false;
   result<shard_map> next = decode_shard_map(stored->value());
   if (next && !map_.shards.empty() && next->shards.size() != map_.shards.size())
     next = failure(errc::bad_command,
                    "the shard map is invalid: its number of partitions has changed, although that number is "
                    "fixed at bootstrap; keep the data directory, and report this as a bug");
   if (!next) return groups_.fail(next.error()), false;
-  groups_.note_commit(*directory_);
+  groups_.note_commit(*meta_);
   const bool first = revision_ == 0;
   revision_ = stored->modify_revision();
   map_ = *std::move(next);
@@ -88,7 +88,7 @@ CONFMAN_DECL void shard_controller::start_found() {
 
 // A host that has taken over the id of a removed one comes across that one's maps while it catches up.
 CONFMAN_DECL void shard_controller::place_replicas() {
-  const member* const me = directory_->core().members().find_member(self());
+  const member* const me = meta_->core().members().find_member(self());
   const bool is_me = me && (!me->incarnation || me->incarnation == groups_.raft().incarnation);
   for (partition_id p = 0; p < map_.shards.size() && groups_.running(); ++p) {
     const shard& wanted = map_.shards[p];
@@ -120,7 +120,7 @@ CONFMAN_DECL void shard_controller::refresh() {
   }
   if (read_.waits || fresh_ == tickets_) return;
   reading_ = tickets_;
-  call(*directory_, read_);
+  call(*meta_, read_);
 }
 
 // An operator takes the next host down when this one is ready, so every vote that it should have must count.
@@ -156,8 +156,8 @@ CONFMAN_DECL bool shard_controller::awaits_meta_vote() const {
     return map_.find(id) && map_.find(id)->state == host_state::active;
   };
   if (!active(self())) return false;
-  const raft_core& core = directory_->core();
-  if (directory_->votes()) return core.change_under_way();
+  const raft_core& core = meta_->core();
+  if (meta_->votes()) return core.change_under_way();
   const std::vector<member>& voters = core.members().incoming;
   const auto count =
       std::count_if(voters.begin(), voters.end(), [&](const member& m) { return active(m.id); });
@@ -181,13 +181,14 @@ CONFMAN_DECL void shard_controller::end_edit() {
 CONFMAN_DECL void shard_controller::edit() {
   if (edit_.waits || edit_.ended) return;
   if (groups_.now() < edit_at_) return void(waits_ = true);
-  const raft_core& core = directory_->core();
-  const bool tends = core.committed_in_term() && !core.change_under_way();
+  const raft_core& core = meta_->core();
+  const bool updates_hosts = core.committed_in_term() && !core.change_under_way();
   const auto proved = [](const std::unique_ptr<reconciler>& s) { return s && s->proved; };
-  if (!tends && requests_.empty() && std::none_of(steerings_.begin(), steerings_.end(), proved)) return;
+  if (!updates_hosts && requests_.empty() && std::none_of(reconcilers_.begin(), reconcilers_.end(), proved))
+    return;
   shard_map next = map_;
   if (next.shards.empty()) {
-    if (!tends) return;
+    if (!updates_hosts) return;
     next = found_shard_map(core.members().incoming, groups_.options().partitions, groups_.options().replicas);
   }
   for (partition_id p = 0; p < map_.shards.size(); ++p) {
@@ -195,7 +196,7 @@ CONFMAN_DECL void shard_controller::edit() {
     s.proved = s.proved && s.arrived->replicas == map_.shards[p].replicas && map_.shards[p].moving;
     if (s.proved) finish_move(next.shards[p]);
   }
-  if (tends) tend_hosts(next);
+  if (updates_hosts) update_hosts(next);
   if (!map_.shards.empty()) begin_requests(next);
   if (next == map_) {
     for (request& r : requests_) r.begun = r.begun || std::exchange(r.sent, false);
@@ -211,12 +212,12 @@ CONFMAN_DECL void shard_controller::edit() {
   command.author = self();
   edit_.command = encode(command);
   edit_.in_doubt = false;
-  call(*directory_, edit_);
+  call(*meta_, edit_);
 }
 
 // The directory's leader keeps the list of hosts what its committed configuration says.
-CONFMAN_DECL void shard_controller::tend_hosts(shard_map& next) const {
-  const configuration& hosts = directory_->core().members();
+CONFMAN_DECL void shard_controller::update_hosts(shard_map& next) const {
+  const configuration& hosts = meta_->core().members();
   std::erase_if(next.hosts, [&](const shard_host& h) {
     return h.state == host_state::leaving && !hosts.contains(h.id) && replicas_on(next, h.id) == 0;
   });

@@ -14,8 +14,8 @@ namespace confman::detail {
 }
 
 CONFMAN_DECL shard_controller::reconciler& shard_controller::reconciler_of(group_id group) {
-  if (steerings_.size() <= group.value()) steerings_.resize(group.value() + 1);
-  std::unique_ptr<reconciler>& s = steerings_[group.value()];
+  if (reconcilers_.size() <= group.value()) reconcilers_.resize(group.value() + 1);
+  std::unique_ptr<reconciler>& s = reconcilers_[group.value()];
   if (!s) s = std::make_unique<reconciler>();
   return *s;
 }
@@ -65,7 +65,7 @@ CONFMAN_DECL void shard_controller::reconcile_all() {
   if (map_.shards.empty() || groups_.stopping) return;
   std::uint32_t filling = 0;
   const auto led = [this](const hosted_replica& r) {
-    return r.leads() && !r.is_directory() ? &map_.shards[partition_of(r.id.group)] : nullptr;
+    return r.leads() && !r.is_meta_group() ? &map_.shards[partition_of(r.id.group)] : nullptr;
   };
   groups_.for_each([&](const hosted_replica& r) {
     if (const shard* const wanted = led(r))
@@ -76,7 +76,7 @@ CONFMAN_DECL void shard_controller::reconcile_all() {
     const shard* const wanted = led(r);
     if (wanted && (wanted->moving || wanted->leader != self())) reconcile(r, *wanted, filling);
   });
-  if (directory_->leads()) reconcile_meta_group();
+  if (meta_->leads()) reconcile_meta_group();
 }
 
 // An earlier leader may have known a later map than this host does, and its steps must not be undone. So a
@@ -85,7 +85,7 @@ CONFMAN_DECL void shard_controller::reconcile_all() {
 CONFMAN_DECL bool shard_controller::may_reconcile(hosted_replica& r, reconciler& s) {
   const raft_core& core = r.core();
   if (std::exchange(s.term, core.term()) != core.term()) {
-    s.ticket = r.is_directory() ? 0 : take_ticket();
+    s.ticket = r.is_meta_group() ? 0 : take_ticket();
     s.change.ended = s.transfer.ended = s.proof.ended = false;
     s.pause_until = 0;
   }
@@ -130,7 +130,7 @@ CONFMAN_DECL bool shard_controller::move_replicas(hosted_replica& r, const shard
   for (const shard_replica& place : wanted.replicas) {
     if (place.leaving || members.is_voter(place.host)) continue;
     lacks = true;
-    const member* const host = directory_->core().members().find_member(place.host);
+    const member* const host = meta_->core().members().find_member(place.host);
     if (!host || !host->incarnation || !groups_.alive(place.host)) continue;
     if (!members.contains(place.host)) {
       if (filling >= groups_.options().max_moves) return true;
@@ -175,19 +175,19 @@ CONFMAN_DECL void shard_controller::prove_arrival(hosted_replica& r, const shard
 
 CONFMAN_DECL void shard_controller::reconcile_meta_group() {
   const std::optional<member_change> next = next_for_meta_group();
-  if (!next || !may_reconcile(*directory_, reconciler_of(meta_group))) return;
-  if (next->who.id != self()) return change(*directory_, *next);
+  if (!next || !may_reconcile(*meta_, reconciler_of(meta_group))) return;
+  if (next->who.id != self()) return change(*meta_, *next);
   const auto active = [this](node_id id) {
     return map_.find(id) && map_.find(id)->state == host_state::active;
   };
-  transfer(*directory_, successor(*directory_, active));
+  transfer(*meta_, successor(*meta_, active));
 }
 
 // Active hosts vote, up to a bound. A host that leaves is removed when it has no replica left, and knows
 // that.
 CONFMAN_DECL std::optional<member_change> shard_controller::next_for_meta_group() const {
   using action = member_change::action;
-  const raft_core& core = directory_->core();
+  const raft_core& core = meta_->core();
   const configuration& hosts = core.members();
   const auto is = [this](const member& m, host_state state) {
     return map_.find(m.id) && map_.find(m.id)->state == state;

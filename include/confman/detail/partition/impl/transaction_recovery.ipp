@@ -103,7 +103,7 @@ inline bool transaction_recovery::sweep(partition_id partition, sightings& seen)
     if (at == seen.end()) at = seen.emplace(name, sighting{now, now, 0}).first;
     sighting& s = at->second;
     s.swept = now;
-    if (now < s.not_before || (now - s.since) / (eager ? 1 : reluctance) < timeout) return;
+    if (now < s.not_before || (now - s.since) / (eager ? 1 : backoff_factor) < timeout) return;
     s.not_before = std::numeric_limits<tick_count>::max();
     recovery& found = *overdue.emplace_back(std::make_shared<recovery>());
     found.found_in = partition;

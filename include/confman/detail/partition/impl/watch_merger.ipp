@@ -22,10 +22,10 @@ CONFMAN_DECL void watch_merger::add(std::uint64_t watch, partitioned_watch_optio
   watched& w = watches_[watch];
   w.what = std::move(what);
   w.here = here;
-  make_merger(watch, w, now);
+  make_streams(watch, w, now);
 }
 
-CONFMAN_DECL void watch_merger::make_merger(std::uint64_t id, watched& w, time now) {
+CONFMAN_DECL void watch_merger::make_streams(std::uint64_t id, watched& w, time now) {
   const std::uint32_t count = replicas_.partitions();
   if (count == 0 || !w.streams.empty()) return;
   for (const std::string& key : w.what.keys) w.streams[partition_of(key, count)];
@@ -35,13 +35,13 @@ CONFMAN_DECL void watch_merger::make_merger(std::uint64_t id, watched& w, time n
     else
       for (partition_id p = 0; p < count; ++p) w.streams[p];
   }
-  for (auto& [partition, l] : w.streams) {
+  for (auto& [partition, s] : w.streams) {
     if (w.what.after)
-      l.after = w.what.after->changes_of(partition);
+      s.after = w.what.after->changes_of(partition);
     else if (const std::uint64_t revision = w.here.changes_of(partition))
-      l.after = revision;
-    l.exists = replicas_.floors().revision(partition);
-    ask({id, partition}, w, l, now);
+      s.after = revision;
+    s.exists = replicas_.floors().revision(partition);
+    ask({id, partition}, w, s, now);
   }
   notice_beginning(id, w);
 }
@@ -49,8 +49,8 @@ CONFMAN_DECL void watch_merger::make_merger(std::uint64_t id, watched& w, time n
 CONFMAN_DECL void watch_merger::notice_beginning(std::uint64_t id, watched& w) {
   if (w.begun) return;
   std::vector<partition_id> unheard;
-  for (const auto& [partition, l] : w.streams)
-    if (!l.after) unheard.push_back(partition);
+  for (const auto& [partition, s] : w.streams)
+    if (!s.after) unheard.push_back(partition);
   w.begun = unheard.empty();
   if (w.begun) return to_.begun(id);
   if (std::exchange(w.unheard, unheard.size()) != unheard.size() && to_.unheard)
@@ -60,15 +60,15 @@ CONFMAN_DECL void watch_merger::notice_beginning(std::uint64_t id, watched& w) {
 CONFMAN_DECL version_vector watch_merger::reached(const watched& w) {
   if (w.streams.empty()) return w.what.after.value_or(w.here);
   version_vector all;
-  for (const auto& [partition, l] : w.streams)
-    if (l.after.value_or(0) != 0) all.raise(partition, *l.after);
+  for (const auto& [partition, s] : w.streams)
+    if (s.after.value_or(0) != 0) all.raise(partition, *s.after);
   return all;
 }
 
 CONFMAN_DECL void watch_merger::remove(std::uint64_t watch) {
   const auto at = watches_.find(watch);
   if (at == watches_.end()) return;
-  for (auto& [partition, l] : at->second.streams) give_up_stream(l, true);
+  for (auto& [partition, s] : at->second.streams) give_up_stream(s, true);
   if (!at->second.begun) to_.begun(watch);
   watches_.erase(at);
 }
@@ -85,13 +85,13 @@ CONFMAN_DECL void watch_merger::end_all(const failure& why) {
   while (!watches_.empty()) end(watches_.begin()->first, why);
 }
 
-CONFMAN_DECL void watch_merger::give_up_stream(partition_stream& l, bool tell) {
-  if (l.stream_id == 0) return;
-  if (tell) to_.ask(l.host, {l.stream_id, l.turn, true});
-  by_stream_.erase(std::exchange(l.stream_id, 0));
-  l.pages = {};
-  l.held.reset();
-  ++l.failures;
+CONFMAN_DECL void watch_merger::give_up_stream(partition_stream& s, bool tell) {
+  if (s.stream_id == 0) return;
+  if (tell) to_.ask(s.host, {s.stream_id, s.turn, true});
+  by_stream_.erase(std::exchange(s.stream_id, 0));
+  s.pages = {};
+  s.held.reset();
+  ++s.failures;
 }
 
 CONFMAN_DECL std::vector<node_id> watch_merger::hosts_of(partition_id partition) const {
@@ -108,57 +108,57 @@ CONFMAN_DECL bool watch_merger::can_go_on_here(partition_id partition, std::uint
   return after != 0 && map && map->watches().floor() <= after && after <= map->revision();
 }
 
-CONFMAN_DECL void watch_merger::ask(stream_name name, const watched& w, partition_stream& l, time now) {
-  watch_question question{l.stream_id, ++l.turn};
-  if (l.stream_id == 0) {
+CONFMAN_DECL void watch_merger::ask(stream_name name, const watched& w, partition_stream& s, time now) {
+  watch_question question{s.stream_id, ++s.turn};
+  if (s.stream_id == 0) {
     const std::vector<node_id> hosts = hosts_of(name.partition);
     if (hosts.empty()) {
-      l.is = step::paused;
-      l.due = now + pause;
+      s.is = step::paused;
+      s.due = now + pause;
       timed_ = true;
       return;
     }
-    l.host = l.next ? std::exchange(l.next, {}) : host_after(hosts, l.host);
-    l.turn = 0;
-    l.stream_id = ++last_stream_;
-    by_stream_[l.stream_id] = name;
-    question = {l.stream_id, 0, false, name.partition, {w.what.keys, w.what.prefixes, l.after, !l.lenient}};
+    s.host = s.next ? std::exchange(s.next, {}) : host_after(hosts, s.host);
+    s.turn = 0;
+    s.stream_id = ++last_stream_;
+    by_stream_[s.stream_id] = name;
+    question = {s.stream_id, 0, false, name.partition, {w.what.keys, w.what.prefixes, s.after, !s.lenient}};
   }
-  l.is = step::asked;
-  l.due = now + timeout_ + (l.turn == 0 ? time(0) : watch_answer_interval);
-  timed_ = timed_ || l.host != self_;
-  to_.ask(l.host, std::move(question));
+  s.is = step::asked;
+  s.due = now + timeout_ + (s.turn == 0 ? time(0) : watch_answer_interval);
+  timed_ = timed_ || s.host != self_;
+  to_.ask(s.host, std::move(question));
 }
 
 CONFMAN_DECL void watch_merger::go_on(stream_name name, time now) {
   watched& w = watches_.at(name.watch);
-  partition_stream& l = w.streams.at(name.partition);
-  if (l.next) {
-    give_up_stream(l, true);
-    l.failures = 0;
-    return ask(name, w, l, now);
+  partition_stream& s = w.streams.at(name.partition);
+  if (s.next) {
+    give_up_stream(s, true);
+    s.failures = 0;
+    return ask(name, w, s, now);
   }
-  if (l.stream_id != 0 && l.host != self_ && can_go_on_here(name.partition, l.after.value_or(0))) {
-    give_up_stream(l, true);
-    l.host = {};
-    l.failures = 0;
+  if (s.stream_id != 0 && s.host != self_ && can_go_on_here(name.partition, s.after.value_or(0))) {
+    give_up_stream(s, true);
+    s.host = {};
+    s.failures = 0;
   }
-  if (l.stream_id != 0 || l.is == step::paused || l.failures < hosts_of(name.partition).size())
-    return ask(name, w, l, now);
+  if (s.stream_id != 0 || s.is == step::paused || s.failures < hosts_of(name.partition).size())
+    return ask(name, w, s, now);
   // No replica has served it.
-  l.failures = 0;
-  if (std::exchange(l.compacted, false) && !l.lenient) {
+  s.failures = 0;
+  if (std::exchange(s.compacted, false) && !s.lenient) {
     if (w.what.every_change)
       return end(name.watch,
-                 {errc::compacted, "watch after revision " + std::to_string(l.after.value_or(0)) +
+                 {errc::compacted, "watch after revision " + std::to_string(s.after.value_or(0)) +
                                        " of partition " + std::to_string(name.partition) +
                                        ": no replica still has the changes since that revision. Call list() "
                                        "again, and start a new watch from the versions in its result"});
-    l.lenient = true;
-    return ask(name, w, l, now);
+    s.lenient = true;
+    return ask(name, w, s, now);
   }
-  l.is = step::paused;
-  l.due = now + pause;
+  s.is = step::paused;
+  s.due = now + pause;
   timed_ = true;
 }
 
@@ -167,31 +167,31 @@ CONFMAN_DECL void watch_merger::answered(node_id from, watch_answer&& answer, ti
   if (known == by_stream_.end()) return;
   const stream_name name = known->second;
   if (name.watch == 0) return take_check(checks_.at(name.partition), from, answer);
-  partition_stream& l = watches_.at(name.watch).streams.at(name.partition);
-  if (from != l.host || answer.turn != l.turn || l.is != step::asked || l.held) return;
-  if (try_show(name.partition, l, answer.batch) || l.ahead || from == self_)
+  partition_stream& s = watches_.at(name.watch).streams.at(name.partition);
+  if (from != s.host || answer.turn != s.turn || s.is != step::asked || s.held) return;
+  if (try_show(name.partition, s, answer.batch) || s.ahead || from == self_)
     return take_answer(name, std::move(answer), now);
-  l.held = std::move(answer);
-  l.due = now + timeout_;
+  s.held = std::move(answer);
+  s.due = now + timeout_;
 }
 
-CONFMAN_DECL bool watch_merger::try_show(partition_id partition, partition_stream& l,
+CONFMAN_DECL bool watch_merger::try_show(partition_id partition, partition_stream& s,
                                          const watch_batch& page) const {
   std::uint64_t newest = page.anew ? page.through : 0;
   for (const change& c : page.changes) newest = std::max(newest, c.revision());
   if (newest == 0) return true;
   if (!replicas_.try_show(partition, newest)) return false;
-  l.ahead = false;
+  s.ahead = false;
   return true;
 }
 
 CONFMAN_DECL void watch_merger::release_held(time now) {
   std::vector<stream_name> released;
   for (auto& [id, w] : watches_)
-    for (auto& [partition, l] : w.streams) {
-      if (!l.held) continue;
-      l.ahead = now >= l.due;
-      if (try_show(partition, l, l.held->batch) || l.ahead) released.push_back({id, partition});
+    for (auto& [partition, s] : w.streams) {
+      if (!s.held) continue;
+      s.ahead = now >= s.due;
+      if (try_show(partition, s, s.held->batch) || s.ahead) released.push_back({id, partition});
     }
   for (const stream_name name : released)
     if (const auto at = watches_.find(name.watch); at != watches_.end())
@@ -200,36 +200,36 @@ CONFMAN_DECL void watch_merger::release_held(time now) {
 
 CONFMAN_DECL void watch_merger::take_answer(stream_name name, watch_answer&& answer, time now) {
   watched& w = watches_.at(name.watch);
-  partition_stream& l = w.streams.at(name.partition);
+  partition_stream& s = w.streams.at(name.partition);
   watch_batch& page = answer.batch;
-  l.idle = answer.taken && page.changes.empty() && !page.anew && !page.from_snapshot;
-  if (l.idle && l.turn == 0 && page.through < l.exists && page.through <= l.after.value_or(page.through)) {
+  s.idle = answer.taken && page.changes.empty() && !page.anew && !page.from_snapshot;
+  if (s.idle && s.turn == 0 && page.through < s.exists && page.through <= s.after.value_or(page.through)) {
     // This replica is behind and has nothing to give. A watch from now on must not begin in its past.
-    l.after = l.after.value_or(l.exists);
+    s.after = s.after.value_or(s.exists);
     notice_beginning(name.watch, w);
-    give_up_stream(l, true);
+    give_up_stream(s, true);
     return go_on(name, now);
   }
-  std::move(page.changes.begin(), page.changes.end(), std::back_inserter(l.pages.changes));
-  std::move(page.before.begin(), page.before.end(), std::back_inserter(l.pages.before));
-  if (answer.fate == stream_fate::in_part) return ask(name, w, l, now);
+  std::move(page.changes.begin(), page.changes.end(), std::back_inserter(s.pages.changes));
+  std::move(page.before.begin(), page.before.end(), std::back_inserter(s.pages.before));
+  if (answer.fate == stream_fate::in_part) return ask(name, w, s, now);
 
   partitioned_batch batch;
   batch.partition = name.partition;
-  batch.changes = std::exchange(l.pages.changes, {});
-  batch.before = std::exchange(l.pages.before, {});
+  batch.changes = std::exchange(s.pages.changes, {});
+  batch.before = std::exchange(s.pages.before, {});
   batch.from_snapshot = page.from_snapshot;
   batch.anew = page.anew;
   if (answer.taken) {
-    l.after = page.through;
-    l.failures = 0;
-    l.compacted = l.lenient = false;
+    s.after = page.through;
+    s.failures = 0;
+    s.compacted = s.lenient = false;
     notice_beginning(name.watch, w);
   }
-  if (answer.fate != stream_fate::goes_on) give_up_stream(l, false);
-  if (answer.fate == stream_fate::compacted) l.compacted = true;
+  if (answer.fate != stream_fate::goes_on) give_up_stream(s, false);
+  if (answer.fate == stream_fate::compacted) s.compacted = true;
   if (batch.changes.empty() && !batch.anew) return go_on(name, now);
-  l.is = step::delivered;
+  s.is = step::delivered;
   batch.through = reached(w);
   to_.deliver(name.watch, std::move(batch));
 }
@@ -242,9 +242,9 @@ CONFMAN_DECL void watch_merger::restart_if(const std::function<bool(const partit
                                            time now) {
   std::vector<stream_name> picked;
   for (auto& [id, w] : watches_)
-    for (auto& [partition, l] : w.streams)
-      if (pick(l)) {
-        give_up_stream(l, true);
+    for (auto& [partition, s] : w.streams)
+      if (pick(s)) {
+        give_up_stream(s, true);
         picked.push_back({id, partition});
       }
   for (const stream_name name : picked)
@@ -252,22 +252,22 @@ CONFMAN_DECL void watch_merger::restart_if(const std::function<bool(const partit
 }
 
 CONFMAN_DECL void watch_merger::unreachable(node_id peer, time now) {
-  restart_if([peer](const partition_stream& l) { return l.is == step::asked && l.host == peer; }, now);
+  restart_if([peer](const partition_stream& s) { return s.is == step::asked && s.host == peer; }, now);
 }
 
 CONFMAN_DECL void watch_merger::look_again(time now) {
-  restart_if([](const partition_stream& l) { return l.is == step::paused; }, now);
-  for (auto& [id, w] : watches_) make_merger(id, w, now);
+  restart_if([](const partition_stream& s) { return s.is == step::paused; }, now);
+  for (auto& [id, w] : watches_) make_streams(id, w, now);
 }
 
 CONFMAN_DECL void watch_merger::tick(time now) {
   timed_ = false;
   release_held(now);
   restart_if(
-      [&](const partition_stream& l) {
-        const bool waits = l.is == step::paused || (l.is == step::asked && l.host != self_);
+      [&](const partition_stream& s) {
+        const bool waits = s.is == step::paused || (s.is == step::asked && s.host != self_);
         timed_ = timed_ || waits;
-        return waits && now >= l.due;
+        return waits && now >= s.due;
       },
       now);
 }
@@ -275,36 +275,37 @@ CONFMAN_DECL void watch_merger::tick(time now) {
 // --- replicas that fall behind ---
 
 CONFMAN_DECL std::optional<std::uint64_t> watch_merger::waits_at(partition_id partition,
-                                                                 const partition_stream& l) const {
-  if (l.is == step::delivered || l.held) return std::nullopt;
-  if (l.stream_id == 0 || l.turn == 0) return l.after.value_or(0);
-  if (l.host != self_) return l.idle ? l.after : std::nullopt;
-  const std::shared_ptr<map_reader> map = replicas_.rests(partition) ? nullptr : replicas_.share(partition);
+                                                                 const partition_stream& s) const {
+  if (s.is == step::delivered || s.held) return std::nullopt;
+  if (s.stream_id == 0 || s.turn == 0) return s.after.value_or(0);
+  if (s.host != self_) return s.idle ? s.after : std::nullopt;
+  const std::shared_ptr<map_reader> map =
+      replicas_.quiesced(partition) ? nullptr : replicas_.share(partition);
   return map ? std::optional(map->revision()) : std::nullopt;
 }
 
 CONFMAN_DECL void watch_merger::check(time now) {
   std::map<partition_id, std::pair<std::uint64_t, node_id>> slowest;  // its position, and its feed's host
   for (auto& [id, w] : watches_)
-    for (auto& [partition, l] : w.streams) {
-      const std::optional<std::uint64_t> position = waits_at(partition, l);
-      if (std::exchange(l.checked, position) != position || !position) continue;
+    for (auto& [partition, s] : w.streams) {
+      const std::optional<std::uint64_t> position = waits_at(partition, s);
+      if (std::exchange(s.checked, position) != position || !position) continue;
       partition_check& c = checks_[partition];
-      const node_id feeding = l.stream_id != 0 && l.turn != 0 ? l.host : node_id();
-      if (feeding) c.heard.insert(feeding);
+      const node_id source = s.stream_id != 0 && s.turn != 0 ? s.host : node_id();
+      if (source) c.heard.insert(source);
       // Writes wait for a leg that has not begun, so it doesn't wait for a silent host when another answers.
-      const bool may_change = feeding || (!l.after && l.is == step::asked);
-      if (may_change && c.reached && *position < c.revision && c.asked != l.host) {
-        l.exists = std::max(l.exists, c.revision);
-        l.next = c.asked;
-        l.ahead = l.ahead || feeding == self_;
+      const bool may_change = source || (!s.after && s.is == step::asked);
+      if (may_change && c.reached && *position < c.revision && c.asked != s.host) {
+        s.exists = std::max(s.exists, c.revision);
+        s.next = c.asked;
+        s.ahead = s.ahead || source == self_;
         // A feed on this host first has to say how far it has come, or the next one would begin too early.
-        feeding == self_ ? to_.ask(self_, {l.stream_id, l.turn}) : go_on({id, partition}, now);
+        source == self_ ? to_.ask(self_, {s.stream_id, s.turn}) : go_on({id, partition}, now);
         continue;
       }
-      const std::pair own(*position, feeding);
+      const std::pair own(*position, source);
       auto& least = slowest.try_emplace(partition, own).first->second;
-      if (feeding && (!least.second || own < least)) least = own;
+      if (source && (!least.second || own < least)) least = own;
     }
   std::vector<partition_id> silent;
   for (auto at = checks_.begin(); at != checks_.end();) {
@@ -329,10 +330,10 @@ CONFMAN_DECL void watch_merger::check(time now) {
 }
 
 // A replica refuses a feed after a revision that it has not reached. Hosts of every release answer so.
-CONFMAN_DECL void watch_merger::ask_another(partition_id partition, partition_check& c, node_id feeding,
+CONFMAN_DECL void watch_merger::ask_another(partition_id partition, partition_check& c, node_id source,
                                             std::uint64_t position) {
   std::vector<node_id> hosts = hosts_of(partition);
-  std::erase(hosts, feeding);
+  std::erase(hosts, source);
   c.reached = false;
   if (hosts.empty()) return;
   c.asked = host_after(hosts, c.asked);

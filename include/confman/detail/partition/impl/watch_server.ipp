@@ -33,17 +33,17 @@ inline void drop_reserved_changes(watch_batch& batch) {
 
 CONFMAN_DECL void watch_server::ask(node_id from, const watch_question& question, time now) {
   const name which{from, question.stream_id};
-  const place at = feeds_.find(which);
-  if (at != feeds_.end() && !question.ends && question.turn == at->second.turn + 1 && !at->second.asked) {
+  const place at = streams_.find(which);
+  if (at != streams_.end() && !question.ends && question.turn == at->second.turn + 1 && !at->second.asked) {
     at->second.turn = question.turn;
     at->second.asked = true;
     at->second.asked_at = now;
     return serve(at, now);
   }
   // This host's own feeds answer only when they have changes, unless the leg repeats its question.
-  if (at != feeds_.end() && !question.ends && from == self_ && question.turn == at->second.turn)
+  if (at != streams_.end() && !question.ends && from == self_ && question.turn == at->second.turn)
     return serve(at, now, true);
-  if (at != feeds_.end()) end(at);
+  if (at != streams_.end()) end(at);
   if (question.ends) return;
   if (question.turn == 0) return begin(which, question, now);
   to_.answer(from, {question.stream_id, question.turn, stream_fate::gone});
@@ -51,7 +51,7 @@ CONFMAN_DECL void watch_server::ask(node_id from, const watch_question& question
 
 CONFMAN_DECL void watch_server::begin(name which, const watch_question& question, time now) {
   const bool for_other = which.first != self_;
-  stream_id made;
+  served_stream made;
   made.map = replicas_.share(question.partition);
   if (!made.map || (for_other && for_others_ >= max_for_others))
     return to_.answer(which.first, {question.stream_id, 0, stream_fate::gone});
@@ -68,19 +68,19 @@ CONFMAN_DECL void watch_server::begin(name which, const watch_question& question
   made.partition = question.partition;
   made.asked_at = now;
   if (for_other) ++for_others_;
-  serve(feeds_.emplace(which, std::move(made)).first, now);
+  serve(streams_.emplace(which, std::move(made)).first, now);
 }
 
 CONFMAN_DECL void watch_server::look(name which, time now) {
-  if (const place at = feeds_.find(which); at != feeds_.end()) serve(at, now);
+  if (const place at = streams_.find(which); at != streams_.end()) serve(at, now);
 }
 
 CONFMAN_DECL void watch_server::look_at_all(time now) {
-  for (place at = feeds_.begin(); at != feeds_.end();) serve(at++, now);
+  for (place at = streams_.begin(); at != streams_.end();) serve(at++, now);
 }
 
 CONFMAN_DECL void watch_server::tick(time now) {
-  for (place next = feeds_.begin(); next != feeds_.end();) {
+  for (place next = streams_.begin(); next != streams_.end();) {
     const place at = next++;
     if (at->first.first == self_) continue;
     if (now - at->second.asked_at >= forgotten_after)
@@ -91,43 +91,43 @@ CONFMAN_DECL void watch_server::tick(time now) {
 }
 
 CONFMAN_DECL void watch_server::serve(place at, time now, bool at_once) {
-  stream_id& f = at->second;
-  if (!f.asked) return;
-  if (f.sent != 0) return send_page(at);
+  served_stream& s = at->second;
+  if (!s.asked) return;
+  if (s.sent != 0) return send_page(at);
   // Before the take: all that a replica has applied until it left is then in the batch.
-  const bool left = replicas_.share(f.partition) != f.map;
+  const bool left = replicas_.share(s.partition) != s.map;
   watch_batch batch;
-  f.map->watches().take(f.id, changes_at_once, batch);
+  s.map->watches().take(s.id, changes_at_once, batch);
   drop_reserved_changes(batch);
   stream_fate fate = fate_after(batch.error);
   if (left && !batch.more && fate == stream_fate::goes_on) fate = stream_fate::gone;
   const bool news = !batch.changes.empty() || batch.anew || batch.more || fate != stream_fate::goes_on;
-  const bool due = f.turn == 0 || (at->first.first != self_ && now - f.asked_at >= watch_answer_interval);
+  const bool due = s.turn == 0 || (at->first.first != self_ && now - s.asked_at >= watch_answer_interval);
   if (!news && !due && !at_once) return;
-  f.taken = {at->first.second, f.turn, fate, true, std::move(batch)};
+  s.taken = {at->first.second, s.turn, fate, true, std::move(batch)};
   send_page(at);
 }
 
 CONFMAN_DECL void watch_server::send_page(place at) {
-  stream_id& f = at->second;
+  served_stream& s = at->second;
   const node_id to = at->first.first;
-  watch_batch& all = f.taken.batch;
-  watch_answer page{f.taken.stream_id, f.turn, f.taken.fate, true};
+  watch_batch& all = s.taken.batch;
+  watch_answer page{s.taken.stream_id, s.turn, s.taken.fate, true};
   page.batch.through = all.through;
   page.batch.from_snapshot = all.from_snapshot;
   page.batch.anew = all.anew;
-  for (std::size_t bytes = 0; f.sent < all.changes.size() && (bytes < page_bytes || to == self_); ++f.sent) {
-    bytes += all.changes[f.sent].entry->allocated_bytes();
-    if (const map_entry& before = all.before[f.sent]) bytes += before->allocated_bytes();
-    page.batch.changes.push_back(std::move(all.changes[f.sent]));
-    page.batch.before.push_back(std::move(all.before[f.sent]));
+  for (std::size_t bytes = 0; s.sent < all.changes.size() && (bytes < page_bytes || to == self_); ++s.sent) {
+    bytes += all.changes[s.sent].entry->allocated_bytes();
+    if (const map_entry& before = all.before[s.sent]) bytes += before->allocated_bytes();
+    page.batch.changes.push_back(std::move(all.changes[s.sent]));
+    page.batch.before.push_back(std::move(all.before[s.sent]));
   }
-  f.asked = false;
-  if (f.sent < all.changes.size()) {
+  s.asked = false;
+  if (s.sent < all.changes.size()) {
     page.fate = stream_fate::in_part;
   } else {
-    f.sent = 0;
-    f.taken = {};
+    s.sent = 0;
+    s.taken = {};
     if (page.fate != stream_fate::goes_on) end(at);
   }
   to_.answer(to, std::move(page));
@@ -136,11 +136,11 @@ CONFMAN_DECL void watch_server::send_page(place at) {
 CONFMAN_DECL void watch_server::end(place at) {
   at->second.map->watches().remove(at->second.id);
   if (at->first.first != self_) --for_others_;
-  feeds_.erase(at);
+  streams_.erase(at);
 }
 
 CONFMAN_DECL void watch_server::clear() {
-  while (!feeds_.empty()) end(feeds_.begin());
+  while (!streams_.empty()) end(streams_.begin());
 }
 
 }  // namespace confman::detail
