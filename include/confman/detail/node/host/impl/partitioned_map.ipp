@@ -172,7 +172,7 @@ CONFMAN_DECL failure partitioned_map::wait_until_ready(std::chrono::milliseconds
   if (awaited > most_named) names += " and " + std::to_string(awaited - most_named) + " more";
   std::string why = "it is catching up; wait longer";
   const shard_host* const listed = now.shards.find(now.id);
-  if (listed && listed->state == host_state::leaving && replicas_on(now.shards, now.id) == 0)
+  if (listed && listed->state == host_state::leaving && detail::replicas_on(now.shards, now.id) == 0)
     why = "it was removed from the cluster; to rejoin, start it with options.join and an empty directory";
   else if (!listed)
     why =
