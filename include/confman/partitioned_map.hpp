@@ -172,11 +172,33 @@ class partitioned_map {
   auto async_put(std::string_view key, std::string_view value, CompletionToken&& token) {
     return call<write>(writing(detail::route_kind::put, key, value), std::forward<CompletionToken>(token));
   }
+  // Writes the value, and blocks until the write is durable.
+  partitioned_write_result put(std::string_view key, std::string_view value, std::error_code& error) {
+    return block<write>(writing(detail::route_kind::put, key, value), &error);
+  }
+  partitioned_write_result put(std::string_view key, std::string_view value) {
+    return block<write>(writing(detail::route_kind::put, key, value), nullptr);
+  }
+  partitioned_write_result put(std::string_view key, std::string_view value, failure& error) {
+    return block<write>(writing(detail::route_kind::put, key, value), &error);
+  }
+
   // Erases the key. If there is none, that is no error; result.existed tells.
   template <class CompletionToken>
   auto async_erase(std::string_view key, CompletionToken&& token) {
     return call<write>(writing(detail::route_kind::erase, key), std::forward<CompletionToken>(token));
   }
+  // Erases the key, and blocks until the write is durable.
+  partitioned_write_result erase(std::string_view key, std::error_code& error) {
+    return block<write>(writing(detail::route_kind::erase, key), &error);
+  }
+  partitioned_write_result erase(std::string_view key) {
+    return block<write>(writing(detail::route_kind::erase, key), nullptr);
+  }
+  partitioned_write_result erase(std::string_view key, failure& error) {
+    return block<write>(writing(detail::route_kind::erase, key), &error);
+  }
+
   // Puts only if the key's modify revision is `expected_revision` (0: only if it doesn't exist); else
   // compare_failed, and result.previous_revision is the current one.
   template <class CompletionToken>
@@ -185,53 +207,34 @@ class partitioned_map {
     return call<write>(writing(detail::route_kind::compare_exchange, key, value, expected_revision),
                        std::forward<CompletionToken>(token));
   }
+  // Writes the value if the key has the expected revision, and blocks. A mismatch is an error.
+  partitioned_write_result compare_exchange(std::string_view key, std::uint64_t expected_revision,
+                                            std::string_view value, std::error_code& error) {
+    return block<write>(writing(detail::route_kind::compare_exchange, key, value, expected_revision), &error);
+  }
+  partitioned_write_result compare_exchange(std::string_view key, std::uint64_t expected_revision,
+                                            std::string_view value) {
+    return block<write>(writing(detail::route_kind::compare_exchange, key, value, expected_revision),
+                        nullptr);
+  }
+  partitioned_write_result compare_exchange(std::string_view key, std::uint64_t expected_revision,
+                                            std::string_view value, failure& error) {
+    return block<write>(writing(detail::route_kind::compare_exchange, key, value, expected_revision), &error);
+  }
+
   // Erases only if the key's modify revision is `expected_revision`; else as above.
   template <class CompletionToken>
   auto async_compare_erase(std::string_view key, std::uint64_t expected_revision, CompletionToken&& token) {
     return call<write>(writing(detail::route_kind::compare_erase, key, {}, expected_revision),
                        std::forward<CompletionToken>(token));
   }
-
-  // The same, blocking.
-  partitioned_write_result put(std::string_view key, std::string_view value, std::error_code& error) {
-    return block<write>(writing(detail::route_kind::put, key, value), &error);
-  }
-  partitioned_write_result put(std::string_view key, std::string_view value) {
-    return block<write>(writing(detail::route_kind::put, key, value), nullptr);
-  }
-  partitioned_write_result erase(std::string_view key, std::error_code& error) {
-    return block<write>(writing(detail::route_kind::erase, key), &error);
-  }
-  partitioned_write_result erase(std::string_view key) {
-    return block<write>(writing(detail::route_kind::erase, key), nullptr);
-  }
-  partitioned_write_result compare_exchange(std::string_view key, std::uint64_t expected_revision,
-                                            std::string_view value, std::error_code& error) {
-    return block<write>(writing(detail::route_kind::compare_exchange, key, value, expected_revision), &error);
-  }
+  // Erases the key if it has the expected revision, and blocks. A mismatch is an error.
   partitioned_write_result compare_erase(std::string_view key, std::uint64_t expected_revision,
                                          std::error_code& error) {
     return block<write>(writing(detail::route_kind::compare_erase, key, {}, expected_revision), &error);
   }
-  // These conditional writes block, and throw failure_exception for every error, including compare_failed.
-  partitioned_write_result compare_exchange(std::string_view key, std::uint64_t expected_revision,
-                                            std::string_view value) {
-    return block<write>(writing(detail::route_kind::compare_exchange, key, value, expected_revision),
-                        nullptr);
-  }
   partitioned_write_result compare_erase(std::string_view key, std::uint64_t expected_revision) {
     return block<write>(writing(detail::route_kind::compare_erase, key, {}, expected_revision), nullptr);
-  }
-  // These writes block. They store the error's code and message in `error`, or clear it.
-  partitioned_write_result put(std::string_view key, std::string_view value, failure& error) {
-    return block<write>(writing(detail::route_kind::put, key, value), &error);
-  }
-  partitioned_write_result erase(std::string_view key, failure& error) {
-    return block<write>(writing(detail::route_kind::erase, key), &error);
-  }
-  partitioned_write_result compare_exchange(std::string_view key, std::uint64_t expected_revision,
-                                            std::string_view value, failure& error) {
-    return block<write>(writing(detail::route_kind::compare_exchange, key, value, expected_revision), &error);
   }
   partitioned_write_result compare_erase(std::string_view key, std::uint64_t expected_revision,
                                          failure& error) {
@@ -257,7 +260,6 @@ class partitioned_map {
   partitioned_commit_result commit(const transaction& t) {
     return block<partitioned_commit_result>(committing(t), nullptr);
   }
-  // Commits and blocks. It stores the error's code and message in `error`, or clears it.
   partitioned_commit_result commit(const transaction& t, failure& error) {
     return block<partitioned_commit_result>(committing(t), &error);
   }
@@ -334,8 +336,6 @@ class partitioned_map {
     return block<std::optional<map_entry>>(reading(detail::route_kind::get, key, std::move(freshness)),
                                            &error);
   }
-  // These read a key and block. The first stores the error's code and message in `error`, or clears it. The
-  // second throws failure_exception.
   [[nodiscard]] std::optional<map_entry> get(std::string_view key, partitioned_consistency freshness,
                                              failure& error) const {
     return block<std::optional<map_entry>>(reading(detail::route_kind::get, key, std::move(freshness)),
@@ -382,8 +382,6 @@ class partitioned_map {
     return block<partitioned_list>(reading(detail::route_kind::list, prefix, std::move(freshness), page),
                                    &error);
   }
-  // These list all entries or one page, and block. They report the errors of async_list() in `error`, or
-  // without it as failure_exception.
   [[nodiscard]] partitioned_list list(key_prefix prefix, partitioned_consistency freshness,
                                       std::error_code& error) const {
     return list(prefix, {}, std::move(freshness), error);
@@ -457,20 +455,36 @@ class partitioned_map {
   auto async_move(partition_id partition, std::uint64_t from, std::uint64_t to, CompletionToken&& token) {
     return call(changing(action::move, from, partition, to), std::forward<CompletionToken>(token));
   }
+  // Moves the replica from one host to the other, and blocks until the move has finished.
+  [[nodiscard]] failure move(partition_id partition, std::uint64_t from, std::uint64_t to) {
+    return wait_for(changing(action::move, from, partition, to)).error;
+  }
   // The host `to`, which has a replica of the partition, is to lead it whenever it can.
   template <class CompletionToken>
   auto async_prefer_leader(partition_id partition, std::uint64_t to, CompletionToken&& token) {
     return call(changing(action::lead, to, partition), std::forward<CompletionToken>(token));
+  }
+  // Makes the host the partition's preferred leader, and blocks until the change is complete.
+  [[nodiscard]] failure prefer_leader(partition_id partition, std::uint64_t to) {
+    return wait_for(changing(action::lead, to, partition)).error;
   }
   // The host gives all its replicas to others, and gets none until it is resumed. It still takes calls.
   template <class CompletionToken>
   auto async_drain(std::uint64_t host_id, CompletionToken&& token) {
     return call(changing(action::drain, host_id), std::forward<CompletionToken>(token));
   }
+  // Drains the host, and blocks until its replicas have moved.
+  [[nodiscard]] failure drain(std::uint64_t host_id) {
+    return wait_for(changing(action::drain, host_id)).error;
+  }
   // A host that was drained gets its share again.
   template <class CompletionToken>
   auto async_resume(std::uint64_t host_id, CompletionToken&& token) {
     return call(changing(action::resume, host_id), std::forward<CompletionToken>(token));
+  }
+  // Resumes a drained host, and blocks until the replicas have moved.
+  [[nodiscard]] failure resume(std::uint64_t host_id) {
+    return wait_for(changing(action::resume, host_id)).error;
   }
   // Removes a running or dead host from the cluster, after other hosts have taken over its replicas. Any host
   // can make the call. A host that removes itself completes the call once it has no partition left; the
@@ -479,28 +493,16 @@ class partitioned_map {
   auto async_remove_host(std::uint64_t host_id, CompletionToken&& token) {
     return call(changing(action::remove, host_id), std::forward<CompletionToken>(token));
   }
+  // Removes the host, and blocks until other hosts have taken over its replicas.
+  [[nodiscard]] failure remove_host(std::uint64_t host_id) {
+    return wait_for(changing(action::remove, host_id)).error;
+  }
   // All hosts that aren't drained get about as many replicas and leaders as each other.
   template <class CompletionToken>
   auto async_rebalance(CompletionToken&& token) {
     return call(changing(action::rebalance), std::forward<CompletionToken>(token));
   }
-
-  // The same, blocking for up to partitioning.change_timeout; the failure's text says more than its code.
-  [[nodiscard]] failure move(partition_id partition, std::uint64_t from, std::uint64_t to) {
-    return wait_for(changing(action::move, from, partition, to)).error;
-  }
-  [[nodiscard]] failure prefer_leader(partition_id partition, std::uint64_t to) {
-    return wait_for(changing(action::lead, to, partition)).error;
-  }
-  [[nodiscard]] failure drain(std::uint64_t host_id) {
-    return wait_for(changing(action::drain, host_id)).error;
-  }
-  [[nodiscard]] failure resume(std::uint64_t host_id) {
-    return wait_for(changing(action::resume, host_id)).error;
-  }
-  [[nodiscard]] failure remove_host(std::uint64_t host_id) {
-    return wait_for(changing(action::remove, host_id)).error;
-  }
+  // Rebalances the cluster, and blocks until the replicas have moved.
   [[nodiscard]] failure rebalance() { return wait_for(changing(action::rebalance)).error; }
 
  private:
