@@ -1,7 +1,7 @@
-// A map whose keys are spread over many Raft groups, and over more hosts than have each key.
+// A partitioned_map shards its keys over many Raft groups, so that each host stores only a part of them.
 #pragma once
 
-// Before Asio: see config_map.hpp.
+// This header must come before Asio's, because it configures them.
 #include "confman/config.hpp"
 
 #include <asio/async_result.hpp>
@@ -33,12 +33,13 @@ class event_gate;
 
 }  // namespace detail
 
-// Says which option a partitioned_map can't work with, and what it may be. Changes nothing, touches nothing.
+// Checks the options of a partitioned_map, and has no side effects. A failure names the invalid option and
+// its allowed values.
 [[nodiscard]] CONFMAN_DECL failure validate(const options& o, const partitioning& how);
 
-// Keeps a watch of a partitioned_map going: destroying it ends the watch. After that no call begins; one that
-// is running on another thread may still end. Threads: one at a time. Lifetime: it must be destroyed before
-// the context of the callback's executor; may outlive the map.
+// This handle owns a watch of a partitioned_map. Destroying it ends the watch: no further callback starts,
+// but one that is running on another thread may still finish. Only one thread may use the handle at a time.
+// It may outlive the map, but must be destroyed before the context of the callback's executor.
 class partitioned_watch {
  public:
   partitioned_watch() noexcept = default;
@@ -50,9 +51,9 @@ class partitioned_watch {
   }
   ~partitioned_watch() { cancel(); }
 
-  // Ends the watch as the destructor does; does nothing without one. May be called from within on_change.
+  // Ends the watch, if there is one. The watch's own callback may call this.
   CONFMAN_DECL void cancel() noexcept;
-  // Whether there is a watch to end; it may have ended by itself, with an error in its last batch.
+  // Returns whether the handle owns a watch, even one that has already ended with an error.
   [[nodiscard]] explicit operator bool() const noexcept { return watcher_ != nullptr; }
 
  private:
@@ -60,114 +61,120 @@ class partitioned_watch {
   std::shared_ptr<detail::partitioned_watcher> watcher_;
 };
 
-// One host of a partitioned cluster. A key's hash gives its partition; each partition is a Raft group on some
-// of the hosts. Any host takes any call for any key. Keys with the same `{tag}` are in one partition.
-// Revisions belong to a partition: compare only those of one key, and order others by their time.
+// A partitioned_map is one host of a partitioned cluster. A key's hash selects its partition, and each
+// partition is a Raft group on some of the hosts. Any host accepts any call for any key. Keys with the same
+// `{tag}` share a partition. Each partition counts its own revisions, so order the changes of different
+// partitions by their time.
 //
-// Thread safety: every member function may be called from any thread, except the constructor, the destructor,
-// and start(), which is called once, before wait(). Lifetime: the executor's context must outlive the map;
-// entries and watches may outlive it.
+// Thread safety: any thread may call any member function, except the constructor, the destructor and start().
+// Call start() once, before wait().
+// Lifetime: the executor's context must outlive the map. Entries and watches may outlive the map.
 //
-// Completion: asynchronous operations take any completion token, copy their arguments, and call the handler
-// on its associated executor (by default the map's), never inline. Cancelling ends the wait with
-// asio::error::operation_aborted: reads for any type; what changes something for `terminal` and `partial`,
-// and it may still happen.
+// Asynchronous operations accept any completion token and copy their arguments. They call the handler on its
+// associated executor (by default the map's), never inline. Cancellation ends the wait with
+// asio::error::operation_aborted. Reads support every cancellation type. Writes and cluster changes support
+// `terminal` and `partial`, and may still take effect.
 //
-// Blocking forms wait for up to options.request_timeout. Without `error` they throw failure_exception. On a
-// thread of the map's own they fail with would_deadlock, but for local reads of a key; in a child process
-// with process_forked.
+// A blocking read or write waits for up to options.request_timeout, and has the errors of its asynchronous
+// form. It sets or clears its `error` argument; a `failure` also receives the message. Without that argument
+// it throws failure_exception. Blocking calls fail with process_forked in a child process, and with
+// would_deadlock on one of the map's own threads, where only a `local` read of one key is allowed.
 //
-// Errors of every write. Certainly not applied: key_* (key_not_a_path also for those that begin with "/\xff",
-// which are the map's own), value_too_large (over options.max_value_bytes, or 16 MiB), compare_failed,
-// state_full, busy, stopped; when the time is up no_leader, or lock_taken (a transaction has held the key).
-// It may or may not have been applied: outcome_unknown, operation_aborted. A write has one effect, and is
-// sent again by itself: a move or a change of leader only delays it. Writes under way together may be applied
-// in any order.
+// A write takes effect at most once. The map resends it, so a move or a failover only delays it. Concurrent
+// writes may be applied in any order. Every write can fail with these errors:
+// - It was not applied: key_* (key_not_a_path also for the reserved prefix "/\xff"), value_too_large (over
+//   options.max_value_bytes or 16 MiB), compare_failed, state_full, busy, stopped; and after the timeout
+//   no_leader or lock_taken (a transaction held the key).
+// - It may have been applied: outcome_unknown, operation_aborted.
 //
-// Errors of every read: key_*, bad_option, timed_out, busy, stopped, operation_aborted. Safe to repeat.
+// Every read can fail with key_*, bad_option, timed_out, busy, stopped or operation_aborted. It is safe to
+// retry a read.
 class partitioned_map {
  public:
   using executor_type = asio::any_io_executor;
 
-  // Starts and opens nothing. Callbacks run on the executor; the host itself lives on threads of its own.
-  // `o.members` are the hosts that found the cluster, and `o.cluster` must name it. Bounds on memory and on
-  // the log hold for all partitions together. docs/develop/partitions.md lists the options that don't apply.
+  // Creates a host, but starts and opens nothing. Callbacks run on the executor, and the host on its own
+  // threads. `o.members` lists the hosts that bootstrap the cluster, and `o.cluster` must name the cluster.
+  // Memory and log limits apply to all partitions together. docs/develop/partitions.md lists the options that
+  // don't apply.
   CONFMAN_DECL partitioned_map(executor_type executor, options o, partitioning how = {});
   template <std::derived_from<asio::execution_context> ExecutionContext>
   partitioned_map(ExecutionContext& context, options o, partitioning how = {})
       : partitioned_map(context.get_executor(), std::move(o), how) {}
-  // For programs without an event loop: callbacks run on a thread of the map's own. Use start() and wait().
+  // Creates a host whose callbacks run on the map's own thread. Run it with start() and wait().
   CONFMAN_DECL explicit partitioned_map(options o, partitioning how = {});
 
   partitioned_map(const partitioned_map&) = delete;
   partitioned_map& operator=(const partitioned_map&) = delete;
-  // Stops, and completes every operation. When it returns, address and directory are free, and no event comes
-  // any more. May be called within any callback. Waits as the destructor of config_map does.
+  // Stops the host and completes every operation. Afterwards the address and the data directory are free, and
+  // no more events arrive. Any callback may destroy the map. The destructor waits for leadership transfers,
+  // for disk work in progress, and for an event callback that is running on another thread.
   CONFMAN_DECL ~partitioned_map();
 
-  // Runs the handlers that have no executor of their own: the program's, or a thread of the map's own.
+  // Returns the executor for handlers that have none of their own: the program's, or the map's own thread.
   [[nodiscard]] executor_type get_executor() const { return node_->executor(); }
 
-  // --- life ---
+  // --- life cycle ---
 
-  // Opens the data directory, listens, and takes part in the cluster until stop(). Completes when all has
-  // ended: without an error after stop(), else with the reason; last_failure() says more. Signature:
-  // void(std::error_code). Errors: those of any_config_map::async_run(); wrong_cluster also for the directory
-  // of a config_map. Cancellation (terminal, partial): the same as stop().
+  // Opens the data directory, listens, and takes part in the cluster until stop(). It completes when the host
+  // has shut down: without an error after stop(), and otherwise with the cause, which last_failure()
+  // explains. Signature: void(std::error_code). Errors: those of any_config_map::async_run(); wrong_cluster
+  // also for the data directory of a config_map. Cancellation (terminal, partial) acts like stop().
   template <class CompletionToken>
   auto async_run(CompletionToken&& token) {
     return asio::async_initiate<CompletionToken, void(std::error_code)>(
         detail::initiate_run<detail::any_host_node>(node_that_calls()), token, detail::finish_plain{});
   }
-  // The same without an event loop: returns when this host takes part, or why it can't. Errors: those of
-  // async_run(); would_deadlock.
+  // Starts the host without an event loop, and blocks until it is running or has failed to start. Errors:
+  // those of async_run(); would_deadlock.
   [[nodiscard]] CONFMAN_DECL failure start();
-  // Blocks until a map that was start()ed has ended; returns why, nothing after stop(). Further errors:
-  // stopped (it wasn't started), would_deadlock, process_forked.
+  // Blocks until a map that start() started has shut down. Returns the cause, or no failure after stop().
+  // Further errors: stopped (start() was not called), would_deadlock, process_forked.
   CONFMAN_DECL failure wait();
-  // Refuses new work, hands over the groups that this host leads, fails what waits, and closes. Returns at
-  // once; the end comes within an election timeout and the disk write that is under way.
+  // Rejects new work, transfers this host's leaderships, fails pending operations, and shuts down. It returns
+  // at once. The shutdown takes at most an election timeout plus the disk write in progress.
   void stop() { node_->stop(); }
 
-  // Whether this host knows the shard map, and every replica that the map assigns to it votes and has caught
-  // up since the host started. So a host that joins is ready when its share has arrived, and the next host
-  // may then be taken down. Before that a local read may not find a key that exists. Stays true. Never
-  // blocks.
+  // Returns whether this host knows the shard map, and every replica assigned to it is a voter that has
+  // caught up since the host started. A joining host is therefore ready when its share has arrived, and you
+  // may then take the next host down. Until then, a local read may miss an existing key. Once the result is
+  // true, it stays true. The call never blocks.
   [[nodiscard]] bool ready() const noexcept { return node_->ready(); }
-  // Completes when ready() is true; there is no deadline. Signature: void(std::error_code). Errors: stopped,
-  // process_forked, operation_aborted. Cancellation: any type.
+  // Waits, without a deadline, until ready() is true. Signature: void(std::error_code). Errors: stopped,
+  // process_forked, operation_aborted. It supports every cancellation type.
   template <class CompletionToken>
   auto async_ready(CompletionToken&& token) {
     return asio::async_initiate<CompletionToken, void(std::error_code)>(
         detail::initiate_ready<detail::any_host_node>(node_that_calls()), token, detail::finish_plain{});
   }
-  // The same, blocking for up to `limit`. Errors: stopped, or why the map ended; process_forked;
-  // would_deadlock; timed_out, whose text says what this host waits for.
+  // Blocks until ready() is true, for at most `limit`. Errors: timed_out, whose message says what the host is
+  // waiting for; stopped, or the cause of the shutdown; process_forked; would_deadlock.
   [[nodiscard]] CONFMAN_DECL failure wait_until_ready(std::chrono::milliseconds limit);
 
-  // The hosts, the shard map, and the partitions here. A copy that never waits for the disk or the network.
+  // Returns the hosts, the shard map and the local replicas' state, without waiting for disk or network.
   [[nodiscard]] partitioned_status status() const { return node_->status(); }
-  // Why the map ended or did not start; nothing if all is well.
+  // Returns why the map shut down or did not start, or no failure if all is well.
   [[nodiscard]] failure last_failure() const { return node_->last_failure(); }
-  // This host's hybrid clock: now() is later than the time of every change that it has seen or answered.
-  // Give it the time of a write on another host, by observe(), and writes here are later than that one. It
-  // goes by the clocks of most hosts, and doesn't know the time of day before the map is ready(). It doesn't
-  // outlive the map.
+  // Returns this host's hybrid clock, which lives as long as the map. Its now() is later than every change
+  // that the host has seen or acknowledged. Pass the time of a write on another host to observe() to order
+  // this host's later writes after it. The clock follows the majority of the hosts' clocks, and does not know
+  // the time of day before the map is ready().
   [[nodiscard]] hybrid_clock& clock() const noexcept { return node_->clock(); }
 
-  // --- where a key is ---
+  // --- key placement ---
 
-  // The key's partition. Until the shard map is known it goes by the number that the map was made with.
+  // Returns the key's partition. Until the shard map is known, it assumes partitioning.partitions.
   [[nodiscard]] CONFMAN_DECL partition_id partition_of(std::string_view key) const noexcept;
-  // Whether get(key) reads this process's memory at the moment. It doesn't while the replica here is behind
-  // something that this host has already answered.
+  // Returns whether get(key) currently reads this process's memory. That is not so while the local replica
+  // lags behind a result that this host has already returned.
   [[nodiscard]] CONFMAN_DECL bool is_local(std::string_view key) const noexcept;
 
-  // --- writes: durable on a majority of the partition's replicas when they complete ---
+  // --- writes ---
 
-  // Signature: void(std::error_code, partitioned_write_result). Errors: those of every write, see the class.
+  // A write succeeds when it is durable on a majority of the partition's replicas. The class comment lists
+  // the errors. The signature of each asynchronous form is void(std::error_code, partitioned_write_result).
 
-  // Gives the key this value, whether or not it exists.
+  // Writes the value, whether or not the key exists.
   template <class CompletionToken>
   auto async_put(std::string_view key, std::string_view value, CompletionToken&& token) {
     return call<write>(writing(detail::route_kind::put, key, value), std::forward<CompletionToken>(token));
@@ -183,7 +190,7 @@ class partitioned_map {
     return block<write>(writing(detail::route_kind::put, key, value), &error);
   }
 
-  // Erases the key. If there is none, that is no error; result.existed tells.
+  // Erases the key. A missing key is not an error; result.existed says whether it existed.
   template <class CompletionToken>
   auto async_erase(std::string_view key, CompletionToken&& token) {
     return call<write>(writing(detail::route_kind::erase, key), std::forward<CompletionToken>(token));
@@ -199,8 +206,8 @@ class partitioned_map {
     return block<write>(writing(detail::route_kind::erase, key), &error);
   }
 
-  // Puts only if the key's modify revision is `expected_revision` (0: only if it doesn't exist); else
-  // compare_failed, and result.previous_revision is the current one.
+  // Writes the value if the key's modify revision is `expected_revision`, where 0 means that the key is
+  // absent. Otherwise it fails with compare_failed, and result.previous_revision is the current revision.
   template <class CompletionToken>
   auto async_compare_exchange(std::string_view key, std::uint64_t expected_revision, std::string_view value,
                               CompletionToken&& token) {
@@ -222,7 +229,8 @@ class partitioned_map {
     return block<write>(writing(detail::route_kind::compare_exchange, key, value, expected_revision), &error);
   }
 
-  // Erases only if the key's modify revision is `expected_revision`; else as above.
+  // Erases the key if its modify revision is `expected_revision`. Otherwise it fails with compare_failed, and
+  // result.previous_revision is the current revision.
   template <class CompletionToken>
   auto async_compare_erase(std::string_view key, std::uint64_t expected_revision, CompletionToken&& token) {
     return call<write>(writing(detail::route_kind::compare_erase, key, {}, expected_revision),
@@ -241,19 +249,18 @@ class partitioned_map {
     return block<write>(writing(detail::route_kind::compare_erase, key, {}, expected_revision), &error);
   }
 
-  // --- many keys at once ---
+  // --- transactions and updates ---
 
-  // All changes of the transaction happen, or none: compare_failed, and result.failed says which expectation
-  // didn't hold. In one partition that is one entry. Across partitions it takes two phases, and local reads,
-  // lists and watches see it partition by partition; get_many() sees it whole. Signature:
-  // void(std::error_code, partitioned_commit_result). Errors: those of writes, and what
-  // transaction::problem() says; bad_option also for owned_by() and erase_below("/"). Cancellation: see the
-  // class.
+  // Applies all changes of the transaction, or none. After compare_failed, result.failed names the
+  // expectation that did not hold. Within one partition, a commit is one log entry. Across partitions it is a
+  // two-phase commit, which local reads, lists and watches see one partition at a time; get_many() sees it
+  // whole. Signature: void(std::error_code, partitioned_commit_result). Errors: those of every write and of
+  // transaction::problem(); bad_option also for owned_by() and erase_below("/").
   template <class CompletionToken>
   auto async_commit(const transaction& t, CompletionToken&& token) {
     return call<partitioned_commit_result>(committing(t), std::forward<CompletionToken>(token));
   }
-  // The same, blocking.
+  // Commits the transaction atomically, and blocks until the outcome is known or the time is up.
   partitioned_commit_result commit(const transaction& t, std::error_code& error) {
     return block<partitioned_commit_result>(committing(t), &error);
   }
@@ -278,8 +285,8 @@ class partitioned_map {
                                 std::move(change), options_.request_timeout, get_executor(),
                                 std::forward<CompletionToken>(token));
   }
-  // These block until the update has ended. `change` runs on the calling thread and may throw. They report
-  // the errors of async_update() in `error`, or without it as failure_exception.
+  // Changes a key according to its current value, and blocks. `change` runs on the calling thread. It may run
+  // several times, and may throw.
   template <class Change>
   partitioned_write_result update(std::string_view key, Change change, failure& error) {
     const auto done = detail::run_update<write>(
@@ -311,26 +318,26 @@ class partitioned_map {
 
   // --- reads ---
 
-  // An entry, as a handle that keeps it alive; nothing if there is no such key, or can't be. Where
-  // is_local(key), it reads this process's memory, takes no lock and can't fail: always, once the map is
-  // ready(), if the cluster has no more hosts than replicas. Otherwise it blocks while it asks a host that
-  // has the partition, and throws failure_exception with the errors of reads.
+  // Returns a handle that keeps the key's entry alive, or nothing if the key is absent or invalid. If
+  // is_local(key), the call reads this process's memory, takes no lock and cannot fail. That holds for all
+  // keys once the map is ready(), if the cluster has no more hosts than replicas. Otherwise the call blocks
+  // while it asks a host that has the partition, and throws failure_exception for the errors of a read.
   //
   // Reads are monotonic: while this object lives, no read returns an older state than an earlier read did, or
   // misses a write that this host has acknowledged. No read misses a change that a watch here has reported
   // either, except in a cluster with no more hosts than replicas while this host is cut off from the leader.
   [[nodiscard]] CONFMAN_DECL std::optional<map_entry> get(std::string_view key) const;
 
-  // Reads a key. local: any replica's state, this host's if it has one, and monotonic as above;
-  // linearizable: after every write acknowledged anywhere before this call began; at_least(): after
-  // these versions. Signature: void(std::error_code, std::optional<map_entry>); no entry without an error:
-  // there is no such key. Errors: those of every read, see the class.
+  // Reads a key. `local` reads any replica, preferably this host's, and is monotonic like get(key).
+  // `linearizable` sees every write that any host acknowledged before the call. at_least() sees the given
+  // versions. Signature: void(std::error_code, std::optional<map_entry>). If the key is absent, there is
+  // neither an entry nor an error.
   template <class CompletionToken>
   auto async_get(std::string_view key, partitioned_consistency freshness, CompletionToken&& token) const {
     return call<std::optional<map_entry>>(reading(detail::route_kind::get, key, std::move(freshness)),
                                           std::forward<CompletionToken>(token));
   }
-  // The same, blocking.
+  // Reads a key with the given freshness, and blocks. Returns nothing if the key is absent.
   [[nodiscard]] std::optional<map_entry> get(std::string_view key, partitioned_consistency freshness,
                                              std::error_code& error) const {
     return block<std::optional<map_entry>>(reading(detail::route_kind::get, key, std::move(freshness)),
@@ -347,13 +354,13 @@ class partitioned_map {
   }
 
   // Reads up to 4,000 keys as they all were at one moment during the call. Signature: void(std::error_code,
-  // partitioned_values). Errors: those of every read, see the class; value_too_large (over 16 MiB of values
-  // in one partition).
+  // partitioned_values). Errors: those of every read; value_too_large (over 16 MiB of values in one
+  // partition).
   template <class CompletionToken>
   auto async_get_many(std::vector<std::string> keys, CompletionToken&& token) const {
     return call<partitioned_values>(reading_many(std::move(keys)), std::forward<CompletionToken>(token));
   }
-  // The same, blocking.
+  // Reads up to 4,000 keys as they all were at one moment during the call, and blocks.
   [[nodiscard]] partitioned_values get_many(std::vector<std::string> keys, std::error_code& error) const {
     return block<partitioned_values>(reading_many(std::move(keys)), &error);
   }
@@ -361,8 +368,8 @@ class partitioned_map {
     return block<partitioned_values>(reading_many(std::move(keys)), nullptr);
   }
 
-  // The entries whose key begins with `prefix`, of all partitions, each as fresh as asked; or a page of them.
-  // Signature: void(std::error_code, partitioned_list). Errors: those of every read, see the class.
+  // Lists the entries whose key begins with `prefix`, or one page of them. It reads each partition
+  // separately, with the given freshness. Signature: void(std::error_code, partitioned_list).
   template <class CompletionToken>
   auto async_list(key_prefix prefix, partitioned_consistency freshness, CompletionToken&& token) const {
     return async_list(prefix, {}, std::move(freshness), std::forward<CompletionToken>(token));
@@ -373,7 +380,7 @@ class partitioned_map {
     return call<partitioned_list>(reading(detail::route_kind::list, prefix, std::move(freshness), page),
                                   std::forward<CompletionToken>(token));
   }
-  // The same, blocking.
+  // Lists the entries whose key begins with `prefix`, or one page of them, and blocks.
   [[nodiscard]] partitioned_list list(key_prefix prefix, partitioned_consistency freshness = local) const {
     return block<partitioned_list>(reading(detail::route_kind::list, prefix, std::move(freshness)), nullptr);
   }
@@ -401,56 +408,61 @@ class partitioned_map {
                                    nullptr);
   }
 
-  // Completes when the replicas on this host are that fresh: then get(key) sees it where is_local(key).
-  // Signature: void(std::error_code). Errors: those of every read, see the class.
+  // Waits until this host's replicas have the given freshness. Afterwards get(key) is that fresh wherever
+  // is_local(key). Signature: void(std::error_code).
   template <class CompletionToken>
   auto async_read_barrier(partitioned_consistency freshness, CompletionToken&& token) const {
     return call(reading(detail::route_kind::barrier, {}, std::move(freshness)),
                 std::forward<CompletionToken>(token));
   }
-  // The same, blocking.
+  // Blocks until this host's replicas have the given freshness.
   void read_barrier(partitioned_consistency freshness, std::error_code& error) const {
     error = wait_for(reading(detail::route_kind::barrier, {}, std::move(freshness))).error.code;
   }
 
   // --- watches ---
 
-  // Calls on_change(const partitioned_batch&) for every change under `prefix`, of whichever partition and
-  // wherever that is, until the handle is destroyed. Each partition's changes come in order, without gap or
-  // duplicate, also across moves and lost hosts; where no replica knows them any more, batch.anew or
-  // batch.from_snapshot says so. It runs on on_change's associated executor (by default the map's), one call
-  // at a time, and must not throw. A batch with an error is the last, and any error but stopped also raises
-  // a warning event. If a replica falls behind, the watch continues at another within a few seconds. If no
-  // majority of the replicas answers for about ten seconds, a warning event says so and the watch waits.
+  // Calls on_change(const partitioned_batch&) for every change under `prefix`, in any partition on any host,
+  // until the handle is destroyed. Each partition's changes arrive in order, without gaps or duplicates, even
+  // across moves and host failures. If no replica still has the individual changes, batch.anew or
+  // batch.from_snapshot says so. The callback runs on its associated executor (by default the map's), one
+  // call at a time, and must not throw. A batch with an error is the last, and any error but stopped also
+  // raises a warning event. If a replica falls behind, the watch continues at another within a few seconds.
+  // If no majority of the replicas answers for about ten seconds, a warning event says so and the watch
+  // waits.
   //
-  // From now on: it tells of all writes that begin on this host after the call. Of a partition on other hosts
-  // it may miss what those write before one has heard of the watch: to miss nothing, list() first, and watch
-  // after the list's versions. This host's writes to a partition wait until one of its replicas has heard of
-  // the watch, and end with no_leader if none does within options.request_timeout.
+  // This overload starts now: it reports every write that begins on this host after the call. To ensure that,
+  // this host delays its writes to a partition until a replica has registered the watch, and fails them with
+  // no_leader after options.request_timeout. The watch may miss what other hosts write to a remote partition
+  // before then. To miss nothing, call list() first, and watch after the list's versions.
   template <class OnChange>
   [[nodiscard]] partitioned_watch watch(key_prefix prefix, OnChange on_change) const {
     return watch(below(prefix, std::nullopt), std::move(on_change));
   }
-  // After these versions; it waits for partitions that haven't reached them.
+  // Watches `prefix` for the changes after the given versions. It waits for partitions that are behind them.
   template <class OnChange>
   [[nodiscard]] partitioned_watch watch(key_prefix prefix, version_vector after, OnChange on_change) const {
     return watch(below(prefix, std::move(after)), std::move(on_change));
   }
-  // Several keys and prefixes: `map.watch({.keys = {"/a", "/b"}}, f)`.
+  // Watches several keys and prefixes: `map.watch({.keys = {"/a", "/b"}}, f)`.
   template <class OnChange, std::same_as<partitioned_watch_options> What = partitioned_watch_options>
   [[nodiscard]] partitioned_watch watch(What what, OnChange on_change) const {
     return begin_watch(std::move(what),
                        detail::make_delivery<partitioned_batch>(std::move(on_change), node_->executor()));
   }
 
-  // --- the cluster: on any host, while all is served; a host joins by options.join ---
+  // --- cluster changes ---
 
-  // These complete when the replicas have moved. Signature: void(std::error_code). Errors: nothing has
-  // changed: bad_change, not_a_member, already_a_member, change_in_flight, last_voter, no_leader, busy,
-  // stopped; the shard map may have the change: outcome_unknown; it has, and the replicas go on moving:
-  // timed_out, after partitioning.change_timeout. Cancelling ends the wait, not the change.
+  // Any host can make these changes while the cluster keeps serving. A new host joins through options.join.
+  // An asynchronous form completes when the replicas have moved, with the signature void(std::error_code).
+  // Cancellation ends the wait, not the change. A blocking form returns a failure with a message. Errors:
+  // - Nothing has changed: bad_change, not_a_member, already_a_member, change_in_flight, last_voter,
+  //   no_leader, busy, stopped.
+  // - The shard map may have the change: outcome_unknown.
+  // - The shard map has the change, and replicas are still moving after partitioning.change_timeout:
+  //   timed_out.
 
-  // The replica of `partition` on the host `from` goes to the host `to`.
+  // Moves the replica of `partition` from the host `from` to the host `to`.
   template <class CompletionToken>
   auto async_move(partition_id partition, std::uint64_t from, std::uint64_t to, CompletionToken&& token) {
     return call(changing(action::move, from, partition, to), std::forward<CompletionToken>(token));
@@ -459,16 +471,17 @@ class partitioned_map {
   [[nodiscard]] failure move(partition_id partition, std::uint64_t from, std::uint64_t to) {
     return wait_for(changing(action::move, from, partition, to)).error;
   }
-  // The host `to`, which has a replica of the partition, is to lead it whenever it can.
+  // Makes the host `to`, which must have a replica of the partition, lead it whenever possible. It completes
+  // when the shard map has the preference, which may be before the leadership has moved.
   template <class CompletionToken>
   auto async_prefer_leader(partition_id partition, std::uint64_t to, CompletionToken&& token) {
     return call(changing(action::lead, to, partition), std::forward<CompletionToken>(token));
   }
-  // Makes the host the partition's preferred leader, and blocks until the change is complete.
+  // Makes the host the partition's preferred leader, and blocks until the shard map says so.
   [[nodiscard]] failure prefer_leader(partition_id partition, std::uint64_t to) {
     return wait_for(changing(action::lead, to, partition)).error;
   }
-  // The host gives all its replicas to others, and gets none until it is resumed. It still takes calls.
+  // Moves all replicas off the host, which gets no new ones until it is resumed. It still accepts calls.
   template <class CompletionToken>
   auto async_drain(std::uint64_t host_id, CompletionToken&& token) {
     return call(changing(action::drain, host_id), std::forward<CompletionToken>(token));
@@ -477,7 +490,7 @@ class partitioned_map {
   [[nodiscard]] failure drain(std::uint64_t host_id) {
     return wait_for(changing(action::drain, host_id)).error;
   }
-  // A host that was drained gets its share again.
+  // Gives a drained host its share of the replicas again.
   template <class CompletionToken>
   auto async_resume(std::uint64_t host_id, CompletionToken&& token) {
     return call(changing(action::resume, host_id), std::forward<CompletionToken>(token));
@@ -497,7 +510,7 @@ class partitioned_map {
   [[nodiscard]] failure remove_host(std::uint64_t host_id) {
     return wait_for(changing(action::remove, host_id)).error;
   }
-  // All hosts that aren't drained get about as many replicas and leaders as each other.
+  // Spreads replicas and leaders about evenly over the hosts that are not drained.
   template <class CompletionToken>
   auto async_rebalance(CompletionToken&& token) {
     return call(changing(action::rebalance), std::forward<CompletionToken>(token));
@@ -586,19 +599,19 @@ class partitioned_map {
   [[nodiscard]] CONFMAN_DECL partitioned_watch
   begin_watch(partitioned_watch_options what,
               std::unique_ptr<detail::watch_delivery<partitioned_batch>> delivery) const;
-  // The node, for operations that end in a callback: starts the map's own thread for those, if it has one.
+  // Returns the node for an operation with a callback, and starts the map's own callback thread if needed.
   [[nodiscard]] CONFMAN_DECL const std::shared_ptr<detail::any_host_node>& node_that_calls() const;
-  // Why this thread can't wait for the map, if it can't.
+  // Returns a failure if this thread must not wait for the map.
   [[nodiscard]] CONFMAN_DECL failure check_blocking() const;
   [[nodiscard]] CONFMAN_DECL failure reason(std::error_code code) const;
 
   const std::shared_ptr<detail::event_gate> events_;
   const options options_;
   const partitioning how_;
-  const std::shared_ptr<detail::owned_context> owned_;  // null on the program's executor
+  const std::shared_ptr<detail::owned_context> owned_;  // It is null on the program's executor.
   std::shared_ptr<detail::any_host_node> node_;
-  const detail::replica_table& replicas_;         // the node's: one step less for each read
-  std::shared_ptr<detail::blocking_read> ended_;  // of start()
+  const detail::replica_table& replicas_;         // This saves each read a virtual call.
+  std::shared_ptr<detail::blocking_read> ended_;  // It completes when the run of start() ends.
 };
 
 }  // namespace confman

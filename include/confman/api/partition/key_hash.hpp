@@ -1,4 +1,4 @@
-// Which partition a key belongs to. This is a format: docs/format/hosts.md.
+// These functions map a key to its partition. The mapping is a stored format (docs/format/hosts.md).
 #pragma once
 
 #include <cstddef>
@@ -8,13 +8,13 @@
 
 namespace confman {
 
-// A logical partition, from 0 on.
+// The number of a partition, counted from 0.
 using partition_id = std::uint32_t;
 
 namespace detail {
 
-// The text between the key's first '{' and the next '}'; nothing if there are no such braces, or nothing
-// is between them. Keys of one tag are in one partition.
+// Returns the text between the key's first '{' and the next '}', or nothing if that text is missing or empty.
+// Keys with the same tag share a partition.
 [[nodiscard]] constexpr std::optional<std::string_view> key_tag(std::string_view key) noexcept {
   const std::size_t open = key.find('{');
   if (open == std::string_view::npos) return std::nullopt;
@@ -23,8 +23,8 @@ namespace detail {
   return key.substr(open + 1, close - open - 1);
 }
 
-// Of the key's tag, or of all of it without one. FNV-1a, and then the finaliser of SplitMix64, since keys
-// that differ in their last byte alone would get hashes that are too much alike.
+// Hashes the key's tag, or the whole key if it has none. It applies FNV-1a and then the finaliser of
+// SplitMix64, because FNV-1a alone gives similar hashes to keys that differ only in their last byte.
 [[nodiscard]] constexpr std::uint64_t key_hash(std::string_view key) noexcept {
   std::uint64_t h = 0xCBF29CE484222325u;
   const std::string_view hashed = key_tag(key).value_or(key);
@@ -34,7 +34,7 @@ namespace detail {
   return h ^ (h >> 31);
 }
 
-// The key's partition among `count`. Precondition: count > 0.
+// Returns the key's partition among `count` partitions. Precondition: count > 0.
 [[nodiscard]] constexpr partition_id partition_of(std::string_view key, std::uint32_t count) noexcept {
   return static_cast<partition_id>((key_hash(key) >> 32) * count >> 32);
 }

@@ -1,4 +1,4 @@
-// The options and the batches of a partitioned map's watch.
+// This file declares the options and the batches of a partitioned map's watch.
 #pragma once
 
 #include <optional>
@@ -12,35 +12,37 @@
 
 namespace confman {
 
-// The keys that a watch of a partitioned map tells of: at least one key or prefix.
+// These options select what a watch of a partitioned map reports. Give at least one key or prefix.
 struct partitioned_watch_options {
-  std::vector<std::string> keys{};      // exactly these
-  std::vector<std::string> prefixes{};  // every key that begins with one of them; "/": every key
-  // Where to go on: the `versions` of a list, or the `through` of the last batch that you have dealt with,
-  // also of another host or before a restart. Partitions that it doesn't name are told from their beginning,
-  // so an empty vector gives all keys first. Nothing: from now on.
+  std::vector<std::string> keys{};      // The keys to match exactly.
+  std::vector<std::string> prefixes{};  // The key prefixes to match; "/" matches every key.
+  // The position to resume after: the `versions` of a list, or the `through` of the last batch that you
+  // processed, even on another host or before a restart. A partition that it omits is reported from its
+  // beginning, so an empty vector delivers all keys first. Without a value, the watch starts now.
   std::optional<version_vector> after{};
-  // For those who need each single change: where no replica knows them any more, the watch ends with
-  // compacted. Otherwise it goes on with batch.anew or batch.from_snapshot.
+  // If this is true, the watch fails with compacted when no replica still has the individual changes.
+  // Otherwise it continues with batch.anew or batch.from_snapshot.
   bool every_change = false;
 };
 
-// Changes of one partition.
+// A batch holds changes of one partition.
 struct partitioned_batch {
   partition_id partition = 0;
-  // In the order of their revisions, which are the partition's. change::timestamp() is a hybrid time, and
-  // orders changes of different partitions.
+  // The changes, ordered by the partition's revisions. change::timestamp() is a hybrid time, which orders the
+  // changes of different partitions.
   std::vector<change> changes;
-  std::vector<map_entry> before;  // what the key of changes[i] held, as in watch_batch
-  // Of all partitions: no change up to here is missing in this batch and those before it. A later watch may
-  // go on after it.
+  std::vector<map_entry> before;  // The entry that the key of changes[i] had before, as in watch_batch.
+  // The position in all partitions up to which this batch and the earlier ones have every change. Pass it as
+  // `after` to resume.
   version_vector through;
-  // These changes are a difference, or a part of one: in the order of keys, without the values in between.
+  // If this is true, the changes are a diff or a part of one: they are in key order, and omit the
+  // intermediate values.
   bool from_snapshot = false;
-  // Forget what you know of the watched keys of this partition. This batch and the next ones of the partition
-  // have all that there are; perhaps there are none.
+  // If this is true, a full resync begins: discard what you know of this partition's watched keys. This batch
+  // and the partition's next ones contain all that exist, which may be none.
   bool anew = false;
-  // In the last batch, which has no changes: stopped, process_forked, compacted; bad_option, key_*.
+  // The reason why the watch ended: stopped, process_forked, compacted, bad_option or key_*. Only the last
+  // batch has one, and that batch has no changes.
   failure error;
 };
 

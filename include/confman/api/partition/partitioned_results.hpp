@@ -1,4 +1,4 @@
-// The arguments and results that a partitioned map has beyond those of a config_map.
+// This file declares the arguments and results that are specific to a partitioned map.
 #pragma once
 
 #include <chrono>
@@ -20,36 +20,34 @@
 
 namespace confman {
 
-// How a partitioned map divides its keys. The first two count when the cluster is founded, and must then be
-// the same on all hosts; later, and on a host that joins, the shard map says.
+// These options say how a partitioned map divides its keys. `partitions` and `replicas` apply at bootstrap,
+// when all hosts must agree on them. Later, and on a joining host, the shard map decides.
 struct partitioning {
-  std::uint32_t partitions = 64;  // 1 to 1,024; fixed for the life of the cluster
-  std::uint32_t replicas = 3;     // hosts that have each partition, 1 to 7, as far as there are hosts
-  // A host that joins gets its share of the partitions by itself. The same on all hosts.
+  std::uint32_t partitions = 64;  // The number of partitions, 1 to 1,024. It is fixed at bootstrap.
+  std::uint32_t replicas = 3;     // The replicas per partition, 1 to 7, if there are enough hosts.
+  // If this is true, a joining host gets its share of the partitions automatically. All hosts must agree.
   bool rebalance_on_join = true;
-  // How long move(), drain() and their like wait for the replicas; then timed_out, and these go on moving.
+  // The time that cluster changes such as move() wait before they fail with timed_out. The moves continue.
   std::chrono::milliseconds change_timeout = std::chrono::minutes(10);
 };
 
-// A write's result: as write_result, whose version and revisions are those of the key's partition.
+// The result of a write. It extends write_result, whose version and revisions are the partition's.
 struct partitioned_write_result : apply_result {
   partition_id partition = 0;
-  // Orders it among the changes of all partitions: a write that begins later on this host has a later time.
+  // The write's position among the changes of all partitions. A later write on this host has a later time.
   hybrid_time time;
-  // The partition with that revision. Merge those of several writes to wait for all with at_least().
+  // The partition and its revision. Merge the versions of several writes to wait for all with at_least().
   version_vector versions;
 };
 
-// A commit's result: as commit_result, whose version and revision are those of `partition`.
+// The result of a commit. It extends commit_result, whose version and revision are those of `partition`.
 struct partitioned_commit_result : commit_result {
-  partition_id partition = 0;  // of a commit across partitions: the one that has decided it
-  hybrid_time time;            // none of its changes has a later time
-  // Holds the revision at which each of its partitions applied the commit. A read with at_least(versions)
-  // always sees the whole commit. In two cases the revision of a partition other than `partition` is not
-  // exact:
+  partition_id partition = 0;  // The partition that decided the commit.
+  hybrid_time time;            // An upper bound on the times of the commit's changes.
+  // The revision at which each partition applied the commit. A read with at_least(versions) always sees the
+  // whole commit. In two cases the revision of a partition other than `partition` is not exact:
   // - The partition did not confirm the commit within options.request_timeout. The revision is then the
-  // earlier
-  //   one at which the keys were locked, so a watch after it also reports the commit's own changes.
+  //   earlier one at which the keys were locked, so a watch after it also reports the commit's own changes.
   // - Another host completed the commit, and the replica that was asked could not say when: it no longer had
   //   the entry in its watch history, ran release 0.2.0, or did not answer. The revision is then a later one.
   // So use get() for a key's modify revision, and the versions of a list() to start a watch that misses
@@ -57,62 +55,62 @@ struct partitioned_commit_result : commit_result {
   version_vector versions;
 };
 
-// Several keys as they were at one moment.
+// The result of get_many() holds several keys as they were at one moment.
 struct partitioned_values {
-  std::vector<std::optional<map_entry>> entries;  // one for each key asked for, in that order
-  version_vector versions;                        // where their partitions were read
+  std::vector<std::optional<map_entry>> entries;  // The entries, in the order of the requested keys.
+  version_vector versions;                        // The revisions at which the partitions were read.
 };
 
-// Which keys of a prefix a list is to have.
+// A page selects a range of the keys that a list returns.
 struct list_page {
-  std::string start_after{};  // only greater keys: the last one of the page before
-  std::size_t limit = 0;      // at most so many; 0: all
+  std::string start_after{};  // The last key of the previous page. Only greater keys are listed.
+  std::size_t limit = 0;      // The maximum number of keys, or 0 for no limit.
 };
 
-// The keys of a prefix. Each partition was read by itself: a commit across partitions may be there in part.
+// The result of list(). Each partition was read separately, so it may show a part of a commit across them.
 struct partitioned_list {
-  std::vector<map_entry> entries;  // in the order of their keys
-  version_vector versions;         // where the partitions were read: a watch may go on after it
-  bool more = false;               // the limit has cut it
+  std::vector<map_entry> entries;  // The entries, in key order.
+  version_vector versions;         // The revisions that were read. A watch can start after them.
+  bool more = false;               // This is true if the limit cut the list short.
 };
 
-// How fresh a read of a partitioned map must be: confman::local, confman::linearizable, or at_least() of a
-// version_vector. Threads and lifetime: as std::vector.
+// The freshness that a read of a partitioned map requires: confman::local, confman::linearizable, or
+// at_least() of a version_vector. It has the thread safety and lifetime of a std::vector.
 struct partitioned_consistency {
-  // From local or linearizable. A read with at_least() of a single version ends with bad_option, since that
-  // doesn't say of which partition it is.
+  // Converts local or linearizable. A read with at_least() of a single version fails with bad_option, because
+  // that version names no partition.
   // NOLINTNEXTLINE(google-explicit-constructor): the words are those of config_map
   partitioned_consistency(consistency how) : wait_for(how.wait_for) {}
 
-  std::optional<detail::read_mode> wait_for;  // nothing: no wait
-  std::optional<version_vector> versions;     // for read_mode::applied_version
+  std::optional<detail::read_mode> wait_for;  // The condition to wait for, if there is one.
+  std::optional<version_vector> versions;     // The versions for read_mode::applied_version.
 };
 
-// After the writes whose `versions` these are, on whichever host: read your own writes.
+// Makes a read see the writes with these `versions`, on any host. Use it to read your own writes.
 [[nodiscard]] inline partitioned_consistency at_least(version_vector versions) {
   partitioned_consistency freshness(consistency{detail::read_mode::applied_version, {}});
   freshness.versions = std::move(versions);
   return freshness;
 }
 
-// One partition, as this host sees it.
+// The state of one partition, as this host sees it.
 struct partition_status {
-  bool here = false;  // this host has a replica that serves reads; else the other fields are empty
+  bool here = false;  // This is true if a local replica serves reads. If not, the other fields are empty.
   confman::role role = confman::role::follower;
-  node_id leader;              // 0: none is known
-  std::uint64_t revision = 0;  // applied here
-  std::uint64_t keys = 0;      // with the records of transactions that are under way
-  std::uint64_t bytes = 0;     // of memory, approximately
+  node_id leader;              // The leader, or 0 if none is known.
+  std::uint64_t revision = 0;  // The revision that the local replica has applied.
+  std::uint64_t keys = 0;      // The number of keys, including the records of open transactions.
+  std::uint64_t bytes = 0;     // The approximate memory use.
 };
 
-// A host of a partitioned cluster, and what it knows of the cluster.
+// The state of one host, and its view of the cluster.
 struct partitioned_status {
   node_id id;
   bool running = false;
-  configuration hosts;                       // their addresses; the voters decide about the shard map
-  shard_map shards;                          // where the partitions are to be; empty until it is known
-  std::vector<partition_status> partitions;  // one for each of those
-  std::size_t awake = 0;                     // groups here that don't rest, the shard map's among them
+  configuration hosts;                       // The hosts' addresses. The voters replicate the shard map.
+  shard_map shards;                          // The intended placement. It is empty until it is known.
+  std::vector<partition_status> partitions;  // The state of each partition in `shards`.
+  std::size_t awake = 0;                     // The local groups not quiesced, including the shard map's.
 };
 
 }  // namespace confman

@@ -1,4 +1,4 @@
-// Which hosts have which partition. A value; the rules for changing it are pure functions.
+// The shard map says which hosts store which partition. It is a value that pure functions change.
 #pragma once
 
 #include <cstdint>
@@ -21,27 +21,27 @@ inline constexpr std::uint32_t max_hosts = 256;
 // Messages have 23 bits to tell the replicas of a partition apart.
 inline constexpr std::uint32_t max_generation = (1u << 23) - 1;
 
-// The group that replicates the shard map. Every host has a replica of it.
+// The meta group replicates the shard map. Every host has a replica of it.
 inline constexpr group_id meta_group{1};
-// A partition is one group for ever.
+// Returns the partition's Raft group, which never changes.
 [[nodiscard]] constexpr group_id group_of(partition_id partition) noexcept {
   return group_id(std::uint64_t{partition} + 2);
 }
-// Precondition: it isn't the directory.
+// Returns the group's partition. Precondition: it is not the meta group.
 [[nodiscard]] constexpr partition_id partition_of(group_id group) noexcept {
   return static_cast<partition_id>(group.value() - 2);
 }
 
 }  // namespace detail
 
-// A host's duty in the cluster.
+// A host's state says whether it may store partitions.
 enum class host_state : std::uint8_t {
-  active = 0,    // it has partitions, or may get some
-  draining = 1,  // it gives its partitions away and gets none
-  leaving = 2,   // the same, and then it is removed from the cluster
+  active = 0,    // The host has partitions, or may get some.
+  draining = 1,  // The host gives its partitions away and gets none.
+  leaving = 2,   // The host gives its partitions away, and is then removed from the cluster.
 };
 
-// A host of the cluster. Its address is in the directory's configuration.
+// A host of the cluster. partitioned_status::hosts has its address.
 struct shard_host {
   node_id id;
   host_state state = host_state::active;
@@ -52,20 +52,20 @@ struct shard_host {
 // A replica of a partition.
 struct shard_replica {
   node_id host;
-  std::uint32_t generation = 0;  // tells it from earlier replicas of the partition on that host
-  bool leaving = false;          // it goes when those that stay are voters; never taken back
+  std::uint32_t generation = 0;  // It distinguishes the replica from earlier ones on the same host.
+  bool leaving = false;          // It is dropped once the others are voters. This is never undone.
 
   friend bool operator==(const shard_replica&, const shard_replica&) = default;
 };
 
-// Where one partition is. Threads and lifetime: as std::string.
+// The placement of one partition. It has the thread safety and lifetime of a std::string.
 struct shard {
-  std::vector<shard_replica> replicas;  // each on another host; at least one isn't leaving
-  node_id leader;                       // who should lead: the host of a replica that stays
-  std::uint32_t generations = 0;        // the highest that was given out
-  bool moving = false;                  // its group isn't known to have these members yet
+  std::vector<shard_replica> replicas;  // The replicas, on distinct hosts. At least one is not leaving.
+  node_id leader;                       // The preferred leader, whose replica is not leaving.
+  std::uint32_t generations = 0;        // The highest generation assigned so far.
+  bool moving = false;                  // This is true until the group is known to have these members.
 
-  // The replica on this host, or null. Valid until this changes.
+  // Returns the replica on `host`, or null. The pointer is valid until the shard changes.
   [[nodiscard]] const shard_replica* find(node_id host) const noexcept {
     for (const shard_replica& r : replicas)
       if (r.host == host) return &r;
@@ -75,16 +75,16 @@ struct shard {
   friend bool operator==(const shard&, const shard&) = default;
 };
 
-// The hosts and partitions of a cluster. Threads and lifetime: as std::string.
+// The hosts and partitions of a cluster. It has the thread safety and lifetime of a std::string.
 struct shard_map {
-  std::uint32_t replicas = 0;     // that each partition should have, as far as there are hosts
-  std::vector<shard_host> hosts;  // sorted by id
-  std::vector<shard> shards;      // by partition; none before the cluster is founded
-  // Ids and data directories of the hosts at the founding, which never change: they give the configuration
-  // before the first entry of each partition's log.
+  std::uint32_t replicas = 0;     // The intended replicas per partition, if there are enough hosts.
+  std::vector<shard_host> hosts;  // The hosts, sorted by id.
+  std::vector<shard> shards;      // The shards, indexed by partition. There are none before bootstrap.
+  // The ids and incarnations of the hosts that bootstrapped the cluster. They never change, because they
+  // determine each partition's configuration before its first log entry.
   std::vector<member> founders;
 
-  // The host of this id, or null. Valid until this changes.
+  // Returns the host with this id, or null. The pointer is valid until the map changes.
   [[nodiscard]] const shard_host* find(node_id id) const noexcept {
     for (const shard_host& h : hosts)
       if (h.id == id) return &h;
@@ -99,12 +99,12 @@ namespace detail {
 // An operator's change to the shard map.
 struct shard_change {
   enum class action : std::uint8_t {
-    move,       // the replica of `partition` on `host` goes to `to`
-    lead,       // `host` should lead `partition`
-    drain,      // `host` gives all its replicas to others, and gets none
-    resume,     // `host`, which was drained, may have replicas again, and gets its share
-    remove,     // `host` gives its replicas away, also if it is dead, and is no host any more
-    rebalance,  // all active hosts get about as many replicas and leaders as each other
+    move,       // The replica of `partition` on `host` moves to `to`.
+    lead,       // `host` becomes the preferred leader of `partition`.
+    drain,      // `host` gives all its replicas to others, and gets none.
+    resume,     // `host`, which was drained, gets its share of the replicas again.
+    remove,     // `host`, running or dead, loses its replicas and leaves the cluster.
+    rebalance,  // Replicas and leaders are spread about evenly over the active hosts.
   };
 
   action what = action::rebalance;
@@ -113,32 +113,32 @@ struct shard_change {
   node_id to{};
 };
 
-// The first map of a cluster: replicas and leaders go round the founders. Preconditions: there are founders,
-// sorted by id, and the numbers are from 1 to their bounds.
+// Returns a cluster's first map, which assigns replicas and leaders to the founders round-robin.
+// Preconditions: there are founders, sorted by id, and both numbers are between 1 and their limits.
 [[nodiscard]] CONFMAN_DECL shard_map found_shard_map(const std::vector<member>& founders,
                                                      std::uint32_t partitions, std::uint32_t replicas);
-// The members of a partition's group at the founding.
+// Returns the members of a partition's group at bootstrap.
 [[nodiscard]] CONFMAN_DECL configuration founding_members(const shard_map& map, partition_id partition);
 
-// The map in which the change is under way; the same map if it is already. Errors, each with cause and
-// remedy: bad_change, not_a_member, already_a_member, change_in_flight (a replica is still leaving that
-// host), last_voter (a partition would have no replica left).
+// Returns the map with the change begun, or the unchanged map if it had begun already. Errors: bad_change,
+// not_a_member, already_a_member, change_in_flight (a replica is still leaving that host), last_voter (a
+// partition would have no replica left).
 [[nodiscard]] CONFMAN_DECL result<shard_map> begin_change(shard_map map, const shard_change& change);
-// Whether no replica has to move any more for this change, which was begun.
+// Returns whether all moves for this change have finished. The change must have begun.
 [[nodiscard]] CONFMAN_DECL bool change_is_done(const shard_map& map, const shard_change& change);
-// The shard once its group has the members that stay.
+// Ends the shard's move. Call it once the group consists of the replicas that stay.
 CONFMAN_DECL void finish_move(shard& moved);
 
-// Adds an active host; with `rebalance`, it gets its share.
+// Adds an active host. With `rebalance`, the host gets its share of the replicas.
 CONFMAN_DECL void add_host(shard_map& map, node_id id, bool rebalance);
-// Gives replicas to partitions that have too few, as far as there are hosts. False: nothing has changed.
+// Adds replicas to partitions that have too few, if there are hosts. Returns whether the map changed.
 CONFMAN_DECL bool replenish(shard_map& map);
-// How many replicas a host has, with those that are leaving it.
+// Returns the number of replicas on the host, including those that are leaving.
 [[nodiscard]] CONFMAN_DECL std::size_t replicas_on(const shard_map& map, node_id host) noexcept;
 
-// The map as the value of the directory's key (docs/format/hosts.md).
+// Encodes the map as the value of the meta group's key (docs/format/hosts.md).
 [[nodiscard]] CONFMAN_DECL std::string encode_shard_map(const shard_map& map);
-// Any bytes give a map that keeps the rules above, or bad_command, or format_unsupported.
+// Decodes and validates a map from untrusted bytes. Errors: bad_command, format_unsupported.
 [[nodiscard]] CONFMAN_DECL result<shard_map> decode_shard_map(std::string_view bytes);
 
 }  // namespace detail
