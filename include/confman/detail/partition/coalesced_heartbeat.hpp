@@ -1,4 +1,4 @@
-// The beat: one message in which a host tells another of all their groups (docs/format/hosts.md).
+// A coalesced heartbeat ("beat") is one message for all groups that two hosts share (docs/format/hosts.md).
 #pragma once
 
 #include <cstdint>
@@ -12,12 +12,12 @@
 
 namespace confman::detail {
 
-// Which replicas a message is between. It travels as message::group, since an envelope's incarnation is that
-// of the host.
+// A route names the replicas that exchange a message. It travels in message::group, because the envelope's
+// incarnation is the host's.
 struct replica_route {
   group_id group;
-  std::uint32_t generation = 0;  // of the sender
-  std::uint32_t addressee = 0;   // tag_of() its incarnation; 0: any replica of the group on that host
+  std::uint32_t generation = 0;  // The sender's generation.
+  std::uint32_t addressee = 0;   // The tag_of() the receiver's incarnation, or 0 for any replica.
 
   [[nodiscard]] static constexpr std::uint32_t tag_of(incarnation_id replica) noexcept {
     return replica ? static_cast<std::uint32_t>(replica.value() & 0x7FFFFF) | 0x800000 : 0;
@@ -37,7 +37,7 @@ struct group_heartbeat {
   group_id route;
   term_t term;
   bool answer = false;
-  log_index commit;  // 0 in an answer
+  log_index commit;  // It is 0 in an answer.
   std::uint64_t round = 0;
   std::int64_t clock = 0;
 
@@ -47,7 +47,7 @@ struct group_heartbeat {
   }
 };
 
-// The sender leads this group and lets it rest. Its log ends at `commit`, and the receiver has all of it.
+// The sender leads this quiesced group. Its log ends at `commit`, and the receiver has all of it.
 struct quiesced_group {
   group_id route;
   term_t term;
@@ -60,28 +60,28 @@ struct quiesced_group {
   }
 };
 
-// Names a list of rest marks for ever.
+// This id names a list of quiesced groups, and is never reused.
 struct quiesced_list_id {
-  std::uint64_t boot = 0;  // of the host that made it
+  std::uint64_t boot = 0;  // The boot number of the host that made the list.
   std::uint64_t number = 0;
 
   friend bool operator==(const quiesced_list_id&, const quiesced_list_id&) = default;
 };
 
 struct coalesced_heartbeat {
-  std::uint64_t sequence = 0;  // grows within a boot
-  bool stopping = false;       // the sender wants to lead nothing
-  quiesced_list_id mine;       // the sender's list for the receiver, which still holds
-  quiesced_list_id yours;      // the receiver's list that the sender has
-  // The list `mine`, by group, until the receiver has said that it has it.
+  std::uint64_t sequence = 0;  // It increases within a boot.
+  bool stopping = false;       // The sender wants to lead no group.
+  quiesced_list_id mine;       // The sender's current list for the receiver.
+  quiesced_list_id yours;      // The receiver's list, as far as the sender has it.
+  // The list `mine` is sent, sorted by group, until the receiver acknowledges it.
   std::optional<std::vector<quiesced_group>> marks;
   std::vector<group_heartbeat> group_beats;
-  // Microseconds since 1970, or 0: by the sender's own clock, and by the cluster's as it knows that.
+  // The sender's own clock and its estimate of the cluster's time, in microseconds since 1970, or 0.
   std::int64_t own_time = 0, cluster_time = 0;
 };
 
 [[nodiscard]] CONFMAN_DECL shared_bytes encode_beat(const coalesced_heartbeat& beat);
-// Any bytes give a beat or errc::bad_frame.
+// Decodes untrusted bytes. Errors: bad_frame.
 [[nodiscard]] CONFMAN_DECL result<coalesced_heartbeat> decode_beat(std::string_view bytes);
 
 }  // namespace confman::detail

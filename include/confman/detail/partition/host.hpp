@@ -1,5 +1,4 @@
-// Drives all groups of one process: the directory, and the replicas of partitions that the shard map puts
-// here.
+// A host drives all groups of one process: the meta group, and the replicas that the shard map assigns to it.
 #pragma once
 
 #include <cstdint>
@@ -24,7 +23,7 @@ class shard_controller;
 
 // A host's counters since it was made, and its present state.
 struct host_figures {
-  std::size_t replicas = 0;  // with the directory's
+  std::size_t replicas = 0;  // including the meta group's
   std::size_t awake = 0;
   std::uint64_t group_turns = 0;  // how often a group was given ticks, or was pumped
   std::uint64_t wakes = 0;
@@ -32,8 +31,8 @@ struct host_figures {
   std::uint64_t writes = 0;  // to the disk, for all groups together
 };
 
-// Free of I/O, threads and clocks, like a group, and used like one: inputs first, then pump() once for all of
-// them. It works only for groups that have something to do; idle ones rest (ADR 30).
+// Like a group, a host has no I/O, threads or clocks. Give it the inputs first, and then call pump() once. It
+// works only for groups that have something to do, and quiesces idle ones (ADR 30).
 //
 // Operations complete inside any input; what they call back must not call an input (post it instead).
 // All deadlines are in the ticks of now(), and are noticed up to a heartbeat late.

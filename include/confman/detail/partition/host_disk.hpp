@@ -1,4 +1,4 @@
-// The data directory of a host: one log for all its groups, and the snapshots of each.
+// A host's data directory holds one log for all its groups, and the snapshots of each.
 #pragma once
 
 #include <atomic>
@@ -25,16 +25,15 @@
 
 namespace confman::detail {
 
-// Makes a recovered_replica of the entries that a shared log gives at the start, with bounded memory.
-
-// Executes the committed entries as they come, and keeps only the newest of them and those that aren't known
-// to be committed: what log::open() and replay_committed() do for a single group.
+// This class builds a recovered_replica from the shared log's entries, in bounded memory. Like log::open()
+// and replay_committed() for a single group, it applies committed entries as they arrive, and keeps only the
+// newest of them and those not known to be committed.
 class replica_replay {
  public:
   using listener = std::function<void(group_id, const entry&, const apply_result&)>;
 
-  // `out` has its snapshot, if there is one, and the map is that snapshot's. `out` and `applied` must outlive
-  // this. `kept_bytes`: as log_options::committed_bytes.
+  // `out` must hold its snapshot, if any, and that snapshot's map. `out` and `applied` must outlive this
+  // object. `kept_bytes` acts like log_options::committed_bytes.
   CONFMAN_DECL replica_replay(recovered_replica& out, const stored_replica& stored, std::size_t kept_bytes,
                               const listener& applied);
 
@@ -50,9 +49,9 @@ class replica_replay {
 
   recovered_replica* out_;
   const listener* applied_;
-  log_place at_;        // of the last entry that came
-  log_index left_to_;   // entries up to this one aren't kept
-  log_place executed_;  // the map and `waiting_` reach up to here
+  log_place at_;        // The place of the last entry added.
+  log_index left_to_;   // Entries up to this one are not kept.
+  log_place executed_;  // The map and `waiting_` cover the log up to here.
   std::vector<entry> waiting_;
   std::size_t waiting_bytes_ = 0;
 };
@@ -62,17 +61,17 @@ struct host_disk_options {
   log_options log;
   // `cluster`, `group` and `prefix` are not used.
   snapshot_options snapshots;
-  // Makes the empty state of a group that is found at the start. Unset: a map_state with its defaults.
+  // This makes the empty state of a group found at the start. If it is unset, map_state's defaults apply.
   std::function<std::shared_ptr<map_state>(group_id)> make_map;
-  // Hears of each entry that the start executes. May be unset.
+  // This optional function sees each entry that the start applies.
   std::function<void(group_id, const entry&, const apply_result&)> on_applied;
 };
 
-// Every call blocks. Has no thread and no clock. It serves three threads at once, one for each section below;
-// a single thread may do all. Format: docs/format/shared_log.md.
+// Every call blocks. The class has no thread and no clock. Three threads may call it at once, one for each
+// section below, or a single thread may make all calls. docs/format/shared_log.md describes the format.
 //
-// The log frees itself: no group has to wake up for that. It takes a few times what the groups have not
-// released (see shared_log), so their snapshot_policy bounds it.
+// The log reclaims space without waking any group. Its size is a small multiple of what the groups have not
+// released (see shared_log), so their snapshot_policy limits it.
 template <file_system FileSystem>
 class host_disk {
  public:
@@ -99,7 +98,7 @@ class host_disk {
 
   // ---- the disk's thread
 
-  // A write is appended and synced; a fetch is read.
+  // Appends and syncs a write, or reads a fetch.
   [[nodiscard]] disk_answer run(const disk_job& job) {
     if (const auto* wanted = std::get_if<replica_fetch>(&job))
       return disk_fetched{wanted->replica, wanted->what, fetch(*wanted)};
@@ -107,22 +106,22 @@ class host_disk {
     return disk_written{error ? error : sync()};
   }
 
-  // The halves of a write; a crash leaves all of its steps or none. Errors: storage_failed, after which
-  // nothing is written any more.
+  // append() and sync() are the two halves of a write. A crash keeps all of its steps or none. Errors:
+  // storage_failed, after which nothing more is written.
   [[nodiscard]] failure append(const host_write& steps) {
     return caught("to write to the log", [&] { return log_.append(steps); });
   }
   [[nodiscard]] failure sync() {
     return caught("to write to the log", [this] { return log_.sync(); });
   }
-  // Errors: compacted, log_damaged, storage_failed; the log goes on.
+  // Errors: compacted, log_damaged, storage_failed. The log remains usable.
   [[nodiscard]] result<std::vector<entry>> fetch(const replica_fetch& job) {
     return caught("to read the log",
                   [&] { return log_.read(job.replica, job.what.from, job.what.last, job.what.max_bytes); });
   }
 
-  // Work for a time without writes, and once before the end, as log::maintain(). True: there is more. Writes
-  // keep the log's size bounded without it. Errors: storage_failed, which ends all groups.
+  // Call this while there are no writes, and once before closing, like log::maintain(). Returns true if work
+  // remains. Writes keep the log's size bounded without it. Errors: storage_failed, which ends all groups.
   [[nodiscard]] result<bool> maintain() {
     return caught("to maintain the log", [this] { return log_.maintain(); });
   }
@@ -134,7 +133,7 @@ class host_disk {
   }
   [[nodiscard]] std::uint64_t stored_bytes() const noexcept { return log_.inner().stored_bytes(); }
   [[nodiscard]] std::size_t segment_count() const noexcept { return log_.inner().segment_count(); }
-  // From now on the caretaker's thread calls prepare().
+  // From now on, the preallocator's thread calls prepare().
   void prepare_beside() noexcept { log_.inner().prepare_beside(); }
 
   // ---- the snapshots' thread
@@ -148,7 +147,7 @@ class host_disk {
         job.what);
   }
 
-  // ---- the caretaker's thread, if there is one: what segment_preallocator needs, see storage/log.hpp
+  // ---- the thread of the segment_preallocator, if there is one; see storage/log.hpp
 
   preparation prepare() { return log_.inner().prepare(); }
   [[nodiscard]] failure take_trouble() { return log_.inner().take_trouble(); }
@@ -228,7 +227,7 @@ class host_disk {
       return name.starts_with(any_prefix) && own != name.npos && !kept.contains(name.substr(0, own));
     });
     if (!any) return any.error();
-    // Durably, since a replica that was never in the log may be created again.
+    // The removal must be durable, because a replica that was never in the log may be created again.
     return *any ? system_->sync_directory(directory_) : failure();
   }
 

@@ -1,4 +1,4 @@
-// The jobs that a host gives its disk, and their answers. Plain values: they may travel between threads.
+// A host gives these jobs to its disk. They and their answers are plain values that may cross threads.
 #pragma once
 
 #include <cstdint>

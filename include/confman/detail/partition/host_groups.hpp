@@ -1,4 +1,4 @@
-// The replicas of a host, and what they share: the clock, the disk, and the heartbeats to other hosts.
+// These classes hold a host's replicas and what they share: the clock, the disk and the heartbeats.
 #pragma once
 
 #include <chrono>
@@ -18,29 +18,32 @@
 
 namespace confman::detail {
 
-// The time of day of a partitioned cluster: what most clocks of the directory's voters say.
+// The cluster's time of day is the median of the clocks of the meta group's voters. Each host stamps its own
+// writes, and a stamp is final. So a host does not use its wall clock, but keeps the offset of the cluster's
+// time from its boot clock, which nobody sets. A wrong or jumping clock then has no effect while most others
+// are right.
 
 // Each host stamps its own writes, and a stamp can't be taken back. So no host goes by its own clock: it
 // keeps the distance of the cluster's time from its boot clock, which nobody sets. A clock that jumps, or is
 // wrong from the start, then moves nothing as long as most others are right.
 class host_time {
  public:
-  using distance = std::chrono::microseconds;  // a time of day, less this host's boot clock at that moment
+  using distance = std::chrono::microseconds;  // A time of day minus this host's boot clock.
 
-  // Nothing for the reading 0, which is that of a host without a clock.
+  // Returns nothing for the reading 0, which comes from a host without a clock.
   [[nodiscard]] static std::optional<distance> distance_of(std::int64_t reading, distance boot) noexcept {
     return reading == 0 ? std::nullopt : std::optional(distance(reading) - boot);
   }
 
-  // Nothing until this host has heard most voters, or a host that has.
+  // Returns nothing until this host has heard a majority of the voters, or a host that has.
   [[nodiscard]] std::optional<distance> agreed() const noexcept { return agreed_; }
-  // Microseconds since 1970; 0: not known yet.
+  // Returns microseconds since 1970, or 0 if the time is not known yet.
   [[nodiscard]] std::int64_t at(distance boot) const noexcept {
     return agreed_ ? (boot + *agreed_).count() : 0;
   }
 
-  // `heard`: the clocks that this host has heard, out of `voters`. `peer_estimate`: another host's result. It
-  // only serves a host that has none and reaches too few voters: hosts that kept copying would fall behind.
+  // `heard` holds the clocks heard from the `voters`. `peer_estimate` is another host's result. A host uses
+  // it only if it has none and reaches too few voters, because hosts that kept copying would fall behind.
   void agree(const std::vector<distance>& heard, std::size_t voters, std::optional<distance> peer_estimate) {
     if (2 * heard.size() > voters)
       agreed_ = lower_median(heard);
@@ -54,7 +57,7 @@ class host_time {
 
 class host_groups;
 
-// One group on a host. It is the group's owner, and passes on what that asks for.
+// A hosted replica owns one group on a host, and forwards that group's requests.
 class hosted_replica final : private group_owner {
  public:
   CONFMAN_DECL hosted_replica(host_groups& on, const group_options& options, configuration bootstrap,
@@ -63,24 +66,24 @@ class hosted_replica final : private group_owner {
   [[nodiscard]] const raft_core& core() const noexcept { return raft.core(); }
   [[nodiscard]] bool leads() const noexcept { return core().role() == role::leader; }
   [[nodiscard]] bool is_meta_group() const noexcept { return id.group == meta_group; }
-  // By its own configuration.
+  // Returns whether the replica is a voter in its own configuration.
   [[nodiscard]] CONFMAN_DECL bool votes() const noexcept;
-  // For what it sends to `follower` as the leader.
+  // Returns the route of the messages that this leader sends to `follower`.
   [[nodiscard]] CONFMAN_DECL group_id route_to(node_id follower) const noexcept;
 
   host_groups& all;
   const replica_id id;
   std::shared_ptr<map_state> map;
-  bool due = false;       // it is in the list of those to pump
-  bool held = false;      // the same, of those that wait for the disk to be free
-  bool quiesced = false;  // else it is in the list of those awake
-  bool changed = true;    // the listener hasn't heard of it yet
-  bool serving = false;   // see host::serves()
-  bool leaving = false;   // by the shard map
-  bool current = false;   // it is leaving, and has caught up since this host started
-  bool collects = false;  // its state has memory left to free
+  bool due = false;       // It is in the list of replicas to pump.
+  bool held = false;      // It is in the list of replicas that wait for the disk.
+  bool quiesced = false;  // Otherwise it is in the list of replicas that are awake.
+  bool changed = true;    // The listener has not heard of the change yet.
+  bool serving = false;   // See host::serves().
+  bool leaving = false;   // The shard map says that it is leaving.
+  bool current = false;   // It is leaving, and has caught up since this host started.
+  bool collects = false;  // Its state has memory left to free.
   tick_count worked_at = 0;
-  group raft;  // last: it reports while it is made
+  group raft;  // It comes after the flags, because its constructor reports.
   const log_index known_at_start;
 
  private:
@@ -109,37 +112,37 @@ class hosted_replica final : private group_owner {
 
 // A host's view of another one.
 struct host_peer {
-  bool listed = false;         // in the directory's configuration
-  incarnation_id bound;        // there
-  incarnation_id speaks;       // the data directory whose beats come
-  std::uint64_t sequence = 0;  // of its latest beat
+  bool listed = false;         // The meta group's configuration lists it.
+  incarnation_id bound;        // Its incarnation in that configuration.
+  incarnation_id speaks;       // The incarnation whose beats arrive.
+  std::uint64_t sequence = 0;  // The number of its latest beat.
   format_number reads = newest_format;
   tick_count heard_at = 0;
   tick_count there_since = 0;
   bool silent = false;
-  bool broken = false;  // its link, since its latest beat
+  bool broken = false;  // Its link has broken since its latest beat.
   bool stopping = false;
-  std::optional<host_time::distance> clock;  // by its latest beat
+  std::optional<host_time::distance> clock;  // The reading in its latest beat.
 
-  // The groups that it leads and lets rest. A beat that names this list stands for a heartbeat of each.
+  // The peer leads these quiesced groups. A beat that names this list counts as a heartbeat of each.
   std::vector<quiesced_group> theirs;
   quiesced_list_id theirs_id;
   std::uint64_t boot = 0;
   tick_count proved_at = 0;
-  bool doubted = true;  // the list wasn't named for too long: nothing rests by it
+  bool doubted = true;  // No beat has named the list lately, so it keeps no group quiesced.
 
-  // The same the other way round.
+  // This host leads these quiesced groups, and the peer follows them.
   std::vector<quiesced_group> mine;
   std::uint64_t mine_number = 0;
   bool has_mine = false;
 
-  std::vector<group_heartbeat> group_beats;  // for the next beat
+  std::vector<group_heartbeat> group_beats;  // The next beat carries them.
 };
 
-// Follows the rules of host, whose work it does but for the shard map.
+// This class does all work of class host except for the shard map, and follows the same rules.
 //
-// The clocks of the groups that are awake move together, in turns of one heartbeat, so that their heartbeats
-// fit into one beat for each peer. A group that rests gets the time that it has missed when it wakes.
+// The clocks of the groups that are awake advance together, in turns of one heartbeat, so that their
+// heartbeats fit into one beat per peer. A quiesced group catches up on the missed time when it wakes.
 class host_groups {
  public:
   CONFMAN_DECL host_groups(const host_options& options, host_owner& owner);
@@ -150,7 +153,7 @@ class host_groups {
   [[nodiscard]] tick_count now() const noexcept { return now_; }
   [[nodiscard]] bool running() const noexcept { return !stopped && !failed; }
   [[nodiscard]] bool write_in_flight() const noexcept { return writing_; }
-  // The cluster's time of day is known, or the owner has no clock.
+  // Returns true if the cluster's time of day is known, or the owner has no clock.
   [[nodiscard]] bool knows_time() const { return time_.agreed() || owner_.wall_time() == 0; }
   [[nodiscard]] std::size_t size() const noexcept { return size_; }
   [[nodiscard]] std::size_t awake() const noexcept { return awake_.size(); }
@@ -160,25 +163,24 @@ class host_groups {
   [[nodiscard]] hosted_replica* find(group_id group) const noexcept {
     return group.value() < replicas_.size() ? replicas_[group.value()].get() : nullptr;
   }
-  // Calls `visit(hosted_replica&)` for each, by group.
+  // Calls `visit(hosted_replica&)` for each replica, in group order.
   template <class Visit>
   void for_each(Visit&& visit) const {
     for (const auto& r : replicas_)
       if (r) visit(*r);
   }
-  // `eager`: it stands for election before the others do.
+  // An `eager` replica campaigns before the others do.
   CONFMAN_DECL hosted_replica& start(recovered_replica&& found, configuration bootstrap, bool eager);
   CONFMAN_DECL hosted_replica& create(replica_id id, configuration bootstrap, bool eager);
   CONFMAN_DECL void drop(replica_id id);
-  // Has the disk remember how far its log is committed, before any later step. Precondition: none of its
-  // writes is in flight.
+  // Makes the replica's commit index durable before any later step. Precondition: it has no write in flight.
   CONFMAN_DECL void note_commit(const hosted_replica& r);
-  // Its group, awake and due, for an input that is work: it doesn't rest soon after.
+  // Wakes the group, schedules it, and postpones its quiescing.
   group& busy(hosted_replica& r) {
     r.worked_at = now_;
     return touch(r);
   }
-  // The same for other inputs.
+  // Wakes the group and schedules it. Unlike busy(), this does not postpone quiescing.
   group& touch(hosted_replica& r) {
     if (r.quiesced) wake(r);
     if (!std::exchange(r.due, true)) due_.push_back(&r);
@@ -188,7 +190,7 @@ class host_groups {
   // --- peers ---
 
   [[nodiscard]] CONFMAN_DECL const host_peer* peer(node_id id) const noexcept;
-  // Its beats come.
+  // Returns true for this host, and for a peer whose beats arrive.
   [[nodiscard]] bool alive(node_id id) const noexcept {
     const host_peer* p = peer(id);
     return id == raft().self || (p && !p->silent && p->speaks);
@@ -196,7 +198,7 @@ class host_groups {
 
   // --- inputs ---
 
-  // True: a turn has begun.
+  // Returns true if a turn has begun.
   CONFMAN_DECL bool tick(tick_count passed);
   [[nodiscard]] tick_count until_turn() const noexcept { return turn_at_ + raft().heartbeat_ticks - now_; }
   [[nodiscard]] CONFMAN_DECL tick_count quiet_ticks() const;
@@ -209,13 +211,13 @@ class host_groups {
 
   // Pumps each group that is due, once.
   CONFMAN_DECL void pump();
-  // Lets groups rest, and hands out the write and the beats. True: groups are due again.
+  // Quiesces idle groups, and issues the write and the beats. Returns true if groups are due again.
   CONFMAN_DECL bool end_round();
   [[nodiscard]] CONFMAN_DECL host_write commit_notes() const;
 
   host_listener* listener = nullptr;
-  bool news = true;       // for the shard_controller: of the directory, of a leader, or of a peer
-  bool stopping = false;  // this host hands its groups over
+  bool news = true;       // The meta group, a leader or a peer has news for the shard_controller.
+  bool stopping = false;  // This host is transferring its leaderships.
   bool stopped = false;
   failure failed;
   std::uint64_t group_turns = 0, wakes = 0, beats = 0, writes = 0;
@@ -224,7 +226,7 @@ class host_groups {
   friend hosted_replica;
   struct unsynced {
     replica_id replica;
-    std::optional<write_seq> seq;  // none: it was dropped
+    std::optional<write_seq> seq;  // It is unset if the replica was dropped.
   };
 
   [[nodiscard]] CONFMAN_DECL hosted_replica* find(replica_id id) const noexcept;
@@ -234,9 +236,9 @@ class host_groups {
   void report(const failure& what);
   void tidy(hosted_replica& r);
 
-  // --- beats and rest: impl/host_rest.ipp ---
+  // --- beats and quiescing: impl/host_quiescing.ipp ---
 
-  // Null if there are too many.
+  // Finds or adds the peer. Returns null if there are too many.
   host_peer* meet(node_id id);
   void follow(const configuration& hosts);
   std::error_code receive_beat(const message& m, std::string_view bytes);
@@ -255,23 +257,23 @@ class host_groups {
   void quiesce_idle_groups();
   void make_lists();
   void send_beats(bool in_turn);
-  // Ticks of the groups' clock.
+  // Returns the ticks since `then` on the groups' clock.
   [[nodiscard]] tick_count since(tick_count then) const noexcept {
     return turn_at_ > then ? turn_at_ - then : 0;
   }
-  // An idle host beats less often than a leader would, so its silence counts from so much later.
+  // An idle host beats less often than a leader would, so it counts as silent this much later.
   [[nodiscard]] tick_count grace() const noexcept { return idle_beat_ - raft().heartbeat_ticks; }
   [[nodiscard]] tick_count timeout() const noexcept { return raft().election_ticks + grace(); }
 
   const host_options options_;
   host_owner& owner_;
-  const tick_count idle_beat_;  // between two beats, when they have nothing to carry
-  tick_count turn_at_;          // the clock of the groups that are awake
+  const tick_count idle_beat_;  // The interval between beats that carry nothing.
+  tick_count turn_at_;          // The clock of the groups that are awake.
   tick_count now_;
-  tick_count beat_at_ = 0;  // when all peers got one last
+  tick_count beat_at_ = 0;  // The time of the last beat to all peers.
   std::uint64_t sequence_ = 0;
-  bool in_turn_ = true;           // one has begun since the last round
-  bool heartbeats_wait_ = false;  // for some peer
+  bool in_turn_ = true;           // A turn has begun since the last round.
+  bool heartbeats_wait_ = false;  // Heartbeats are queued for some peer.
   bool lists_stale_ = false;
   host_time time_;
   std::map<node_id, host_peer> peers_;
@@ -279,12 +281,12 @@ class host_groups {
 
   bool writing_ = false;
   tick_count writing_since_ = 0;
-  host_write steps_;  // for the next write
+  host_write steps_;  // The steps of the next write.
   std::vector<unsynced> next_, in_flight_;
 
   std::size_t size_ = 0;
   std::vector<hosted_replica*> awake_, due_, pumped_, held_;
-  std::vector<std::unique_ptr<hosted_replica>> replicas_;  // by group
+  std::vector<std::unique_ptr<hosted_replica>> replicas_;  // The index is the group.
 };
 
 }  // namespace confman::detail

@@ -1,4 +1,4 @@
-// A host's options, and the operations by which an operator changes the shard map.
+// This file declares a host's options, and the operation by which an operator changes the shard map.
 #pragma once
 
 #include <cstdint>
@@ -10,19 +10,19 @@
 namespace confman::detail {
 
 struct host_options {
-  // Of each group, so its bounds count for each. Of `raft`, cluster, self, incarnation, boot and seed are the
-  // host's. `join` is for the directory: a host that joins gets its partitions from the shard map.
+  // These options and limits apply to each group. In `raft`, cluster, self, incarnation, boot and seed are
+  // the host's. `join` is for the meta group: a joining host gets its partitions from the shard map.
   group_options group;
-  // The directory's first configuration: the founders, with their addresses. For a host that joins, whatever
-  // a group that joins is given.
+  // The meta group's first configuration lists the founders with their addresses. A joining host gets the
+  // same configuration as a joining group.
   configuration founders;
   // These two count only when this host founds the cluster; later the shard map says.
   std::uint32_t partitions = 64;  // 1 to max_partitions
   std::uint32_t replicas = 3;     // 1 to max_replicas
-  std::uint32_t meta_voters = 5;  // so many hosts vote in the directory, the others learn
+  std::uint32_t meta_voters = 5;  // so many hosts vote in the meta group; the others are learners
   bool rebalance_on_join = true;  // a new host gets its share by itself
   std::uint32_t max_moves = 4;    // replicas that this host fills at a time, as their leader
-  tick_count quiesce_after = 20;  // a group rests when its leader had no work for so long; 0: never
+  tick_count quiesce_after = 20;  // a group quiesces after so long without work; 0: never
   history_limits history;         // of the state of each replica that the host makes
 };
 

@@ -1,4 +1,4 @@
-// The owner of a host, which runs it and takes its reports.
+// A host's owner runs the host and receives its reports.
 #pragma once
 
 #include <chrono>
@@ -20,8 +20,7 @@ class host_owner {
 
   // Takes a message to its addressee, or drops it. Flush after pump().
   virtual void send(message&& m) = 0;
-  // The hosts, with their addresses and data directories: the directory's configuration. The first is
-  // reported too.
+  // Reports each configuration of the meta group, including the first: the hosts' addresses and incarnations.
   virtual void on_hosts(const configuration&) {}
   // A host that this one isn't configured with is at this address.
   virtual void on_contact(node_id, const std::string& /*address*/) {}
@@ -55,7 +54,7 @@ class host_owner {
   virtual void on_replica(replica_id, const std::shared_ptr<map_state>&) {}
   // From now on this state answers local reads of the partition; null: none does. See host::serves().
   virtual void on_serving(partition_id, const std::shared_ptr<map_state>&) {}
-  // The replica of the partition has begun to rest, or has stopped resting.
+  // The partition's replica has quiesced or woken.
   virtual void on_quiesced(partition_id, bool /*quiesced*/) {}
   virtual void on_shard_map(const shard_map&) {}
   virtual void on_role(replica_id, role, term_t, node_id /*leader, 0 for none*/) {}

@@ -1,4 +1,5 @@
-// The writes that a host hands to its disk, and the replicas that it recovers at the start.
+// This file declares the writes that a host hands to its disk, and the replicas that it recovers at the
+// start.
 #pragma once
 
 #include <cstdint>
@@ -13,8 +14,8 @@
 
 namespace confman::detail {
 
-// One replica of a group on this host. A replica that comes back after it has left has another generation,
-// and nothing of the old one. Those of the founding, and all of the directory, have generation 0.
+// This id names one replica of a group on this host. A replica that returns after it has left has a new
+// generation and none of the old state. The founders' replicas and all of the meta group have generation 0.
 struct replica_id {
   group_id group;
   std::uint32_t generation = 0;

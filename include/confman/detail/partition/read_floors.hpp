@@ -1,4 +1,4 @@
-// Keeps the reads of one host monotonic, whichever replica answers them.
+// Read floors keep the reads of one host monotonic, whichever replica answers them.
 #pragma once
 
 #include <array>

@@ -1,4 +1,4 @@
-// Where each partition can be read, as any thread may ask: in which state here, or on which other hosts.
+// The replica table tells any thread where a partition can be read: in a local state, or on other hosts.
 #pragma once
 
 #include <array>
@@ -48,7 +48,7 @@ class replica_table {
   [[nodiscard]] bool serves(partition_id partition) const noexcept {
     return partition < partitions() && readable_[partition].load() != nullptr;
   }
-  // Whether the replica here rests. It does so only while its leader confirms that it has every entry.
+  // Returns whether the local replica is quiesced, which implies that it has all of its leader's entries.
   [[nodiscard]] bool quiesced(partition_id partition) const noexcept { return quiesced_[partition].load(); }
   // The router and the watches raise these.
   [[nodiscard]] read_floors& floors() const noexcept { return floors_; }

@@ -1,4 +1,4 @@
-// The reads of users, which may gather their answer from many partitions.
+// This file runs a user's read, which may gather its answer from many partitions.
 #pragma once
 
 #include "confman/config.hpp"

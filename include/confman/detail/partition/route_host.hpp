@@ -1,4 +1,4 @@
-// The host below a router, as the router sees it.
+// This interface is the router's view of the host below it.
 #pragma once
 
 #include "confman/api/partition/shard_map.hpp"

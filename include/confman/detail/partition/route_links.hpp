@@ -1,4 +1,4 @@
-// All parts of a router share this: whom to ask, when to ask again, and the batches to the other hosts.
+// All parts of a router share these links, which choose a host, time retries and batch messages.
 #pragma once
 
 #include <cstdint>

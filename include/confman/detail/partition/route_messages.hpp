@@ -1,4 +1,4 @@
-// The requests and replies between routers: docs/format/routes.md.
+// Routers exchange these requests and replies (docs/format/routes.md).
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// A router's requests and answers.
+// This file declares a router's requests and answers.
 #pragma once
 
 #include <cstddef>

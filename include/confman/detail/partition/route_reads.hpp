@@ -1,4 +1,4 @@
-// Asks partitions, and asks again until there is an answer.
+// This class queries partitions, and retries until there is an answer.
 #pragma once
 
 #include <functional>

@@ -1,4 +1,4 @@
-// Serves the requests of routers, this host's own too, from the replicas here.
+// The route service answers the requests of all routers, including this host's, from the local replicas.
 #pragma once
 
 #include <memory>

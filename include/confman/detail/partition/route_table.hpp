@@ -1,4 +1,4 @@
-// Things that wait for an answer, found by a number in one step and without an allocation.
+// This table finds a pending request by its number, in one step and without an allocation.
 #pragma once
 
 #include <cstddef>

@@ -1,4 +1,4 @@
-// The requests that a router refuses, and the sentences of its errors.
+// These functions validate a router's requests, and write its error messages.
 #pragma once
 
 #include "confman/config.hpp"

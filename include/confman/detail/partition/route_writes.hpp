@@ -1,4 +1,4 @@
-// Writes to partitions: numbered in a session of each, and sent again until there is an answer.
+// This class numbers writes in a session per partition, and resends them until there is an answer.
 #pragma once
 
 #include <bitset>

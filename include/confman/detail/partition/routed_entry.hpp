@@ -1,4 +1,4 @@
-// A key with its value, revisions, time and note, as it travels between hosts.
+// A routed entry carries a key with its value, revisions, time and note between hosts.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// Takes reads, writes and transactions for any key, and has them served where the key's partition is.
+// The router accepts reads, writes and transactions for any key, and sends them to the key's partition.
 #pragma once
 
 #include <cstddef>

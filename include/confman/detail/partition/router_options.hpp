@@ -1,4 +1,4 @@
-// The bounds and times of a router, and what it counts.
+// This file declares a router's limits, timeouts and counters.
 #pragma once
 
 #include <cstddef>

@@ -1,4 +1,4 @@
-// Makes the groups of a host what the shard map says, and changes that map.
+// The shard controller makes a host's groups match the shard map, and changes that map.
 #pragma once
 
 #include <cstdint>
@@ -11,11 +11,11 @@
 
 namespace confman::detail {
 
-// Operations of the keeper's own. They only take notes, and may be used again once they have ended.
+// The controller's own operations only record their outcome. They may be reused once they have ended.
 struct controller_call {
-  bool* news = nullptr;  // set at the end
+  bool* news = nullptr;  // The flag is set when the operation ends.
   bool waits = false;
-  bool ended = false;  // and the keeper hasn't looked yet
+  bool ended = false;  // It has ended, and the controller has not yet seen the outcome.
   std::error_code outcome;
 
   void end(std::error_code code) noexcept {
@@ -38,8 +38,8 @@ struct controller_change final : cluster_operation, controller_call {
   void complete(const failure& error, version) override { end(error.code); }
 };
 
-// Follows the rules of host. It remembers no step of a move: whoever leads a group compares its members with
-// the shard map, and takes the next one. So a move goes on after any crash.
+// The rules of class host apply. The controller stores no step of a move: a group's leader compares the
+// members with the shard map, and takes the next step. So a move resumes after any crash.
 class shard_controller {
  public:
   CONFMAN_DECL shard_controller(host_groups& groups, std::vector<recovered_replica> found);
@@ -47,46 +47,46 @@ class shard_controller {
 
   [[nodiscard]] const shard_map& map() const noexcept { return map_; }
   [[nodiscard]] bool ready() const noexcept { return ready_; }
-  // It has to proceed at the next turn, news or not.
+  // Returns whether proceed() must run at the next turn, even without news.
   [[nodiscard]] bool waits() const noexcept { return waits_; }
 
-  // Does what has become possible. Not while groups are being pumped.
+  // Takes every step that has become possible. Don't call it while groups are being pumped.
   CONFMAN_DECL void proceed();
   CONFMAN_DECL void submit(shard_operation& operation);
   CONFMAN_DECL void cancel(std::uint64_t id, std::error_code code);
   CONFMAN_DECL void hand_over();
-  // After the groups have stopped.
+  // Call this after the groups have stopped.
   CONFMAN_DECL void stop();
 
  private:
   struct request {
     shard_operation* operation;
     std::uint64_t ticket;
-    bool sent = false;      // it is in the edit under way
-    bool in_doubt = false;  // an earlier edit may have had it
+    bool sent = false;      // The edit in flight contains it.
+    bool in_doubt = false;  // An earlier edit may have applied it.
     bool begun = false;
-    std::uint64_t revision = 0;  // of a map that has it; this host may not have applied that yet
+    std::uint64_t revision = 0;  // The map has the change from this revision on. This host may lag.
   };
-  // This host's work for a group as its leader.
+  // A reconciler holds this host's work as the leader of one group.
   struct reconciler {
     term_t term;
-    std::uint64_t ticket = 0;  // taken while it led in that term
+    std::uint64_t ticket = 0;  // It was taken while this host led in that term.
     tick_count pause_until = 0;
     controller_change change, transfer;
-    controller_read proof;  // that it still led when it had seen `arrived`
+    controller_read proof;  // It proves that this host still led after it saw `arrived`.
     term_t proof_term;
-    std::optional<shard> arrived;  // the group has the members that stay in this
+    std::optional<shard> arrived;  // The group consists of this shard's staying replicas.
     bool proved = false;
-    controller_read first_read;                  // for ready()
-    std::optional<std::uint32_t> first_read_by;  // the generation of the replica that made it
+    controller_read first_read;                  // ready() waits for it.
+    std::optional<std::uint32_t> first_read_by;  // The generation of the replica that made the read.
   };
 
-  // --- the shard map: impl/shard_keeper.ipp ---
+  // --- the shard map: impl/shard_controller.ipp ---
 
   [[nodiscard]] bool follow_map();
   void start_found();
   void place_replicas();
-  // The map here is at least what was committed when a ticket up to `fresh_` was taken.
+  // The local map is at least as new as the one committed when any ticket up to `fresh_` was taken.
   [[nodiscard]] std::uint64_t take_ticket() noexcept { return ++tickets_; }
   void refresh();
   void become_ready();
@@ -100,7 +100,7 @@ class shard_controller {
   [[nodiscard]] bool is_done(const request& r) const;
   [[nodiscard]] static failure unfinished(const request& r, errc unsent);
 
-  // --- the members of groups: impl/shard_steering.ipp ---
+  // --- the members of groups: impl/shard_reconciler.ipp ---
 
   reconciler& reconciler_of(group_id group);
   void reconcile_all();
@@ -121,7 +121,7 @@ class shard_controller {
     operation.news = &groups_.news;
     operation.waits = true;
     operation.ended = false;
-    operation.id = ~std::uint64_t{0};  // no caller's, so that nobody cancels it
+    operation.id = ~std::uint64_t{0};  // No caller has this id, so nobody cancels the operation.
     operation.deadline = groups_.now() + 4 * election();
     groups_.busy(r).submit(operation);
   }
@@ -130,22 +130,22 @@ class shard_controller {
 
   host_groups& groups_;
   hosted_replica* meta_ = nullptr;
-  std::vector<recovered_replica> found_;  // they begin when the shard map is known
+  std::vector<recovered_replica> found_;  // They start when the shard map is known.
   shard_map map_;
-  std::uint64_t revision_ = 0;  // of its key
+  std::uint64_t revision_ = 0;  // The modify revision of the shard map's key.
   bool waits_ = false;
   bool removal_told_ = false;
 
   controller_read read_;
-  std::uint64_t tickets_ = 1;  // the first is for ready()
+  std::uint64_t tickets_ = 1;  // The first ticket is for ready().
   std::uint64_t reading_ = 0;
   std::uint64_t fresh_ = 0;
   bool ready_ = false;
 
   controller_write edit_;
-  tick_count edit_at_ = 0;  // not before
+  tick_count edit_at_ = 0;  // The next edit must not begin earlier.
   std::vector<request> requests_;
-  std::vector<std::unique_ptr<reconciler>> reconcilers_;  // by group
+  std::vector<std::unique_ptr<reconciler>> reconcilers_;  // The index is the group.
 };
 
 }  // namespace confman::detail

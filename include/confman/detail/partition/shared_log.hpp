@@ -1,4 +1,4 @@
-// One write-ahead log for all groups of a process.
+// The shared log is one write-ahead log for all groups of a process.
 #pragma once
 
 #include <algorithm>
@@ -153,7 +153,7 @@ class shared_log {
   [[nodiscard]] const std::map<group_id, stored_replica>& replicas() const noexcept {
     return index_.replicas();
   }
-  // For its size, and for the work of a caretaker.
+  // Returns the underlying log, for its size and for the segment_preallocator.
   [[nodiscard]] log<FileSystem>& inner() noexcept { return log_; }
   [[nodiscard]] const log<FileSystem>& inner() const noexcept { return log_; }
 

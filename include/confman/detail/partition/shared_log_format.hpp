@@ -1,4 +1,4 @@
-// The records of a shared log as bytes: docs/format/shared_log.md. Never trusts what it reads.
+// These functions encode a shared log's records, and decode untrusted ones (docs/format/shared_log.md).
 #pragma once
 
 #include <cstddef>

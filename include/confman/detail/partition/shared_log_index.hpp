@@ -1,5 +1,5 @@
-// Each group's entries in a shared log, by place. No I/O: it makes blocks, and is told of those that a
-// start finds. Both go through one function, so that a start knows what the writer knew.
+// The index locates each group's entries in a shared log. It does no I/O: it builds new blocks, and is given
+// those that a start finds. Both go through one function, so that a start knows what the writer knew.
 //
 // A *block* is the payload of one entry of the log beneath, with records of any groups. A *position* counts
 // the bytes of all blocks, from the oldest one that this start has found.

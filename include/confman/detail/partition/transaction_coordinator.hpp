@@ -1,4 +1,4 @@
-// Takes one transaction across partitions through its two phases: ADR 31.
+// A coordinator runs the two-phase commit of one transaction across partitions (ADR 31).
 #pragma once
 
 #include <functional>

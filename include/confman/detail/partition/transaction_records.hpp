@@ -1,5 +1,5 @@
-// The records of a transaction across partitions, and the transactions of one partition that write them:
-// docs/format/routes.md.
+// This file declares the records of a transaction across partitions, and the single-partition transactions
+// that write them (docs/format/routes.md).
 #pragma once
 
 #include <cstdint>
@@ -73,7 +73,7 @@ struct transaction_part {
   partition_id partition = 0;
   std::string items;
   std::vector<std::uint32_t> expectations;  // of branch 0: the number of each in the whole, from 1
-  bool needs_probe = false;                 // it has expectations, or erases a directory
+  bool needs_probe = false;                 // it has expectations, or erases a subtree
 };
 
 // Sorted by partition; a single part has no items, since it needs no phases. Errors, each with its remedy:

@@ -1,4 +1,4 @@
-// Finds the transactions that were abandoned in the replicas here, and completes or aborts them.
+// Transaction recovery finds abandoned transactions in the local replicas, and completes or aborts them.
 #pragma once
 
 #include <map>
@@ -12,35 +12,34 @@
 
 namespace confman::detail {
 
-// It looks only at partitions that have changed since its last sweep or had records then, and only in memory:
-// an idle host has nothing to sweep. Time decides when it acts, never what is right: each step is conditional
-// on the records, so any number of finders and the coordinator may act at once.
+// A sweep reads only memory, and only partitions that have changed or had records at the last sweep, so an
+// idle host sweeps nothing. Time decides when recovery acts, but never the outcome. Each step is conditional
+// on the records, so the coordinator and any number of recovering hosts may act at once.
 class transaction_recovery {
  public:
   transaction_recovery(const route_calls& calls, const route_service& service)
       : calls_(calls), service_(service) {}
 
-  // The replica here has changed.
+  // Call this when the partition's local replica has changed.
   void changed(partition_id partition) { watched_.try_emplace(partition); }
   CONFMAN_DECL void tick();
   [[nodiscard]] bool idle() const noexcept { return watched_.empty(); }
 
  private:
   static constexpr tick_count sweep_interval = 5;
-  // The leader acts first, and so does a host on which something waits for a lock. Others take so many
-  // times as long.
+  // The leader acts first, as does a host that waits for a lock. Other hosts wait this many times as long.
   static constexpr tick_count backoff_factor = 3;
 
   struct sighting {
     tick_count since = 0;
     tick_count swept = 0;
-    tick_count not_before = 0;  // after a try that has failed
+    tick_count not_before = 0;  // It delays the retry after a failure.
   };
-  using sightings = std::map<std::string, sighting, std::less<>>;  // by the transaction's name
+  using sightings = std::map<std::string, sighting, std::less<>>;  // The key is the transaction's name.
   struct recovery {
     partition_id found_in = 0, home = 0;
     std::string name;
-    map_entry intent;  // in `found_in`
+    map_entry intent;  // The intent in `found_in`.
     tick_count deadline = 0;
     std::optional<std::uint32_t> branch;
     std::size_t pending = 0;
@@ -48,7 +47,7 @@ class transaction_recovery {
   };
   using shared_recovery = std::shared_ptr<recovery>;
 
-  // False: nothing is left there.
+  // Returns false if the partition has no records left.
   bool sweep(partition_id partition, sightings& seen);
   void recover(const shared_recovery& r);
   void act_on(const shared_recovery& r, const map_entry& decision, const map_entry& intent_at_home);

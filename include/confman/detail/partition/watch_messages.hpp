@@ -1,4 +1,4 @@
-// A watch's requests to a replica, and their answers: docs/format/partition_watches.md.
+// These messages carry a watch's questions to a replica, and the answers (docs/format/partition_watches.md).
 #pragma once
 
 #include <chrono>
@@ -22,8 +22,8 @@ inline constexpr std::chrono::milliseconds watch_answer_interval{1000};
 // Each question gets one answer, and the next one is asked when that has been dealt with.
 struct watch_question {
   std::uint64_t stream_id = 0;  // the asker's name for it, never used twice
-  std::uint64_t turn = 0;       // 0 begins the feed
-  bool ends = false;            // the feed isn't needed any more; there is no answer
+  std::uint64_t turn = 0;       // 0 opens the stream
+  bool ends = false;            // closes the stream; there is no answer
   // In turn 0:
   partition_id partition = 0;
   watch_options what{};

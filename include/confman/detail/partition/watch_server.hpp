@@ -1,4 +1,4 @@
-// The replicas' side of watches over partitions: tells who asks, here or on another host, what has changed.
+// The watch server streams the changes of the local replicas to the watches of this host and of others.
 #pragma once
 
 #include <chrono>
@@ -16,21 +16,21 @@
 
 namespace confman::detail {
 
-// A feed is one watch of one replica's state. Free of I/O, threads and clocks: the caller says what time it
-// is, and calls everything on one thread.
+// A stream is one watch of one replica's state. The class has no I/O, threads or clocks. The caller supplies
+// the time, and calls it on one thread.
 class watch_server {
  public:
   using time = std::chrono::milliseconds;
-  using name = std::pair<node_id, std::uint64_t>;  // the asker, and its name for the feed
+  using name = std::pair<node_id, std::uint64_t>;  // The requesting host and its stream id.
 
   struct hooks {
-    // Must not call into this object.
+    // This hook must not call into the object.
     std::function<void(node_id to, watch_answer&&)> answer;
-    // Called on the thread of a replica's writer: see to it that look() is called with this name.
+    // This hook runs on the thread that writes a replica. It must arrange a call of look() with the name.
     std::function<void(name)> wake;
   };
 
-  // `replicas` must outlive this. `limits`: of each feed.
+  // `replicas` must outlive this object. `limits` apply to each stream.
   watch_server(node_id self, const replica_table& replicas, watch_limits limits, hooks to)
       : self_(self), replicas_(replicas), limits_(limits), to_(std::move(to)) {}
   watch_server(const watch_server&) = delete;
@@ -39,20 +39,20 @@ class watch_server {
 
   CONFMAN_DECL void ask(node_id from, const watch_question& question, time now);
   CONFMAN_DECL void look(name which, time now);
-  // A replica may have left this host.
+  // Call this when a replica may have left this host.
   CONFMAN_DECL void look_at_all(time now);
-  // Some times a second while wants_ticks().
+  // Call this several times a second while wants_ticks().
   CONFMAN_DECL void tick(time now);
   [[nodiscard]] bool wants_ticks() const noexcept { return for_others_ != 0; }
   [[nodiscard]] std::size_t size() const noexcept { return streams_.size(); }
-  // Ends all feeds, and tells nobody.
+  // Ends all streams without notifying anyone.
   CONFMAN_DECL void clear();
 
  private:
   static constexpr std::size_t changes_at_once = 1024;
-  static constexpr std::size_t page_bytes = std::size_t{256} << 10;  // a single larger change still goes
+  static constexpr std::size_t page_bytes = std::size_t{256} << 10;  // A larger change is sent whole.
   static constexpr std::size_t max_for_others = std::size_t{1} << 18;
-  // Nobody has asked for so long. An asker that was only slow begins another feed.
+  // A stream expires after this long without a question. A slow requester then opens a new one.
   static constexpr time forgotten_after{30'000};
 
   struct served_stream {
@@ -62,13 +62,13 @@ class watch_server {
     std::uint64_t turn = 0;
     bool asked = true;
     time asked_at{};
-    watch_answer taken;    // while it goes in pages
-    std::size_t sent = 0;  // changes of that
+    watch_answer taken;    // The batch that is being sent in pages.
+    std::size_t sent = 0;  // The number of its changes sent so far.
   };
   using place = std::map<name, served_stream>::iterator;
 
   CONFMAN_DECL void begin(name which, const watch_question& question, time now);
-  // These may end the feed.
+  // serve(), send_page() and end() may end the stream.
   CONFMAN_DECL void serve(place at, time now, bool at_once = false);
   CONFMAN_DECL void send_page(place at);
   CONFMAN_DECL void end(place at);
@@ -78,7 +78,7 @@ class watch_server {
   const watch_limits limits_;
   const hooks to_;
   std::map<name, served_stream> streams_;
-  std::size_t for_others_ = 0;  // feeds of other hosts
+  std::size_t for_others_ = 0;  // The number of streams to other hosts.
 };
 
 }  // namespace confman::detail

@@ -1,4 +1,4 @@
-// The user's options in the terms of a host, its router and its disk.
+// This file translates the user's options into those of a host, its router and its disk.
 #pragma once
 
 #include "confman/api/partition/partitioned_results.hpp"
@@ -12,14 +12,14 @@
 namespace confman::detail {
 
 struct host_node_options {
-  node_options node;  // what a single group has, too; `group` and `members` have gone into `host`
+  node_options node;  // Its `group` and `members` are copied into `host`.
   host_options host;
   router_options router;
   tcp_options tcp;
   std::chrono::milliseconds change_timeout{};
 };
 
-// Bad options are in node.invalid.
+// Reports invalid options in node.invalid.
 [[nodiscard]] CONFMAN_DECL host_node_options translate(const options& o, const partitioning& how);
 
 }  // namespace confman::detail

@@ -1,5 +1,4 @@
-// These classes run the watches of a partitioned_map on their own thread, and queue batches for the
-// callbacks.
+// These classes run a partitioned_map's watches on their own thread, and queue batches for the callbacks.
 #pragma once
 
 #include <algorithm>
@@ -149,7 +148,7 @@ class watch_service {
   void unreachable(node_id peer) {
     post([this, peer] { merger_.unreachable(peer, now()); });
   }
-  // The replica_table has changed.
+  // Call this when the replica_table has changed.
   void look_again() {
     if (looks_.exchange(true)) return;
     post([this] {
@@ -276,7 +275,7 @@ class watch_service {
   std::mutex mutex_;  // It guards the next three members, and writes to the previous three.
   bool closed_ = false;
   std::set<std::uint64_t> beginning_;
-  // Holds the sorted partitions that have not heard of a watch yet, or nothing before it has its legs.
+  // For each watch, this lists the partitions that have not registered it, sorted. It is unset at first.
   std::map<std::uint64_t, std::optional<std::vector<partition_id>>> unheard_;
   owned_context thread_;  // Only this thread accesses the members below.
   asio::steady_timer timer_;
@@ -313,7 +312,7 @@ inline void partitioned_watcher::end() noexcept {
   delivery_->end();
   try {
     if (const auto service = service_.lock(); service && !service->forked()) service->remove(id_);
-  } catch (const std::bad_alloc&) {  // NOLINT(bugprone-empty-catch): its legs stop at their next batch
+  } catch (const std::bad_alloc&) {  // NOLINT(bugprone-empty-catch): its streams stop at their next batch
   }
 }
 

@@ -38,7 +38,7 @@ CONFMAN_DECL result<coalesced_heartbeat> decode_beat(std::string_view bytes) {
       if (std::exchange(before, group) >= group) a.fail("its group ids are not in ascending order");
     }
   }
-  // 36,000 years: no sum overflows.
+  // The limit of 36,000 years keeps sums from overflowing.
   const auto check_time = [&a](std::int64_t time) {
     if (time > std::int64_t{1} << 60 || time < -(std::int64_t{1} << 60))
       a.fail("its timestamp is out of range");

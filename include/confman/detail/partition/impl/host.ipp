@@ -11,7 +11,7 @@ CONFMAN_DECL host::host(const host_options& options, std::vector<recovered_repli
     : groups_(std::make_unique<host_groups>(options, owner)),
       controller_(std::make_unique<shard_controller>(*groups_, std::move(found))) {}
 
-// The groups abandon operations of the keeper.
+// The groups are destroyed first, because they abandon operations that the controller owns.
 CONFMAN_DECL host::~host() {
   groups_.reset();
 }

@@ -142,11 +142,11 @@ CONFMAN_DECL std::error_code host_groups::deliver(message&& m, bool is_work) {
   if (!r) return errc::unknown_peer;
   if (route.addressee != 0 && route.addressee != replica_route::tag_of(r->core().options().incarnation))
     return errc::unknown_peer;
-  // Answers to its last heartbeats would wake a leader that has just begun to rest.
+  // Answers to its last heartbeats would wake a leader that has just quiesced.
   if (r->quiesced && m.term <= r->core().term() && std::holds_alternative<heartbeat_response>(m.body))
     return {};
-  // So would a host that was removed while it was down, for ever. A group that rests has a leader, and
-  // refuses.
+  // A host that was removed while it was down would keep waking the group. A quiesced group has a leader, so
+  // it can refuse the pre-vote.
   if (r->quiesced && std::holds_alternative<pre_vote_request>(m.body) &&
       !r->core().members().contains(m.from))
     return errc::unknown_peer;
@@ -156,7 +156,7 @@ CONFMAN_DECL std::error_code host_groups::deliver(message&& m, bool is_work) {
   return (is_work ? busy(*r) : touch(*r)).receive(std::move(m));
 }
 
-// A group that rests has nothing on its way that could be lost.
+// A quiesced group has no message in flight that could be lost.
 CONFMAN_DECL void host_groups::unreachable(node_id id) {
   if (!running()) return;
   if (const auto found = peers_.find(id); found != peers_.end()) found->second.broken = true;

@@ -1,9 +1,8 @@
-// How groups rest and wake (ADR 30).
+// These functions quiesce and wake groups (ADR 30).
 //
-// A leader decides that its group rests, and puts it on a list for each follower that has all of the log.
-// Each beat names that list, and so stands for a heartbeat of every group on it. A follower rests only as
-// long as beats name a list that has its group. Nothing here is an order that could get lost: without such
-// beats the follower wakes, and Raft goes on.
+// A leader quiesces its group, and puts it on a list for each follower that has the whole log. Each beat
+// names that list, and so counts as a heartbeat of every group on it. A follower stays quiesced only while
+// beats name a list with its group. So a lost message is harmless: the follower wakes, and Raft continues.
 #pragma once
 
 #include <algorithm>
@@ -21,7 +20,7 @@ namespace confman::detail {
   return at != marks.end() && of(*at) == group ? &*at : nullptr;
 }
 
-// Whether this list of its leader lets a follower rest as it stands.
+// Returns whether the leader's list lets the follower be quiesced with its current term and log.
 [[nodiscard]] inline bool quiesced_by(const std::vector<quiesced_group>& marks, const hosted_replica& r) {
   const quiesced_group* const mark = find_quiesced_group(marks, r.id.group);
   return mark && mark->term == r.core().term() && mark->commit == r.core().log().last_index();
@@ -52,7 +51,7 @@ CONFMAN_DECL void host_groups::follow(const configuration& hosts) {
   }
 }
 
-// The groups judge the sender of each heartbeat themselves, since theirs may be the newer configuration.
+// Each group checks the sender of its heartbeat itself, because its configuration may be newer.
 CONFMAN_DECL std::error_code host_groups::receive_beat(const message& m, std::string_view bytes) {
   result<coalesced_heartbeat> beat = decode_beat(bytes);
   if (!beat) return beat.error().code;
@@ -71,7 +70,7 @@ CONFMAN_DECL std::error_code host_groups::receive_beat(const message& m, std::st
 
 CONFMAN_DECL void host_groups::hear(node_id id, host_peer& p, const message& m, coalesced_heartbeat& beat) {
   const bool same = p.speaks == m.incarnation;
-  if (same && std::pair(beat.mine.boot, beat.sequence) <= std::pair(p.boot, p.sequence)) return;  // overtaken
+  if (same && std::pair(beat.mine.boot, beat.sequence) <= std::pair(p.boot, p.sequence)) return;  // stale
   const bool restarted = !same || beat.mine.boot != p.boot;
   if (restarted) {
     take_list(id, p, {});
@@ -81,7 +80,7 @@ CONFMAN_DECL void host_groups::hear(node_id id, host_peer& p, const message& m, 
   if (restarted || p.silent) {
     p.there_since = now_;
     news = true;
-    if (p.silent) wake_led_with(id);  // they may have gone on without it
+    if (p.silent) wake_led_with(id);  // They may have continued without that host.
   }
   if (std::exchange(p.stopping, beat.stopping) != beat.stopping) news = true;
   p.speaks = m.incarnation;
@@ -117,12 +116,12 @@ CONFMAN_DECL void host_groups::watch_peers() {
     host_peer& p = at->second;
     if (!p.doubted && since(p.proved_at) >= timeout()) {
       take_list(id, p, {});
-      p.theirs_id = {};  // so that it is sent again
+      p.theirs_id = {};  // The peer then sends the list again.
       p.doubted = true;
     }
     if (!p.silent && since(p.heard_at) >= timeout()) {
       p.silent = news = true;
-      wake_led_with(id);  // they may have lost their majority
+      wake_led_with(id);  // They may have lost their majority.
       if (listener) listener->on_unreachable(id);
     }
     bool needed = p.listed || !p.silent;
@@ -132,7 +131,7 @@ CONFMAN_DECL void host_groups::watch_peers() {
   }
 }
 
-// The way that a beat takes makes a clock look late, never early.
+// Network delay makes a peer's clock look late, never early.
 CONFMAN_DECL void host_groups::compare_clocks(std::optional<host_time::distance> peer_estimate) {
   const std::vector<member>& voters = find(meta_group)->core().members().incoming;
   std::vector<host_time::distance> heard;
@@ -150,7 +149,7 @@ CONFMAN_DECL void host_groups::compare_clocks(std::optional<host_time::distance>
   time_.agree(heard, voters.size(), peer_estimate);
   if (!time_.agreed()) return;
   owner_.on_time(*time_.agreed());
-  news = news || !knew;  // the host may be ready now
+  news = news || !knew;  // The host may be ready now.
 }
 
 // --- waking ---
@@ -161,8 +160,8 @@ CONFMAN_DECL void host_groups::wake_led_with(node_id id) {
   });
 }
 
-// A follower's election timer gets the time for which its leader's host has been silent. So it neither stands
-// later nor votes later than if it had been awake, but for the grace.
+// A follower's election timer advances by the time for which its leader's host has been silent. So it
+// campaigns and votes no later than if it had been awake, apart from the grace period.
 CONFMAN_DECL void host_groups::wake(hosted_replica& r) {
   r.quiesced = false;
   if (!r.is_meta_group()) owner_.on_quiesced(partition_of(r.id.group), false);
@@ -179,7 +178,7 @@ CONFMAN_DECL void host_groups::wake(hosted_replica& r) {
   r.raft.tick(missed);
 }
 
-// A follower that is awake while its leader rests gets its heartbeats from the list.
+// A follower that is awake while its leader is quiesced gets its heartbeats from the list.
 CONFMAN_DECL void host_groups::remind(hosted_replica& r) {
   for (const auto& [id, p] : peers_) {
     if (p.theirs.empty() || since(p.proved_at) > idle_beat_) continue;
@@ -191,7 +190,7 @@ CONFMAN_DECL void host_groups::remind(hosted_replica& r) {
   }
 }
 
-// --- falling asleep ---
+// --- quiescing ---
 
 CONFMAN_DECL bool host_groups::leader_may_quiesce(const hosted_replica& r) {
   if (stopping || now_ - r.worked_at < options_.quiesce_after) return false;
@@ -238,7 +237,7 @@ CONFMAN_DECL void host_groups::make_lists() {
   }
 }
 
-// Between turns only the heartbeats of reads and elections go, and their answers.
+// Between turns, only the heartbeats of reads and elections are sent, and their answers.
 CONFMAN_DECL void host_groups::send_beats(bool in_turn) {
   if (in_turn && std::exchange(lists_stale_, false)) make_lists();
   const bool to_all = in_turn && since(beat_at_) >= idle_beat_;

@@ -23,14 +23,14 @@ CONFMAN_DECL bool hosted_replica::votes() const noexcept {
 }
 
 // A leader's messages rely on what the follower has acknowledged, so a later replica on that host must not
-// get them. The directory has one replica on each host, and a wiped one has to hear that it is refused.
+// get them. The meta group has one replica on each host, and a wiped one has to hear that it is refused.
 CONFMAN_DECL group_id hosted_replica::route_to(node_id follower) const noexcept {
   const member* const to = is_meta_group() ? nullptr : core().members().find_member(follower);
   return replica_route{id.group, id.generation, to ? replica_route::tag_of(to->incarnation) : 0}.packed();
 }
 
-// A partition refuses only replicas that a move has left behind, which the shard map ends. Their heir on that
-// host could take the refusal for news that it has lost its log.
+// A partition refuses only replicas that a move has left behind, which the shard map ends. Their successor on
+// that host could take the refusal for news that it has lost its log.
 CONFMAN_DECL void hosted_replica::send(message&& m) {
   if (std::holds_alternative<refused>(m.body) && !is_meta_group()) return;
   const auto* const beat = std::get_if<heartbeat>(&m.body);
@@ -135,7 +135,7 @@ CONFMAN_DECL void hosted_replica::on_event(const failure& what) {
 CONFMAN_DECL failure hosted_replica::named(const failure& what) const {
   const std::string name =
       is_meta_group() ? "the shard map's group" : "partition " + std::to_string(partition_of(id.group));
-  // A group's advice of last resort is recover_lost_majority(), which takes no directory of a host.
+  // A group's last advice is recover_lost_majority(), which does not accept a host's data directory.
   std::string text = what.what;
   if (const std::size_t advice = text.find("recover_lost_majority"); advice != std::string::npos)
     text.erase(std::min(text.rfind(". ", advice), text.size()));

@@ -123,7 +123,7 @@ CONFMAN_DECL void route_service::receive(node_id from, routed_query&& request) {
   q.mode = q.query.linearizable ? read_mode::read_index : read_mode::applied_version;
   q.token.index = log_index(q.query.at_least);
   if (const std::error_code refused = refusal(from, q.partition)) return q.complete(refused);
-  // A resting group stays asleep.
+  // A quiesced group stays quiesced.
   if (!q.query.linearizable && links_.served_state(q.partition)->applied().index >= q.token.index)
     return q.complete({});
   submitted_ = true;
@@ -140,7 +140,7 @@ inline void route_service::reply(served_write& w) {
       w.result.stamp = route_queries::last_stamp(*state);
     } else if (!w.result.code || w.result.code == errc::compare_failed) {
       // This replica was removed before it had the entry. The session answers again at one that has it. A
-      // failed comparison needs its stamp, too: so a coordinator learns when a finder resolved its intent.
+      // failed comparison needs its stamp, too: so a coordinator learns when recovery resolved its intent.
       w.result = {};
       w.result.code = errc::not_a_member;
       w.in_doubt = true;

@@ -1,4 +1,4 @@
-// The router's way to the real host.
+// This adapter connects the router to the real host.
 #pragma once
 
 #include <memory>

@@ -8,7 +8,7 @@
 
 namespace confman::detail {
 
-// The directory's one key. Each change is a compare_exchange of all of it.
+// This is the meta group's only key. Each change is a compare_exchange of the whole map.
 inline constexpr std::string_view shard_map_key = "/shards";
 
 CONFMAN_DECL shard_controller::shard_controller(host_groups& groups, std::vector<recovered_replica> found)
@@ -37,7 +37,7 @@ CONFMAN_DECL void shard_controller::proceed() {
     become_ready();
     reconcile_all();
     edit();
-    refresh();  // for the tickets that were just taken
+    refresh();  // This covers the tickets that were just taken.
   }
   end_requests(current);
   waits_ = waits_ || !requests_.empty();
@@ -45,9 +45,9 @@ CONFMAN_DECL void shard_controller::proceed() {
 
 // --- following the map ---
 
-// True: map_ is what the directory has here. A replica must never begin twice, since it would have forgotten
-// what it promised. So the disk learns that a map is committed before it learns of anything done for that
-// map: after a restart the map is never an older one.
+// Returns true if map_ is the local meta replica's. A replica must never be created twice, because it would
+// forget its promises. So a map's commit is made durable before any step for that map, and a restart never
+// finds an older map.
 CONFMAN_DECL bool shard_controller::follow_map() {
   const raft_core& core = meta_->core();
   if (core.applied() < core.commit()) return false;
@@ -86,7 +86,7 @@ CONFMAN_DECL void shard_controller::start_found() {
   }
 }
 
-// A host that has taken over the id of a removed one comes across that one's maps while it catches up.
+// A host that reuses the id of a removed one sees that host's maps while it catches up.
 CONFMAN_DECL void shard_controller::place_replicas() {
   const member* const me = meta_->core().members().find_member(self());
   const bool is_me = me && (!me->incarnation || me->incarnation == groups_.raft().incarnation);
@@ -101,7 +101,7 @@ CONFMAN_DECL void shard_controller::place_replicas() {
                           place->generation == 0 ? founding_members(map_, p) : configuration{},
                           wanted.leader == self());
     if (std::exchange(r->leaving, place->leaving) == place->leaving) continue;
-    r->current = ready_ && r->serving;  // readiness doesn't wait for a replica that leaves
+    r->current = ready_ && r->serving;  // Readiness doesn't wait for a leaving replica.
     r->changed = true;
     groups_.touch(*r);
   }
@@ -132,12 +132,12 @@ CONFMAN_DECL void shard_controller::become_ready() {
     if (place && !place->leaving && !has_caught_up(p)) all = false;
     const hosted_replica* const r = groups_.find(group_of(p));
     if (r && r->leaving && r->serving && !r->current)
-      all = false, waits_ = true;  // it is about to stop serving
+      all = false, waits_ = true;  // It is about to stop serving.
   }
   ready_ = all && groups_.knows_time();
 }
 
-// The replica here is a committed voter, and has completed a linearizable read since this host started.
+// Returns whether the replica is a committed voter and has completed a linearizable read since the start.
 CONFMAN_DECL bool shard_controller::has_caught_up(partition_id partition) {
   hosted_replica* const r = groups_.find(group_of(partition));
   if (!r) return false;
@@ -145,7 +145,7 @@ CONFMAN_DECL bool shard_controller::has_caught_up(partition_id partition) {
   reconciler& s = reconciler_of(r->id.group);
   if (s.first_read.waits) return false;
   if (s.first_read_by == r->id.generation && !s.first_read.outcome) return true;
-  if (std::exchange(s.first_read.ended, false)) return waits_ = true, false;  // the next turn tries again
+  if (std::exchange(s.first_read.ended, false)) return waits_ = true, false;  // The next turn retries.
   s.first_read_by = r->id.generation;
   call(*r, s.first_read);
   return false;
@@ -177,7 +177,7 @@ CONFMAN_DECL void shard_controller::end_edit() {
   }
 }
 
-// One write for all that this host wants of the map. If another's came first, it is all worked out anew.
+// Makes all of this host's changes to the map in one write. After a conflict, they are computed again.
 CONFMAN_DECL void shard_controller::edit() {
   if (edit_.waits || edit_.ended) return;
   if (groups_.now() < edit_at_) return void(waits_ = true);
@@ -215,7 +215,7 @@ CONFMAN_DECL void shard_controller::edit() {
   call(*meta_, edit_);
 }
 
-// The directory's leader keeps the list of hosts what its committed configuration says.
+// The meta group's leader keeps the list of hosts equal to its committed configuration.
 CONFMAN_DECL void shard_controller::update_hosts(shard_map& next) const {
   const configuration& hosts = meta_->core().members();
   std::erase_if(next.hosts, [&](const shard_host& h) {
@@ -227,7 +227,8 @@ CONFMAN_DECL void shard_controller::update_hosts(shard_map& next) const {
   (void)replenish(next);
 }
 
-// Whether the map is as this change leaves it, for those changes that are refused once they are done.
+// Returns whether the map shows the change as done. It covers the changes that are refused once they are
+// done.
 [[nodiscard]] inline bool has_happened(const shard_map& map, const shard_change& change) {
   if (change.what == shard_change::action::remove) return !map.find(change.host);
   if (change.what != shard_change::action::move) return false;
@@ -235,7 +236,7 @@ CONFMAN_DECL void shard_controller::update_hosts(shard_map& next) const {
   return !moved.find(change.host) && moved.find(change.to);
 }
 
-// A refusal is only as good as the map that it is judged by, so each request waits for a fresh one.
+// A stale map could refuse a valid change, so each request waits for a fresh map.
 CONFMAN_DECL void shard_controller::begin_requests(shard_map& next) {
   std::vector<std::pair<shard_operation*, failure>> refused;
   std::erase_if(requests_, [&](request& r) {
@@ -256,7 +257,7 @@ CONFMAN_DECL void shard_controller::begin_requests(shard_map& next) {
   for (const auto& [operation, why] : refused) operation->complete(why);
 }
 
-// A host that is removed hears nothing of its last step.
+// A host that removes itself never learns of the last step.
 CONFMAN_DECL bool shard_controller::is_done(const request& r) const {
   const shard_change& change = r.operation->change;
   if (!r.operation->until_done) return true;

@@ -11,7 +11,7 @@
 
 namespace confman::detail {
 
-// Changes a shard map so that the active hosts carry about the same.
+// The planner changes a shard map so that the active hosts have about equal loads.
 class shard_planner {
  public:
   explicit shard_planner(shard_map& map) : map_(map) {
@@ -31,7 +31,7 @@ class shard_planner {
     return r && !r->leaving;
   }
 
-  // The active host with the fewest replicas that can take one of this shard; 0: none can.
+  // Returns the active host with the fewest replicas that can take one of this shard, or 0.
   [[nodiscard]] node_id taker(const shard& s) const {
     node_id best;
     for (const auto& [id, load] : loads_)
@@ -44,7 +44,7 @@ class shard_planner {
     s.moving = true;
     count(to, 1);
   }
-  // `to`: who gets the replica; 0: nobody. Precondition: one stays in the end.
+  // Moves the replica to the host `to`, or drops it if `to` is 0. Precondition: one replica remains.
   void move(shard& s, node_id from, node_id to) {
     if (to) give(s, to);
     for (shard_replica& r : s.replicas) r.leaving = r.leaving || r.host == from;
@@ -79,7 +79,7 @@ class shard_planner {
     if (const auto found = loads_.find(host); found != loads_.end()) found->second += more;
   }
 
-  // From a host that has most to one that has fewest, as far as a shard allows it.
+  // Moves one replica from a more loaded host to a less loaded one, if some shard allows it.
   bool move_one() {
     std::vector<std::pair<int, node_id>> order;
     order.reserve(loads_.size());
@@ -90,7 +90,7 @@ class shard_planner {
         if (shard* s = movable(from->second, to)) return move(*s, from->second, to), true;
     return false;
   }
-  // Prefers a shard that isn't moving: each one then has a single learner to fill.
+  // Prefers a shard that isn't moving, so that each shard has a single learner to fill.
   [[nodiscard]] shard* movable(node_id from, node_id to) {
     shard* found = nullptr;
     for (shard& s : map_.shards) {
@@ -101,8 +101,8 @@ class shard_planner {
     return found;
   }
 
-  // Makes `from` lead one group less, and a host that leads at least two fewer one more. The two may share no
-  // group, so the search goes by way of hosts that take one group and give another.
+  // Moves one leadership from `from` to a host that leads at least two fewer. The two may share no group, so
+  // the search passes through hosts that take one group and give another.
   bool shed_leader(node_id from, std::map<node_id, int>& led) {
     std::map<node_id, shard*> reached_by{{from, nullptr}};
     std::vector<node_id> open{from};
@@ -124,7 +124,7 @@ class shard_planner {
   }
 
   shard_map& map_;
-  std::map<node_id, int> loads_;  // of the active hosts: replicas that stay
+  std::map<node_id, int> loads_;  // It counts each active host's staying replicas.
 };
 
 [[nodiscard]] inline std::string host_name(node_id id) {
@@ -180,7 +180,7 @@ inline void rebalance_shards(shard_map& map) {
   return {};
 }
 
-// A host that is drained keeps the number of replicas up; one that is removed may be dead, and goes anyway.
+// Draining must preserve the number of replicas. Removal need not, because the host may be dead.
 [[nodiscard]] inline failure vacate_host(shard_map& map, shard_host& host, host_state state) {
   host.state = state;
   shard_planner planner(map);
@@ -307,7 +307,7 @@ CONFMAN_DECL std::size_t replicas_on(const shard_map& map, node_id host) noexcep
 
 inline constexpr std::uint8_t shard_map_version = 1;
 
-// A count, and then `each` of so many. `least`: the bytes of the smallest.
+// Reads a count, and calls `each` for that many items. `least` is the size in bytes of the smallest item.
 template <class T, class Each>
 void read_shard_list(bounded_reader& a, std::vector<T>& list, std::size_t least, std::size_t most,
                      Each&& each) {
@@ -317,7 +317,7 @@ void read_shard_list(bounded_reader& a, std::vector<T>& list, std::size_t least,
   for (T& one : list) each(one);
 }
 
-// Why nobody can have written this shard; null if somebody can.
+// Returns why the shard is invalid, or null if it is valid.
 [[nodiscard]] inline const char* fault_of_shard(const shard_map& map, const shard& s) {
   if (s.generations > max_generation) return "a replica's generation number is too high";
   for (const shard_replica& r : s.replicas) {

@@ -1,4 +1,4 @@
-// The steps by which a group's leader brings its members and leadership in line with the shard map.
+// These steps let a group's leader bring its members and its leadership in line with the shard map.
 #pragma once
 
 #include <algorithm>
@@ -24,8 +24,7 @@ CONFMAN_DECL bool shard_controller::willing(node_id host) const {
   return host != self() && groups_.alive(host) && !groups_.peer(host)->stopping;
 }
 
-// The voter that is willing, `eligible(id)`, and has most of the log; 0: none. Groups take equal ones in
-// turn.
+// Returns the willing and eligible voter with the longest log, or 0. The group id breaks ties.
 template <class Eligible>
 node_id shard_controller::successor(const hosted_replica& r, Eligible&& eligible) const {
   const std::vector<member>& voters = r.core().members().incoming;
@@ -79,9 +78,9 @@ CONFMAN_DECL void shard_controller::reconcile_all() {
   if (meta_->leads()) reconcile_meta_group();
 }
 
-// An earlier leader may have known a later map than this host does, and its steps must not be undone. So a
-// leader acts only on a map that it has made sure of in its term. Writes wait while a transfer fails, so that
-// isn't tried again soon.
+// An earlier leader may have known a newer map than this host, and its steps must not be undone. So a leader
+// acts only on a map that it has refreshed in its own term. A failing transfer delays writes, so it is
+// retried only after a long pause.
 CONFMAN_DECL bool shard_controller::may_reconcile(hosted_replica& r, reconciler& s) {
   const raft_core& core = r.core();
   if (std::exchange(s.term, core.term()) != core.term()) {
@@ -101,7 +100,7 @@ CONFMAN_DECL bool shard_controller::may_reconcile(hosted_replica& r, reconciler&
   return false;
 }
 
-// A host that has just come back may go again, and has its groups to catch up: it leads a little later.
+// A host that has just returned may fail again, and must catch up. So it gets the leadership a little later.
 CONFMAN_DECL void shard_controller::reconcile(hosted_replica& r, const shard& wanted,
                                               std::uint32_t& filling) {
   if (!wanted.moving && !willing(wanted.leader)) return;
@@ -118,8 +117,8 @@ CONFMAN_DECL void shard_controller::reconcile(hosted_replica& r, const shard& wa
   waits_ = true;
 }
 
-// Takes the next step: new replicas become learners and then voters, and only then the old ones go, the dead
-// among them first. False: the move waits for a host that is down.
+// Takes the next step of a move. New replicas become learners and then voters. Only then are the old ones
+// removed, the dead ones first. Returns false if the move waits for a host that is down.
 CONFMAN_DECL bool shard_controller::move_replicas(hosted_replica& r, const shard& wanted,
                                                   std::uint32_t& filling) {
   using action = member_change::action;
@@ -152,9 +151,9 @@ CONFMAN_DECL bool shard_controller::move_replicas(hosted_replica& r, const shard
   return true;
 }
 
-// Once the map says that the move is over, the old replicas are dropped. A leader that is deposed without
-// knowing it must not say so: the next one may have made one of them a voter, by a map from before it was to
-// leave. If this host still leads after it has seen the map, every later leader sees that map, too.
+// Old replicas are dropped once the map says that the move is over. A deposed leader must not declare that,
+// because its successor may have made one of them a voter, following an older map. If this host still leads
+// after it has seen the map, every later leader sees that map too.
 CONFMAN_DECL void shard_controller::prove_arrival(hosted_replica& r, const shard& wanted) {
   reconciler& s = reconciler_of(r.id.group);
   if (s.proof.waits) return;
@@ -171,7 +170,7 @@ CONFMAN_DECL void shard_controller::prove_arrival(hosted_replica& r, const shard
   call(r, s.proof);
 }
 
-// --- the directory ---
+// --- the meta group ---
 
 CONFMAN_DECL void shard_controller::reconcile_meta_group() {
   const std::optional<member_change> next = next_for_meta_group();
@@ -183,8 +182,7 @@ CONFMAN_DECL void shard_controller::reconcile_meta_group() {
   transfer(*meta_, successor(*meta_, active));
 }
 
-// Active hosts vote, up to a bound. A host that leaves is removed when it has no replica left, and knows
-// that.
+// Up to meta_voters active hosts vote. A leaving host is removed once it knows that it has no replica left.
 CONFMAN_DECL std::optional<member_change> shard_controller::next_for_meta_group() const {
   using action = member_change::action;
   const raft_core& core = meta_->core();

@@ -19,7 +19,7 @@ inline partition_write transaction_coordinator::write_to(const participant& p,
   return write;
 }
 
-// Finders clean up the records that are left by then.
+// Transaction recovery cleans up the records that are left by then.
 inline tick_count transaction_coordinator::time_to_clean_up() const noexcept {
   return calls_.links.below.now() + 4 * calls_.links.options.resend_ticks;
 }
@@ -152,7 +152,7 @@ inline void transaction_coordinator::resolve() {
     const std::string items = resolve_step(name_, parts_[i].part.items, branch_);
     calls_.writes.write(write_to(parts_[i], items),
                         [this, self = shared_from_this(), i](const stamped_result& result) {
-                          // compare_failed: a finder has done it.
+                          // After compare_failed, recovery has done it.
                           parts_[i].may_be_locked = result.code && result.code != errc::compare_failed;
                           if (parts_[i].may_be_locked) error_ = result.code;
                           if (result.code == errc::compare_failed && done_)
@@ -166,7 +166,7 @@ inline void transaction_coordinator::resolve() {
   arrived(&transaction_coordinator::resolved);
 }
 
-// A finder has resolved the intent before the revision `latest`, and a probe names that entry. A replica that
+// Recovery has resolved the intent before the revision `latest`, and a probe names that entry. A replica that
 // has forgotten it, or runs release 0.2.0, names its current revision instead.
 inline void transaction_coordinator::find_resolution(const participant& p, std::uint64_t latest) {
   partition_query query;
@@ -237,7 +237,7 @@ inline void transaction_coordinator::roll_back(bool home_too) {
   }
 }
 
-// Without `home_too` a finder has aborted it: it needs more time.
+// Without `home_too`, recovery has aborted the transaction, so it needs more time.
 inline void transaction_coordinator::begin_anew(bool home_too) {
   constexpr tick_count max_timeout = 64;
   roll_back(home_too);

@@ -89,7 +89,7 @@ void for_each_item(std::string_view items, Visit&& visit) {
                                 "lock, and each lock or change counts as one item"};
 }
 
-// The partitions of an item are first to last, both included. A directory without a tag is in all.
+// Returns the item's first and last partition. A subtree without a tag spans all partitions.
 [[nodiscard]] inline std::pair<partition_id, partition_id> partitions_of(const transaction_item& item,
                                                                          std::uint32_t partitions) noexcept {
   if (item.kind == item_kind::erase_below && !key_tag(item.key)) return {0, partitions - 1};

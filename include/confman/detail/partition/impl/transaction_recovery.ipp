@@ -63,7 +63,7 @@ inline void transaction_recovery::act_on(const shared_recovery& r, const map_ent
                                          const map_entry& intent_at_home) {
   const std::uint32_t partitions = calls_.links.partitions();
   if (!decision) {
-    // Aborted. Or it is committed and this replica lags: then the intent is gone, and nothing happens.
+    // The transaction was aborted. Or it committed and this replica lags; then the intent is already gone.
     r->pending = 1;
     return r->intent ? resolve(r, r->found_in, r->intent) : arrived(r);
   }

@@ -11,7 +11,7 @@
 
 namespace confman::detail {
 
-// Takes the hosts in turn. Precondition: there is one.
+// Returns the host after `last`, round-robin. Precondition: `hosts` is not empty.
 [[nodiscard]] inline node_id host_after(const std::vector<node_id>& hosts, node_id last) {
   const auto at = std::find(hosts.begin(), hosts.end(), last);
   return at == hosts.end() || std::next(at) == hosts.end() ? hosts.front() : *std::next(at);
@@ -30,7 +30,7 @@ CONFMAN_DECL void watch_merger::make_streams(std::uint64_t id, watched& w, time 
   if (count == 0 || !w.streams.empty()) return;
   for (const std::string& key : w.what.keys) w.streams[partition_of(key, count)];
   for (const std::string& prefix : w.what.prefixes) {
-    if (key_tag(prefix))  // all keys that begin so have this tag
+    if (key_tag(prefix))  // All keys with this prefix have its tag.
       w.streams[partition_of(prefix, count)];
     else
       for (partition_id p = 0; p < count; ++p) w.streams[p];
@@ -145,7 +145,7 @@ CONFMAN_DECL void watch_merger::go_on(stream_name name, time now) {
   }
   if (s.stream_id != 0 || s.is == step::paused || s.failures < hosts_of(name.partition).size())
     return ask(name, w, s, now);
-  // No replica has served it.
+  // No replica has served the stream.
   s.failures = 0;
   if (std::exchange(s.compacted, false) && !s.lenient) {
     if (w.what.every_change)
@@ -285,7 +285,7 @@ CONFMAN_DECL std::optional<std::uint64_t> watch_merger::waits_at(partition_id pa
 }
 
 CONFMAN_DECL void watch_merger::check(time now) {
-  std::map<partition_id, std::pair<std::uint64_t, node_id>> slowest;  // its position, and its feed's host
+  std::map<partition_id, std::pair<std::uint64_t, node_id>> slowest;  // The position and its source.
   for (auto& [id, w] : watches_)
     for (auto& [partition, s] : w.streams) {
       const std::optional<std::uint64_t> position = waits_at(partition, s);
@@ -293,13 +293,13 @@ CONFMAN_DECL void watch_merger::check(time now) {
       partition_check& c = checks_[partition];
       const node_id source = s.stream_id != 0 && s.turn != 0 ? s.host : node_id();
       if (source) c.heard.insert(source);
-      // Writes wait for a leg that has not begun, so it doesn't wait for a silent host when another answers.
+      // Writes wait for a stream that has not begun, so it leaves a silent host when another answers.
       const bool may_change = source || (!s.after && s.is == step::asked);
       if (may_change && c.reached && *position < c.revision && c.asked != s.host) {
         s.exists = std::max(s.exists, c.revision);
         s.next = c.asked;
         s.ahead = s.ahead || source == self_;
-        // A feed on this host first has to say how far it has come, or the next one would begin too early.
+        // A local stream must first report its position, or the next one would begin too early.
         source == self_ ? to_.ask(self_, {s.stream_id, s.turn}) : go_on({id, partition}, now);
         continue;
       }
@@ -329,7 +329,7 @@ CONFMAN_DECL void watch_merger::check(time now) {
                             "automatically; check that the other hosts are running and reachable"});
 }
 
-// A replica refuses a feed after a revision that it has not reached. Hosts of every release answer so.
+// A replica refuses a stream after a revision that it has not reached. Hosts of every release do so.
 CONFMAN_DECL void watch_merger::ask_another(partition_id partition, partition_check& c, node_id source,
                                             std::uint64_t position) {
   std::vector<node_id> hosts = hosts_of(partition);

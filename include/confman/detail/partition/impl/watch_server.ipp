@@ -24,8 +24,7 @@ inline void drop_reserved_changes(watch_batch& batch) {
   return error.code == errc::compacted ? stream_fate::compacted : stream_fate::gone;
 }
 
-// Whether the asker only wants to know if the replica has reached a revision: see
-// watch_merger::ask_another().
+// Returns whether the question only asks if a revision was reached; see watch_merger::ask_another().
 [[nodiscard]] inline bool is_progress_check(const watch_options& what) noexcept {
   return what.after && what.every_change && what.prefixes.empty() && what.keys.size() == 1 &&
          what.keys[0] == reserved_prefix;
@@ -40,7 +39,7 @@ CONFMAN_DECL void watch_server::ask(node_id from, const watch_question& question
     at->second.asked_at = now;
     return serve(at, now);
   }
-  // This host's own feeds answer only when they have changes, unless the leg repeats its question.
+  // A local stream answers only when it has changes, unless the merger repeats its question.
   if (at != streams_.end() && !question.ends && from == self_ && question.turn == at->second.turn)
     return serve(at, now, true);
   if (at != streams_.end()) end(at);
@@ -55,7 +54,7 @@ CONFMAN_DECL void watch_server::begin(name which, const watch_question& question
   made.map = replicas_.share(question.partition);
   if (!made.map || (for_other && for_others_ >= max_for_others))
     return to_.answer(which.first, {question.stream_id, 0, stream_fate::gone});
-  // A real watch would make this replica keep replaced values for good. The asker takes `compacted` for yes.
+  // A real watch would make this replica keep replaced values forever. The answer `compacted` means yes.
   if (is_progress_check(question.what)) {
     const bool reached = made.map->revision() >= *question.what.after;
     return to_.answer(which.first,
@@ -94,7 +93,7 @@ CONFMAN_DECL void watch_server::serve(place at, time now, bool at_once) {
   served_stream& s = at->second;
   if (!s.asked) return;
   if (s.sent != 0) return send_page(at);
-  // Before the take: all that a replica has applied until it left is then in the batch.
+  // This check precedes take(), so that the batch has all that the replica applied before it left.
   const bool left = replicas_.share(s.partition) != s.map;
   watch_batch batch;
   s.map->watches().take(s.id, changes_at_once, batch);

@@ -15,7 +15,7 @@ namespace confman {
 
 namespace detail {
 
-// Whoever sets one of these counts on what a partitioned map doesn't do.
+// Rejects the options whose effect a partitioned map does not provide.
 inline failure refuse_unused_options(const options& o) {
   struct unused {
     bool set;
@@ -41,7 +41,7 @@ inline failure refuse_unused_options(const options& o) {
   return {};
 }
 
-// A bound for the whole map becomes one for each group: its part, or `least` where that is more.
+// Divides a limit of the whole map among the partitions, but does not reduce it below `least`.
 template <class Number>
 void share_bound(Number& bound, std::uint32_t partitions, std::size_t least) {
   bound = std::max<Number>(bound / partitions, std::min<Number>(bound, least));

@@ -70,7 +70,7 @@ CONFMAN_DECL void partitioned_watch::cancel() noexcept {
   watcher_.reset();
 }
 
-// --- life ---
+// --- life cycle ---
 
 CONFMAN_DECL partitioned_map::partitioned_map(std::optional<executor_type> executor, options&& o,
                                               const partitioning& how, std::nullptr_t)
@@ -96,7 +96,7 @@ CONFMAN_DECL partitioned_map::~partitioned_map() {
   }
   node_->close();
   events_->close();
-  if (owned_) owned_->finish();  // a callback that still runs may use the map
+  if (owned_) owned_->finish();  // A callback that is still running may use the map.
 }
 
 CONFMAN_DECL const std::shared_ptr<detail::any_host_node>& partitioned_map::node_that_calls() const {
@@ -110,7 +110,7 @@ CONFMAN_DECL failure partitioned_map::check_blocking() const {
     return {errc::would_deadlock,
             "a blocking call was made on one of the partitioned_map's own threads: use the asynchronous form "
             "of the call instead"};
-  node_->begin();  // this thread may be the one that is to run the program's executor
+  node_->begin();  // This thread may be the one that runs the program's executor.
   return {};
 }
 
@@ -210,7 +210,7 @@ CONFMAN_DECL detail::route_answer partitioned_map::wait_for(request&& what) cons
       detail::blocking_completion<detail::partitioned_completion<detail::route_answer>>>();
   call->id = node_->next_operation();
   node_->submit(*call, std::move(what));
-  // The queue ends the call before this limit, with an error that says more.
+  // The Raft thread ends the call before this limit, with a more specific error.
   auto done = call->wait_for(limit, changes ? errc::outcome_unknown : errc::timed_out);
   detail::route_answer answer = std::move(done.value);
   answer.error.code = done.error.code;
@@ -227,7 +227,7 @@ CONFMAN_DECL bool partitioned_map::is_local(std::string_view key) const noexcept
   try {
     std::optional<map_entry> unused;
     return replicas_.get(key, unused);
-  } catch (const std::bad_alloc&) {  // a thread's first read allocates
+  } catch (const std::bad_alloc&) {  // A thread's first read allocates.
     return false;
   }
 }
@@ -245,8 +245,7 @@ CONFMAN_DECL partitioned_map::request partitioned_map::writing(std::size_t max_v
   request r;
   r.refused = detail::check_partitioned_key(key);
   if (!r.refused) r.refused = validate_value(key, value.size(), max_value_bytes);
-  if (!r.refused &&
-      value.size() > detail::max_partitioned_value_bytes) {  // the router's refusal, before the copy
+  if (!r.refused && value.size() > detail::max_partitioned_value_bytes) {  // This check avoids the copy.
     detail::route_request large;
     large.key = key;
     large.value = value;
