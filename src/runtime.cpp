@@ -3,7 +3,6 @@
 #include "confman/api/watch/watch_reader.hpp"
 #include "confman/detail/async/background_thread.hpp"
 #include "confman/detail/async/bound_handler.hpp"
-#include "confman/detail/async/child_executor.hpp"
 #include "confman/detail/async/latch.hpp"
 #include "confman/detail/async/owned_context.hpp"
 #include "confman/detail/async/update.hpp"
@@ -19,7 +18,6 @@
 
 #include "confman/detail/async/impl/background_thread.ipp"
 #include "confman/detail/async/impl/bound_handler.ipp"
-#include "confman/detail/async/impl/child_executor.ipp"
 #include "confman/detail/async/impl/latch.ipp"
 #include "confman/detail/async/impl/owned_context.ipp"
 #include "confman/detail/async/impl/update.ipp"

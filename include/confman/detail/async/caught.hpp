@@ -14,9 +14,9 @@
 namespace confman::detail {
 
 [[nodiscard]] inline failure no_more_threads() {
-  return {std::make_error_code(std::errc::resource_unavailable_try_again),
-          std::string("this process can create no more threads; raise its limits (") +
-              detail::remedy.thread_limit + ")"};
+  return {
+      std::make_error_code(std::errc::resource_unavailable_try_again),
+      std::string("this process can create no more threads; raise its limits (") + remedy.thread_limit + ")"};
 }
 
 // Returns work(), or what it threw as a failure: `task` says what was tried, as "to write to the log". A lack
@@ -28,7 +28,7 @@ template <class Work>
   } catch (const std::bad_alloc&) {
     return failure(std::make_error_code(std::errc::not_enough_memory),
                    std::string("there was not enough memory ") + task +
-                       "; give the process more memory (check its limits: " + detail::remedy.memory_limit +
+                       "; give the process more memory (check its limits: " + remedy.memory_limit +
                        "), then start it again");
   } catch (const std::exception& e) {
     return failure(errc::storage_failed, std::string("an attempt ") + task + " failed: " + e.what());

@@ -382,7 +382,7 @@ class disk_queue {
   std::mutex using_;  // the storage
   std::atomic<int> jobs_{0};
   std::atomic<int> slow_{0};
-  detail::shared_histogram syncs_;
+  shared_histogram syncs_;
   std::atomic<std::uint64_t> stored_bytes_{0};
   std::mutex mutex_;  // close() comes from any thread
   bool closed_ = false;

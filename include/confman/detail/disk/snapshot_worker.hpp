@@ -138,8 +138,7 @@ class snapshot_worker {
       const bool there =
           std::any_of(all.begin(), all.end(), [at](const snapshot_info& info) { return info.meta.at == at; });
       if (!there && !all.empty() && all.back().meta.at.index > at.index) at = all.back().meta.at;
-      const auto go_on = [this] { return cancelled() ? stopped() : failure(); };
-      if (failure f = export_snapshot(store_, at, path, go_on)) return f;
+      if (failure f = export_snapshot(store_, at, path, cancellation_check())) return f;
       return at;
     });
   }
@@ -155,8 +154,7 @@ class snapshot_worker {
   [[nodiscard]] result<received_piece> add(const piece_write& piece) {
     if (!receiving_ || !(receiving_file_ == piece.file)) {
       receiving_.reset();
-      const auto go_on = [this] { return cancelled() ? stopped() : failure(); };
-      auto begun = store_.receive(piece.file.at, piece.file.digest, piece.file.bytes, go_on);
+      auto begun = store_.receive(piece.file.at, piece.file.digest, piece.file.bytes, cancellation_check());
       if (!begun) return begun.error();
       receiving_.emplace(*std::move(begun));
       receiving_file_ = piece.file;
@@ -181,12 +179,13 @@ class snapshot_worker {
     return outcome;
   }
   [[nodiscard]] bool cancelled() const noexcept { return cancelled_->load(std::memory_order_relaxed); }
+  [[nodiscard]] auto cancellation_check() const {
+    return [this] { return cancelled() ? stopped() : failure(); };
+  }
   [[nodiscard]] failure verify_again(sent_file& sent, const piece_read& what) {
     failure bad;
     if (what.offset == 0)
-      bad = sent.passed.erase(what.to) == 0
-                ? sent.reader.rewind()
-                : sent.reader.verify([this] { return cancelled() ? stopped() : failure(); });
+      bad = sent.passed.erase(what.to) == 0 ? sent.reader.rewind() : sent.reader.verify(cancellation_check());
     if (what.offset != 0 || what.bytes == what.file.bytes) sent.passed.insert(what.to);
     return bad;
   }

@@ -26,7 +26,7 @@ namespace confman::detail {
 class map_state;
 
 // This is a node that has a local copy of one map. Thread safety: any thread may call the public functions.
-class any_node : public detail::node_base {
+class any_node : public node_base {
  public:
   CONFMAN_DECL ~any_node() override;
 
@@ -45,7 +45,7 @@ class any_node : public detail::node_base {
   [[nodiscard]] virtual confman::metrics metrics() const = 0;
   // Counts a write that failed before it was queued.
   void count_refused_write(std::error_code why) noexcept { requests_.refused_write(why); }
-  [[nodiscard]] detail::request_meter& requests() noexcept { return requests_; }
+  [[nodiscard]] request_meter& requests() noexcept { return requests_; }
 
   // Copies the snapshot at `at`, or a newer one, to `path`. It then calls done(result<version>) on the queue,
   // even if the node stops meanwhile. The caller must be an operation that the group is completing.
@@ -62,16 +62,16 @@ class any_node : public detail::node_base {
   [[nodiscard]] std::uint64_t next_upload() noexcept { return numbers_.next_upload(); }
 
  protected:
-  CONFMAN_DECL any_node(detail::node_setup setup, const history_limits& history, const watch_limits& watches);
+  CONFMAN_DECL any_node(node_setup setup, const history_limits& history, const watch_limits& watches);
   // A reader applies no log, so it has no machine_. `map` must outlive the node.
-  CONFMAN_DECL any_node(detail::node_setup setup, map_reader& map, const watch_limits& watches);
+  CONFMAN_DECL any_node(node_setup setup, map_reader& map, const watch_limits& watches);
 
   virtual void copy(version at, std::string path, std::function<void(result<version>)> done) = 0;
 
   const std::unique_ptr<map_state> machine_;
   std::atomic<std::uint64_t> cluster_{0};
   hybrid_clock clock_;
-  detail::request_meter requests_;
+  request_meter requests_;
 
  private:
   map_reader& map_;

@@ -44,12 +44,12 @@ struct expected_cluster {
 }
 
 [[nodiscard]] inline cluster_id cluster_of_name(std::string_view name) {
-  return detail::cluster_made_of(2, name);
+  return cluster_made_of(2, name);
 }
 [[nodiscard]] inline cluster_id cluster_of_members(const std::map<std::uint64_t, std::string>& members) {
   std::string text;
   for (const auto& [id, address] : members) text += std::to_string(id) + "@" + address + ";";
-  return detail::cluster_made_of(1, text);
+  return cluster_made_of(1, text);
 }
 
 // Whether the id is that of a cluster without a name that began with all or some of these members.
@@ -122,6 +122,12 @@ std::optional<std::string> read_small_file(FileSystem& fs, const std::string& pa
   return bytes;
 }
 
+template <file_system FileSystem>
+std::optional<cluster_record> read_cluster_record(FileSystem& fs, const std::string& directory) {
+  const auto text = detail::read_small_file(fs, directory + '/' + cluster_record::file_name);
+  return text ? cluster_record::parse(*text) : std::nullopt;
+}
+
 // Whether an existing directory of cluster `id` can be meant by the claim. `record`: what it remembers, if it
 // does. Fills in began_unnamed. Errors: wrong_cluster.
 [[nodiscard]] inline failure check_expected_cluster(expected_cluster& expectation, cluster_id id,
@@ -163,8 +169,7 @@ template <file_system FileSystem, class Options>
   std::uint32_t version = 0;
   if (!identity || log_format::decode(*identity, found, version) != log_format::decoded::good) return {};
   if (found.group != all_groups || found.cluster == options.log.cluster) return {};
-  const auto text = read_small_file(fs, options.directory + '/' + cluster_record::file_name);
-  const auto record = text ? cluster_record::parse(*text) : std::nullopt;
+  const auto record = detail::read_cluster_record(fs, options.directory);
   return {errc::wrong_cluster,
           options.directory + " belongs to " +
               (record && record->id == found.cluster ? "cluster '" + record->name + "'" : "another cluster") +
@@ -189,12 +194,9 @@ template <class StorageTraits, class Options, class Transport>
     // What is wrong with a damaged one is said when the log is opened.
     if (log_format::decode(*identity, found, version) != log_format::decoded::good) return {};
     if (found.node != options.log.node) return {};
-    const auto text =
-        detail::read_small_file(*fs, options.directory + '/' + detail::cluster_record::file_name);
+    const auto record = detail::read_cluster_record(*fs, options.directory);
     id = found.cluster;
-    if (failure f = detail::check_expected_cluster(
-            expectation, id, options.directory, text ? detail::cluster_record::parse(*text) : std::nullopt))
-      return f;
+    if (failure f = check_expected_cluster(expectation, id, options.directory, record)) return f;
   } else if (expectation.joins) {
     const auto said = detail::ask_cluster(transport, options.log.fresh_incarnation, cancelled);
     if (said && !*said) return said->error();
@@ -218,14 +220,13 @@ template <class StorageTraits, class Options, class Transport>
 template <class StorageTraits, class Options>
 void remember_cluster(const Options& options, const StorageTraits& traits = {}) {
   const auto& fs = traits.make_file_system();
-  const std::string path = options.directory + '/' + detail::cluster_record::file_name;
+  const std::string path = options.directory + '/' + cluster_record::file_name;
   if (!detail::read_small_file(*fs, options.directory + '/' + log_format::identity_name)) return;
-  const auto text = detail::read_small_file(*fs, path);
-  const auto before = text ? detail::cluster_record::parse(*text) : std::nullopt;
+  const auto before = detail::read_cluster_record(*fs, options.directory);
   const auto self = options.cluster.members.find(options.log.node.value());
-  detail::cluster_record now{options.log.cluster, options.cluster.began_unnamed,
-                             self == options.cluster.members.end() ? std::string() : self->second,
-                             options.cluster.name};
+  cluster_record now{options.log.cluster, options.cluster.began_unnamed,
+                     self == options.cluster.members.end() ? std::string() : self->second,
+                     options.cluster.name};
   if (before && before->id == now.id && now.name.empty()) now.name = before->name;
   // A directory that may be of either kind can still be remembered as either.
   if ((before && *before == now) || (now.name.empty() && !now.began_unnamed)) return;

@@ -53,10 +53,6 @@ class operation_numbers {
   std::size_t next_cancelled_ = 0;
 };
 
-}  // namespace confman::detail
-
-namespace confman::detail {
-
 class event_line;
 enum class event_source : std::uint8_t;
 

@@ -36,7 +36,7 @@ class node_request {
 
   // The sender's thread calls this before the queue gets the letter, and with null if the queue hasn't taken
   // it: only the queue counts answers.
-  void measure_by(detail::request_meter* meter) noexcept {
+  void measure_by(request_meter* meter) noexcept {
     meter_ = meter;
     if (meter) sent_at_ = std::chrono::steady_clock::now();
   }
@@ -53,7 +53,7 @@ class node_request {
   }
 
  private:
-  detail::request_meter* meter_ = nullptr;
+  request_meter* meter_ = nullptr;
   std::chrono::steady_clock::time_point sent_at_;
 };
 

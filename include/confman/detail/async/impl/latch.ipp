@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "confman/detail/async/latch.hpp"
+#include "confman/detail/async/longest_wait.hpp"
 
 namespace confman::detail {
 
@@ -24,9 +25,7 @@ CONFMAN_DECL void latch::open() noexcept {
 
 CONFMAN_DECL bool latch::wait_for(std::chrono::milliseconds limit) const noexcept {
   if (limit.count() <= 0) return open_.load(std::memory_order_acquire);
-  constexpr std::chrono::milliseconds century =
-      std::chrono::hours(24 * 36'525);  // the clock overflows after three centuries
-  const auto end = std::chrono::steady_clock::now() + (limit < century ? limit : century);
+  const auto end = std::chrono::steady_clock::now() + (limit < longest_wait ? limit : longest_wait);
   for (;;) {
     // In this order: if the latch opens after the look, the futex has changed and the thread doesn't sleep.
     const std::uint32_t seen = futex_->look(bit_);

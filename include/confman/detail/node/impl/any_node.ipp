@@ -8,14 +8,13 @@
 
 namespace confman::detail {
 
-CONFMAN_DECL any_node::any_node(detail::node_setup setup, const history_limits& history,
-                                const watch_limits& watches)
+CONFMAN_DECL any_node::any_node(node_setup setup, const history_limits& history, const watch_limits& watches)
     : node_base(std::move(setup)),
       machine_(std::make_unique<map_state>(history)),
       map_(*machine_),
       watch_limits_(watches) {}
 
-CONFMAN_DECL any_node::any_node(detail::node_setup setup, map_reader& map, const watch_limits& watches)
+CONFMAN_DECL any_node::any_node(node_setup setup, map_reader& map, const watch_limits& watches)
     : node_base(std::move(setup)), map_(map), watch_limits_(watches) {}
 
 CONFMAN_DECL any_node::~any_node() = default;

@@ -1,5 +1,8 @@
 #pragma once
 
+#include <asio/system_executor.hpp>
+#include <asio/thread_pool.hpp>
+#include <atomic>
 #include <chrono>
 #include <exception>
 #include <new>
@@ -7,11 +10,32 @@
 #include <utility>
 
 #include "confman/detail/async/application_post.hpp"
-#include "confman/detail/async/child_executor.hpp"
 #include "confman/detail/monitor/event_line.hpp"
 #include "confman/detail/node/node_base.hpp"
+#include "confman/detail/platform/fork_mark.hpp"
 
 namespace confman::detail {
+
+// Returns the executor of callbacks in a forked child, and starts its thread on the first call. The threads
+// of asio::system_executor may exist only in the parent. Nobody joins the thread: a callback may call exit().
+[[nodiscard]] inline asio::any_io_executor executor_of_child() noexcept {
+  struct child {
+    fork_mark made;
+    asio::thread_pool pool{1};
+  };
+  static std::atomic<child*> latest{nullptr};
+  try {
+    child* known = latest.load(std::memory_order_acquire);
+    if (known && !known->made.forked_since()) return known->pool.get_executor();
+    auto* const mine = new child;
+    if (latest.compare_exchange_strong(known, mine, std::memory_order_acq_rel))
+      return mine->pool.get_executor();
+    delete mine;  // another thread was quicker
+    return known->pool.get_executor();
+  } catch (const std::exception&) {
+    return asio::system_executor();  // there can be no more threads
+  }
+}
 
 CONFMAN_DECL node_base::node_base(node_setup setup)
     : callbacks_(std::move(setup.callbacks)),
@@ -210,10 +234,6 @@ CONFMAN_DECL void node_base::report_failure(event_source source, const failure& 
 CONFMAN_DECL void node_base::count_events(metrics& m) const {
   events_->add_to(m);
 }
-
-}  // namespace confman::detail
-
-namespace confman::detail {
 
 CONFMAN_DECL std::uint64_t operation_numbers::random_salt() {
   std::random_device device;

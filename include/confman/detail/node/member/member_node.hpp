@@ -95,8 +95,8 @@ class member_node final : public any_node, private group_owner, private request_
  private:
   using traits = storage_traits<Storage>;
   using worker = snapshot_worker<typename traits::file_system>;
-  using source = detail::event_source;
-  using runtime = detail::raft_runtime<member_node, Transport, disk_queue<Storage>, node_request>;
+  using source = event_source;
+  using runtime = raft_runtime<member_node, Transport, disk_queue<Storage>, node_request>;
   friend runtime;
 
   static constexpr bool maintains_disk = traits::blocks && requires(Storage & s) { s.maintain(); };
@@ -387,7 +387,7 @@ class member_node final : public any_node, private group_owner, private request_
       if (standby_.wait_for([&]() noexcept { error = runtime_.disk().write_here(batch); }))
         return persisted(batch.seq, error);
       post_to_standby(batch.seq, error);
-      detail::standby_thread::leave();
+      standby_thread::leave();
     });
   }
   // The node cannot even stop without this result, and this thread no longer runs the queue, so it retries.
@@ -396,7 +396,7 @@ class member_node final : public any_node, private group_owner, private request_
       try {
         return post([this, seq, error] {
           persisted(seq, error);
-          detail::standby_thread::hand_back();
+          standby_thread::hand_back();
         });
       } catch (const std::bad_alloc&) {
         std::this_thread::sleep_for(options_.tick);
@@ -493,8 +493,8 @@ class member_node final : public any_node, private group_owner, private request_
   node_options options_;  // recover() sets the cluster id.
   const transport_factory make_transport_;
   const traits storage_;
-  detail::node_monitor monitor_;
-  detail::standby_thread standby_{options_.tick};
+  node_monitor monitor_;
+  standby_thread standby_{options_.tick};
   runtime runtime_{*this, options_};
   background_thread watch_thread_{"confman watches"};  // It delivers a change that matches many watches.
   recovered_state recovered_;
