@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "confman/detail/features/config_map_events.hpp"
-#include "confman/detail/monitor/event_line.hpp"
+#include "confman/detail/monitor/event_dispatcher.hpp"
 #include "confman/detail/monitor/node_monitor.hpp"
 #include "confman/detail/monitor/request_meter.hpp"
 #include "unit/runtime_group.hpp"
@@ -111,7 +111,7 @@ TEST_CASE("metrics: an alarm is told once, again after a long while, and when it
 }
 
 TEST_CASE("metrics: of events that come for ever a log gets a burst, then one a minute, and the last one") {
-  detail::event_pace pace;
+  detail::event_limiter pace;
   std::vector<std::string> told;
   for (int second = 0; second < 1000; ++second) {
     if (second < 590) pace.offer({severity::info, event_kind::leader, {}, std::to_string(second)});
@@ -378,7 +378,7 @@ TEST_CASE("metrics: on_log gets all, on_event the failures alone, and none of th
   given.on_event = [&](const failure& f) { calls.push_back("event " + f.what); };
   const auto gate = std::make_shared<detail::event_gate>();
   const options o = detail::event_gate::guard(gate, given);
-  const auto line = std::make_shared<detail::event_line>(host.get_executor(), o.on_event, o.on_log);
+  const auto line = std::make_shared<detail::event_dispatcher>(host.get_executor(), o.on_event, o.on_log);
   for (int i = 0; i < 2000; ++i) line->log({severity::info, event_kind::client, {}, "news"});
   line->report({errc::sync_failed, "ended"}, detail::event_source::end);
   metrics m;

@@ -158,10 +158,10 @@ struct request final : confman::detail::node_request {
 
 TEST_CASE("while writes are gathered the queue wakes up once") {
   batching_queue box(8);
-  box.pace() = group_commit(0us);
+  box.policy() = group_commit(0us);
   const moment now;
-  for (int i = 0; i < 20; ++i) box.pace().took(now, 3, false);
-  box.pace().observe(now, 0, 0);
+  for (int i = 0; i < 20; ++i) box.policy().took(now, 3, false);
+  box.policy().observe(now, 0, 0);
   REQUIRE(box.hold(now).has_value());
   request first, second, third, read(false);
   std::vector<confman::detail::node_request*> pushed{&first}, taken;
@@ -179,7 +179,7 @@ TEST_CASE("while writes are gathered the queue wakes up once") {
   }
   SUBCASE("by itself, at the deadline") {
     CHECK(box.holds());
-    CHECK_FALSE(box.hold(box.pace().deadline()).has_value());
+    CHECK_FALSE(box.hold(box.policy().deadline()).has_value());
   }
   box.take([&](confman::detail::node_request& m) { taken.push_back(&m); });
   CHECK(taken == pushed);

@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "confman/api/watch/watch_handle.hpp"
-#include "confman/detail/monitor/event_line.hpp"
+#include "confman/detail/monitor/event_dispatcher.hpp"
 #include "confman/detail/node/blocking_operation.hpp"
 #include "confman/detail/node/initiate.hpp"
 #include "confman/detail/node/member/member_node.hpp"
@@ -125,7 +125,7 @@ TEST_CASE("a host's executor that refuses work costs the member nothing") {
 TEST_CASE("events wait for an executor that has refused one") {
   host_pool pool;
   std::vector<std::string> told;
-  const auto line = std::make_shared<detail::event_line>(
+  const auto line = std::make_shared<detail::event_dispatcher>(
       pool_executor(pool), [&](const failure& event) { told.push_back(event.what); });
   line->report({errc::busy, "first"});
   pool.open = true;

@@ -28,7 +28,7 @@ class handler_call {
   virtual void drop() noexcept = 0;
 
   // The executor stores its record of this call here, and so needs no allocation.
-  alignas(void*) unsigned char room[6 * sizeof(void*)];
+  alignas(void*) unsigned char buffer[6 * sizeof(void*)];
 
  protected:
   ~handler_call() = default;

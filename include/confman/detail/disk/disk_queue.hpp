@@ -44,8 +44,8 @@ class segment_preallocator {
   // tell(what, ends) is called on that thread: the directory is gone (`ends`, at most once), or the next
   // segment can't be made yet. `storage` must outlive this. Throws std::system_error if there can be no more
   // threads.
-  segment_preallocator(Storage& storage, std::function<void(const failure& what, bool ends)> tell)
-      : storage_(storage), tell_(std::move(tell)), thread_([this] { run(); }) {}
+  segment_preallocator(Storage& storage, std::function<void(const failure& what, bool fatal)> notify)
+      : storage_(storage), notify_(std::move(notify)), thread_([this] { run(); }) {}
   segment_preallocator(const segment_preallocator&) = delete;
   segment_preallocator& operator=(const segment_preallocator&) = delete;
   ~segment_preallocator() {
@@ -69,23 +69,23 @@ class segment_preallocator {
 
  private:
   using clock = std::chrono::steady_clock;
-  static constexpr std::chrono::milliseconds look_each{2000};
+  static constexpr std::chrono::milliseconds check_interval{2000};
   // Between two steps while there is time: some 25 MB/s.
-  static constexpr std::chrono::milliseconds rest{10};
+  static constexpr std::chrono::milliseconds step_pause{10};
 
   // Without memory nothing is done this time: the log makes what it needs itself, and says what it lacks.
-  preparation step(clock::time_point& look) noexcept {
+  preparation step(clock::time_point& next_check) noexcept {
     try {
-      if (clock::now() >= look) {
-        look = clock::now() + look_each;
-        if (!lost_ && tell_)
+      if (clock::now() >= next_check) {
+        next_check = clock::now() + check_interval;
+        if (!lost_ && notify_)
           if (const failure gone = storage_.check_place()) {
             lost_ = true;
-            tell_(gone, true);
+            notify_(gone, true);
           }
       }
       const preparation made = storage_.prepare();
-      if constexpr (requires { storage_.take_trouble(); }) say(storage_.take_trouble());
+      if constexpr (requires { storage_.take_trouble(); }) report_once(storage_.take_trouble());
       return made;
     } catch (const std::exception&) {
       return preparation::nothing_to_do;
@@ -93,38 +93,39 @@ class segment_preallocator {
   }
 
   // Tells of the same trouble only once.
-  void say(const failure& trouble) {
-    if (!trouble || !tell_ || std::exchange(told_, trouble.what) == trouble.what) return;
-    tell_({trouble.code,
-           "the next log segment can't be prepared; unless this is fixed, writes will stop when the current "
-           "segment is full. Cause: " +
-               trouble.what},
-          false);
+  void report_once(const failure& trouble) {
+    if (!trouble || !notify_ || std::exchange(reported_, trouble.what) == trouble.what) return;
+    notify_(
+        {trouble.code,
+         "the next log segment can't be prepared; unless this is fixed, writes will stop when the current "
+         "segment is full. Cause: " +
+             trouble.what},
+        false);
   }
 
   void run() {
     detail::name_this_thread("confman care");
-    clock::time_point look = clock::now() + look_each;
+    clock::time_point next_check = clock::now() + check_interval;
     std::unique_lock lock(mutex_);
     while (!ended_) {
       lock.unlock();
-      const preparation made = step(look);
+      const preparation made = step(next_check);
       lock.lock();
       if (made == preparation::behind) continue;
       if (made == preparation::ahead) {
-        wake_.wait_for(lock, rest, [this] { return ended_; });
+        wake_.wait_for(lock, step_pause, [this] { return ended_; });
         continue;
       }
       idle_ = true;
-      wake_.wait_until(lock, look, [this] { return ended_ || !idle_; });
+      wake_.wait_until(lock, next_check, [this] { return ended_ || !idle_; });
       idle_ = false;
     }
   }
 
   Storage& storage_;
-  std::function<void(const failure& what, bool ends)> tell_;
+  std::function<void(const failure& what, bool fatal)> notify_;
   bool lost_ = false;
-  std::string told_;
+  std::string reported_;
   std::mutex mutex_;
   std::condition_variable wake_;
   std::atomic<bool> idle_{false};
@@ -141,7 +142,7 @@ class disk_queue {
   // done(seq, failure) runs on `executor` after each write.
   using completion = std::function<void(write_seq, failure)>;
   // Called with news that no request asked for. `ends`: nothing that is written from now on counts.
-  using notice = std::function<void(const failure& what, bool ends)>;
+  using notice = std::function<void(const failure& what, bool fatal)>;
 
   // Starts the thread, runs open() on it, then opened(result) on `executor`. What open() throws is its
   // failure.
@@ -158,7 +159,7 @@ class disk_queue {
         if (!result) return result.error();
         storage_ = *std::move(result);
         note_size();
-        take_care();
+        start_preallocator();
         return {};
       });
       asio::post(executor,
@@ -169,10 +170,11 @@ class disk_queue {
   // From now on tell(what, ends) runs on `executor` when the data directory is gone (directory_lost, ends),
   // when a write waits for a free descriptor, or when the next part of the log can't be prepared. Nothing is
   // posted after close().
-  void on_notice(const asio::any_io_executor& executor, notice tell) {
+  void on_notice(const asio::any_io_executor& executor, notice notify) {
     const std::lock_guard lock(notice_mutex_);
-    notice_ = [executor, tell = std::make_shared<notice>(std::move(tell))](const failure& what, bool ends) {
-      asio::post(executor, [tell, what, ends] { (*tell)(what, ends); });
+    notice_ = [executor, notify = std::make_shared<notice>(std::move(notify))](const failure& what,
+                                                                               bool fatal) {
+      asio::post(executor, [notify, what, fatal] { (*notify)(what, fatal); });
     };
     if (early_) notice_(std::exchange(early_, {}), false);
     if (lost_) notice_(lost_, true);
@@ -181,7 +183,7 @@ class disk_queue {
   // Dropped after close(). Precondition: open() succeeded.
   void write(const asio::any_io_executor& executor, Batch&& batch, completion done) {
     on_thread([this, executor, batch = std::move(batch), done = std::move(done)]() mutable {
-      failure error = write_patiently(batch);
+      failure error = write_with_retry(batch);
       const write_seq seq = batch.seq;
       asio::post(executor, [done = std::move(done), seq, error = std::move(error)]() mutable {
         done(seq, std::move(error));
@@ -193,7 +195,7 @@ class disk_queue {
   // The same on the caller's thread, which waits for the disk.
   [[nodiscard]] failure write_here(const Batch& batch) noexcept {
     try {
-      return write_patiently(batch);
+      return write_with_retry(batch);
     } catch (const std::bad_alloc&) {
       return {errc::storage_failed, "out of memory"};  // short enough to need none
     }
@@ -215,7 +217,7 @@ class disk_queue {
   void read(const asio::any_io_executor& executor, const Fetch& what, Done done) {
     on_thread([this, executor, what, done = std::move(done)]() mutable {
       auto entries = caught("to read the log", [&] {
-        const std::lock_guard alone(using_);
+        const std::lock_guard storage_lock(storage_mutex_);
         if constexpr (std::is_same_v<Fetch, entry_fetch>)
           return storage_->read(what.from, what.last, what.max_bytes);
         else
@@ -239,7 +241,7 @@ class disk_queue {
   void maintain(const asio::any_io_executor& executor, Done done) {
     on_thread([this, executor, done = std::move(done)]() mutable {
       result<bool> more = caught("to maintain the log", [&] {
-        const std::lock_guard alone(using_);
+        const std::lock_guard storage_lock(storage_mutex_);
         return storage_->maintain();
       });
       asio::post(executor,
@@ -259,7 +261,7 @@ class disk_queue {
   void stop_waiting() {
     {
       const std::lock_guard lock(waiting_mutex_);
-      impatient_ = true;
+      waits_cancelled_ = true;
     }
     waiting_.notify_all();
   }
@@ -276,7 +278,7 @@ class disk_queue {
       thread_->join();
     }
     thread_.reset();  // with what it never began: its completions own the node, which owns this
-    const std::lock_guard alone(using_);
+    const std::lock_guard storage_lock(storage_mutex_);
     preallocator_.reset();
     if (storage_ && !last.empty() && !gone_)
       (void)caught("to write to the log", [&] { return append_and_sync(last); });
@@ -285,22 +287,22 @@ class disk_queue {
     if constexpr (requires(Storage & s) { s.maintain(); })
       if (storage_) (void)caught("to maintain the log", [&] { return storage_->maintain(); });
     storage_.reset();
-    const std::lock_guard silent(notice_mutex_);
+    const std::lock_guard notice_lock(notice_mutex_);
     notice_ = nullptr;  // it may own the node, too
   }
 
   ~disk_queue() { close(); }
 
  private:
-  static constexpr bool has_care = requires(Storage & s) { s.prepare_beside(); };
-  struct no_care {};
-  using preallocator = std::conditional_t<has_care, segment_preallocator<Storage>, no_care>;
+  static constexpr bool preallocates = requires(Storage & s) { s.prepare_beside(); };
+  struct no_preallocator {};
+  using preallocator = std::conditional_t<preallocates, segment_preallocator<Storage>, no_preallocator>;
 
-  void take_care() {
-    if constexpr (has_care) {
+  void start_preallocator() {
+    if constexpr (preallocates) {
       storage_->prepare_beside();
       preallocator_ = std::make_unique<preallocator>(
-          *storage_, [this](const failure& what, bool ends) { tell(what, ends); });
+          *storage_, [this](const failure& what, bool fatal) { notify(what, fatal); });
     }
   }
 
@@ -336,24 +338,25 @@ class disk_queue {
   }
 
   // On the thread that waits for the disk.
-  [[nodiscard]] failure write_patiently(const Batch& batch) {
+  [[nodiscard]] failure write_with_retry(const Batch& batch) {
     if (gone_.load(std::memory_order_relaxed)) {
       const std::lock_guard lock(notice_mutex_);
       return lost_;
     }
-    bool told = false;
+    bool reported = false;
     const descriptor_timeout::waiting wait = [&](const failure& why) {
-      if (!std::exchange(told, true))
-        tell({why.code, "writes are paused until this process has a free file descriptor again: " + why.what},
-             false);
+      if (!std::exchange(reported, true))
+        notify(
+            {why.code, "writes are paused until this process has a free file descriptor again: " + why.what},
+            false);
       std::unique_lock lock(waiting_mutex_);
-      return !waiting_.wait_for(lock, std::chrono::milliseconds(20), [this] { return impatient_; });
+      return !waiting_.wait_for(lock, std::chrono::milliseconds(20), [this] { return waits_cancelled_; });
     };
-    const descriptor_timeout patient(wait);
-    const std::lock_guard alone(using_);
+    const descriptor_timeout retries(wait);
+    const std::lock_guard storage_lock(storage_mutex_);
     if (!storage_) return failure(errc::stopped);
     failure error = caught("to write to the log", [&] { return append_and_sync(batch); });
-    if constexpr (has_care) {
+    if constexpr (preallocates) {
       if (preallocator_) preallocator_->wrote();
       // Without its directory any step may be the one that fails.
       if (error)
@@ -363,15 +366,15 @@ class disk_queue {
   }
 
   // Any thread.
-  void tell(const failure& what, bool ends) {
+  void notify(const failure& what, bool fatal) {
     const std::lock_guard lock(notice_mutex_);
-    if (ends) {
+    if (fatal) {
       lost_ = what;
       gone_ = true;
     }
     if (notice_)
-      notice_(what, ends);
-    else if (!ends)
+      notice_(what, fatal);
+    else if (!fatal)
       early_ = what;
   }
 
@@ -379,7 +382,7 @@ class disk_queue {
   static constexpr int remembered = 8;  // writes after a long one
 
   std::unique_ptr<Storage> storage_;
-  std::mutex using_;  // the storage
+  std::mutex storage_mutex_;  // the storage
   std::atomic<int> jobs_{0};
   std::atomic<int> slow_{0};
   shared_histogram syncs_;
@@ -393,7 +396,7 @@ class disk_queue {
   std::atomic<bool> gone_{false};  // the directory; see lost_
   std::mutex waiting_mutex_;
   std::condition_variable waiting_;
-  bool impatient_ = false;
+  bool waits_cancelled_ = false;
   std::unique_ptr<preallocator> preallocator_;  // from open() on
   std::unique_ptr<asio::thread_pool> thread_;   // likewise
 };

@@ -32,17 +32,17 @@ class alarm {
   static constexpr std::chrono::minutes reminder{10};
 
   // `calm`: it ends when nothing has been wrong for so long.
-  explicit alarm(duration calm) noexcept : calm_(calm) {}
+  explicit alarm(duration quiet_period) noexcept : quiet_period_(quiet_period) {}
 
   [[nodiscard]] news update(time_point now, bool wrong) noexcept {
     if (!wrong) {
-      if (!raised_ || now - last_wrong_ < calm_) return news::none;
+      if (!raised_ || now - last_wrong_ < quiet_period_) return news::none;
       raised_ = false;
       return news::ended;
     }
     last_wrong_ = now;
-    if (raised_ && now - told_ < reminder) return news::none;
-    told_ = now;
+    if (raised_ && now - reported_at_ < reminder) return news::none;
+    reported_at_ = now;
     return std::exchange(raised_, true) ? news::goes_on : news::began;
   }
   [[nodiscard]] bool raised() const noexcept { return raised_; }
@@ -50,14 +50,14 @@ class alarm {
   void forget() noexcept { raised_ = false; }
 
  private:
-  duration calm_;
-  time_point last_wrong_, told_;
+  duration quiet_period_;
+  time_point last_wrong_, reported_at_;
   bool raised_ = false;
 };
 
 // For events of which each replaces the one before, such as who leads. A burst passes at once, then one a
 // minute. The latest one always comes, so that a log never ends with what is no longer true.
-class event_pace {
+class event_limiter {
  public:
   using time_point = alarm::time_point;
 
@@ -65,23 +65,23 @@ class event_pace {
   static constexpr std::chrono::minutes interval{1};
 
   void offer(event latest) noexcept {
-    if (held_) ++left_out_;
+    if (held_) ++suppressed_;
     held_ = std::move(latest);
   }
   // The event to tell now, if any.
   [[nodiscard]] std::optional<event> take(time_point now) {
-    if (!held_ || now + (burst - 1) * interval < rested_at_) return std::nullopt;
-    rested_at_ = std::max(rested_at_, now) + interval;
-    if (left_out_ != 0)
-      held_->what += " (similar earlier events suppressed: " + std::to_string(left_out_) + ")";
-    left_out_ = 0;
+    if (!held_ || now + (burst - 1) * interval < refilled_at_) return std::nullopt;
+    refilled_at_ = std::max(refilled_at_, now) + interval;
+    if (suppressed_ != 0)
+      held_->what += " (similar earlier events suppressed: " + std::to_string(suppressed_) + ")";
+    suppressed_ = 0;
     return std::exchange(held_, std::nullopt);
   }
 
  private:
   std::optional<event> held_;
-  std::uint64_t left_out_ = 0;
-  time_point rested_at_;  // from then on a whole burst may pass again
+  std::uint64_t suppressed_ = 0;
+  time_point refilled_at_;  // from then on a whole burst may pass again
 };
 
 // When the entries that a follower lacks were committed. Entries that come within a 32nd of the lag share a
@@ -152,18 +152,18 @@ class follower_monitor {
 
   follower_monitor(node_id id, alarm::duration election_timeout, std::uint32_t election_ticks) noexcept
       : election_timeout_(election_timeout), election_ticks_(election_ticks), alarm_(2 * election_timeout) {
-    figures_.id = id;
+    stats_.id = id;
   }
 
-  [[nodiscard]] const peer_metrics& figures() const noexcept { return figures_; }
+  [[nodiscard]] const peer_metrics& stats() const noexcept { return stats_; }
   [[nodiscard]] bool answers() const noexcept { return answers_; }
-  void set_voter(bool voter) noexcept { figures_.voter = voter; }
+  void set_voter(bool voter) noexcept { stats_.voter = voter; }
 
   // Any message of it was accepted.
   void heard(time_point now) noexcept { heard_at_ = now; }
   // A heartbeat that wants an answer was sent, or an answer came.
   void asked(time_point now) noexcept { trips_.asked(now); }
-  void answered(time_point now) noexcept { trips_.answered(now, figures_.round_trip); }
+  void answered(time_point now) noexcept { trips_.answered(now, stats_.round_trip); }
 
   // This member leads in `term`, and knows that of the follower. The news is about its lagging.
   [[nodiscard]] alarm::news lead(time_point now, term_t term, log_index commit, const progress& known) {
@@ -179,13 +179,13 @@ class follower_monitor {
     if (!answers_) lag = std::max(lag, silence);
     const alarm::news news =
         alarm_.update(now, lag >= (alarm_.raised() ? 1 : lagging_from) * election_timeout_);
-    figures_.lagging = alarm_.raised();
-    figures_.healthy = answers_ && !figures_.lagging;
-    figures_.needs_snapshot = known.state == progress_state::snapshot;
-    figures_.match = known.match;
-    figures_.lag_entries = commit > known.match ? commit - known.match : 0;
-    figures_.lag = std::chrono::duration_cast<std::chrono::milliseconds>(lag);
-    figures_.silence = std::chrono::duration_cast<std::chrono::milliseconds>(silence);
+    stats_.lagging = alarm_.raised();
+    stats_.healthy = answers_ && !stats_.lagging;
+    stats_.needs_snapshot = known.state == progress_state::snapshot;
+    stats_.match = known.match;
+    stats_.lag_entries = commit > known.match ? commit - known.match : 0;
+    stats_.lag = std::chrono::duration_cast<std::chrono::milliseconds>(lag);
+    stats_.silence = std::chrono::duration_cast<std::chrono::milliseconds>(silence);
     return news;
   }
 
@@ -196,10 +196,10 @@ class follower_monitor {
     trips_.forget();
     alarm_.forget();
     peer_metrics kept;
-    kept.id = figures_.id;
-    kept.voter = figures_.voter;
-    kept.round_trip = figures_.round_trip;
-    figures_ = kept;
+    kept.id = stats_.id;
+    kept.voter = stats_.voter;
+    kept.round_trip = stats_.round_trip;
+    stats_ = kept;
   }
 
  private:
@@ -211,7 +211,7 @@ class follower_monitor {
   commit_times times_;
   round_trips trips_;
   alarm alarm_;
-  peer_metrics figures_;
+  peer_metrics stats_;
 };
 
 // Changes nothing in the group, and has neither I/O nor a clock nor a timer: what is due is told in the next
@@ -222,13 +222,13 @@ class node_monitor {
   using time_point = alarm::time_point;
 
   // A slow disk and a full queue are over after so many election timeouts without them.
-  static constexpr int calm_timeouts = 100;
+  static constexpr int quiet_timeouts = 100;
   // A quicker write is never slow, however short the election timeout is.
   static constexpr std::chrono::milliseconds quick_write{100};
 
   // `tell` must not throw, nor call this.
   CONFMAN_DECL node_monitor(const group_options& options, std::chrono::milliseconds tick,
-                            std::size_t mailbox_capacity, std::function<void(event)> tell);
+                            std::size_t mailbox_capacity, std::function<void(event)> emit);
 
   // The time of all that follows.
   void set_time(time_point now) noexcept { now_ = now; }
@@ -257,9 +257,9 @@ class node_monitor {
 
  private:
   struct follower {
-    follower_monitor watch;
+    follower_monitor monitor;
     std::string name;
-    event_pace pace;
+    event_limiter limiter;
   };
   struct bounded_queue {
     queue_kind kind;
@@ -277,30 +277,30 @@ class node_monitor {
   CONFMAN_DECL void follow_disk();
   CONFMAN_DECL void follow_queues();
   CONFMAN_DECL void follow_snapshots(const group& g, const group_owner& wall);
-  CONFMAN_DECL void tell_due(event_pace& pace);
+  CONFMAN_DECL void emit_due(event_limiter& limiter);
   [[nodiscard]] CONFMAN_DECL std::int64_t failure_tolerance(const configuration& members) noexcept;
-  CONFMAN_DECL void show(const group& g, const map_state& map, bool running) noexcept;
+  CONFMAN_DECL void publish(const group& g, const map_state& map, bool running) noexcept;
 
   const node_id self_;
   const std::chrono::milliseconds tick_;
   const std::uint32_t election_ticks_;
   const alarm::duration election_timeout_;
-  const std::function<void(event)> tell_;
+  const std::function<void(event)> emit_;
   time_point now_;
   bool started_ = false;
 
   std::vector<follower> followers_;  // all other members, by id
-  std::string members_told_;
-  event_pace members_pace_;
+  std::string reported_members_;
+  event_limiter members_limiter_;
 
-  term_t stood_in_;  // an election that isn't decided
-  term_t led_term_;  // the latest in which a leader was seen
+  term_t candidate_term_;  // an election that isn't decided
+  term_t led_term_;        // the latest in which a leader was seen
   std::uint64_t leader_changes_ = 0, elections_won_ = 0, elections_lost_ = 0;
-  node_id leader_told_;
-  term_t term_told_;
+  node_id reported_leader_;
+  term_t reported_term_;
   time_point leader_seen_;
   alarm leaderless_{alarm::duration(0)};
-  event_pace leader_pace_;
+  event_limiter leader_limiter_;
 
   std::chrono::milliseconds slow_write_{0};  // the longest since the last turn; 0: none was slow
   alarm slow_disk_;
@@ -309,10 +309,11 @@ class node_monitor {
 
   snapshot_file snapshot_;
   std::chrono::seconds snapshot_time_{0};
-  event_pace snapshot_trigger_;
+  event_limiter snapshot_limiter_;
 
-  mutable std::mutex mutex_;  // guards shown_; the queue reads its bounds without, since they never change
-  metrics shown_;
+  mutable std::mutex
+      mutex_;  // guards published_; the queue reads its bounds without, since they never change
+  metrics published_;
 };
 
 }  // namespace confman::detail

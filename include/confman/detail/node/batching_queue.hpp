@@ -47,22 +47,22 @@ class group_commit {
 
   // How many writes make a batch now. Fewer wait, until deadline() at the latest.
   [[nodiscard]] std::size_t wanted(time_point now) const noexcept {
-    if (!gathers_ || rest_ != 0 || now >= deadline_) return 0;
+    if (!gathers_ || bypass_ != 0 || now >= deadline_) return 0;
     return in_round_ ? full_batch : std::min(callers_, full_batch);
   }
   [[nodiscard]] time_point deadline() const noexcept { return deadline_; }
   [[nodiscard]] bool in_round() const noexcept { return in_round_; }
 
   // The member has taken all that was queued. `hurried`: because something else could not wait.
-  void took(time_point now, std::size_t open, bool hurried) noexcept {
-    if (rest_ != 0)
-      --rest_;
+  void took(time_point now, std::size_t open, bool cut_short) noexcept {
+    if (bypass_ != 0)
+      --bypass_;
     else if (now >= deadline_)
-      waited_in_vain(now);
-    else if (hurried)
-      add_doubt(1);
+      wait_expired(now);
+    else if (cut_short)
+      add_penalty(1);
     else
-      doubt_ = std::max(doubt_ - 1, 0);
+      penalty_ = std::max(penalty_ - 1, 0);
     callers_ = open;
     in_round_ = true;
     began_ = now;
@@ -73,16 +73,16 @@ class group_commit {
   static constexpr std::chrono::microseconds for_each_caller{4};  // to wake up and make its next write
   // A wait in vain counts as much as three that paid, one that was cut short as one. Doubt beyond the
   // tolerance doubles the rest with each point, up to 512 batches.
-  static constexpr int in_vain = 3, tolerance = 12, most_doubt = tolerance + 9;
+  static constexpr int expiry_penalty = 3, tolerance = 12, max_penalty = tolerance + 9;
 
   void learn(duration round) noexcept { round_ += (std::min<duration>(round, longest_round) - round_) / 4; }
-  void waited_in_vain(time_point now) noexcept {
+  void wait_expired(time_point now) noexcept {
     if (in_round_) learn(now - began_);
-    add_doubt(in_vain);
+    add_penalty(expiry_penalty);
   }
-  void add_doubt(int points) noexcept {
-    doubt_ = std::min(doubt_ + points, most_doubt);
-    if (doubt_ > tolerance) rest_ = 1 << (doubt_ - tolerance);
+  void add_penalty(int points) noexcept {
+    penalty_ = std::min(penalty_ + points, max_penalty);
+    if (penalty_ > tolerance) bypass_ = 1 << (penalty_ - tolerance);
   }
 
   bool gathers_;
@@ -90,35 +90,35 @@ class group_commit {
   time_point began_, deadline_;
   std::size_t callers_ = 0;  // the most writes at a time since the round began
   bool in_round_ = false;
-  int doubt_ = tolerance;
-  int rest_ = 16;  // batches that go at once
+  int penalty_ = tolerance;
+  int bypass_ = 16;  // batches that go at once
 };
 
 // Small writes wait here for others, as a group_commit says, and their senders don't wake the queue
 // meanwhile. Any other letter ends the wait. Letters keep their order, and have next_item and may_wait() as
 // mail has. Thread safety: push() and push_always() may be called from any thread, the others on the queue.
-template <class Letter>
+template <class Request>
 class basic_batching_queue {
  public:
   using time_point = group_commit::time_point;
   enum class pushed { full, wake_queue, queued };
 
-  explicit basic_batching_queue(std::size_t capacity) noexcept : request_queue_(capacity) {}
+  explicit basic_batching_queue(std::size_t capacity) noexcept : mailbox_(capacity) {}
 
   // wake_queue: the caller must see to it that the queue calls hold() or take(). full: nothing happened.
-  [[nodiscard]] pushed push(Letter& request) noexcept {
+  [[nodiscard]] pushed push(Request& request) noexcept {
     const bool may_wait = request.may_wait();  // the queue may destroy a letter as soon as it is pushed
-    return announce(may_wait, request_queue_.push(request));
+    return announce(may_wait, mailbox_.push(request));
   }
-  [[nodiscard]] pushed push_always(Letter& request) noexcept {
-    return announce(false, request_queue_.push_always(request));
+  [[nodiscard]] pushed push_always(Request& request) noexcept {
+    return announce(false, mailbox_.push_always(request));
   }
 
   // Until when the letters should wait: the queue must ask again then. Nothing: it must take() them.
   [[nodiscard]] std::optional<time_point> hold(time_point now) noexcept {
-    const std::size_t wanted = pace_.wanted(now);
+    const std::size_t wanted = policy_.wanted(now);
     wake_at_ = wanted;  // before the look at the letters: a sender that the look misses sees this
-    if (request_queue_.size() < wanted && !urgent_) return pace_.deadline();
+    if (mailbox_.size() < wanted && !urgent_) return policy_.deadline();
     return std::nullopt;
   }
   // Whether senders rely on the queue to come back by itself.
@@ -129,27 +129,26 @@ class basic_batching_queue {
   std::size_t take(Visit visit) {
     wake_at_ = 0;
     urgent_ = false;
-    return request_queue_.take(visit);
+    return mailbox_.take(visit);
   }
 
-  [[nodiscard]] std::size_t size() const noexcept { return request_queue_.size(); }
-  [[nodiscard]] group_commit& pace() noexcept { return pace_; }
+  [[nodiscard]] std::size_t size() const noexcept { return mailbox_.size(); }
+  [[nodiscard]] group_commit& policy() noexcept { return policy_; }
 
  private:
-  [[nodiscard]] pushed announce(bool may_wait, typename mailbox<Letter>::pushed outcome) noexcept {
-    if (outcome == mailbox<Letter>::pushed::full) return pushed::full;
+  [[nodiscard]] pushed announce(bool may_wait, typename mailbox<Request>::pushed outcome) noexcept {
+    if (outcome == mailbox<Request>::pushed::full) return pushed::full;
     if (!may_wait && !urgent_) urgent_ = true;
     const std::size_t wanted = wake_at_;
-    const bool wakes = wanted == 0
-                           ? outcome == mailbox<Letter>::pushed::first
-                           : (!may_wait || request_queue_.size() >= wanted) && wake_at_.exchange(0) != 0;
+    const bool wakes = wanted == 0 ? outcome == mailbox<Request>::pushed::first
+                                   : (!may_wait || mailbox_.size() >= wanted) && wake_at_.exchange(0) != 0;
     return wakes ? pushed::wake_queue : pushed::queued;
   }
 
-  mailbox<Letter> request_queue_;
+  mailbox<Request> mailbox_;
   std::atomic<bool> urgent_{false};      // a letter that may not wait is among them
   std::atomic<std::size_t> wake_at_{0};  // so many letters; 0: the first one wakes the queue
-  group_commit pace_;
+  group_commit policy_;
 };
 
 using batching_queue = basic_batching_queue<node_request>;

@@ -45,7 +45,7 @@ class large_write final : public write_operation, public node_request {
   void abandon() noexcept override { end(); }
 
   void complete(std::error_code code, const apply_result& outcome) override {
-    if (code == errc::upload_expired && may_begin_anew()) return begin_anew();
+    if (code == errc::upload_expired && may_restart()) return restart();
     if (last_) return finish(code, outcome);
     // Only pieces were sent, and they change no key: whatever became of this one, the write did not happen.
     if (code) return finish(code == errc::outcome_unknown ? make_error_code(errc::no_leader) : code, {});
@@ -59,10 +59,10 @@ class large_write final : public write_operation, public node_request {
   // The pieces that had arrived had to make room for others, or one came out of turn: the upload may begin
   // anew. Not if the last entry was sent in a session: the session keeps its answer, which would be the same
   // again.
-  [[nodiscard]] bool may_begin_anew() const noexcept {
+  [[nodiscard]] bool may_restart() const noexcept {
     return begun_ < max_uploads_begun && !(last_ && repeatable);
   }
-  void begin_anew() {
+  void restart() {
     if (const std::shared_ptr<Node> node = node_.lock()) upload_ = node->next_upload();
     ++begun_;
     sent_ = 0;

@@ -53,7 +53,7 @@ class operation_numbers {
   std::size_t next_cancelled_ = 0;
 };
 
-class event_line;
+class event_dispatcher;
 enum class event_source : std::uint8_t;
 
 struct node_setup {
@@ -197,7 +197,7 @@ class node_base : public std::enable_shared_from_this<node_base> {
   const asio::any_io_executor callbacks_;
   const bool own_callbacks_;
   const failure invalid_;
-  const std::shared_ptr<event_line> events_;  // Handlers on the application's executor share it.
+  const std::shared_ptr<event_dispatcher> events_;  // Handlers on the application's executor share it.
 
  protected:
   owned_context queue_;

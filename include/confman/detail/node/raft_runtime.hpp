@@ -128,14 +128,14 @@ class raft_runtime {
  public:
   // The options must outlive the runtime.
   raft_runtime(Owner& owner, const node_options& options) noexcept
-      : owner_(owner), options_(options), intake_(*this, options.mailbox_capacity) {}
+      : owner_(owner), options_(options), requests_(*this, options.mailbox_capacity) {}
 
   // The transport exists from open() until release().
   [[nodiscard]] Transport& transport() noexcept { return *transport_; }
   [[nodiscard]] Disk& disk() noexcept { return disk_; }
   [[nodiscard]] const Disk& disk() const noexcept { return disk_; }
-  [[nodiscard]] auto& batching_queue() noexcept { return intake_; }
-  [[nodiscard]] const auto& batching_queue() const noexcept { return intake_; }
+  [[nodiscard]] auto& batching_queue() noexcept { return requests_; }
+  [[nodiscard]] const auto& batching_queue() const noexcept { return requests_; }
   [[nodiscard]] background_thread& snapshot_thread() noexcept { return snapshot_thread_; }
   // This flag tells long work on other threads that the node is stopping.
   [[nodiscard]] const std::atomic<bool>& cancelled() const noexcept { return cancelled_; }
@@ -202,7 +202,7 @@ class raft_runtime {
 
   // Returns false if the queue is full.
   [[nodiscard]] bool enqueue(Request& request) {
-    if (!intake_.send(request)) return false;
+    if (!requests_.send(request)) return false;
     base().after_enqueue();
     return true;
   }
@@ -330,7 +330,7 @@ class raft_runtime {
 
   // Submits the queued requests, unless they should wait for a larger batch.
   void drain() {
-    if (base().state_ == state::opening || intake_.waits()) return;
+    if (base().state_ == state::opening || requests_.waits()) return;
     owner_.take_requests();
     pump();
   }
@@ -366,7 +366,7 @@ class raft_runtime {
 
   Owner& owner_;
   const node_options& options_;
-  asio_batching_queue<Request, raft_runtime> intake_;
+  asio_batching_queue<Request, raft_runtime> requests_;
   std::atomic<bool> cancelled_{false};
   // open() creates the timer, because a forked child must not share its descriptors.
   std::optional<asio::steady_timer> timer_;

@@ -54,10 +54,10 @@ class readiness final : private read_operation {
 
   void set_ready() {
     ready_.store(true, std::memory_order_release);
-    tell({});
+    complete_all({});
   }
   // Completes the waiting operations, and all later ones, with `why`. The node has stopped.
-  void end(std::error_code why) { tell(why); }
+  void end(std::error_code why) { complete_all(why); }
 
  private:
   void complete(std::error_code code) override {
@@ -66,7 +66,7 @@ class readiness final : private read_operation {
   }
   void abandon() noexcept override { asking_ = false; }
 
-  void tell(std::error_code outcome) {
+  void complete_all(std::error_code outcome) {
     std::vector<read_operation*> all;
     {
       const std::lock_guard lock(mutex_);

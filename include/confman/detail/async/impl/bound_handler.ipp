@@ -18,32 +18,32 @@ CONFMAN_DECL asio::any_io_executor idle(const asio::any_io_executor& executor) {
 
 // This allocator uses handler_call::room. That is safe because Asio deallocates before it calls a handler.
 template <class T>
-struct room_allocator {
+struct buffer_allocator {
   using value_type = T;
-  explicit room_allocator(handler_call& of) noexcept : call(&of) {}
+  explicit buffer_allocator(handler_call& of) noexcept : call(&of) {}
   template <class U>
   // NOLINTNEXTLINE(google-explicit-constructor): allocators convert implicitly, as std::allocator does
-  room_allocator(const room_allocator<U>& other) noexcept : call(other.call) {}
+  buffer_allocator(const buffer_allocator<U>& other) noexcept : call(other.call) {}
 
   [[nodiscard]] T* allocate(std::size_t count) const {
-    return fits(count) ? static_cast<T*>(static_cast<void*>(call->room))
+    return fits(count) ? static_cast<T*>(static_cast<void*>(call->buffer))
                        : std::allocator<T>().allocate(count);
   }
   void deallocate(T* memory, std::size_t count) const noexcept {
     if (!fits(count)) std::allocator<T>().deallocate(memory, count);
   }
   [[nodiscard]] static bool fits(std::size_t count) noexcept {
-    return count * sizeof(T) <= sizeof(handler_call::room) && alignof(T) <= alignof(void*);
+    return count * sizeof(T) <= sizeof(handler_call::buffer) && alignof(T) <= alignof(void*);
   }
-  friend bool operator==(const room_allocator&, const room_allocator&) = default;
+  friend bool operator==(const buffer_allocator&, const buffer_allocator&) = default;
 
   handler_call* call;
 };
 
-class call_in_its_room : public posted_call {
+class buffered_call : public posted_call {
  public:
-  using allocator_type = room_allocator<char>;
-  explicit call_in_its_room(handler_call& call) noexcept : posted_call(call), allocator_(call) {}
+  using allocator_type = buffer_allocator<char>;
+  explicit buffered_call(handler_call& call) noexcept : posted_call(call), allocator_(call) {}
   [[nodiscard]] allocator_type get_allocator() const noexcept { return allocator_; }
 
  private:
@@ -54,7 +54,7 @@ CONFMAN_DECL void post_call(const asio::any_io_executor& executor, handler_call&
   // An any_io_executor ignores allocators, and allocates twice for each call.
   using plain = asio::io_context::executor_type;
   if (executor.target_type() == typeid(plain))
-    (void)post_to_application(*executor.target<plain>(), call_in_its_room(call));
+    (void)post_to_application(*executor.target<plain>(), buffered_call(call));
   else
     (void)post_to_application(executor, posted_call(call));
 }

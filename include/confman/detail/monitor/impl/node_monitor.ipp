@@ -26,14 +26,14 @@ namespace confman::detail {
 }
 
 [[nodiscard]] inline event lag_event(alarm::news news, const std::string& name,
-                                     const follower_monitor& watch) {
+                                     const follower_monitor& monitor) {
   if (news == alarm::news::ended) return {severity::info, event_kind::lag, {}, name + " has caught up"};
-  const peer_metrics& peer = watch.figures();
+  const peer_metrics& peer = monitor.stats();
   const std::string entries =
       std::to_string(peer.lag_entries) + (peer.lag_entries == 1 ? " entry" : " entries");
   // `match` is 0 until the follower has taken entries from this leader: how many it lacks isn't known then.
   std::string what = name;
-  if (!watch.answers()) {
+  if (!monitor.answers()) {
     what += " has not answered for " + rough_time(peer.silence);
     if (peer.match && peer.lag_entries != 0) what += ", and is " + entries + " behind";
     what += ": start it, or check the network; if it is permanently lost, remove it";
@@ -46,26 +46,26 @@ namespace confman::detail {
 }
 
 CONFMAN_DECL node_monitor::node_monitor(const group_options& options, std::chrono::milliseconds tick,
-                                        std::size_t mailbox_capacity, std::function<void(event)> tell)
+                                        std::size_t mailbox_capacity, std::function<void(event)> emit)
     : self_(options.raft.self),
       tick_(tick),
       election_ticks_(options.raft.election_ticks),
       election_timeout_(tick * election_ticks_),
-      tell_(std::move(tell)),
-      slow_disk_(calm_timeouts * election_timeout_),
-      queues_([calm = alarm(calm_timeouts * election_timeout_)] {
+      emit_(std::move(emit)),
+      slow_disk_(quiet_timeouts * election_timeout_),
+      queues_([full = alarm(quiet_timeouts * election_timeout_)] {
         const char* const requests = "max_pending_requests";
         return std::array<bounded_queue, 5>{{
-            {queue_kind::mailbox, "requests waiting for the member's thread", requests, calm},
-            {queue_kind::writes, "pending writes", requests, calm},
-            {queue_kind::reads, "reads waiting for up-to-date state", requests, calm},
-            {queue_kind::uncommitted_entries, "entries waiting for a majority", requests, calm},
-            {queue_kind::uncommitted_bytes, "bytes waiting for a majority", "max_uncommitted_bytes", calm},
+            {queue_kind::mailbox, "requests waiting for the member's thread", requests, full},
+            {queue_kind::writes, "pending writes", requests, full},
+            {queue_kind::reads, "reads waiting for up-to-date state", requests, full},
+            {queue_kind::uncommitted_entries, "entries waiting for a majority", requests, full},
+            {queue_kind::uncommitted_bytes, "bytes waiting for a majority", "max_uncommitted_bytes", full},
         }};
       }()) {
-  shown_.id = self_;
+  published_.id = self_;
   const auto bound = [this](queue_kind kind, std::size_t most) {
-    shown_.queues[static_cast<std::size_t>(kind)].bound = most;
+    published_.queues[static_cast<std::size_t>(kind)].bound = most;
   };
   bound(queue_kind::mailbox, mailbox_capacity);
   bound(queue_kind::writes, options.max_waiting);
@@ -82,7 +82,7 @@ CONFMAN_DECL void node_monitor::started(const group& g, const std::string& direc
   snapshot_ = g.newest_snapshot().value_or(snapshot_file{});
   snapshot_time_ = snapshot_time;
   const log_index last = g.core().log().last_index();
-  tell_({severity::info,
+  emit_({severity::info,
          event_kind::life,
          {},
          "node " + std::to_string(self_.value()) +
@@ -94,7 +94,7 @@ CONFMAN_DECL void node_monitor::started(const group& g, const std::string& direc
 CONFMAN_DECL void node_monitor::stopped() noexcept {
   if (!std::exchange(started_, false)) return;
   try {
-    tell_({severity::info, event_kind::life, {}, "node " + std::to_string(self_.value()) + " has stopped"});
+    emit_({severity::info, event_kind::life, {}, "node " + std::to_string(self_.value()) + " has stopped"});
   } catch (const std::bad_alloc&) {  // NOLINT(bugprone-empty-catch): the end needs no line in a log
   }
 }
@@ -105,41 +105,41 @@ CONFMAN_DECL void node_monitor::members(const configuration& members) {
     if (id == self_) continue;
     const follower* const known = find(id);
     next.push_back(known ? *known : follower{{id, election_timeout_, election_ticks_}, {}, {}});
-    next.back().watch.set_voter(members.is_voter(id));
+    next.back().monitor.set_voter(members.is_voter(id));
     next.back().name = name_of(*members.find_member(id));
   }
   {
     const std::lock_guard lock(mutex_);
-    shown_.peers.reserve(next.size());  // so that show() can't fail
-    shown_.learners = members.learners.size();
-    shown_.voters = members.ids().size() - members.learners.size();
+    published_.peers.reserve(next.size());  // so that show() can't fail
+    published_.learners = members.learners.size();
+    published_.voters = members.ids().size() - members.learners.size();
   }
   followers_ = std::move(next);
   if (members.incoming.empty()) return;  // a newcomer knows none yet
   std::string text = members_text(members);
-  if (text == members_told_) return;  // a priority has changed, or a directory was bound
-  members_told_ = text;
-  members_pace_.offer({severity::info, event_kind::members, {}, std::move(text)});
-  tell_due(members_pace_);
+  if (text == reported_members_) return;  // a priority has changed, or a directory was bound
+  reported_members_ = text;
+  members_limiter_.offer({severity::info, event_kind::members, {}, std::move(text)});
+  emit_due(members_limiter_);
 }
 
 CONFMAN_DECL node_monitor::follower* node_monitor::find(node_id id) noexcept {
   for (follower& f : followers_)
-    if (f.watch.figures().id == id) return &f;
+    if (f.monitor.stats().id == id) return &f;
   return nullptr;
 }
 
 CONFMAN_DECL void node_monitor::sent(const message& m) noexcept {
   const auto* const beat = std::get_if<heartbeat>(&m.body);
   if (!beat || (beat->round & no_answer_needed) != 0) return;
-  if (follower* const f = find(m.to)) f->watch.asked(now_);
+  if (follower* const f = find(m.to)) f->monitor.asked(now_);
 }
 
 CONFMAN_DECL void node_monitor::received(node_id from, bool answers_heartbeat) noexcept {
   follower* const f = find(from);
   if (!f) return;
-  f->watch.heard(now_);
-  if (answers_heartbeat) f->watch.answered(now_);
+  f->monitor.heard(now_);
+  if (answers_heartbeat) f->monitor.answered(now_);
 }
 
 CONFMAN_DECL std::uint64_t node_monitor::used(queue_kind kind, const group& g) noexcept {
@@ -155,7 +155,7 @@ CONFMAN_DECL void node_monitor::look_at_queues(const group& g) noexcept {
   for (bounded_queue& q : queues_) {
     const bool full = q.kind == queue_kind::mailbox
                           ? mailbox_full_.load(std::memory_order_relaxed) && mailbox_full_.exchange(false)
-                          : used(q.kind, g) >= shown_.queues[static_cast<std::size_t>(q.kind)].bound;
+                          : used(q.kind, g) >= published_.queues[static_cast<std::size_t>(q.kind)].bound;
     q.was_full = q.was_full || full;
   }
 }
@@ -178,20 +178,20 @@ CONFMAN_DECL void node_monitor::end_turn(const group& g, const map_state& map, b
       look_at_disk(g);
       follow_disk();
       follow_queues();
-      tell_due(members_pace_);
+      emit_due(members_limiter_);
     }
   } catch (const std::bad_alloc&) {  // NOLINT(bugprone-empty-catch): a line in a log must not end the member
   }
-  show(g, map, running);
+  publish(g, map, running);
 }
 
 CONFMAN_DECL void node_monitor::follow_elections(const raft_core& core) noexcept {
   const bool stands = core.role() == role::candidate, leads = core.role() == role::leader;
-  if (stood_in_ && !(stands && core.term() == stood_in_)) {
-    if (!(leads && core.term() == stood_in_)) ++elections_lost_;
-    stood_in_ = {};
+  if (candidate_term_ && !(stands && core.term() == candidate_term_)) {
+    if (!(leads && core.term() == candidate_term_)) ++elections_lost_;
+    candidate_term_ = {};
   }
-  if (stands) stood_in_ = core.term();
+  if (stands) candidate_term_ = core.term();
   if (!core.leader() || core.term() == led_term_) return;
   led_term_ = core.term();
   ++leader_changes_;
@@ -203,35 +203,37 @@ CONFMAN_DECL void node_monitor::follow_leader(const raft_core& core) {
   const node_id leader = core.leader();
   if (leader) leader_seen_ = now_;
   const alarm::news news =
-      leaderless_.update(now_, leader_told_ && now_ - leader_seen_ >= 2 * election_timeout_);
+      leaderless_.update(now_, reported_leader_ && now_ - leader_seen_ >= 2 * election_timeout_);
   const auto name = [this](node_id id) {
     return "node " + std::to_string(id.value()) + (id == self_ ? " (this one)" : "");
   };
-  if (leader && (core.term() != term_told_ || news == alarm::news::ended)) {
+  if (leader && (core.term() != reported_term_ || news == alarm::news::ended)) {
     std::string what = name(leader) + " leads in term " + std::to_string(core.term().value());
-    if (leader_told_ && leader_told_ != leader) what += "; the previous leader was " + name(leader_told_);
-    leader_pace_.offer({severity::info, event_kind::leader, {}, std::move(what)});
-    leader_told_ = leader;
-    term_told_ = core.term();
+    if (reported_leader_ && reported_leader_ != leader)
+      what += "; the previous leader was " + name(reported_leader_);
+    leader_limiter_.offer({severity::info, event_kind::leader, {}, std::move(what)});
+    reported_leader_ = leader;
+    reported_term_ = core.term();
   } else if (news != alarm::news::none) {
-    leader_pace_.offer({severity::warning, event_kind::leader, errc::no_leader,
-                        "no leader for " + rough_time(now_ - leader_seen_) + "; the last leader was " +
-                            name(leader_told_) +
-                            ". Writes are waiting; check that a majority of the voters are running and can "
-                            "reach each other"});
+    leader_limiter_.offer(
+        {severity::warning, event_kind::leader, errc::no_leader,
+         "no leader for " + rough_time(now_ - leader_seen_) + "; the last leader was " +
+             name(reported_leader_) +
+             ". Writes are waiting; check that a majority of the voters are running and can "
+             "reach each other"});
   }
-  tell_due(leader_pace_);
+  emit_due(leader_limiter_);
 }
 
 CONFMAN_DECL void node_monitor::follow_followers(const raft_core& core, bool running) {
   for (follower& f : followers_) {
-    if (const progress* const known = running ? core.progress_of(f.watch.figures().id) : nullptr) {
-      const alarm::news news = f.watch.lead(now_, core.term(), core.commit(), *known);
-      if (news != alarm::news::none) f.pace.offer(lag_event(news, f.name, f.watch));
+    if (const progress* const known = running ? core.progress_of(f.monitor.stats().id) : nullptr) {
+      const alarm::news news = f.monitor.lead(now_, core.term(), core.commit(), *known);
+      if (news != alarm::news::none) f.limiter.offer(lag_event(news, f.name, f.monitor));
     } else {
-      f.watch.stop_leading();
+      f.monitor.stop_leading();
     }
-    tell_due(f.pace);
+    emit_due(f.limiter);
   }
 }
 
@@ -240,12 +242,12 @@ CONFMAN_DECL void node_monitor::follow_disk() {
   const alarm::news news = slow_disk_.update(now_, took.count() != 0);
   if (news == alarm::news::none) return;
   if (news == alarm::news::ended)
-    return tell_(
+    return emit_(
         {severity::info,
          event_kind::disk,
          {},
-         "the disk is fast again: no slow write for " + rough_time(calm_timeouts * election_timeout_)});
-  tell_({severity::warning, event_kind::disk, errc::timed_out,
+         "the disk is fast again: no slow write for " + rough_time(quiet_timeouts * election_timeout_)});
+  emit_({severity::warning, event_kind::disk, errc::timed_out,
          std::string(news == alarm::news::began ? "the disk is slow" : "the disk is still slow") +
              ": a write to the log has taken " + rough_time(took) + " or more, and the election timeout is " +
              rough_time(election_timeout_) +
@@ -258,12 +260,12 @@ CONFMAN_DECL void node_monitor::follow_queues() {
     if (news == alarm::news::none) continue;
     const std::string which = "the queue of " + std::string(q.holds);
     if (news == alarm::news::ended) {
-      tell_({severity::info, event_kind::bound, {}, which + " has room again"});
+      emit_({severity::info, event_kind::bound, {}, which + " has room again"});
       continue;
     }
-    tell_({severity::warning, event_kind::bound, errc::busy,
+    emit_({severity::warning, event_kind::bound, errc::busy,
            which + (news == alarm::news::began ? " is full" : " is still full") + " (the limit is options." +
-               q.option + " = " + std::to_string(shown_.queues[static_cast<std::size_t>(q.kind)].bound) +
+               q.option + " = " + std::to_string(published_.queues[static_cast<std::size_t>(q.kind)].bound) +
                "), so new requests fail as busy: check for a slow leader or slow followers, reduce the load, "
                "or raise that limit"});
   }
@@ -274,17 +276,17 @@ CONFMAN_DECL void node_monitor::follow_snapshots(const group& g, const group_own
     snapshot_ = *newest;
     snapshot_time_ =
         std::chrono::duration_cast<std::chrono::seconds>(std::chrono::microseconds(wall.wall_time()));
-    snapshot_trigger_.offer({severity::info,
+    snapshot_limiter_.offer({severity::info,
                              event_kind::snapshot,
                              {},
                              "a snapshot up to entry " + std::to_string(snapshot_.at.index.value()) +
                                  " was saved (" + std::to_string(snapshot_.bytes) + " bytes)"});
   }
-  tell_due(snapshot_trigger_);
+  emit_due(snapshot_limiter_);
 }
 
-CONFMAN_DECL void node_monitor::tell_due(event_pace& pace) {
-  if (std::optional<event> due = pace.take(now_)) tell_(*std::move(due));
+CONFMAN_DECL void node_monitor::emit_due(event_limiter& limiter) {
+  if (std::optional<event> due = limiter.take(now_)) emit_(*std::move(due));
 }
 
 // While the voters change, both the old and the new ones need their majority.
@@ -292,7 +294,7 @@ CONFMAN_DECL std::int64_t node_monitor::failure_tolerance(const configuration& m
   const auto spare = [this](const std::vector<member>& voters) {
     const auto healthy = std::count_if(voters.begin(), voters.end(), [this](const member& m) {
       const follower* const f = find(m.id);
-      return m.id == self_ || (f && f->watch.figures().healthy);
+      return m.id == self_ || (f && f->monitor.stats().healthy);
     });
     return static_cast<std::int64_t>(healthy) - static_cast<std::int64_t>(majority(voters.size()));
   };
@@ -300,37 +302,38 @@ CONFMAN_DECL std::int64_t node_monitor::failure_tolerance(const configuration& m
                          : spare(members.incoming);
 }
 
-CONFMAN_DECL void node_monitor::show(const group& g, const map_state& map, bool running) noexcept {
+CONFMAN_DECL void node_monitor::publish(const group& g, const map_state& map, bool running) noexcept {
   const raft_core& core = g.core();
   const std::lock_guard lock(mutex_);
-  shown_.running = running;
-  shown_.leader = running ? core.leader() : node_id{};
-  shown_.term = core.term();
-  shown_.failure_tolerance = shown_.is_leader() ? failure_tolerance(core.members()) : 0;
-  shown_.leader_changes = leader_changes_;
-  shown_.elections_won = elections_won_;
-  shown_.elections_lost = elections_lost_;
-  shown_.peers.clear();
-  for (const follower& f : followers_) shown_.peers.push_back(f.watch.figures());
+  published_.running = running;
+  published_.leader = running ? core.leader() : node_id{};
+  published_.term = core.term();
+  published_.failure_tolerance = published_.is_leader() ? failure_tolerance(core.members()) : 0;
+  published_.leader_changes = leader_changes_;
+  published_.elections_won = elections_won_;
+  published_.elections_lost = elections_lost_;
+  published_.peers.clear();
+  for (const follower& f : followers_) published_.peers.push_back(f.monitor.stats());
   for (const bounded_queue& q : queues_)
-    shown_.queues[static_cast<std::size_t>(q.kind)].used = used(q.kind, g);
-  shown_.disk_is_slow = slow_disk_.raised();
-  shown_.last_index = core.log().last_index();
-  shown_.commit_index = core.commit();
-  shown_.applied_index = core.applied();
-  shown_.snapshot_index = snapshot_.at.index;
-  shown_.snapshot_bytes = snapshot_.bytes;
-  shown_.snapshot_time = snapshot_time_;
-  shown_.sessions = map.session_count();
-  shown_.live_sessions = map.live().size();
-  shown_.queues[static_cast<std::size_t>(queue_kind::state)].used = shown_.map_bytes = map.state_bytes();
-  shown_.log_cache_bytes = core.log().bytes();
-  shown_.history_bytes = map.history_bytes();
+    published_.queues[static_cast<std::size_t>(q.kind)].used = used(q.kind, g);
+  published_.disk_is_slow = slow_disk_.raised();
+  published_.last_index = core.log().last_index();
+  published_.commit_index = core.commit();
+  published_.applied_index = core.applied();
+  published_.snapshot_index = snapshot_.at.index;
+  published_.snapshot_bytes = snapshot_.bytes;
+  published_.snapshot_time = snapshot_time_;
+  published_.sessions = map.session_count();
+  published_.live_sessions = map.live().size();
+  published_.queues[static_cast<std::size_t>(queue_kind::state)].used = published_.map_bytes =
+      map.state_bytes();
+  published_.log_cache_bytes = core.log().bytes();
+  published_.history_bytes = map.history_bytes();
 }
 
 CONFMAN_DECL metrics node_monitor::read() const {
   const std::lock_guard lock(mutex_);
-  return shown_;
+  return published_;
 }
 
 }  // namespace confman::detail

@@ -10,7 +10,7 @@
 #include <utility>
 
 #include "confman/detail/async/application_post.hpp"
-#include "confman/detail/monitor/event_line.hpp"
+#include "confman/detail/monitor/event_dispatcher.hpp"
 #include "confman/detail/node/node_base.hpp"
 #include "confman/detail/platform/fork_mark.hpp"
 
@@ -41,7 +41,8 @@ CONFMAN_DECL node_base::node_base(node_setup setup)
     : callbacks_(std::move(setup.callbacks)),
       own_callbacks_(setup.own_callbacks),
       invalid_(std::move(setup.invalid)),
-      events_(std::make_shared<event_line>(callbacks_, std::move(setup.on_event), std::move(setup.on_log))),
+      events_(
+          std::make_shared<event_dispatcher>(callbacks_, std::move(setup.on_event), std::move(setup.on_log))),
       queue_(setup.thread_name, {}, setup.threads) {}
 
 CONFMAN_DECL node_base::~node_base() {

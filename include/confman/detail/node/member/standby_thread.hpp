@@ -15,7 +15,7 @@ namespace confman::detail {
 // first one comes back. So a queue is never silent for longer than two looks.
 class standby_thread {
  public:
-  explicit standby_thread(std::chrono::microseconds look_each) noexcept : look_each_(look_each) {}
+  explicit standby_thread(std::chrono::microseconds poll_interval) noexcept : poll_interval_(poll_interval) {}
   standby_thread(const standby_thread&) = delete;
   standby_thread& operator=(const standby_thread&) = delete;
 
@@ -27,13 +27,13 @@ class standby_thread {
   // run() runs the queue until it is stopped, and lets `replaced` pass. Returns on both threads after that.
   template <class Run>
   void serve(Run run) {
-    if (occupied_.exchange(true) && !watch(false)) return;
+    if (occupied_.exchange(true) && !stand_by(false)) return;
     for (;;) {
       try {
         run();
         return end();
       } catch (const replaced& how) {
-        if (!watch(how.offers)) return;
+        if (!stand_by(how.offers)) return;
       }
     }
   }
@@ -56,11 +56,11 @@ class standby_thread {
   [[noreturn]] static void hand_back() { throw replaced{.offers = true}; }
 
  private:
-  static constexpr int looks_in_vain = 100;  // before it sleeps
+  static constexpr int max_idle_polls = 100;  // before it sleeps
 
   // True: this thread has the queue. False: that has ended.
   // An offer counts as a wait, so this thread takes the queue again if the other one doesn't come.
-  bool watch(bool offers) {
+  bool stand_by(bool offers) {
     std::unique_lock lock(mutex_);
     if (offers) {
       offered_ = ++turn_;
@@ -68,16 +68,16 @@ class standby_thread {
     }
     const auto called = [&] { return ended_ || (!offers && offered_ == turn_.load()); };
     std::uint64_t last = turn_.load();
-    for (int in_vain = 0; !ended_;) {
-      if (in_vain < looks_in_vain) {
-        changed_.wait_for(lock, look_each_, called);
+    for (int idle_polls = 0; !ended_;) {
+      if (idle_polls < max_idle_polls) {
+        changed_.wait_for(lock, poll_interval_, called);
       } else {
         asleep_ = true;
         if (turn_.load() == last) changed_.wait(lock, [&] { return called() || !asleep_; });
         asleep_ = false;
       }
       std::uint64_t turn = turn_.load(std::memory_order_acquire);
-      in_vain = turn == last ? in_vain + 1 : 0;
+      idle_polls = turn == last ? idle_polls + 1 : 0;
       const bool waits = turn % 2 == 1;
       const bool due = turn == last || (!offers && turn == offered_);
       if (waits && due && turn_.compare_exchange_strong(turn, turn + 1, std::memory_order_acq_rel))
@@ -101,7 +101,7 @@ class standby_thread {
     changed_.notify_one();
   }
 
-  const std::chrono::microseconds look_each_;
+  const std::chrono::microseconds poll_interval_;
   std::atomic<bool> occupied_{false};   // one thread runs the queue
   std::atomic<std::uint64_t> turn_{0};  // odd while that one waits; whoever makes it even has the queue
   std::atomic<bool> asleep_{false};

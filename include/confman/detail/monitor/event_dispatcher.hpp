@@ -23,10 +23,10 @@ namespace confman::detail {
 // Calls on_log, and for a failure then on_event, on the host's executor, one event at a time, in their order,
 // without a lock: they may do whatever a handler may, destroy the map included. What they throw is dropped:
 // an event that couldn't be logged stops nobody. Thread safety: all functions may be called from any thread.
-class event_line : public std::enable_shared_from_this<event_line> {
+class event_dispatcher : public std::enable_shared_from_this<event_dispatcher> {
  public:
-  event_line(asio::any_io_executor executor, std::function<void(const failure&)> on_event,
-             std::function<void(const event&)> on_log = {})
+  event_dispatcher(asio::any_io_executor executor, std::function<void(const failure&)> on_event,
+                   std::function<void(const event&)> on_log = {})
       : executor_(std::move(executor)), on_event_(std::move(on_event)), on_log_(std::move(on_log)) {}
 
   // Neither blocks. Dropped after silence(), and while max_waiting events wait for a host that takes none;
@@ -80,5 +80,5 @@ class event_line : public std::enable_shared_from_this<event_line> {
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/monitor/impl/event_line.ipp"
+#include "confman/detail/monitor/impl/event_dispatcher.ipp"
 #endif
