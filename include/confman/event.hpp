@@ -1,4 +1,4 @@
-// What a member tells its host's log: options.on_log.
+// A member passes these events to the application's log through options.on_log.
 #pragma once
 
 #include <array>
@@ -11,25 +11,25 @@
 namespace confman {
 
 enum class severity : std::uint8_t {
-  info,     // the cluster works as it should
-  warning,  // the member goes on, and somebody should look if it lasts
-  error,    // the member has ended, or can't do its work until somebody acts
+  info,     // The cluster works normally.
+  warning,  // The member continues, but an operator should investigate if the condition lasts.
+  error,    // The member has stopped, or cannot work until an operator acts.
 };
 inline constexpr std::size_t severity_count = 3;
 
-// What an event is about. Later versions add kinds at the end.
+// The kind says what an event is about. Later versions add kinds at the end.
 enum class event_kind : std::uint8_t {
-  life,      // this member starts or ends
-  leader,    // another member leads, or none
-  members,   // who belongs to the cluster, and where they are
-  peer,      // the connection to another member
-  lag,       // a follower is behind, or has caught up
-  disk,      // a slow, full or failing disk
-  snapshot,  // snapshots and backups
-  bound,     // a queue, the map or the number of connections has reached its bound
-  security,  // certificates, and what was not allowed
-  client,    // the connection of a client
-  host,      // options, settings and callbacks of the program that embeds the map
+  life,      // This member has started or stopped.
+  leader,    // The leader has changed, or there is none.
+  members,   // The event concerns the cluster's members or their addresses.
+  peer,      // The event concerns the connection to another member.
+  lag,       // A follower is behind, or has caught up.
+  disk,      // The disk is slow, full or failing.
+  snapshot,  // The event concerns a snapshot or a backup.
+  bound,     // A queue, the map or the number of connections has reached its limit.
+  security,  // The event concerns a certificate or a denied request.
+  client,    // The event concerns a client's connection.
+  host,      // The event concerns the application's options, settings or callbacks.
 };
 inline constexpr std::size_t event_kind_count = 11;
 
@@ -44,7 +44,7 @@ template <std::size_t Count, class Enum>
 
 }  // namespace detail
 
-// The value's name, as in the source; "unknown" for one of a later version.
+// Returns the enumerator's name, or "unknown" for a value from a later version.
 [[nodiscard]] constexpr std::string_view to_string(severity how) noexcept {
   constexpr std::array<std::string_view, severity_count> names{"info", "warning", "error"};
   return detail::name_in(names, how);
@@ -55,12 +55,12 @@ template <std::size_t Count, class Enum>
   return detail::name_in(names, kind);
 }
 
-// One line for the host's log.
+// An event is one line for the application's log.
 struct event {
   confman::severity severity = confman::severity::info;
   event_kind kind = event_kind::life;
-  std::error_code code{};  // nothing where all is well
-  std::string what{};      // one line for a person
+  std::error_code code{};  // The error, if the event reports one.
+  std::string what{};      // A one-line message for an operator.
 };
 
 }  // namespace confman

@@ -1,4 +1,4 @@
-// A member's metrics by the names and in the text format of Prometheus. docs/reference/metrics.md lists them.
+// These functions export a member's metrics to Prometheus. docs/reference/metrics.md lists the names.
 #pragma once
 
 #include <cstdint>
@@ -12,34 +12,34 @@
 
 namespace confman {
 
-// Names and values.
+// Each label is a name and a value.
 using metric_labels = std::vector<std::pair<std::string, std::string>>;
 
-// For the header Content-Type of an answer that holds to_prometheus().
+// The Content-Type of an HTTP response whose body comes from to_prometheus().
 inline constexpr std::string_view prometheus_content_type = "text/plain; version=0.0.4; charset=utf-8";
 
-// The whole answer to a scrape, whatever the locale. Every series gets `labels`, such as {{"cluster", "eu"}}.
-// Any label can be given: in its name what Prometheus doesn't allow becomes '_'; a name that confman uses
-// itself, that is reserved or that came before gets "exported_" in front; in its value bytes that are no
-// UTF-8, and control characters but the line feed, become U+FFFD. Threads: any.
+// Returns the response to a scrape in the Prometheus text format, whatever the locale. Any thread may call
+// it. Every series gets `labels`, such as {{"cluster", "eu"}}. In a label's name, invalid characters become
+// '_', and "exported_" is prepended if the name is reserved, repeated or used by confman. In its value,
+// invalid UTF-8 and control characters other than newline become U+FFFD.
 [[nodiscard]] CONFMAN_DECL std::string to_prometheus(const metrics& m, const metric_labels& labels = {});
 
-// One series before it is text, for a metrics library of your own: see examples/metrics.
+// This struct holds one series as data, for your own metrics library; see examples/metrics.
 struct metric_series {
   metric_labels labels;
-  double value = 0;  // of a counter or a gauge
-  histogram times;   // of a histogram
+  double value = 0;  // The value of a counter or a gauge.
+  histogram times;   // The value of a histogram.
 };
-// All series of one name.
+// A family holds all series that have one name.
 struct metric_family {
   enum class kind : std::uint8_t { counter, gauge, histogram };
 
-  std::string_view name;  // a literal, as is the next
+  std::string_view name;  // `name` and `help` refer to string literals, so they never dangle.
   std::string_view help;
   kind type = kind::gauge;
-  std::vector<metric_series> series;  // none where this member can't know, as a follower can't others' lag
+  std::vector<metric_series> series;  // It is empty if the value is unknown, as lag is on a follower.
 };
-// Always the same families, in the same order.
+// Returns the metrics as data. The result always has the same families in the same order.
 [[nodiscard]] CONFMAN_DECL std::vector<metric_family> metric_families(const metrics& m);
 
 }  // namespace confman

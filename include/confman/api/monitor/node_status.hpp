@@ -1,4 +1,4 @@
-// What a node says of itself.
+// status() returns this description of a member or a reader.
 #pragma once
 
 #include "confman/api/core/configuration.hpp"
@@ -7,23 +7,22 @@
 
 namespace confman {
 
-// A moment of a node's life, for people and health checks. Fields may be of slightly different moments.
+// The status serves operators and health checks. Its fields may be sampled at slightly different times.
 struct node_status {
   node_id id;
   confman::role role = confman::role::follower;
-  node_id leader;  // 0: none known
+  node_id leader;  // The leader, or 0 if none is known.
   term_t term;
-  log_index last;    // of the log
-  log_index stable;  // durable here
-  log_index commit;
-  log_index applied;
+  log_index last;     // The last entry in the log.
+  log_index stable;   // The last entry that is durable on this member.
+  log_index commit;   // The last entry that is known to be committed.
+  log_index applied;  // The last entry that reads can see.
   bool running = false;
-  log_index first;        // the oldest entry that the log in memory holds
-  log_index snapshot;     // what the newest durable snapshot contains; 0: there is none
-  configuration members;  // the effective one
-  bool change_under_way = false;
-  node_id
-      refused_by;  // a member that refuses this data directory, because this id is bound to another; 0: none
+  log_index first;                // The oldest log entry that is in memory.
+  log_index snapshot;             // The last entry in the newest durable snapshot, or 0 if there is none.
+  configuration members;          // The effective configuration, which may not be committed yet.
+  bool change_under_way = false;  // A membership change is in progress.
+  node_id refused_by;             // A member that says this id is bound to another data directory, or 0.
 };
 
 }  // namespace confman
