@@ -111,7 +111,7 @@ struct queue_use {
 struct peer_metrics {
   node_id id;
   bool voter = false;
-  // The state of this member's connection to the peer. Both fields need metrics::counts_connections.
+  // The state and the traffic of this member's connection to the peer; see metrics::counts_connections.
   bool connected = false;
   std::uint64_t sent_bytes = 0;
   // The round-trip times of heartbeats, measured while this member was the leader.
@@ -194,12 +194,12 @@ struct metrics {
   std::uint64_t watch_history_bytes = 0;  // The size that options.watch_history_bytes limits.
 
   // --- connections ---
-  // False with a transport of your own: then this part, and peers' `connected` and `sent_bytes`, are empty.
+  // It is false with a custom transport. This section, `connected` and `sent_bytes` are then empty or 0.
   bool counts_connections = false;
   std::uint64_t member_connections = 0;
   std::uint64_t client_connections = 0;
   std::vector<refused_connections> connections_refused;  // The count for every reason, even if it is 0.
-  // The Unix times when this member's certificate and the first CA certificate expire, or 0 without TLS.
+  // The Unix times of expiry of this member's certificate and of the CA that expires first; 0 without TLS.
   std::chrono::seconds certificate_expiry{0};
   std::chrono::seconds authority_expiry{0};
 

@@ -1,4 +1,4 @@
-// status() returns this description of a member or a reader.
+// config_map::status() returns this description of a member.
 #pragma once
 
 #include "confman/api/core/configuration.hpp"

@@ -1,4 +1,4 @@
-// The way of callbacks to the host's executors.
+// This function posts callbacks to the application's executors.
 #pragma once
 
 #include <asio/post.hpp>
@@ -6,8 +6,8 @@
 
 namespace confman::detail {
 
-// As asio::post(). False: the executor threw, and `work` is destroyed. A host's own pool may do so once it is
-// shut down; on a thread of the map's own nobody could catch it, and the host's trouble would end the member.
+// Posts `work`. If the executor throws, as a thread pool may after its shutdown, this function destroys
+// `work` and returns false. On a library thread the exception would otherwise stop the member.
 template <class Executor, class Work>
 bool post_to_application(const Executor& executor, Work&& work) noexcept {
   try {

@@ -1,4 +1,4 @@
-// Work that may take long, on a thread of its own, one piece after the other.
+// This class runs slow jobs, one after the other, on a thread that it starts on demand.
 #pragma once
 
 #include <asio/any_io_executor.hpp>
@@ -13,17 +13,17 @@
 
 namespace confman::detail {
 
-// Thread safety: all methods may be called from any thread, close() not from the thread itself.
+// Thread safety: any thread may call any function, except that a job must not call close().
 class background_thread {
  public:
-  // `name`: see name_this_thread().
+  // name_this_thread() states the limits of `name`.
   explicit background_thread(const char* name) noexcept : name_(name) {}
   background_thread(const background_thread&) = delete;
   background_thread& operator=(const background_thread&) = delete;
   ~background_thread() { close(); }
 
-  // Runs work() on the thread, then done(its result) on `executor`; done(failure) if there can be no thread.
-  // False: it was not taken, after close().
+  // Runs work() on the thread, then done(result) on `executor`. If the thread cannot be created, `done`
+  // receives a failure. After close() this function does nothing and returns false.
   template <class Work, class Done>
   bool run(const asio::any_io_executor& executor, Work work, Done done) {
     const std::lock_guard lock(mutex_);
@@ -42,7 +42,7 @@ class background_thread {
     return true;
   }
 
-  // The same without an answer. False also if there can be no thread.
+  // Runs work() on the thread. It returns false after close(), or if the thread cannot be created.
   template <class Work>
   bool run(Work work) {
     const std::lock_guard lock(mutex_);
@@ -50,14 +50,14 @@ class background_thread {
     asio::post(*thread_, std::move(work));
     return true;
   }
-  // Destroys on the thread what takes long to destroy; at once if run() doesn't take it.
+  // Destroys a large object on the thread, or at once if the thread is unavailable.
   template <class Memory>
   void destroy(Memory memory) {
     (void)run([memory = std::move(memory)] {});
   }
 
-  // Waits for all work that was taken, which should end early by then; nothing is posted any more once it has
-  // returned. Nothing is dropped: somebody may wait for each `done`.
+  // Waits for all accepted jobs, which the caller should have cancelled. It drops none, because a caller may
+  // wait for each `done`. Nothing is posted after it has returned.
   CONFMAN_DECL void close();
 
  private:

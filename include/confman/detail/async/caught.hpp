@@ -1,4 +1,4 @@
-// Exceptions of work on threads of the map's own, where nobody else would catch them.
+// These functions convert exceptions on the library's threads into failures.
 #pragma once
 
 #include <exception>
@@ -19,8 +19,8 @@ namespace confman::detail {
       std::string("this process can create no more threads; raise its limits (") + remedy.thread_limit + ")"};
 }
 
-// Returns work(), or what it threw as a failure: `task` says what was tried, as "to write to the log". A lack
-// of memory ends in errc::not_enough_memory of the standard library.
+// Returns work(), or its exception as a failure. `task` describes the work for the message, as in "to write
+// to the log". std::bad_alloc becomes std::errc::not_enough_memory.
 template <class Work>
 [[nodiscard]] auto caught(const char* task, Work&& work) -> decltype(work()) {
   try {
@@ -35,7 +35,7 @@ template <class Work>
   }
 }
 
-// Inside a catch block: why this node has stopped.
+// Converts the exception that is being handled into the reason why the node has stopped.
 [[nodiscard]] inline failure what_was_thrown(node_id self) {
   const auto say = [self](std::errc code, const std::string& why) {
     return failure(std::make_error_code(code),

@@ -36,8 +36,7 @@ class completion {
   using result_type = Result;
 
   virtual void finish(failure error, Result value) = 0;
-  // The call's owner is being destroyed. A blocked caller receives `why`, and a handler is destroyed
-  // uncalled.
+  // Ends the call because its owner is being destroyed. A blocked caller gets `why`; a handler is destroyed.
   virtual void drop(errc why) noexcept { finish({why, {}}, {}); }
 
  protected:

@@ -1,4 +1,4 @@
-// Threads that block until the queue has their answers, and are woken many at a time.
+// These classes block callers until their results are ready, and wake many of them with one system call.
 #pragma once
 
 #include <atomic>
@@ -11,30 +11,30 @@
 
 namespace confman::detail {
 
-// Opens once. Latches that are made one after the other share a futex, in which each has a bit of its own, so
-// that one call wakes the callers of a whole batch and nobody else.
-// Thread safety: all functions may be called from any thread.
+// A latch opens once. Consecutively created latches share a futex, in which each has its own bit, so one call
+// wakes exactly the callers of a batch.
+// Thread safety: any thread may call any function.
 class latch {
  public:
   CONFMAN_DECL latch() noexcept;
 
-  // A thread that finds the latch open sees all that this thread has written before.
+  // Opens the latch. A thread that finds it open sees all earlier writes of this thread.
   CONFMAN_DECL void open() noexcept;
-  // False: it is still closed after `limit`.
+  // Returns false if the latch is still closed after `limit`.
   [[nodiscard]] CONFMAN_DECL bool wait_for(std::chrono::milliseconds limit) const noexcept;
   CONFMAN_DECL void wait() const noexcept;
 
  private:
-  futex* futex_;  // outlives all latches
+  futex* futex_;  // It outlives all latches.
   std::uint32_t bit_;
   std::atomic<bool> open_{false};
 };
 
-// A latch with the answer that its threads wait for.
+// A rendezvous is a latch that carries a result to the waiting threads.
 template <class Answer>
 class rendezvous {
  public:
-  // Once.
+  // Call this at most once.
   void set(Answer answer) {
     answer_ = std::move(answer);
     answered_.open();
@@ -43,7 +43,7 @@ class rendezvous {
     answered_.wait();
     return answer_;
   }
-  // The answer, or `late` when there is none in time.
+  // Returns the answer, or `late` if there is none within `limit`.
   [[nodiscard]] Answer wait_for(std::chrono::milliseconds limit, Answer late) const {
     if (answered_.wait_for(limit)) return answer_;
     return late;
@@ -54,7 +54,7 @@ class rendezvous {
   Answer answer_{};
 };
 
-// While one lives, latches that this thread opens may wake their threads as late as its destructor.
+// While this guard exists, latches that its thread opens may delay their wake-ups until its destructor.
 class wake_batch {
  public:
   CONFMAN_DECL wake_batch() noexcept;

@@ -1,5 +1,5 @@
-// The way from any thread to the group's queue: a stack taken whole, so that a submission costs one
-// compare-exchange and only a thread that finds it empty has to wake the consumer.
+// A mailbox passes items from any thread to one consumer. It is a lock-free stack that the consumer takes
+// whole, so a push costs one compare-exchange, and only the first push must wake the consumer.
 #pragma once
 
 #include <atomic>
@@ -8,9 +8,8 @@
 
 namespace confman::detail {
 
-// Item must have a member `Item* next_item`. Any thread pushes, one thread at a time takes. Items are not
-// owned. Pushing and taking are sequentially consistent, so that an owner may pair them with flags of its
-// own.
+// `Item` must have a field `Item* next_item`. The mailbox does not own its items. Any thread may push, and
+// one at a time may take. Both are sequentially consistent, so an owner may pair them with its own flags.
 template <class Item>
 class mailbox {
  public:
@@ -20,8 +19,7 @@ class mailbox {
 
   enum class pushed { full, first, behind_others };
 
-  // `first`: the mailbox was empty, the caller must see to it that take() is called. `full`: nothing
-  // happened.
+  // After `first`, the caller must arrange a call of take(). After `full`, the item is not in the mailbox.
   [[nodiscard]] pushed push(Item& item) noexcept {
     if (waiting_.fetch_add(1) >= capacity_) {
       waiting_.fetch_sub(1, std::memory_order_relaxed);
@@ -29,17 +27,17 @@ class mailbox {
     }
     return link(item);
   }
-  // For what must not be refused (acknowledgements, cancellation): room is always kept for it.
+  // Pushes an item even beyond the capacity. Acknowledgements and cancellations must not be refused.
   [[nodiscard]] pushed push_always(Item& item) noexcept {
     waiting_.fetch_add(1, std::memory_order_relaxed);
     return link(item);
   }
 
-  // Items that wait, with those that are just being pushed.
+  // Returns the number of items, including those whose push is in progress.
   [[nodiscard]] std::size_t size() const noexcept { return waiting_.load(); }
 
-  // Calls visit(item) for everything pushed so far, oldest first. The item may be destroyed by it. If it
-  // throws, the rest is back in the mailbox; the caller must see to it that it is taken.
+  // Calls visit(item) for each item, oldest first, and returns their number. `visit` may destroy the item. If
+  // it throws, the remaining items return to the mailbox, and the caller must arrange another take().
   template <class Visitor>
   std::size_t take(Visitor&& visit) {
     Item* newest = head_.exchange(nullptr);

@@ -1,4 +1,4 @@
-// An event loop with threads of the library's own.
+// This class is an event loop whose threads belong to the library.
 #pragma once
 
 #include <asio/executor_work_guard.hpp>
@@ -15,30 +15,28 @@
 
 namespace confman::detail {
 
-// The threads begin with start(), so that a fork before it does no harm, and end with finish(), stop() or
-// this object; the context lives as long as a keep_alive() is held. Must not be destroyed where forked() is
-// true: see keep_for_ever(). Thread safety: all functions may be called from any thread, finish() and the
-// destructor from one at a time.
+// The threads run from start() until finish(), stop() or the destructor, so a fork before start() is
+// harmless. The object must not be destroyed if forked() is true; see keep_for_ever().
+// Thread safety: any thread may call any function, but only one at a time finish() or the destructor.
 class owned_context {
  public:
-  // `name`: of the threads, at most 15 characters. `thrown`: called on one within the catch block of what a
-  // handler throws; then the loop goes on. Without it that ends the process.
+  // `name` is the threads' name, of at most 15 characters. If a handler throws, `thrown` is called inside the
+  // catch block, and the loop continues. Without `thrown`, the exception ends the process.
   CONFMAN_DECL explicit owned_context(const char* name, std::function<void()> thrown = {}, int threads = 1);
   owned_context(const owned_context&) = delete;
   owned_context& operator=(const owned_context&) = delete;
-  CONFMAN_DECL ~owned_context();  // finish()
+  CONFMAN_DECL ~owned_context();  // It calls finish().
 
-  // Starts the threads, each of which calls body(context), unless they were started before. False: that was
-  // before a fork, or finish() was called.
+  // Starts the threads unless they were started before. Each calls body(context). It returns false in a child
+  // that was forked after the start, or if finish() has preceded the first start.
   CONFMAN_DECL bool start(std::function<void(asio::io_context&)> body);
-  // The same with context.run().
+  // Starts the threads with a body that calls context.run().
   CONFMAN_DECL bool start();
-  // Runs what is pending, then ends the threads. Called on one of them, it returns first, and what is pending
-  // runs afterwards.
+  // Runs the pending handlers, then ends the threads. If one of these threads calls it, it does not wait.
   CONFMAN_DECL void finish();
-  // Waits until stop() was called and the threads have ended; not on one of them.
+  // Waits until the threads have ended. If one of these threads calls it, it detaches them instead.
   CONFMAN_DECL void join();
-  // Ends the loop after the handler that runs now.
+  // Ends the loop after the current handler.
   CONFMAN_DECL void stop();
 
   [[nodiscard]] bool forked() const noexcept {
@@ -46,7 +44,7 @@ class owned_context {
   }
   [[nodiscard]] asio::io_context::executor_type get_executor() { return context_->get_executor(); }
   [[nodiscard]] CONFMAN_DECL bool running_in_this_thread() const noexcept;
-  // Objects of this context hold on to this, so that they can be destroyed safely.
+  // Returns a pointer that keeps the context alive. Its I/O objects hold one until they are destroyed.
   [[nodiscard]] std::shared_ptr<asio::io_context> keep_alive() const noexcept { return context_; }
 
  private:
@@ -54,10 +52,10 @@ class owned_context {
   const std::function<void()> thrown_;
   std::shared_ptr<asio::io_context> context_;
   asio::executor_work_guard<asio::io_context::executor_type> work_;
-  std::mutex mutex_;  // of start() and finish()
+  std::mutex mutex_;  // It serializes start() and finish().
   bool finished_ = false;
   std::atomic<bool> started_{false};
-  fork_mark mark_;  // written once, before started_
+  fork_mark mark_;  // It is written once, before started_ is set.
   std::vector<std::thread> threads_;
 };
 

@@ -1,4 +1,4 @@
-// Makes untrusted text safe to show in an error, a log or a terminal. Every layer uses these functions.
+// These functions make untrusted text safe to show in an error, a log or a terminal. Every layer uses them.
 #pragma once
 
 #include <cstddef>
@@ -23,10 +23,10 @@ inline constexpr std::size_t max_what_bytes = 4096;
 
 struct utf8_character {
   char32_t code = 0;
-  std::size_t bytes = 0;  // 0: the text is empty, or doesn't begin with UTF-8
+  std::size_t bytes = 0;  // It is 0 if the text is empty or does not begin with valid UTF-8.
 };
 
-// The character at the start of `text`. Overlong forms, surrogates and codes above U+10FFFF aren't UTF-8.
+// Decodes the first character of `text`. Overlong forms, surrogates and codes above U+10FFFF are invalid.
 [[nodiscard]] inline utf8_character decode_utf8(std::string_view text) noexcept {
   if (text.empty()) return {};
   const auto first = static_cast<unsigned char>(text[0]);
@@ -44,7 +44,7 @@ struct utf8_character {
   return {code, size};
 }
 
-// Bytes of the character at the start of `text`; 0 if it isn't UTF-8, or is a control character.
+// Returns the size of the first character of `text`, or 0 if it is invalid or a control character.
 [[nodiscard]] inline std::size_t printable_bytes(std::string_view text) noexcept {
   const utf8_character c = decode_utf8(text);
   return c.code < 0x20 || (c.code >= 0x7f && c.code < 0xa0) ? 0 : c.bytes;

@@ -1,4 +1,4 @@
-// The blocking disk on a thread of its own: a slow sync never stops heartbeats.
+// These classes run blocking disk I/O on separate threads, so that a slow sync never delays heartbeats.
 #pragma once
 
 #include <asio/any_io_executor.hpp>
@@ -31,19 +31,16 @@
 
 namespace confman::detail {
 
-// A thread beside the disk's own that makes the next segment and watches the directory, so that neither
-// waits for the other.
-
-// Has a thread of its own from its construction to its destruction, which waits for the step under way. It
-// wakes every two seconds, and more often only while a segment is being made.
+// This class prepares the next log segment and checks that the data directory still exists. It has its own
+// thread, so that this work and log writes do not wait for each other. The thread wakes every two seconds,
+// and more often while it prepares a segment. The destructor waits for the current step.
 //
-// Storage: wants_preparation(), prepare() and check_place(), callable beside its other functions, see log.
+// `Storage` must allow wants_preparation(), prepare() and check_place() concurrently with other calls.
 template <class Storage>
 class segment_preallocator {
  public:
-  // tell(what, ends) is called on that thread: the directory is gone (`ends`, at most once), or the next
-  // segment can't be made yet. `storage` must outlive this. Throws std::system_error if there can be no more
-  // threads.
+  // The thread calls notify(what, fatal) if the directory is gone (fatal, at most once), or if the segment
+  // cannot be prepared. `storage` must outlive this object. Without a thread it throws std::system_error.
   segment_preallocator(Storage& storage, std::function<void(const failure& what, bool fatal)> notify)
       : storage_(storage), notify_(std::move(notify)), thread_([this] { run(); }) {}
   segment_preallocator(const segment_preallocator&) = delete;
@@ -57,7 +54,7 @@ class segment_preallocator {
     thread_.join();
   }
 
-  // The disk's thread calls this after each write. It costs two loads, unless a segment has to be made.
+  // The writing thread calls this after each write. It costs two loads, unless a segment is needed.
   void wrote() {
     if (!storage_.wants_preparation() || !idle_.load()) return;
     {
@@ -70,10 +67,10 @@ class segment_preallocator {
  private:
   using clock = std::chrono::steady_clock;
   static constexpr std::chrono::milliseconds check_interval{2000};
-  // Between two steps while there is time: some 25 MB/s.
+  // Unless the segment is urgent, this pause between steps limits the rate to about 25 MB/s.
   static constexpr std::chrono::milliseconds step_pause{10};
 
-  // Without memory nothing is done this time: the log makes what it needs itself, and says what it lacks.
+  // If memory runs out, the step is skipped. The log then creates the segment itself, or reports the error.
   preparation step(clock::time_point& next_check) noexcept {
     try {
       if (clock::now() >= next_check) {
@@ -92,7 +89,7 @@ class segment_preallocator {
     }
   }
 
-  // Tells of the same trouble only once.
+  // Reports a problem, unless it repeats the previous one.
   void report_once(const failure& trouble) {
     if (!trouble || !notify_ || std::exchange(reported_, trouble.what) == trouble.what) return;
     notify_(
@@ -130,22 +127,21 @@ class segment_preallocator {
   std::condition_variable wake_;
   std::atomic<bool> idle_{false};
   bool ended_ = false;
-  std::thread thread_;  // last: it uses the others
+  std::thread thread_;  // It comes last, because it uses the other fields.
 };
 
-// Storage: append(const write_batch&) and sync(), see storage/concepts.hpp. One write at a time. A
-// segment_preallocator does the work that a log can have done on another thread. A Batch of another type
-// has seq and empty(), too.
+// This class owns the storage and the disk thread, and performs one write at a time. `Storage` has append()
+// and sync(); see storage/concepts.hpp. `Batch` has `seq` and empty(). Jobs after close() are dropped.
 template <class Storage, class Batch = write_batch>
 class disk_queue {
  public:
-  // done(seq, failure) runs on `executor` after each write.
+  // This callback receives the result of a write.
   using completion = std::function<void(write_seq, failure)>;
-  // Called with news that no request asked for. `ends`: nothing that is written from now on counts.
+  // This callback receives unsolicited failures. After a `fatal` one, no further write is durable.
   using notice = std::function<void(const failure& what, bool fatal)>;
 
-  // Starts the thread, runs open() on it, then opened(result) on `executor`. What open() throws is its
-  // failure.
+  // Starts the thread, runs open_storage() on it, then opened(failure) on `executor`. An exception of
+  // open_storage() becomes that failure.
   template <class Open, class Opened>
   void open(const asio::any_io_executor& executor, Open open_storage, Opened opened) {
     const std::lock_guard lock(mutex_);
@@ -167,9 +163,8 @@ class disk_queue {
     });
   }
 
-  // From now on tell(what, ends) runs on `executor` when the data directory is gone (directory_lost, ends),
-  // when a write waits for a free descriptor, or when the next part of the log can't be prepared. Nothing is
-  // posted after close().
+  // Registers notify(what, fatal), which runs on `executor` until close(). It reports a lost data directory
+  // (fatal), a write that waits for a file descriptor, and a log segment that cannot be prepared.
   void on_notice(const asio::any_io_executor& executor, notice notify) {
     const std::lock_guard lock(notice_mutex_);
     notice_ = [executor, notify = std::make_shared<notice>(std::move(notify))](const failure& what,
@@ -180,7 +175,7 @@ class disk_queue {
     if (lost_) notice_(lost_, true);
   }
 
-  // Dropped after close(). Precondition: open() succeeded.
+  // Writes and syncs the batch on the disk thread, then runs `done` on `executor`. The storage must be open.
   void write(const asio::any_io_executor& executor, Batch&& batch, completion done) {
     on_thread([this, executor, batch = std::move(batch), done = std::move(done)]() mutable {
       failure error = write_with_retry(batch);
@@ -188,31 +183,31 @@ class disk_queue {
       asio::post(executor, [done = std::move(done), seq, error = std::move(error)]() mutable {
         done(seq, std::move(error));
       });
-      batch = {};  // payloads are freed here, off the queue
+      batch = {};  // This frees the payloads here instead of on the Raft thread.
     });
   }
 
-  // The same on the caller's thread, which waits for the disk.
+  // Writes and syncs the batch on the calling thread.
   [[nodiscard]] failure write_here(const Batch& batch) noexcept {
     try {
       return write_with_retry(batch);
     } catch (const std::bad_alloc&) {
-      return {errc::storage_failed, "out of memory"};  // short enough to need none
+      return {errc::storage_failed, "out of memory"};  // This message needs no allocation.
     }
   }
-  // To wait for a small write costs less than to let the thread do it: nothing else is to be done there, and
-  // none of the latest writes took long.
+  // Returns true if the disk thread is idle and no recent write was slow. A small write then costs less on
+  // the calling thread than on the disk thread.
   [[nodiscard]] bool quick() const noexcept {
     return jobs_.load(std::memory_order_relaxed) == 0 && slow_.load(std::memory_order_relaxed) == 0;
   }
 
-  // Any thread.
+  // Copies the disk's metrics into `m`. Any thread may call it.
   void read_into(metrics& m) const noexcept {
     m.disk_sync_duration = syncs_.read();
     m.log_bytes = stored_bytes_.load(std::memory_order_relaxed);
   }
 
-  // Reads entries from the log on disk; done(entries or failure) runs on `executor`. Dropped after close().
+  // Reads log entries on the disk thread, then runs done(entries or failure) on `executor`.
   template <class Fetch = entry_fetch, class Done>
   void read(const asio::any_io_executor& executor, const Fetch& what, Done done) {
     on_thread([this, executor, what, done = std::move(done)]() mutable {
@@ -228,15 +223,14 @@ class disk_queue {
       });
     });
   }
-  // The same on this thread, for storage that doesn't block.
+  // Reads log entries on the calling thread, for a storage that does not block.
   [[nodiscard]] result<std::vector<entry>> read_now(const entry_fetch& what) {
     const std::lock_guard lock(mutex_);
     if (closed_) return failure(errc::stopped, "the member is shutting down: its log is closed");
     return storage_->read(what.from, what.last, what.max_bytes);
   }
 
-  // Lets the storage do what it wants to do while nothing waits; done(more or failure) runs on `executor`.
-  // Dropped after close().
+  // Runs the storage's idle maintenance, then done(whether more remains, or a failure) on `executor`.
   template <class Done>
   void maintain(const asio::any_io_executor& executor, Done done) {
     on_thread([this, executor, done = std::move(done)]() mutable {
@@ -249,15 +243,14 @@ class disk_queue {
     });
   }
 
-  // Writes on this thread, for storage that doesn't block. Returns nothing after close(), when the write is
-  // dropped.
+  // Writes on the calling thread, for a storage that does not block. After close() it returns nothing.
   [[nodiscard]] std::optional<failure> write_now(const Batch& batch) {
     const std::lock_guard lock(mutex_);
     if (closed_) return std::nullopt;
     return append_and_sync(batch);
   }
 
-  // Makes a write that waits for a free descriptor fail now, since nobody needs it any more. Any thread.
+  // Fails a write that waits for a file descriptor, because the node is stopping. Any thread may call it.
   void stop_waiting() {
     {
       const std::lock_guard lock(waiting_mutex_);
@@ -266,9 +259,9 @@ class disk_queue {
     waiting_.notify_all();
   }
 
-  // Waits for the write in flight, drops what wasn't begun, writes `last`, unless it's empty, and closes the
-  // storage. Nothing depends on that last write, so nobody hears whether it failed. Any thread but the
-  // disk's; after it nothing is posted to `executor` any more.
+  // Waits for the current job, drops the queued ones, writes `last` unless it is empty, and closes the
+  // storage. Nothing depends on `last`, so its failure is ignored. Any thread but the disk thread may call
+  // this function. Nothing is posted after it has returned.
   void close(const Batch& last = {}) {
     stop_waiting();
     const std::lock_guard lock(mutex_);
@@ -277,18 +270,17 @@ class disk_queue {
       thread_->stop();
       thread_->join();
     }
-    thread_.reset();  // with what it never began: its completions own the node, which owns this
+    thread_.reset();  // This destroys queued jobs, whose callbacks may own the node that owns this object.
     const std::lock_guard storage_lock(storage_mutex_);
     preallocator_.reset();
     if (storage_ && !last.empty() && !gone_)
       (void)caught("to write to the log", [&] { return append_and_sync(last); });
-    // Leaves a note that the last batch was synced: damage to it while the node is down can't pass for a torn
-    // tail.
+    // This records that the last batch was synced, so later damage to it is not mistaken for a torn write.
     if constexpr (requires(Storage & s) { s.maintain(); })
       if (storage_) (void)caught("to maintain the log", [&] { return storage_->maintain(); });
     storage_.reset();
     const std::lock_guard notice_lock(notice_mutex_);
-    notice_ = nullptr;  // it may own the node, too
+    notice_ = nullptr;  // The callback may own the node, too.
   }
 
   ~disk_queue() { close(); }
@@ -306,7 +298,7 @@ class disk_queue {
     }
   }
 
-  // Runs job() on the thread, if that isn't closed.
+  // Runs job() on the disk thread, unless close() was called.
   template <class Job>
   void on_thread(Job job) {
     const std::lock_guard lock(mutex_);
@@ -337,7 +329,7 @@ class disk_queue {
       stored_bytes_.store(storage_->stored_bytes(), std::memory_order_relaxed);
   }
 
-  // On the thread that waits for the disk.
+  // Writes and syncs the batch. If the process has no free file descriptor, it waits and retries.
   [[nodiscard]] failure write_with_retry(const Batch& batch) {
     if (gone_.load(std::memory_order_relaxed)) {
       const std::lock_guard lock(notice_mutex_);
@@ -358,14 +350,14 @@ class disk_queue {
     failure error = caught("to write to the log", [&] { return append_and_sync(batch); });
     if constexpr (preallocates) {
       if (preallocator_) preallocator_->wrote();
-      // Without its directory any step may be the one that fails.
+      // If the directory is gone, any step can fail, so the lost directory is reported as the cause.
       if (error)
         if (failure lost = storage_->check_place()) return lost;
     }
     return error;
   }
 
-  // Any thread.
+  // Passes a notice to the callback, or saves it until on_notice(). Any thread may call it.
   void notify(const failure& what, bool fatal) {
     const std::lock_guard lock(notice_mutex_);
     if (fatal) {
@@ -379,26 +371,26 @@ class disk_queue {
   }
 
   static constexpr std::chrono::milliseconds long_wait{2};
-  static constexpr int remembered = 8;  // writes after a long one
+  static constexpr int remembered = 8;  // The disk counts as slow for this many writes after a long one.
 
   std::unique_ptr<Storage> storage_;
-  std::mutex storage_mutex_;  // the storage
+  std::mutex storage_mutex_;
   std::atomic<int> jobs_{0};
   std::atomic<int> slow_{0};
   shared_histogram syncs_;
   std::atomic<std::uint64_t> stored_bytes_{0};
-  std::mutex mutex_;  // close() comes from any thread
+  std::mutex mutex_;  // It is needed because any thread may call close().
   bool closed_ = false;
   std::mutex notice_mutex_;
   notice notice_;
-  failure early_;                  // the last notice before on_notice()
-  failure lost_;                   // why the directory is gone
-  std::atomic<bool> gone_{false};  // the directory; see lost_
+  failure early_;                  // The last notice before on_notice().
+  failure lost_;                   // The failure that reported the lost directory.
+  std::atomic<bool> gone_{false};  // It is true once lost_ is set.
   std::mutex waiting_mutex_;
   std::condition_variable waiting_;
   bool waits_cancelled_ = false;
-  std::unique_ptr<preallocator> preallocator_;  // from open() on
-  std::unique_ptr<asio::thread_pool> thread_;   // likewise
+  std::unique_ptr<preallocator> preallocator_;  // open() creates these last two fields.
+  std::unique_ptr<asio::thread_pool> thread_;
 };
 
 }  // namespace confman::detail

@@ -1,4 +1,4 @@
-// The state after a restart: the newest snapshot, and what the log holds beyond it.
+// After a restart, this function applies the committed entries that follow the newest snapshot.
 #pragma once
 
 #include <atomic>
@@ -12,10 +12,10 @@
 
 namespace confman::detail {
 
-// Applies to `map` what recovery has left on the disk (recovered_log::left), a few megabytes at a time, and
-// calls `applied(entry, result)` for each. Preconditions: check_recovered() has found no failure, and `map`
-// is the state of found.snapshot, or empty without one. Errors: log_diverged, format_unsupported, stopped
-// (`cancelled` was set), and those of Storage::read().
+// Applies the entries that recovery has left on disk (recovered_log::left) to `map`, a few megabytes at a
+// time, and calls applied(entry, result) for each. check_recovered() must have succeeded, and `map` must hold
+// found.snapshot, or be empty if there is none. It fails with log_diverged, log_damaged, format_unsupported,
+// stopped (if `cancelled` is set), or an error of Storage::read().
 template <class Storage, class Applied>
 [[nodiscard]] result<executed_entries> replay_committed(Storage& storage, const recovered_log& found,
                                                         map_state& map, const std::atomic<bool>& cancelled,
@@ -33,8 +33,7 @@ template <class Storage, class Applied>
     if (!read) return read.error();
     const std::vector<entry>& entries = *read;
     CONFMAN_ASSERT(!entries.empty(), "a storage gives back what it has recovered");
-    // Each entry continues the one before it, so the first one shows whether all of them continue the
-    // snapshot's log.
+    // The entries form a hash chain, so the first one shows whether all of them continue the snapshot.
     const entry& first = entries.front();
     if (first.hash !=
         extend_chain(at.hash, first.term, static_cast<std::uint8_t>(first.type), first.payload.view()))

@@ -1,4 +1,4 @@
-// The work on a group's snapshot files, for any thread that has the time: take, load, send, receive.
+// This class writes, loads, sends and receives a group's snapshot files.
 #pragma once
 
 #include <algorithm>
@@ -19,19 +19,19 @@
 
 namespace confman::detail {
 
-// Between the map's stream of blocks and the store's files. Synchronous; one thread at a time. A lack of
-// memory is an error, too, and costs the one snapshot.
+// The worker connects the map's stream of blocks to the store's files. Its functions block, and one thread at
+// a time may call them. If memory runs out, only the current operation fails.
 template <file_system FileSystem>
 class snapshot_worker {
  public:
-  // `cancelled`: set on any thread, it ends what is under way soon, with errc::stopped. Must outlive this.
+  // Any thread may set `cancelled`, which fails the current job with errc::stopped. It must outlive this.
   snapshot_worker(std::shared_ptr<FileSystem> system, snapshot_store<FileSystem> store,
                   const std::atomic<bool>& cancelled)
       : system_(std::move(system)), store_(std::move(store)), cancelled_(&cancelled) {}
   snapshot_worker(const snapshot_worker&) = delete;
   snapshot_worker& operator=(const snapshot_worker&) = delete;
 
-  // Errors: those of snapshot_store::open().
+  // Opens the store. It fails with the errors of snapshot_store::open().
   [[nodiscard]] static result<std::unique_ptr<snapshot_worker>> open(std::shared_ptr<FileSystem> system,
                                                                      const std::string& directory,
                                                                      const snapshot_options& options,
@@ -43,8 +43,7 @@ class snapshot_worker {
 
   [[nodiscard]] const snapshot_store<FileSystem>& store() const noexcept { return store_; }
 
-  // The newest snapshot, ready to be the state; nothing if there is none. Errors: snapshot_damaged,
-  // storage_failed.
+  // Loads the newest snapshot, if there is one. It fails with snapshot_damaged or storage_failed.
   [[nodiscard]] result<std::optional<loaded_snapshot>> load_newest() {
     return caught("to load the newest snapshot", [&]() -> result<std::optional<loaded_snapshot>> {
       const snapshot_info* newest = store_.newest();
@@ -55,8 +54,8 @@ class snapshot_worker {
     });
   }
 
-  // Writes the captured state to a durable file, with the older ones beside it until settle(). Errors:
-  // storage_failed (the node goes on without it), stopped; sync_failed ends the node, here as below.
+  // Writes the captured state to a durable file. Older files remain until settle(). It fails with stopped,
+  // storage_failed (the node continues), or sync_failed, which stops the node whichever function returns it.
   [[nodiscard]] result<snapshot_file> take(map_capture&& state, const snapshot_meta& meta) {
     return caught("to write a snapshot", [&]() -> result<snapshot_file> {
       auto writer = store_.begin(meta);
@@ -73,9 +72,9 @@ class snapshot_worker {
     });
   }
 
-  // A piece of a file that is being sent. It stays readable when it is replaced by a newer one, see settle().
-  // The receiver verifies the file. If it begins anew it may have found the file damaged, so the file is
-  // verified here first. Errors: snapshot_damaged, storage_failed, stopped.
+  // Reads a piece of a file for a follower. The file stays readable after a newer one has replaced it; see
+  // settle(). A follower that restarts the transfer may have found damage, so the file is then verified
+  // first. It fails with snapshot_damaged, storage_failed or stopped.
   [[nodiscard]] result<shared_bytes> read(const piece_read& what) {
     return caught("to read a snapshot for a follower", [&]() -> result<shared_bytes> {
       auto found = std::find_if(sending_.begin(), sending_.end(),
@@ -109,17 +108,16 @@ class snapshot_worker {
     });
   }
 
-  // Adds a piece to the file that is being received. The last one completes, verifies and loads it, and only
-  // then it counts as a snapshot, with the older ones beside it until settle().
+  // Appends a piece to the file that is being received. After the last piece the file is verified and loaded,
+  // and only then counts as a snapshot. Older files remain until settle().
   [[nodiscard]] result<received_piece> receive(const piece_write& piece) {
     auto outcome = caught("to receive a snapshot", [&] { return add(piece); });
     if (!outcome) receiving_.reset();
     return outcome;
   }
 
-  // Settles a snapshot that was checked: a `good` one replaces older ones, another is set aside and the older
-  // ones stay. Files that were begun to be sent stay open if they are in `sent`; the others only keep their
-  // place on the disk. Errors: storage_failed, sync_failed.
+  // Lets a `good` snapshot replace the older ones, or sets a bad one aside. It closes the files that are not
+  // in `sent`, which frees their disk space. It fails with storage_failed or sync_failed.
   [[nodiscard]] failure settle(const snapshot_file& file, bool good, const std::vector<snapshot_file>& sent) {
     return caught("to maintain the snapshots", [&]() -> failure {
       if (!good) return store_.set_aside(file.at);
@@ -130,8 +128,8 @@ class snapshot_worker {
     });
   }
 
-  // Copies the snapshot at `at` to a file of its own, see export_snapshot(); a newer one, if that has
-  // replaced it meanwhile. Returns what was copied. Further error: stopped.
+  // Copies the snapshot at `at`, or a newer one that has replaced it, to `path`, and returns the version that
+  // it has copied. It fails with stopped or an error of export_snapshot().
   [[nodiscard]] result<version> copy(version at, const std::string& path) {
     return caught("to copy a snapshot", [&]() -> result<version> {
       const auto& all = store_.all();
@@ -148,7 +146,7 @@ class snapshot_worker {
   struct sent_file {
     snapshot_file file;
     snapshot_reader<FileSystem> reader;
-    std::set<node_id> passed;  // followers that got more than its beginning, or all of it
+    std::set<node_id> passed;  // These followers have received more than the first piece, or the whole file.
   };
 
   [[nodiscard]] result<received_piece> add(const piece_write& piece) {
@@ -203,7 +201,7 @@ class snapshot_worker {
     if (!map) return map.error();
     return loaded_snapshot{info.meta, file_of(info), *std::move(map)};
   }
-  // Verifies every block on the way.
+  // Loads the state, and verifies each block as it is read.
   [[nodiscard]] result<loaded_map> load(reader_type& from) {
     state_loader loader;
     std::string block;

@@ -1,4 +1,4 @@
-// The severity and the kind of the failures that on_event gets, and how many events there were.
+// This file assigns a severity and a kind to each failure that on_event receives, and counts events.
 #pragma once
 
 #include <array>
@@ -13,14 +13,14 @@
 
 namespace confman::detail {
 
-// Where a failure comes from. Its code alone doesn't tell what it is about: bad_address may be a peer's that
-// can't be dialled, or one that the leader has corrected.
+// The source of a failure is needed because its code is ambiguous. For example, bad_address may mean a peer
+// that cannot be dialled, or an address that the leader has corrected.
 enum class event_source : std::uint8_t {
   transport,
   group,
   disk,
-  application,  // options, settings, locks, callbacks
-  end,          // why the member ends
+  application,  // It covers options, settings, locks and callbacks.
+  end,          // The failure stops the member.
 };
 
 [[nodiscard]] inline event_kind kind_of(event_source source, std::error_code code) noexcept {
@@ -42,7 +42,7 @@ enum class event_source : std::uint8_t {
 
 [[nodiscard]] inline event event_of(event_source source, const failure& what) {
   const std::error_code code = what.code;
-  // The group reports these only when nothing will mend them but a person.
+  // The group reports these codes only if an operator must act.
   const bool stuck =
       source == event_source::group &&
       (code == errc::no_leader || code == errc::two_leaders || code == errc::wrong_incarnation ||
@@ -51,7 +51,7 @@ enum class event_source : std::uint8_t {
           code, what.what};
 }
 
-// Thread safety: any thread.
+// Thread safety: any thread may call any function.
 class event_counts {
  public:
   void count(const event& e) noexcept {

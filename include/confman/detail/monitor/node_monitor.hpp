@@ -1,4 +1,5 @@
-// Looks at a group after each turn: keeps its figures for other threads, and tells a log what has changed.
+// The monitor inspects a group after each turn of the event loop, publishes its metrics, and logs changes. No
+// class in this file does I/O or reads a clock: the caller passes the time.
 #pragma once
 
 #include <algorithm>
@@ -22,7 +23,7 @@
 
 namespace confman::detail {
 
-// Turns many looks at something that may be wrong into three kinds of news.
+// An alarm turns repeated checks of a condition into reports that it has begun, continues or has ended.
 class alarm {
  public:
   using time_point = std::chrono::steady_clock::time_point;
@@ -31,7 +32,7 @@ class alarm {
 
   static constexpr std::chrono::minutes reminder{10};
 
-  // `calm`: it ends when nothing has been wrong for so long.
+  // The alarm ends when the condition has been absent for `quiet_period`.
   explicit alarm(duration quiet_period) noexcept : quiet_period_(quiet_period) {}
 
   [[nodiscard]] news update(time_point now, bool wrong) noexcept {
@@ -46,7 +47,7 @@ class alarm {
     return std::exchange(raised_, true) ? news::goes_on : news::began;
   }
   [[nodiscard]] bool raised() const noexcept { return raised_; }
-  // Ends it without news.
+  // Ends the alarm without a report.
   void forget() noexcept { raised_ = false; }
 
  private:
@@ -55,8 +56,8 @@ class alarm {
   bool raised_ = false;
 };
 
-// For events of which each replaces the one before, such as who leads. A burst passes at once, then one a
-// minute. The latest one always comes, so that a log never ends with what is no longer true.
+// This class limits the rate of events that supersede each other, such as leader changes. It passes a burst,
+// and then one event a minute. The latest event always passes eventually, so the log never ends out of date.
 class event_limiter {
  public:
   using time_point = alarm::time_point;
@@ -68,7 +69,7 @@ class event_limiter {
     if (held_) ++suppressed_;
     held_ = std::move(latest);
   }
-  // The event to tell now, if any.
+  // Returns the event that may be emitted now, if any.
   [[nodiscard]] std::optional<event> take(time_point now) {
     if (!held_ || now + (burst - 1) * interval < refilled_at_) return std::nullopt;
     refilled_at_ = std::max(refilled_at_, now) + interval;
@@ -81,17 +82,16 @@ class event_limiter {
  private:
   std::optional<event> held_;
   std::uint64_t suppressed_ = 0;
-  time_point refilled_at_;  // from then on a whole burst may pass again
+  time_point refilled_at_;  // From this time on, a whole burst may pass again.
 };
 
-// When the entries that a follower lacks were committed. Entries that come within a 32nd of the lag share a
-// time, so a follower that is away for a year costs less than a thousand of them.
+// This class records when the entries that a follower lacks were committed. Entries within 1/32 of the lag
+// share a timestamp, so a follower that is down for a year needs fewer than a thousand timestamps.
 class commit_times {
  public:
   using time_point = alarm::time_point;
 
-  // The age of the oldest committed entry behind `match`. An entry's age begins with the first call that
-  // shows it committed.
+  // Returns the age of the first committed entry after `match`, counted from the first call that showed it.
   [[nodiscard]] alarm::duration lag(time_point now, log_index commit, log_index match) {
     runs_.erase(runs_.begin(),
                 std::find_if(runs_.begin(), runs_.end(), [match](const run& r) { return r.last > match; }));
@@ -116,8 +116,8 @@ class commit_times {
   std::vector<run> runs_;
 };
 
-// Times one heartbeat after the other. An answer doesn't name its heartbeat, but a connection keeps their
-// order: so the answers to earlier ones are counted off.
+// This class times one heartbeat at a time. A response does not identify its heartbeat, but a connection
+// preserves their order, so the class skips the responses to earlier heartbeats.
 class round_trips {
  public:
   using time_point = alarm::time_point;
@@ -134,12 +134,12 @@ class round_trips {
     if (until_timed_ == 0) return;
     if (--until_timed_ == 0) into.add(now - asked_at_);
   }
-  // Heartbeats or their answers may have been lost.
+  // The caller resets the counts if heartbeats or responses may have been lost.
   void forget() noexcept { open_ = until_timed_ = 0; }
 
  private:
   std::uint64_t open_ = 0;
-  std::uint64_t until_timed_ = 0;  // answers; 0: no heartbeat is being timed
+  std::uint64_t until_timed_ = 0;  // The responses up to the timed one, or 0 if none is being timed.
   time_point asked_at_;
 };
 
@@ -147,7 +147,8 @@ class follower_monitor {
  public:
   using time_point = alarm::time_point;
 
-  // A follower is lagging from a lag of so many election timeouts on, until it has stayed within one for two.
+  // A follower is lagging from a lag of this many election timeouts until its lag has stayed below one
+  // election timeout for two election timeouts.
   static constexpr int lagging_from = 10;
 
   follower_monitor(node_id id, alarm::duration election_timeout, std::uint32_t election_ticks) noexcept
@@ -159,13 +160,13 @@ class follower_monitor {
   [[nodiscard]] bool answers() const noexcept { return answers_; }
   void set_voter(bool voter) noexcept { stats_.voter = voter; }
 
-  // Any message of it was accepted.
+  // Records that a message from the follower was accepted.
   void heard(time_point now) noexcept { heard_at_ = now; }
-  // A heartbeat that wants an answer was sent, or an answer came.
+  // These functions record a heartbeat that expects a response, and that response.
   void asked(time_point now) noexcept { trips_.asked(now); }
   void answered(time_point now) noexcept { trips_.answered(now, stats_.round_trip); }
 
-  // This member leads in `term`, and knows that of the follower. The news is about its lagging.
+  // Updates the metrics from the leader's `known` progress in `term`. The result says whether to report lag.
   [[nodiscard]] alarm::news lead(time_point now, term_t term, log_index commit, const progress& known) {
     if (term != term_) {
       stop_leading();
@@ -205,7 +206,7 @@ class follower_monitor {
  private:
   alarm::duration election_timeout_;
   std::uint32_t election_ticks_;
-  term_t term_;  // 0: this member doesn't lead
+  term_t term_;  // It is 0 unless this member is the leader.
   time_point heard_at_;
   bool answers_ = false;
   commit_times times_;
@@ -214,45 +215,45 @@ class follower_monitor {
   peer_metrics stats_;
 };
 
-// Changes nothing in the group, and has neither I/O nor a clock nor a timer: what is due is told in the next
-// turn that the member has anyway. A turn in which nothing is told takes no memory.
-// Thread safety: read() and mailbox_was_full() may be called from any thread, the others on the node's queue.
+// The monitor never changes the group and has no timer: it emits due events in the member's next turn. A turn
+// without events allocates no memory.
+// Thread safety: any thread may call read() and mailbox_was_full(). The rest runs on the Raft thread.
 class node_monitor {
  public:
   using time_point = alarm::time_point;
 
-  // A slow disk and a full queue are over after so many election timeouts without them.
+  // The alarm for a slow disk or a full queue ends after this many election timeouts without the condition.
   static constexpr int quiet_timeouts = 100;
-  // A quicker write is never slow, however short the election timeout is.
+  // A faster write never counts as slow, however short the election timeout is.
   static constexpr std::chrono::milliseconds quick_write{100};
 
-  // `tell` must not throw, nor call this.
+  // `emit` must neither throw nor call the monitor.
   CONFMAN_DECL node_monitor(const group_options& options, std::chrono::milliseconds tick,
                             std::size_t mailbox_capacity, std::function<void(event)> emit);
 
-  // The time of all that follows.
+  // Sets the time for the following calls.
   void set_time(time_point now) noexcept { now_ = now; }
 
-  // `snapshot_time`: of the snapshot that the group began with.
+  // Logs the start. `snapshot_time` is the time of the snapshot that the group has loaded.
   CONFMAN_DECL void started(const group& g, const std::string& directory, std::chrono::seconds snapshot_time);
-  // In good order; a failure has its own event.
+  // Logs a clean stop. A failure has its own event.
   CONFMAN_DECL void stopped() noexcept;
   CONFMAN_DECL void members(const configuration& members);
 
   CONFMAN_DECL void sent(const message& m) noexcept;
-  // The group has accepted a message.
+  // Records a message that the group has accepted.
   CONFMAN_DECL void received(node_id from, bool answers_heartbeat) noexcept;
   void mailbox_was_full() noexcept { mailbox_full_.store(true, std::memory_order_relaxed); }
-  // Before the group works, which empties its queues.
+  // Call this before the group works, because that work empties its queues.
   CONFMAN_DECL void look_at_queues(const group& g) noexcept;
-  // Before the group hears that its write is done.
+  // Call this before the group learns that its write is done.
   CONFMAN_DECL void look_at_disk(const group& g) noexcept;
 
-  // After the group has worked. `wall`: gives microseconds since 1970. Without memory it does less this time.
+  // Call this after the group has worked. `wall` gives the Unix time. If memory runs out, it skips events.
   CONFMAN_DECL void end_turn(const group& g, const map_state& map, bool running,
                              const group_owner& wall) noexcept;
 
-  // What end_turn() has seen; the node adds what other threads count.
+  // Returns the metrics as of the last end_turn(). The node adds those that other threads count.
   [[nodiscard]] CONFMAN_DECL metrics read() const;
 
  private:
@@ -266,7 +267,7 @@ class node_monitor {
     const char* holds;
     const char* option;
     alarm full;
-    bool was_full = false;  // since the last turn
+    bool was_full = false;  // The queue has been full since the last turn.
   };
 
   [[nodiscard]] CONFMAN_DECL follower* find(node_id id) noexcept;
@@ -289,12 +290,12 @@ class node_monitor {
   time_point now_;
   bool started_ = false;
 
-  std::vector<follower> followers_;  // all other members, by id
+  std::vector<follower> followers_;  // All other members, sorted by id.
   std::string reported_members_;
   event_limiter members_limiter_;
 
-  term_t candidate_term_;  // an election that isn't decided
-  term_t led_term_;        // the latest in which a leader was seen
+  term_t candidate_term_;  // The term of this member's undecided election, if any.
+  term_t led_term_;        // The latest term in which a leader was seen.
   std::uint64_t leader_changes_ = 0, elections_won_ = 0, elections_lost_ = 0;
   node_id reported_leader_;
   term_t reported_term_;
@@ -302,7 +303,7 @@ class node_monitor {
   alarm leaderless_{alarm::duration(0)};
   event_limiter leader_limiter_;
 
-  std::chrono::milliseconds slow_write_{0};  // the longest since the last turn; 0: none was slow
+  std::chrono::milliseconds slow_write_{0};  // The longest slow write since the last turn, or 0.
   alarm slow_disk_;
   std::atomic<bool> mailbox_full_{false};
   std::array<bounded_queue, 5> queues_;
@@ -311,8 +312,7 @@ class node_monitor {
   std::chrono::seconds snapshot_time_{0};
   event_limiter snapshot_limiter_;
 
-  mutable std::mutex
-      mutex_;  // guards published_; the queue reads its bounds without, since they never change
+  mutable std::mutex mutex_;  // It guards published_, except for the limits, which never change.
   metrics published_;
 };
 

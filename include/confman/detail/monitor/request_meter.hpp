@@ -1,4 +1,4 @@
-// Counts and times the requests of one member, without a lock.
+// These classes count and time one member's requests without a lock.
 #pragma once
 
 #include <algorithm>
@@ -15,12 +15,12 @@
 
 namespace confman::detail {
 
-// For a counter that one thread at a time changes: a plain addition, which other threads may read.
+// Adds to a counter that has one writer at a time, without an atomic read-modify-write.
 inline void add_alone(std::atomic<std::uint64_t>& counter, std::uint64_t more = 1) noexcept {
   counter.store(counter.load(std::memory_order_relaxed) + more, std::memory_order_relaxed);
 }
 
-// Thread safety: one thread at a time adds, any thread reads.
+// Thread safety: one thread at a time may add, and any thread may read.
 class shared_histogram {
  public:
   void add(std::chrono::nanoseconds time) noexcept {
@@ -29,7 +29,7 @@ class shared_histogram {
     while (at_ < histogram::bounds.size() && time > histogram::bounds[at_]) ++at_;
     while (at_ > 0 && time <= histogram::bounds[at_ - 1]) --at_;
     add_alone(buckets_[at_]);
-    // In nanoseconds an integer would overflow within days, where many requests wait at once.
+    // An integer sum of nanoseconds would overflow within days if many requests wait concurrently.
     const double more = static_cast<double>(time.count());
     nanoseconds_.store(nanoseconds_.load(std::memory_order_relaxed) + more, std::memory_order_relaxed);
   }
@@ -79,14 +79,14 @@ class shared_histogram {
       return write_outcome::no_leader;
     case errc::outcome_unknown:
       return write_outcome::unknown;
-    default:  // a write that waits gets the reason why the member ends
+    default:  // A pending write fails with the reason why the member has stopped.
       return write_outcome::stopped;
   }
 }
 
-// A request is counted before its caller hears of it, so that the caller finds it in the metrics. The queue
-// reads the clock once for all requests that it answers in one turn.
-// Thread safety: refused_write() and read_into() may be called from any thread, the others on the queue.
+// A request is counted before its caller receives the result, so the caller finds it in the metrics. The
+// meter reads the clock once for all requests that the node answers in one turn of its event loop.
+// Thread safety: any thread may call refused_write() and read_into(). The rest runs on the node's thread.
 class request_meter {
  public:
   using time_point = std::chrono::steady_clock::time_point;
@@ -95,7 +95,7 @@ class request_meter {
   explicit request_meter(clock_function read_clock = &std::chrono::steady_clock::now) noexcept
       : clock_(read_clock) {}
 
-  // A write that never reached the queue.
+  // Counts a write that never reached the node's thread.
   void refused_write(std::error_code why) noexcept {
     refused_[static_cast<std::size_t>(outcome_of(why))].fetch_add(1, std::memory_order_relaxed);
   }
@@ -123,8 +123,8 @@ class request_meter {
     return now_;
   }
 
-  // Keeps what the queue writes out of the cache lines of the node's fields that callers read. Apple's
-  // processors have lines of this size, and others fetch theirs in pairs.
+  // The alignment keeps what the node's thread writes out of the cache lines that callers read. Apple's
+  // processors have lines of this size, and others fetch their lines in pairs.
   static constexpr std::size_t cache_line = 128;
 
   alignas(cache_line) clock_function clock_;

@@ -47,8 +47,8 @@ class any_node : public node_base {
   void count_refused_write(std::error_code why) noexcept { requests_.refused_write(why); }
   [[nodiscard]] request_meter& requests() noexcept { return requests_; }
 
-  // Copies the snapshot at `at`, or a newer one, to `path`. It then calls done(result<version>) on the queue,
-  // even if the node stops meanwhile. The caller must be an operation that the group is completing.
+  // Copies the snapshot at `at`, or a newer one, to `path`. It then calls done(result<version>) on the Raft
+  // thread, even if the node stops meanwhile. The caller must be an operation that the group is completing.
   template <class Done>
   void copy_snapshot(version at, const std::string& path, Done done) {
     // NOLINTNEXTLINE(performance-unnecessary-value-param): `done` may take the result by value

@@ -1,4 +1,4 @@
-// An intake on a queue of Asio: wakes the queue for the letters, at once or when their wait is over.
+// This class connects a batching queue to an Asio executor, which it wakes at once or when a wait ends.
 #pragma once
 
 #include <asio/post.hpp>
@@ -13,26 +13,26 @@
 
 namespace confman::detail {
 
-// The owner has queue(), the executor; running(), false while no letter should wait; drain(), which asks
-// waits() and calls take(); and waiting_writes(), the number of those that were taken and have no answer yet.
-// Thread safety: send(), send_always() and size() may be called from any thread, the others on the queue.
+// `Owner` provides queue(), the executor; running(), which is false if no request should wait; drain(), which
+// calls waits() and take(); and waiting_writes(), the number of writes that are taken but unanswered.
+// Thread safety: any thread may call send(), send_always() and size(). The rest runs on the Raft thread.
 template <class Request, class Owner>
 class asio_batching_queue {
  public:
   asio_batching_queue(Owner& owner, std::size_t capacity) noexcept : owner_(owner), requests_(capacity) {}
 
-  // False: it is full.
+  // Returns false if the queue is full.
   [[nodiscard]] bool send(Request& request) { return wake(requests_.push(request)); }
   void send_always(Request& request) { (void)wake(requests_.push_always(request)); }
   [[nodiscard]] std::size_t size() const noexcept { return requests_.size(); }
 
-  // True: the letters should wait for more, and drain() will be called again.
+  // Returns true if the requests should wait for more. drain() is then called again later.
   [[nodiscard]] bool waits() {
     const auto until = owner_.running() ? requests_.hold(clock::now()) : std::nullopt;
     if (until) drain_at(*until);
     return until.has_value();
   }
-  // Calls visit(letter) for each, and returns how many there were. Their writes begin a round.
+  // Calls visit(request) for each request, and returns their number. Their writes begin a round.
   template <class Visit>
   std::size_t take(Visit visit) {
     const clock::time_point now = clock::now();
@@ -44,20 +44,20 @@ class asio_batching_queue {
     if (writes != 0 && owner_.running()) requests_.policy().took(now, owner_.waiting_writes(), writes != all);
     return all;
   }
-  // The same for an owner that is being destroyed.
+  // Calls visit(request) for each request without using the owner, which is being destroyed.
   template <class Visit>
   void discard(Visit visit) noexcept {
     requests_.take(visit);
   }
 
-  // Tells the pace how far the answers have come. True: the round goes on, and more writes are expected.
+  // Tells the policy how many writes are unanswered. It returns true if the round continues and expects more.
   bool follow_answers() {
     group_commit& policy = requests_.policy();
     if (!policy.in_round() || !owner_.running()) return false;
     const clock::time_point now = clock::now();
     policy.observe(now, owner_.waiting_writes(), requests_.size());
     if (policy.wanted(now) == 0) return false;
-    if (!policy.in_round()) drain_soon();  // the round has ended, so the deadline has changed
+    if (!policy.in_round()) drain_soon();  // The round has ended, so the deadline has changed.
     return policy.in_round();
   }
   void drain_soon() {

@@ -1,4 +1,4 @@
-// A node's mailbox, with the rule for when its queue wakes up and takes the letters.
+// These classes queue a node's requests, and decide when the Raft thread wakes up to take them.
 #pragma once
 
 #include <algorithm>
@@ -13,30 +13,27 @@
 
 namespace confman::detail {
 
-// Group commit: decides whether writes go at once, or wait a moment for others.
-
-// A *round* lasts from when a member takes writes until it has answered all. Callers that send their next
-// write as soon as they have an answer are served best in one round: otherwise the first one back takes a
-// sync and a message for itself, and the others wait for both. So writes wait for the end of a round, and
-// then for the callers of that round. Where callers don't come back, or rounds are long, these waits run out;
-// after a few of them nothing waits for a while (ADR 20).
+// This class decides whether writes proceed at once or wait briefly for others. A *round* lasts from when a
+// member takes writes until it has answered them all. Callers that write again as soon as they have an answer
+// are best served in one round: otherwise the first takes a sync and a message for itself, and the others
+// wait for both. So writes wait for the end of a round, and then for that round's callers. If callers do not
+// return, or rounds are long, the waits expire, which soon suspends all waiting for a while (ADR 20).
 //
-// Has neither a clock nor a thread. `open`: writes that were taken and aren't answered. `queued`: those
-// that aren't taken yet.
+// The class has no clock and no thread. `open` counts taken, unanswered writes, and `queued` untaken ones.
 class group_commit {
  public:
   using time_point = std::chrono::steady_clock::time_point;
   using duration = std::chrono::steady_clock::duration;
 
-  // A batch of this size goes at once: several such rounds keep callers, queue, disk and wire busy at once.
+  // A batch of this size never waits. Several such batches keep callers, Raft thread, disk and network busy.
   static constexpr std::size_t full_batch = 128;
   static constexpr std::chrono::microseconds longest_round{2000};
 
-  // `lateness`: of the timer that ends a wait. Where it exceeds a round nothing waits, since one wait in vain
-  // would cost more than many others save.
+  // `lateness` is the timer's delay. If it exceeds a round, no write waits, because one expired wait would
+  // cost more than many successful ones save.
   explicit group_commit(duration lateness = timer_step) noexcept : gathers_(lateness <= longest_round) {}
 
-  // Call it before and after writes are answered.
+  // Call this before and after writes are answered.
   void observe(time_point now, std::size_t open, std::size_t queued) noexcept {
     callers_ = std::max(callers_, open + queued);
     if (!in_round_ || open != 0) return;
@@ -45,7 +42,7 @@ class group_commit {
     deadline_ = now + round_ / 2 + for_each_caller * static_cast<int>(std::min(callers_, full_batch));
   }
 
-  // How many writes make a batch now. Fewer wait, until deadline() at the latest.
+  // Returns how many writes make a batch now. A smaller number waits, at most until deadline().
   [[nodiscard]] std::size_t wanted(time_point now) const noexcept {
     if (!gathers_ || bypass_ != 0 || now >= deadline_) return 0;
     return in_round_ ? full_batch : std::min(callers_, full_batch);
@@ -53,7 +50,7 @@ class group_commit {
   [[nodiscard]] time_point deadline() const noexcept { return deadline_; }
   [[nodiscard]] bool in_round() const noexcept { return in_round_; }
 
-  // The member has taken all that was queued. `hurried`: because something else could not wait.
+  // Records that the member has taken all requests. `cut_short` means that one of them could not wait.
   void took(time_point now, std::size_t open, bool cut_short) noexcept {
     if (bypass_ != 0)
       --bypass_;
@@ -70,9 +67,9 @@ class group_commit {
   }
 
  private:
-  static constexpr std::chrono::microseconds for_each_caller{4};  // to wake up and make its next write
-  // A wait in vain counts as much as three that paid, one that was cut short as one. Doubt beyond the
-  // tolerance doubles the rest with each point, up to 512 batches.
+  static constexpr std::chrono::microseconds for_each_caller{4};  // The time to wake up and write again.
+  // An expired wait adds three points, a wait that was cut short adds one, and a successful wait removes one.
+  // Each point beyond the tolerance doubles the number of batches that bypass waiting, up to 512.
   static constexpr int expiry_penalty = 3, tolerance = 12, max_penalty = tolerance + 9;
 
   void learn(duration round) noexcept { round_ += (std::min<duration>(round, longest_round) - round_) / 4; }
@@ -86,17 +83,17 @@ class group_commit {
   }
 
   bool gathers_;
-  duration round_ = longest_round / 4;  // a moving average
+  duration round_ = longest_round / 4;  // The moving average of a round's duration.
   time_point began_, deadline_;
-  std::size_t callers_ = 0;  // the most writes at a time since the round began
+  std::size_t callers_ = 0;  // The most concurrent writes since the round began.
   bool in_round_ = false;
   int penalty_ = tolerance;
-  int bypass_ = 16;  // batches that go at once
+  int bypass_ = 16;  // The number of further batches that do not wait.
 };
 
-// Small writes wait here for others, as a group_commit says, and their senders don't wake the queue
-// meanwhile. Any other letter ends the wait. Letters keep their order, and have next_item and may_wait() as
-// mail has. Thread safety: push() and push_always() may be called from any thread, the others on the queue.
+// Small writes wait here as group_commit decides, and their senders do not wake the Raft thread meanwhile.
+// Any other request ends the wait. Requests keep their order, and need `next_item` and may_wait().
+// Thread safety: any thread may call push(), push_always() and size(). The rest runs on the Raft thread.
 template <class Request>
 class basic_batching_queue {
  public:
@@ -105,26 +102,26 @@ class basic_batching_queue {
 
   explicit basic_batching_queue(std::size_t capacity) noexcept : mailbox_(capacity) {}
 
-  // wake_queue: the caller must see to it that the queue calls hold() or take(). full: nothing happened.
+  // After wake_queue, the caller must make the Raft thread call hold() or take(). `full` changes nothing.
   [[nodiscard]] pushed push(Request& request) noexcept {
-    const bool may_wait = request.may_wait();  // the queue may destroy a letter as soon as it is pushed
+    const bool may_wait = request.may_wait();  // The request may be destroyed as soon as it is pushed.
     return announce(may_wait, mailbox_.push(request));
   }
   [[nodiscard]] pushed push_always(Request& request) noexcept {
     return announce(false, mailbox_.push_always(request));
   }
 
-  // Until when the letters should wait: the queue must ask again then. Nothing: it must take() them.
+  // Returns the time at which the Raft thread must ask again, or nothing if it must call take() now.
   [[nodiscard]] std::optional<time_point> hold(time_point now) noexcept {
     const std::size_t wanted = policy_.wanted(now);
-    wake_at_ = wanted;  // before the look at the letters: a sender that the look misses sees this
+    wake_at_ = wanted;  // This precedes the read of the size, so a sender that the read misses sees it.
     if (mailbox_.size() < wanted && !urgent_) return policy_.deadline();
     return std::nullopt;
   }
-  // Whether senders rely on the queue to come back by itself.
+  // Returns true if senders rely on the Raft thread to wake up by itself.
   [[nodiscard]] bool holds() const noexcept { return wake_at_ != 0; }
 
-  // Calls visit(letter) for each, oldest first. Returns how many there were.
+  // Calls visit(request) for each request, oldest first, and returns their number.
   template <class Visit>
   std::size_t take(Visit visit) {
     wake_at_ = 0;
@@ -146,8 +143,8 @@ class basic_batching_queue {
   }
 
   mailbox<Request> mailbox_;
-  std::atomic<bool> urgent_{false};      // a letter that may not wait is among them
-  std::atomic<std::size_t> wake_at_{0};  // so many letters; 0: the first one wakes the queue
+  std::atomic<bool> urgent_{false};      // A queued request must not wait.
+  std::atomic<std::size_t> wake_at_{0};  // The size that wakes the Raft thread; at 0, the first request does.
   group_commit policy_;
 };
 

@@ -1,4 +1,4 @@
-// The clock by which a process judges its own live sessions.
+// A process uses this clock to decide whether its own leases are still valid.
 #pragma once
 
 #include <array>
@@ -12,13 +12,13 @@
 
 namespace confman::detail {
 
-// Nobody sets it, and it goes on while the machine sleeps, as the cluster does. Thread safety: any thread.
+// Returns a time that nobody can set and that advances while the machine sleeps. Any thread may call it.
 [[nodiscard]] inline boot_time boot_now() noexcept {
   return time_since_boot();
 }
 
-// This process's live_options::relied_on_until for a data directory. Directories may share a value, which
-// only delays the end of a session. Thread safety: any thread.
+// Returns this process's live_options::relied_on_until for a data directory. Directories may share a value,
+// which only delays the end of a lease. Any thread may call it.
 [[nodiscard]] inline std::atomic<std::int64_t>& relied_on_until(incarnation_id directory) noexcept {
   static std::array<std::atomic<std::int64_t>, 509> all{};
   return all[static_cast<std::size_t>(directory.value() % all.size())];

@@ -1,9 +1,9 @@
-// Which cluster a node and its data directory belong to.
+// These functions determine which cluster a node and its data directory belong to.
 //
-// Directories, snapshots and messages carry a number that stands for the cluster. It was made once, of the
-// name the cluster had when it began, or of its first members if it had none, and stays for ever. What the
-// options say may change: members move, and a cluster gets a name later. So a directory's own number counts;
-// the options only have to fit it.
+// Data directories, snapshots and messages carry the cluster id. It is derived at bootstrap from the
+// cluster's name, or from its first members if it has none, and never changes. The options may change:
+// members move, and a cluster can be named later. So the stored id is authoritative, and the options only
+// have to fit it.
 #pragma once
 
 #include <algorithm>
@@ -29,15 +29,15 @@
 
 namespace confman::detail {
 
-// Which cluster the options mean, and what confman has found out about it.
+// This struct describes the cluster that the options ask for.
 struct expected_cluster {
-  std::string name;                              // may be empty
-  std::map<std::uint64_t, std::string> members;  // and their addresses
-  bool joins = false;                            // a cluster that runs
-  bool began_unnamed = false;                    // found out: the id isn't made of a name
+  std::string name;                              // It may be empty.
+  std::map<std::uint64_t, std::string> members;  // It maps member ids to addresses.
+  bool joins = false;                            // The node joins a running cluster.
+  bool began_unnamed = false;                    // The id was not derived from a name.
 };
 
-// `kind`: 1 for a cluster of members, 2 for one with a name.
+// `kind` is 1 if `text` lists the members, and 2 if it is the cluster's name.
 [[nodiscard]] inline cluster_id cluster_made_of(std::uint64_t kind, std::string_view text) {
   const chain_hash hash = extend_chain(chain_hash(0), term_t(kind), 0, text);
   return cluster_id(hash.value() == 0 ? 1 : hash.value());
@@ -52,7 +52,7 @@ struct expected_cluster {
   return cluster_made_of(1, text);
 }
 
-// Whether the id is that of a cluster without a name that began with all or some of these members.
+// Returns true if `id` belongs to an unnamed cluster that was bootstrapped with some or all of these members.
 [[nodiscard]] inline bool made_of_members(cluster_id id,
                                           const std::map<std::uint64_t, std::string>& members) {
   constexpr std::size_t most_for_subsets = 10;
@@ -70,14 +70,14 @@ struct expected_cluster {
   return false;
 }
 
-// What a directory remembers beside its number, in the file "cluster". Without it nothing is lost but the
-// right to a name, and a good text in errors.
+// A data directory stores this record in the file "cluster". If the file is lost, the cluster may no longer
+// be given a name, and error messages are less precise.
 struct cluster_record {
   static constexpr const char* file_name = "cluster";
 
   cluster_id id;
   bool began_unnamed = false;
-  std::string address;  // this node's, at the last start
+  std::string address;  // This node's address at its last start.
   std::string name;
 
   friend bool operator==(const cluster_record&, const cluster_record&) = default;
@@ -128,8 +128,8 @@ std::optional<cluster_record> read_cluster_record(FileSystem& fs, const std::str
   return text ? cluster_record::parse(*text) : std::nullopt;
 }
 
-// Whether an existing directory of cluster `id` can be meant by the claim. `record`: what it remembers, if it
-// does. Fills in began_unnamed. Errors: wrong_cluster.
+// Fails with wrong_cluster unless a data directory of cluster `id` fits the expectation. `record` is the
+// directory's record, if it has one. This function sets began_unnamed.
 [[nodiscard]] inline failure check_expected_cluster(expected_cluster& expectation, cluster_id id,
                                                     const std::string& directory,
                                                     const std::optional<cluster_record>& record) {
@@ -160,8 +160,8 @@ std::optional<cluster_record> read_cluster_record(FileSystem& fs, const std::str
           "options.cluster empty, the member uses the directory's cluster, regardless of options.members"};
 }
 
-// For a host of a partitioned_map, whose cluster's id is always made of its name: the log would refuse the
-// directory of another cluster by numbers. `options`: node_options. Errors: wrong_cluster.
+// Fails with wrong_cluster if a partition host's data directory belongs to another cluster. The log would
+// also refuse it, but could show only ids instead of names. `Options` is node_options.
 template <file_system FileSystem, class Options>
 [[nodiscard]] failure check_expected_host_cluster(FileSystem& fs, const Options& options) {
   const auto identity = read_small_file(fs, options.directory + '/' + log_format::identity_name);
@@ -177,10 +177,10 @@ template <file_system FileSystem, class Options>
               "'. Nothing was changed. Correct options.cluster, or choose another directory"};
 }
 
-// Before the data directory is opened, on the thread that opens it: finds the id of the cluster and sets it
-// in `options` (node_options). An existing directory says it; a new one gets what the options make of it, or,
-// where the node joins a running cluster, what the members say: that may take 10 s, and ends when `cancelled`
-// is set. Changes nothing on disk. Errors: wrong_cluster, timed_out, stopped, bad_option.
+// Determines the cluster id and sets it in `options` (node_options). It runs just before the data directory
+// is opened, on that thread, and changes nothing on disk. An existing directory supplies the id. For a new
+// one the id comes from the options or, if the node joins, from the members; asking them may take 10 s, and
+// ends when `cancelled` is set. It fails with wrong_cluster, timed_out, stopped or bad_option.
 template <class StorageTraits, class Options, class Transport>
 [[nodiscard]] failure settle_cluster(Options& options, const Transport& transport,
                                      const std::atomic<bool>& cancelled, const StorageTraits& traits = {}) {
@@ -191,7 +191,7 @@ template <class StorageTraits, class Options, class Transport>
   std::uint32_t version = 0;
   const auto identity = detail::read_small_file(*fs, options.directory + '/' + log_format::identity_name);
   if (identity) {
-    // What is wrong with a damaged one is said when the log is opened.
+    // Opening the log reports a damaged identity file.
     if (log_format::decode(*identity, found, version) != log_format::decoded::good) return {};
     if (found.node != options.log.node) return {};
     const auto record = detail::read_cluster_record(*fs, options.directory);
@@ -215,8 +215,7 @@ template <class StorageTraits, class Options, class Transport>
   return {};
 }
 
-// After the directory was opened, which also locked it: lets it remember what settle_cluster() found out. A
-// failure is of no consequence.
+// Stores what settle_cluster() has found, and ignores failures. The data directory must be open and locked.
 template <class StorageTraits, class Options>
 void remember_cluster(const Options& options, const StorageTraits& traits = {}) {
   const auto& fs = traits.make_file_system();
@@ -228,7 +227,7 @@ void remember_cluster(const Options& options, const StorageTraits& traits = {}) 
                      self == options.cluster.members.end() ? std::string() : self->second,
                      options.cluster.name};
   if (before && before->id == now.id && now.name.empty()) now.name = before->name;
-  // A directory that may be of either kind can still be remembered as either.
+  // If it is unknown whether the cluster began with a name, a later start can still record either.
   if ((before && *before == now) || (now.name.empty() && !now.began_unnamed)) return;
   {
     auto file = fs->open_file(path + ".new", open_mode::create);

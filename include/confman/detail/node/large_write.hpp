@@ -1,4 +1,4 @@
-// A value too large for one entry of the log, on its way in pieces.
+// These classes write a value that is too large for one log entry in pieces.
 #pragma once
 
 #include <algorithm>
@@ -13,27 +13,25 @@
 
 namespace confman::detail {
 
-// A write as the caller asked for it, checked and encoded.
+// This struct holds a caller's write after it has been validated and encoded.
 struct prepared_write {
-  shared_bytes command;     // of a write that fits one entry; else empty
-  bool repeatable = false;  // it has a session and a sequence
-  // A larger one: what the last entry says, and the value, which goes before it.
+  shared_bytes command;     // The encoded write, or empty if it needs several entries.
+  bool repeatable = false;  // The write has a session and a sequence number.
+  // A large write has the command of its last entry, and the value that the earlier entries carry.
   command_view last;
   std::string key;
   shared_bytes value;
 };
 
-// Sends piece after piece, each when the one before is applied, then the write that names them all. So pieces
-// of many writers and small writes take turns in the log, on the wire and on the disk, and no heartbeat waits
-// for more than one. A piece may be applied twice without harm; it is passed on again where the leader
-// changes.
+// This operation sends each piece after the previous one is applied, and then the write that refers to them.
+// Pieces and small writes thus alternate in the log, on the network and on disk, and a heartbeat waits for at
+// most one piece. Applying a piece twice is harmless, so it is resent after a failover.
 //
-// Node: send_always(mail&), next_upload(), and accept() for what is delivered. Owns itself until it has
-// completed `user`.
+// `Node` provides send_always() and next_upload(). The operation owns itself until it has completed `user`.
 template <class Node>
 class large_write final : public write_operation, public node_request {
  public:
-  // `upload`: a number that this node never uses twice.
+  // `upload` is a number that this node never uses twice.
   large_write(std::weak_ptr<Node> node, write_operation& user, prepared_write&& what, std::uint64_t upload)
       : node_(std::move(node)), user_(&user), what_(std::move(what)), upload_(upload) {
     id = user.id;
@@ -47,7 +45,7 @@ class large_write final : public write_operation, public node_request {
   void complete(std::error_code code, const apply_result& outcome) override {
     if (code == errc::upload_expired && may_restart()) return restart();
     if (last_) return finish(code, outcome);
-    // Only pieces were sent, and they change no key: whatever became of this one, the write did not happen.
+    // Pieces change no key, so the write was not applied, whatever became of this piece.
     if (code) return finish(code == errc::outcome_unknown ? make_error_code(errc::no_leader) : code, {});
     sent_ += piece_bytes();
     send_next();
@@ -56,9 +54,8 @@ class large_write final : public write_operation, public node_request {
  private:
   static constexpr int max_uploads_begun = 3;
 
-  // The pieces that had arrived had to make room for others, or one came out of turn: the upload may begin
-  // anew. Not if the last entry was sent in a session: the session keeps its answer, which would be the same
-  // again.
+  // An upload expires if its pieces were evicted or one arrived out of order. It may restart, unless its last
+  // entry was sent in a session, which would only repeat the stored result.
   [[nodiscard]] bool may_restart() const noexcept {
     return begun_ < max_uploads_begun && !(last_ && repeatable);
   }
@@ -73,7 +70,7 @@ class large_write final : public write_operation, public node_request {
     const std::shared_ptr<Node> node = node_.lock();
     if (!node) return abandon();
     prepare();
-    node->send_always(*this);  // never inline: the group is in the middle of its work
+    node->send_always(*this);  // The piece is queued, because the group is in the middle of its work.
   }
 
   [[nodiscard]] std::size_t piece_bytes() const noexcept {
@@ -118,9 +115,9 @@ class large_write final : public write_operation, public node_request {
   write_operation* user_;
   prepared_write what_;
   std::uint64_t upload_;
-  std::size_t sent_ = 0;  // applied
+  std::size_t sent_ = 0;  // The number of bytes that have been applied.
   bool last_ = false;
-  int begun_ = 1;  // uploads
+  int begun_ = 1;  // The number of uploads begun.
 };
 
 }  // namespace confman::detail

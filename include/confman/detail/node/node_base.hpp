@@ -23,19 +23,17 @@
 
 namespace confman::detail {
 
-// Names for operations, and which of them were cancelled.
-
-// Thread safety: next() and next_upload() may be called from any thread, the rest on the node's queue.
+// This class numbers operations, and remembers the latest ones that were cancelled.
+// Thread safety: any thread may call next() and next_upload(). The rest runs on the node's thread.
 class operation_numbers {
  public:
   [[nodiscard]] std::uint64_t next() noexcept { return last_.fetch_add(1, std::memory_order_relaxed) + 1; }
-  // Never the same twice, also not after a restart (but for one chance in 2^64).
+  // Returns an upload id. It is unique, and a random salt makes a repetition after a restart improbable.
   [[nodiscard]] std::uint64_t next_upload() noexcept {
     return (upload_salt_ ^ next()) | std::uint64_t{1} << 63;
   }
 
-  // A large write between two of its pieces is nowhere to be found when it is cancelled: it is stopped when
-  // it comes with the next one.
+  // Between two pieces, a large write is not in the group. Its cancellation takes effect at its next piece.
   void cancelled(std::uint64_t operation) noexcept {
     cancelled_lately_[next_cancelled_++ % cancelled_lately_.size()] = operation;
   }
@@ -49,7 +47,7 @@ class operation_numbers {
 
   std::atomic<std::uint64_t> last_{0};
   const std::uint64_t upload_salt_ = random_salt();
-  std::array<std::uint64_t, 16> cancelled_lately_{};  // operations; 0 is none
+  std::array<std::uint64_t, 16> cancelled_lately_{};  // A slot that holds 0 is empty.
   std::size_t next_cancelled_ = 0;
 };
 
@@ -66,17 +64,17 @@ struct node_setup {
   int threads = 1;
 };
 
-// A node does its work on the queue, an event loop with a thread of its own. Only callbacks run on the
-// application's executor, so the application cannot stall the node. The state only moves forward:
+// A node does its work in an event loop, queue_, which runs on the node's own thread. Only callbacks run on
+// the application's executor, so the application cannot stall the node. The state only moves forward:
 //
 //   idle -> opening -> running -> leaving -> stopping -> stopped
 //
 // run() leaves `idle`, and stop() or close() leaves `running`. A failure skips to `stopping`.
 //
-// Thread safety: any thread may call the public functions. The others run on the queue, or on the caller's
-// thread if the queue has no thread.
-// Lifetime: the queue's thread shares ownership of the node until close(), so work on the queue may capture
-// `this`. The context of the application's executor must outlive the node.
+// Thread safety: any thread may call the public functions. The others run on the node's thread, or on the
+// caller's thread if that thread could not be started.
+// Lifetime: the node's thread shares ownership of the node until close(), so posted work may capture `this`.
+// The context of the application's executor must outlive the node.
 class node_base : public std::enable_shared_from_this<node_base> {
  public:
   node_base(const node_base&) = delete;
@@ -127,7 +125,7 @@ class node_base : public std::enable_shared_from_this<node_base> {
 
   // --- A derived class implements these steps, which are listed in the order of their calls.
 
-  // Runs the queue. Each of the node's threads calls this once.
+  // Runs the event loop. Each of the node's threads calls this once.
   CONFMAN_DECL virtual void serve(asio::io_context& queue);
   // Opens files and sockets. Now or later, it either sets `running` and calls complete_start(), or calls
   // begin_stop(). If it continues in a later handler, that handler must ask still_opening().
@@ -144,7 +142,7 @@ class node_base : public std::enable_shared_from_this<node_base> {
   virtual std::size_t take_requests() = 0;
   // Ends the watches. It is also called for a node that has never run.
   virtual void on_stopped() = 0;
-  // Runs inside close(), after the queue's thread has ended.
+  // Runs inside close(), after the node's thread has ended.
   virtual void on_closed() {}
   // Converts the exception that is being handled into the reason why the node stops.
   [[nodiscard]] virtual failure explain_exception() const = 0;
@@ -167,8 +165,8 @@ class node_base : public std::enable_shared_from_this<node_base> {
     if (forked()) return errc::process_forked;
     return stop_requested_ ? errc::stopped : std::error_code();
   }
-  // A sender calls this after it has queued a request. If the queue has ended meanwhile, the sender completes
-  // the request itself. The handler would otherwise keep its executor busy, and block the map's destructor.
+  // A sender calls this after it has queued a request. If the node's thread has ended, the sender completes
+  // the request, whose handler would otherwise keep its executor busy and block the map's destructor.
   void after_enqueue() {
     if (closed_) refuse_late_requests();
   }
@@ -209,7 +207,7 @@ class node_base : public std::enable_shared_from_this<node_base> {
   std::atomic<bool> begin_requested_{false};
   std::atomic<bool> stop_requested_{false};
   std::atomic<bool> closing_{false};  // The owner's destructor is waiting.
-  std::atomic<bool> closed_{false};   // The queue's thread has ended.
+  std::atomic<bool> closed_{false};   // The node's thread has ended.
   bool broken_ = false;               // An exception has left the node's work half done.
   std::once_flag thread_started_;
   std::mutex late_mutex_;  // It serializes refuse_late_requests().

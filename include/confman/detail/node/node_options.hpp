@@ -1,4 +1,4 @@
-// What the node needs to know, checked and translated from the user's options.
+// This struct holds the user's options after they have been validated and translated for the node.
 #pragma once
 
 #include <chrono>
@@ -15,11 +15,11 @@
 namespace confman::detail {
 
 struct node_options {
-  failure invalid;      // why these options can't be used; reported when the node is run
-  group_options group;  // raft.cluster, group and self are set; incarnation and boot come from storage
+  failure invalid;      // If the options are invalid, the run fails with this error.
+  group_options group;  // Its cluster, group and self are set. The storage supplies incarnation and boot.
   configuration members;
   std::string directory;
-  expected_cluster cluster;  // how the node tells which cluster its directory belongs to
+  expected_cluster cluster;
   log_options log;
   snapshot_options snapshots;
   bool snapshot_on_stop = false;
@@ -30,7 +30,7 @@ struct node_options {
   std::size_t mailbox_capacity = 1 << 16;
   std::function<void(const failure&)> on_event;
   std::function<void(const event&)> on_log;
-  bool own_callbacks = false;  // the host has no executor: its callbacks run on a thread of the map's own
+  bool own_callbacks = false;  // The application has no executor, so callbacks run on a thread of the map.
 };
 
 }  // namespace confman::detail

@@ -1,4 +1,4 @@
-// What travels through the mailbox to the group's queue.
+// A request travels through the mailbox from a caller's thread to the node's thread.
 #pragma once
 
 #include <chrono>
@@ -12,7 +12,7 @@
 
 namespace confman::detail {
 
-// Fewer bytes cost less than the sync and the messages that a write needs anyway.
+// Below this size, a write's bytes cost less than the sync and the messages that it needs anyway.
 inline constexpr std::size_t small_write_bytes = std::size_t{16} << 10;
 
 template <class Operation>
@@ -25,17 +25,17 @@ template <class Operation>
 
 class node_request {
  public:
-  node_request* next_item = nullptr;  // the mailbox's
+  node_request* next_item = nullptr;  // Only the mailbox uses this link.
 
-  // Whether it may wait a moment for other letters, to go in one batch with them.
+  // Returns true if the request may wait briefly, to share a batch with others.
   [[nodiscard]] virtual bool may_wait() const noexcept { return false; }
-  // Called on the queue: hands this object to the group, and may destroy it.
+  // Passes the request to the node, on the node's thread. It may destroy this object.
   virtual void deliver(class request_receiver& to) = 0;
-  // The node is destroyed, the letter was never opened.
+  // Ends a request that will never be delivered, because the node is being destroyed or was forked.
   virtual void discard() noexcept = 0;
 
-  // The sender's thread calls this before the queue gets the letter, and with null if the queue hasn't taken
-  // it: only the queue counts answers.
+  // Starts the latency measurement. Call it before enqueuing, and again with null if that fails, because only
+  // the node's thread may count results.
   void measure_by(request_meter* meter) noexcept {
     meter_ = meter;
     if (meter) sent_at_ = std::chrono::steady_clock::now();
@@ -44,7 +44,7 @@ class node_request {
  protected:
   ~node_request() = default;
 
-  // A user's operation calls one of these when it is completed, before it tells the user.
+  // A user's operation calls one of these functions when it completes, before it notifies the user.
   void count_write(std::error_code code) const noexcept {
     if (meter_) meter_->answered_write(sent_at_, code);
   }
@@ -57,7 +57,7 @@ class node_request {
   std::chrono::steady_clock::time_point sent_at_;
 };
 
-// The node, as seen by its mail.
+// A node receives its requests through this interface.
 class request_receiver {
  public:
   virtual void accept(write_operation& operation) = 0;

@@ -122,7 +122,7 @@ class maintenance_timer {
 //   maintains_disk      is a constant that is true if the storage needs maintenance while it is idle.
 //
 // Thread safety: any thread may call enqueue() and the functions that the returned objects allow. Everything
-// else runs on the queue.
+// else runs on the Raft thread.
 template <class Owner, class Transport, class Disk, class Request>
 class raft_runtime {
  public:
@@ -147,7 +147,7 @@ class raft_runtime {
 
   // --- starting
 
-  // Listens, and runs open_storage() on the disk thread. It then runs create_machine() on the queue, which
+  // Listens, runs open_storage() on the disk thread, then create_machine() on the Raft thread. That function
   // must call start().
   template <class OpenStorage, class CreateMachine>
   void open(std::unique_ptr<Transport> transport, OpenStorage open_storage, CreateMachine create_machine) {
@@ -222,8 +222,8 @@ class raft_runtime {
     if (transport_) transport_->send(std::move(m));
   }
 
-  // Delivers the ticks that have passed while the queue slept. It must precede every other input, or Raft
-  // would count the silence before the input as silence after it.
+  // Delivers the ticks that have passed while the Raft thread slept. It must precede every other input, or
+  // Raft would count the silence before the input as silence after it.
   void count_time() {
     if (!base().active() || pumping_) return;
     const auto now = std::chrono::steady_clock::now();
@@ -245,14 +245,14 @@ class raft_runtime {
     pumping_ = true;
     bool more = false;
     {
-      const wake_batch blocked_callers;
+      const wake_batch blocked_callers;  // This guard wakes the callers that the work completes together.
       more = owner_.work();
     }
     pumping_ = false;
     flush_if_possible(*transport_);
     owner_.publish();
     if (owner_.raft()->failed()) return stop_after(owner_.raft()->failed());
-    // Only one pump is pending at a time, so that the queue reads its sockets between any two.
+    // Only one pump is pending at a time, so that the Raft thread reads its sockets between any two.
     if (more && !std::exchange(pump_posted_, true))
       base().post([this] {
         pump_posted_ = false;

@@ -14,8 +14,8 @@ namespace confman::detail {
 
 // A node that has become ready stays ready. A member becomes ready when one of its own linearizable reads
 // succeeds, so its state then holds all that was committed when it first heard of a leader.
-// Thread safety: any thread may call ready(), wait() and cancel(). The rest runs on the node's queue. No lock
-// is held while an operation completes.
+// Thread safety: any thread may call ready(), wait() and cancel(). The rest runs on the node's thread. No
+// lock is held while an operation completes.
 class readiness final : private read_operation {
  public:
   [[nodiscard]] bool ready() const noexcept { return ready_.load(std::memory_order_acquire); }

@@ -1,4 +1,4 @@
-// Turns the time that has passed into ticks, for a node that sleeps as long as nothing is due.
+// This class converts elapsed time into ticks, for a node that sleeps while nothing is due.
 #pragma once
 
 #include <algorithm>
@@ -8,17 +8,17 @@
 
 namespace confman::detail {
 
-// Free of clocks itself: the caller says what time it is.
+// The class reads no clock: the caller passes the time.
 class tick_clock {
  public:
   using time_point = std::chrono::steady_clock::time_point;
 
-  // `lateness`: how late the system's timers are at all times; see timer_step.
+  // `lateness` is the usual delay of the system's timers; see timer_step.
   tick_clock(std::chrono::nanoseconds tick, time_point now, std::chrono::nanoseconds lateness = {})
       : tick_(tick), tolerated_(tolerated_ticks * tick + lateness), last_(now), wake_(now) {}
 
-  // How many ticks have passed since the last call. After a pause of the process, or of its machine, only
-  // those that it meant to sleep: a burst would depose a leader that is there.
+  // Returns the ticks since the last call. After a pause of the process or its machine, it returns only those
+  // of the planned sleep, because a burst of ticks would depose a healthy leader.
   [[nodiscard]] tick_count passed(time_point now) {
     if (now < last_ + tick_) return 0;
     if (now > wake_ + tolerated_) {
@@ -31,8 +31,7 @@ class tick_clock {
     return static_cast<tick_count>(ticks);
   }
 
-  // Plans to wake up after `quiet` ticks without anything due. False: the wake-up planned before comes early
-  // enough.
+  // Plans a wake-up after `quiet` ticks. It returns false if the wake-up that is already planned is no later.
   [[nodiscard]] bool plan(tick_count quiet) {
     const time_point at =
         last_ + static_cast<std::int64_t>(std::clamp<tick_count>(quiet, 1, max_sleep)) * tick_;
@@ -42,17 +41,17 @@ class tick_clock {
     return true;
   }
   [[nodiscard]] time_point wake() const noexcept { return wake_; }
-  // The planned wake-up came.
+  // Records that the planned wake-up has happened.
   void woke() noexcept { planned_ = false; }
 
  private:
-  static constexpr std::int64_t tolerated_ticks = 2;  // lateness that is the scheduler's
+  static constexpr std::int64_t tolerated_ticks = 2;  // The scheduler may cause this much delay.
   static constexpr tick_count max_sleep = 1000;
 
   std::chrono::nanoseconds tick_;
   std::chrono::nanoseconds tolerated_;
-  time_point last_;  // the last whole tick that was counted
-  time_point wake_;  // the planned wake-up
+  time_point last_;  // The time of the last tick that was counted.
+  time_point wake_;  // The time of the planned wake-up.
   bool planned_ = false;
 };
 

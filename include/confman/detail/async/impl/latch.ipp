@@ -8,7 +8,7 @@
 namespace confman::detail {
 
 CONFMAN_DECL latch::latch() noexcept {
-  // With more than 32,768 latches in between, two share a bit: a thread then wakes in vain and sleeps again.
+  // Latches that are created 32,768 apart share a bit. A thread then wakes spuriously and sleeps again.
   static std::atomic<std::uint32_t> made{0};
   const std::uint32_t number = made.fetch_add(1, std::memory_order_relaxed);
   futex_ = &futex::numbered(number / 32 % futex::count);
@@ -18,7 +18,7 @@ CONFMAN_DECL latch::latch() noexcept {
 CONFMAN_DECL void latch::open() noexcept {
   futex& place = *futex_;
   const std::uint32_t bit = bit_;
-  open_.store(true, std::memory_order_release);  // the waiter may destroy this now
+  open_.store(true, std::memory_order_release);  // The waiter may now destroy this object.
   if (wake_batch* const batch = wake_batch::current()) return batch->add(place, bit);
   wake_batch().add(place, bit);
 }
@@ -27,7 +27,7 @@ CONFMAN_DECL bool latch::wait_for(std::chrono::milliseconds limit) const noexcep
   if (limit.count() <= 0) return open_.load(std::memory_order_acquire);
   const auto end = std::chrono::steady_clock::now() + (limit < longest_wait ? limit : longest_wait);
   for (;;) {
-    // In this order: if the latch opens after the look, the futex has changed and the thread doesn't sleep.
+    // The order matters: if the latch opens after look(), the futex has changed, so sleep() returns.
     const std::uint32_t seen = futex_->look(bit_);
     if (open_.load(std::memory_order_acquire)) return true;
     if (!futex_->sleep(bit_, seen, end)) return open_.load(std::memory_order_acquire);

@@ -27,7 +27,7 @@ CONFMAN_DECL bool owned_context::start(std::function<void(asio::io_context&)> bo
   if (finished_) return false;
   mark_ = fork_mark();
   const auto run = std::move(body);
-  // No thread begins before all are there: after a failure the caller cleans up alone.
+  // No thread runs the body until all exist, so that after a failure only the caller has to clean up.
   const auto all_there = std::make_shared<rendezvous<bool>>();
   try {
     for (std::thread& thread : threads_)

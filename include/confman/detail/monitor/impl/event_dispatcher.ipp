@@ -60,7 +60,7 @@ CONFMAN_DECL void event_dispatcher::schedule() {
 
 CONFMAN_DECL void event_dispatcher::deliver() {
   std::unique_lock lock(mutex_);
-  scheduled_ = !waiting_.empty();  // the next one waits until this one has returned
+  scheduled_ = !waiting_.empty();  // It stays set during the callbacks, so the next event waits.
   if (!scheduled_) return;
   item next = std::move(waiting_.front());
   waiting_.pop_front();

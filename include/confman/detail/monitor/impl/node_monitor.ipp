@@ -10,7 +10,7 @@
 
 namespace confman::detail {
 
-// "350 ms", "12 s", "3 min"
+// Formats a duration as in "350 ms", "12 s" or "3 min".
 [[nodiscard]] inline std::string rough_time(alarm::duration time) {
   const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(time).count();
   if (ms < 2'000) return std::to_string(ms) + " ms";
@@ -31,7 +31,7 @@ namespace confman::detail {
   const peer_metrics& peer = monitor.stats();
   const std::string entries =
       std::to_string(peer.lag_entries) + (peer.lag_entries == 1 ? " entry" : " entries");
-  // `match` is 0 until the follower has taken entries from this leader: how many it lacks isn't known then.
+  // `match` is 0 until the follower accepts entries from this leader, so the number that it lacks is unknown.
   std::string what = name;
   if (!monitor.answers()) {
     what += " has not answered for " + rough_time(peer.silence);
@@ -110,14 +110,14 @@ CONFMAN_DECL void node_monitor::members(const configuration& members) {
   }
   {
     const std::lock_guard lock(mutex_);
-    published_.peers.reserve(next.size());  // so that show() can't fail
+    published_.peers.reserve(next.size());  // This ensures that publish() cannot fail.
     published_.learners = members.learners.size();
     published_.voters = members.ids().size() - members.learners.size();
   }
   followers_ = std::move(next);
-  if (members.incoming.empty()) return;  // a newcomer knows none yet
+  if (members.incoming.empty()) return;  // A joining member knows no members yet.
   std::string text = members_text(members);
-  if (text == reported_members_) return;  // a priority has changed, or a directory was bound
+  if (text == reported_members_) return;  // Only a priority or an incarnation has changed.
   reported_members_ = text;
   members_limiter_.offer({severity::info, event_kind::members, {}, std::move(text)});
   emit_due(members_limiter_);
@@ -145,7 +145,7 @@ CONFMAN_DECL void node_monitor::received(node_id from, bool answers_heartbeat) n
 CONFMAN_DECL std::uint64_t node_monitor::used(queue_kind kind, const group& g) noexcept {
   if (kind == queue_kind::writes) return g.waiting_writes();
   if (kind == queue_kind::reads) return g.waiting_reads();
-  // These two bounds refuse nothing on a follower.
+  // The limits on uncommitted entries and bytes apply only to the leader.
   if (g.core().role() != role::leader) return 0;
   if (kind == queue_kind::uncommitted_entries) return g.core().log().last_index() - g.core().commit();
   return kind == queue_kind::uncommitted_bytes ? g.core().uncommitted_bytes() : 0;
@@ -163,7 +163,7 @@ CONFMAN_DECL void node_monitor::look_at_queues(const group& g) noexcept {
 CONFMAN_DECL void node_monitor::look_at_disk(const group& g) noexcept {
   const tick_count waited = g.disk().waited(g.now());
   const auto time = tick_ * static_cast<std::int64_t>(waited);
-  // A third of the time after which a leader gives up.
+  // A write is slow after a third of the time at which a leader would step down.
   if (3 * waited >= g.disk().allowance() && time >= quick_write) slow_write_ = std::max(slow_write_, time);
 }
 
@@ -198,7 +198,7 @@ CONFMAN_DECL void node_monitor::follow_elections(const raft_core& core) noexcept
   if (leads) ++elections_won_;
 }
 
-// Each change of leader has a moment without one. That is told only if it lasts.
+// Every failover has a moment without a leader, which is reported only if it lasts.
 CONFMAN_DECL void node_monitor::follow_leader(const raft_core& core) {
   const node_id leader = core.leader();
   if (leader) leader_seen_ = now_;
@@ -289,7 +289,7 @@ CONFMAN_DECL void node_monitor::emit_due(event_limiter& limiter) {
   if (std::optional<event> due = limiter.take(now_)) emit_(*std::move(due));
 }
 
-// While the voters change, both the old and the new ones need their majority.
+// In a joint configuration, the old and the new voters each need a majority.
 CONFMAN_DECL std::int64_t node_monitor::failure_tolerance(const configuration& members) noexcept {
   const auto spare = [this](const std::vector<member>& voters) {
     const auto healthy = std::count_if(voters.begin(), voters.end(), [this](const member& m) {

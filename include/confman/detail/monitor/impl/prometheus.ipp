@@ -1,4 +1,4 @@
-// Which figure has which name.
+// This file names the metrics, and writes them in version 0.0.4 of the Prometheus text format.
 #pragma once
 
 #include <fmt/format.h>
@@ -19,7 +19,7 @@ namespace confman {
 
 namespace detail {
 
-// Begins a family with counter(), gauge() or times(); add() gives that one a series.
+// counter(), gauge() and times() each begin a family, and add() appends a series to the latest family.
 class family_list {
  public:
   family_list& counter(std::string_view name, std::string_view help) {
@@ -189,7 +189,7 @@ CONFMAN_DECL std::vector<metric_family> metric_families(const metrics& m) {
 
 namespace detail {
 
-// The text format of Prometheus, version 0.0.4.
+// --- the text format
 
 // Appends name="value" to a list of labels.
 inline void append_label(std::string& list, std::string_view name, std::string_view value) {
@@ -205,7 +205,7 @@ inline void append_label(std::string& list, std::string_view name, std::string_v
 
 // A single label with a bad or repeated name would make Prometheus drop the whole scrape.
 [[nodiscard]] inline std::string constant_labels(const metric_labels& labels) {
-  // All of them, also those that this member has no series with now: a name must not change with its role.
+  // The set includes labels that this member does not use now, so that no name changes with its role.
   std::set<std::string> taken{"kind",   "le",     "outcome", "peer",     "quantile", "queue",
                               "reason", "result", "role",    "severity", "use",      "version"};
   const auto is_digit = [](char c) { return c >= '0' && c <= '9'; };
@@ -220,7 +220,7 @@ inline void append_label(std::string& list, std::string_view name, std::string_v
   return list;
 }
 
-// fmt writes the shortest form that reads back the same, and looks at no locale unless it is asked to.
+// fmt writes the shortest form that parses back to the same value, and ignores the locale.
 template <class Number>
 void append_sample(std::string& text, std::string_view name, std::string_view suffix,
                    const std::string& labels, Number value) {

@@ -30,10 +30,10 @@ namespace confman::detail {
     auto* const mine = new child;
     if (latest.compare_exchange_strong(known, mine, std::memory_order_acq_rel))
       return mine->pool.get_executor();
-    delete mine;  // another thread was quicker
+    delete mine;  // Another thread was faster.
     return known->pool.get_executor();
   } catch (const std::exception&) {
-    return asio::system_executor();  // there can be no more threads
+    return asio::system_executor();  // The process can create no more threads.
   }
 }
 
@@ -62,7 +62,7 @@ CONFMAN_DECL void node_base::run(read_operation& finished, std::shared_ptr<void>
     if (started) started->complete(refused);
     return finished.complete(refused);
   }
-  // The queue may clear started_ as soon as run_prepared_ is set.
+  // The node's thread may clear started_ as soon as run_prepared_ is set.
   const bool may_defer = !started && !own_callbacks_;
   finished_ = &finished;
   finished_owner_ = std::move(owner);
@@ -89,7 +89,7 @@ CONFMAN_DECL void node_base::start_thread(state initial) {
     try {
       queue_.start([self = shared_from_this()](asio::io_context& queue) { self->serve(queue); });
     } catch (const std::exception&) {
-      handle_exception();  // The queue has no thread, so this thread stops the node.
+      handle_exception();  // The node has no thread, so this thread stops the node.
     }
   });
 }
@@ -146,7 +146,7 @@ CONFMAN_DECL void node_base::close() {
     queue_.join();
   }
   on_closed();
-  // On the queue's own thread join() does not wait, so the node may still be running.
+  // On the node's own thread join() does not wait, so the node may still be running.
   if (state_ == state::stopped) refuse_late_requests();
   if (flushes) events_->flush(std::chrono::seconds(1));
   events_->silence();
@@ -183,8 +183,7 @@ CONFMAN_DECL void node_base::finish_stop() {
   if (const auto started = std::exchange(started_, nullptr))
     started->complete(code ? code : make_error_code(errc::stopped));
   if (read_operation* const finished = std::exchange(finished_, nullptr)) finished->complete(code);
-  // The queue refuses late requests until close(). It ends after the handlers that worker threads have
-  // posted.
+  // The event loop refuses late requests until close(). It ends after the handlers that workers have posted.
   if (closing_) post([this] { queue_.stop(); });
 }
 

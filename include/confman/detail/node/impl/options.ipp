@@ -20,8 +20,8 @@ inline failure bad_option(std::string what) {
   return {errc::bad_option, std::move(what)};
 }
 
-// Windows drops spaces and dots from the end of a path, but not all of them from the names within one. It
-// would make one directory, and look for the files in another.
+// Windows strips trailing spaces and dots from a path, but not always from its inner components. It would
+// create one directory and look for the files in another.
 inline failure validate_directory_names([[maybe_unused]] const std::string& directory) {
 #if defined(_WIN32)
   for (std::size_t at = drive_bytes(directory); at < directory.size();) {
@@ -45,7 +45,7 @@ inline failure validate_address(std::uint64_t id, const std::string& address) {
 }
 
 inline failure validate_priorities(const options& o) {
-  if (o.join) return {};  // then `members` are not all
+  if (o.join) return {};  // A joining member may list only some of the members.
   bool leads = false;
   for (const auto& [id, priority] : o.priorities)
     if (!o.members.count(id))
@@ -151,7 +151,7 @@ inline failure validate_clients(const client_access& c) {
   return {};
 }
 
-// Whoever lists roles believes that they limit the clients.
+// A user who lists roles expects them to restrict the clients.
 inline failure validate_roles_apply(const options& o) {
   if (o.tls || o.clients.roles.empty() || o.clients.plain || !o.clients.enabled) return {};
   return bad_option(
@@ -203,7 +203,7 @@ inline failure validate_sizes(const options& o) {
   for (const size_limit& l : limits)
     if (l.value < l.least || l.value > l.most)
       return bad_option(fmt::format("options.{} is {}: choose {} to {}", l.name, l.value, l.least, l.most));
-  // With less the history would drop each change at once.
+  // A smaller history would drop each change at once.
   if (constexpr std::size_t least = 16 << 10; o.history_bytes != 0 && o.history_bytes < least)
     return bad_option(
         fmt::format("options.history_bytes is {}, which is too small to hold one change: the option counts "

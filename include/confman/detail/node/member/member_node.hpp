@@ -38,7 +38,7 @@
 namespace confman::detail {
 
 // node_base describes the threads and the lifetime. A member has a second, standby thread, which runs the
-// queue while the first one is blocked in a disk write.
+// event loop while the first one is blocked in a disk write.
 template <class Transport, class Storage>
 class member_node final : public any_node, private group_owner, private request_receiver {
  public:
@@ -370,14 +370,14 @@ class member_node final : public any_node, private group_owner, private request_
       written_ = batch.seq;
     }
   }
-  // Waiting for a fast disk costs less than two thread switches, if no other request needs the queue.
+  // Waiting for a fast disk costs less than two thread switches, if no other request needs the Raft thread.
   [[nodiscard]] bool should_write_inline(const write_batch& batch) const {
     const std::size_t this_write = group_->core().role() == role::leader ? 1 : 0;
     if (!runtime_.disk().quick() || group_->waiting_writes() + group_->waiting_reads() > this_write)
       return false;
     std::uint64_t bytes = 0;
     for (const entry& e : batch.entries) bytes += cost(e);
-    // A larger write goes to the disk thread, so that the queue can apply the previous batch meanwhile.
+    // A larger write goes to the disk thread, so that the Raft thread can apply the previous batch meanwhile.
     return bytes < small_write_bytes;
   }
   // The write gets a handler of its own, so that no work is half done if the standby thread takes over.
@@ -390,7 +390,7 @@ class member_node final : public any_node, private group_owner, private request_
       standby_thread::leave();
     });
   }
-  // The node cannot even stop without this result, and this thread no longer runs the queue, so it retries.
+  // The node cannot even stop without this result, and this thread has left the event loop, so it retries.
   void post_to_standby(write_seq seq, const failure& error) {
     for (;;) {
       try {
@@ -424,7 +424,7 @@ class member_node final : public any_node, private group_owner, private request_
 
   // --- the group's snapshots
 
-  // Runs job(worker) on the snapshot thread, then done(result) on the queue. It returns false, and does
+  // Runs job(worker) on the snapshot thread, then done(result) on the Raft thread. It returns false, and does
   // neither, if the node has stopped.
   template <class Job, class Done>
   bool on_snapshot_thread(Job job, Done done) {

@@ -1,4 +1,4 @@
-// Lets the thread of a queue wait for the disk: if that takes long, a second thread goes on with the queue.
+// This class lets the Raft thread wait for the disk. If the wait is long, a standby thread takes over.
 #pragma once
 
 #include <atomic>
@@ -10,21 +10,21 @@
 
 namespace confman::detail {
 
-// Two threads call serve(). One runs the queue. The other looks, as long as there is something to look at,
-// whether the first one still waits for the same thing as the last time; then it takes the queue until the
-// first one comes back. So a queue is never silent for longer than two looks.
+// Two threads call serve(), and one runs the event loop. The standby polls while there is activity. If it
+// finds the same wait twice, it runs the loop until the first thread returns. So the loop stalls for at most
+// two polling intervals.
 class standby_thread {
  public:
   explicit standby_thread(std::chrono::microseconds poll_interval) noexcept : poll_interval_(poll_interval) {}
   standby_thread(const standby_thread&) = delete;
   standby_thread& operator=(const standby_thread&) = delete;
 
-  // Thrown through the queue's loop by leave() and hand_back().
+  // leave() and hand_back() throw this through the event loop.
   struct replaced {
-    bool offers = false;  // this thread still has the queue, and offers it to the other one
+    bool offers = false;  // This thread still owns the loop, and offers it to the other one.
   };
 
-  // run() runs the queue until it is stopped, and lets `replaced` pass. Returns on both threads after that.
+  // run() must run the loop until it stops, and must not catch `replaced`. Both threads then return.
   template <class Run>
   void serve(Run run) {
     if (occupied_.exchange(true) && !stand_by(false)) return;
@@ -38,8 +38,8 @@ class standby_thread {
     }
   }
 
-  // On the queue's thread: work() may take long. False: it did, and the other thread runs the queue now. This
-  // one may then touch nothing that belongs to the queue; it posts there what came of the work, and leaves.
+  // Runs work(), which may block, on the loop's thread. It returns false if the standby has taken over. The
+  // caller must then touch none of the loop's state, post the result to the loop, and call leave().
   template <class Work>
   [[nodiscard]] bool wait_for(Work work) {
     static_assert(noexcept(work()), "an exception would leave two threads on the queue");
@@ -50,16 +50,15 @@ class standby_thread {
     return turn_.compare_exchange_strong(turn, turn + 1, std::memory_order_acq_rel);
   }
   [[noreturn]] static void leave() { throw replaced(); }
-  // On the queue's thread, as the last thing that it does with those news: the thread that left runs the
-  // queue again. glibc gives each thread an arena of its own and reuses freed memory within that alone, so a
-  // queue that stayed with the stand-in would in time take the memory of the whole map a second time.
+  // Returns the loop to the thread that left. Call it last in the handler of the posted result. glibc reuses
+  // freed memory only within a thread's arena, so staying on the standby would double the map's memory.
   [[noreturn]] static void hand_back() { throw replaced{.offers = true}; }
 
  private:
-  static constexpr int max_idle_polls = 100;  // before it sleeps
+  static constexpr int max_idle_polls = 100;  // The standby sleeps after this many polls without activity.
 
-  // True: this thread has the queue. False: that has ended.
-  // An offer counts as a wait, so this thread takes the queue again if the other one doesn't come.
+  // Returns true when this thread has taken the loop, or false if the loop has ended. An offer counts as a
+  // wait, so this thread takes the loop back if the other one does not accept it.
   bool stand_by(bool offers) {
     std::unique_lock lock(mutex_);
     if (offers) {
@@ -102,12 +101,12 @@ class standby_thread {
   }
 
   const std::chrono::microseconds poll_interval_;
-  std::atomic<bool> occupied_{false};   // one thread runs the queue
-  std::atomic<std::uint64_t> turn_{0};  // odd while that one waits; whoever makes it even has the queue
+  std::atomic<bool> occupied_{false};   // One thread runs the loop.
+  std::atomic<std::uint64_t> turn_{0};  // It is odd during a wait. Whoever makes it even owns the loop.
   std::atomic<bool> asleep_{false};
   std::mutex mutex_;
   std::condition_variable changed_;
-  std::optional<std::uint64_t> offered_;  // the turn that was last offered
+  std::optional<std::uint64_t> offered_;  // The turn that was last offered.
   bool ended_ = false;
 };
 
