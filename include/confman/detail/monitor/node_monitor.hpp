@@ -227,9 +227,9 @@ class node_monitor {
   // A faster write never counts as slow, however short the election timeout is.
   static constexpr std::chrono::milliseconds quick_write{100};
 
-  // `emit` must neither throw nor call the monitor.
+  // `sink` must neither throw nor call the monitor.
   CONFMAN_DECL node_monitor(const group_options& options, std::chrono::milliseconds tick,
-                            std::size_t mailbox_capacity, std::function<void(event)> emit);
+                            std::size_t mailbox_capacity, std::function<void(event)> sink);
 
   // Sets the time for the following calls.
   void set_time(time_point now) noexcept { now_ = now; }
@@ -286,7 +286,7 @@ class node_monitor {
   const std::chrono::milliseconds tick_;
   const std::uint32_t election_ticks_;
   const alarm::duration election_timeout_;
-  const std::function<void(event)> emit_;
+  const std::function<void(event)> sink_;
   time_point now_;
   bool started_ = false;
 

@@ -46,12 +46,12 @@ namespace confman::detail {
 }
 
 CONFMAN_DECL node_monitor::node_monitor(const group_options& options, std::chrono::milliseconds tick,
-                                        std::size_t mailbox_capacity, std::function<void(event)> emit)
+                                        std::size_t mailbox_capacity, std::function<void(event)> sink)
     : self_(options.raft.self),
       tick_(tick),
       election_ticks_(options.raft.election_ticks),
       election_timeout_(tick * election_ticks_),
-      emit_(std::move(emit)),
+      sink_(std::move(sink)),
       slow_disk_(quiet_timeouts * election_timeout_),
       queues_([full = alarm(quiet_timeouts * election_timeout_)] {
         const char* const requests = "max_pending_requests";
@@ -82,7 +82,7 @@ CONFMAN_DECL void node_monitor::started(const group& g, const std::string& direc
   snapshot_ = g.newest_snapshot().value_or(snapshot_file{});
   snapshot_time_ = snapshot_time;
   const log_index last = g.core().log().last_index();
-  emit_({severity::info,
+  sink_({severity::info,
          event_kind::life,
          {},
          "node " + std::to_string(self_.value()) +
@@ -94,7 +94,7 @@ CONFMAN_DECL void node_monitor::started(const group& g, const std::string& direc
 CONFMAN_DECL void node_monitor::stopped() noexcept {
   if (!std::exchange(started_, false)) return;
   try {
-    emit_({severity::info, event_kind::life, {}, "node " + std::to_string(self_.value()) + " has stopped"});
+    sink_({severity::info, event_kind::life, {}, "node " + std::to_string(self_.value()) + " has stopped"});
   } catch (const std::bad_alloc&) {  // NOLINT(bugprone-empty-catch): the end needs no line in a log
   }
 }
@@ -242,12 +242,12 @@ CONFMAN_DECL void node_monitor::follow_disk() {
   const alarm::news news = slow_disk_.update(now_, took.count() != 0);
   if (news == alarm::news::none) return;
   if (news == alarm::news::ended)
-    return emit_(
+    return sink_(
         {severity::info,
          event_kind::disk,
          {},
          "the disk is fast again: no slow write for " + rough_time(quiet_timeouts * election_timeout_)});
-  emit_({severity::warning, event_kind::disk, errc::timed_out,
+  sink_({severity::warning, event_kind::disk, errc::timed_out,
          std::string(news == alarm::news::began ? "the disk is slow" : "the disk is still slow") +
              ": a write to the log has taken " + rough_time(took) + " or more, and the election timeout is " +
              rough_time(election_timeout_) +
@@ -260,10 +260,10 @@ CONFMAN_DECL void node_monitor::follow_queues() {
     if (news == alarm::news::none) continue;
     const std::string which = "the queue of " + std::string(q.holds);
     if (news == alarm::news::ended) {
-      emit_({severity::info, event_kind::bound, {}, which + " has room again"});
+      sink_({severity::info, event_kind::bound, {}, which + " has room again"});
       continue;
     }
-    emit_({severity::warning, event_kind::bound, errc::busy,
+    sink_({severity::warning, event_kind::bound, errc::busy,
            which + (news == alarm::news::began ? " is full" : " is still full") + " (the limit is options." +
                q.option + " = " + std::to_string(published_.queues[static_cast<std::size_t>(q.kind)].bound) +
                "), so new requests fail as busy: check for a slow leader or slow followers, reduce the load, "
@@ -286,7 +286,7 @@ CONFMAN_DECL void node_monitor::follow_snapshots(const group& g, const group_own
 }
 
 CONFMAN_DECL void node_monitor::emit_due(event_limiter& limiter) {
-  if (std::optional<event> due = limiter.take(now_)) emit_(*std::move(due));
+  if (std::optional<event> due = limiter.take(now_)) sink_(*std::move(due));
 }
 
 // In a joint configuration, the old and the new voters each need a majority.
