@@ -218,8 +218,6 @@ class raft_core {
   [[nodiscard]] bool committed_in_term() const noexcept {
     return is_leader() && log_.term_at(state_.commit) == state_.term;
   }
-  // Its name in 0.1.
-  [[nodiscard]] bool leads_surely() const noexcept { return committed_in_term(); }
   // Two entries at one place, of which ours is committed: the reason for errc::history_lost.
   struct contradiction {
     node_id leader;

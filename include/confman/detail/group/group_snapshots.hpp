@@ -56,7 +56,6 @@ class group_snapshots {
   [[nodiscard]] const std::optional<snapshot_file>& newest() const noexcept { return newest_; }
   // How many operations wait for one.
   [[nodiscard]] std::size_t waiting() const noexcept { return waiting_.size(); }
-  [[nodiscard]] bool taking() const noexcept { return taking_.has_value(); }
   // A snapshot is on its way to a follower: ticks may have something to do for it.
   [[nodiscard]] bool sending() const noexcept { return !senders_.empty(); }
 
