@@ -85,7 +85,6 @@ class live_session {
  private:
   friend class detail::lock_manager_impl;
   friend struct detail::lock_place;
-  friend class elected;
 
   // While the result lives, an orderly end of the map leaves the session to run out, so that work which only
   // its owner may do has that time to notice.

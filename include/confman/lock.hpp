@@ -49,12 +49,13 @@ struct lock_place {
   mutable std::atomic<bool> margin_told{false};
   mutable margin_promise promise;
 
-  // Precondition of these three: `session` was opened.
+  // Precondition of these functions: `session` was opened.
   [[nodiscard]] bool is_held(std::chrono::nanoseconds margin) const noexcept {
     return session.hold_->lasts(promise, margin);
   }
   void make_promise() const noexcept { promise.make(session.hold_->lease()); }
   void end_promise() const noexcept { promise.end(session.hold_->lease()); }
+  [[nodiscard]] std::shared_ptr<void> begin_work() const { return session.begin_work(); }
 };
 
 // Decides which live session a lock shares, and who relies on that session.
@@ -139,8 +140,6 @@ class lock_manager : public part_of_map {
   virtual void ask(std::uint64_t number, std::string key, lock_options how, lock_use use,
                    completion<held_lock>& answer, std::thread::id blocked) = 0;
   virtual void cancel(std::uint64_t number) = 0;
-  // See lease_state::begin_work(); the work ends with the result.
-  [[nodiscard]] virtual std::shared_ptr<void> begin_work(const lock_place& place) const = 0;
   // A place that nobody wants any more.
   virtual void leave(const lock_place& place) = 0;
   virtual void announce(std::string key, std::string value, std::chrono::milliseconds time_to_live) = 0;

@@ -143,40 +143,7 @@ CONFMAN_DECL void lock_manager_impl::tell_if_it_waits_for_itself(const waiter_pt
   });
 }
 
-}  // namespace confman::detail
-
-namespace confman {
-
-CONFMAN_DECL std::shared_ptr<detail::lock_manager> any_config_map::locks() {
-  std::call_once(locks_made_, [this] {
-    const auto made = std::make_shared<detail::lock_manager_impl>(
-        *this, [events = events_](const failure& event) { events->report(event); });
-    made->start_when_ready();
-    locks_ = made;
-  });
-  auto manager = std::static_pointer_cast<detail::lock_manager_impl>(locks_);
-  if (!manager) {  // The destructor has begun. An ended desk answers every request with errc::stopped.
-    manager = std::make_shared<detail::lock_manager_impl>(*this, [](const failure&) {});
-    manager->end();
-  }
-  manager->start_if_overdue();
-  return manager;
-}
-
-CONFMAN_DECL void held_lock::release() noexcept {
-  const std::shared_ptr<detail::lock_place> place = std::move(place_);
-  if (!place || place->released.exchange(true, std::memory_order_acq_rel)) return;
-  place->end_promise();
-  const auto manager = place->manager.lock();
-  if (!manager || manager->forked()) return;
-  try {
-    manager->leave(*place);
-  } catch (...) {
-    place->session.close();  // without memory for more: it goes with all that its session has
-  }
-}
-
-namespace detail {
+// --- lock keys and places
 
 CONFMAN_DECL failure check_lock_key(std::string_view key) {
   if (failure wrong = validate_key(key)) return wrong;
@@ -235,7 +202,38 @@ CONFMAN_DECL held_lock lock_blocking(lock_manager& manager, std::string_view key
   return std::move(outcome.value);
 }
 
-}  // namespace detail
+}  // namespace confman::detail
+
+namespace confman {
+
+CONFMAN_DECL std::shared_ptr<detail::lock_manager> any_config_map::locks() {
+  std::call_once(locks_made_, [this] {
+    const auto made = std::make_shared<detail::lock_manager_impl>(
+        *this, [events = events_](const failure& event) { events->report(event); });
+    made->start_when_ready();
+    locks_ = made;
+  });
+  auto manager = std::static_pointer_cast<detail::lock_manager_impl>(locks_);
+  if (!manager) {  // The destructor has begun. An ended desk answers every request with errc::stopped.
+    manager = std::make_shared<detail::lock_manager_impl>(*this, [](const failure&) {});
+    manager->end();
+  }
+  manager->start_if_overdue();
+  return manager;
+}
+
+CONFMAN_DECL void held_lock::release() noexcept {
+  const std::shared_ptr<detail::lock_place> place = std::move(place_);
+  if (!place || place->released.exchange(true, std::memory_order_acq_rel)) return;
+  place->end_promise();
+  const auto manager = place->manager.lock();
+  if (!manager || manager->forked()) return;
+  try {
+    manager->leave(*place);
+  } catch (...) {
+    place->session.close();  // without memory for more: it goes with all that its session has
+  }
+}
 
 // --- elections
 
@@ -297,7 +295,7 @@ struct elected::candidate {
 
   void serve(const held_lock& lock) {
     const std::shared_ptr<const detail::lock_place> place = lock.place_;
-    const auto lease = place->session.begin_work();
+    const auto lease = place->begin_work();
     if (!lock.still_held() || ends()) return;
     serving = true;
     try {

@@ -11,8 +11,7 @@ namespace confman::detail {
 
 class lock_of_client final : public service::client_lock {
  public:
-  lock_of_client(held_lock&& lock, const lock_manager& manager)
-      : lock_(std::move(lock)), work_(manager.begin_work(*lock_.place_)) {}
+  explicit lock_of_client(held_lock&& lock) : lock_(std::move(lock)), work_(lock_.place_->begin_work()) {}
 
   [[nodiscard]] std::uint64_t fence() const noexcept override { return lock_.fence(); }
   [[nodiscard]] std::string_view place() const noexcept override { return lock_.key(); }
@@ -31,16 +30,14 @@ class lock_of_client final : public service::client_lock {
 
 class client_lock_answer final : public completion<held_lock> {
  public:
-  client_lock_answer(std::shared_ptr<service::lock_order> order, const lock_manager& manager)
-      : order_(std::move(order)), manager_(manager) {}
+  explicit client_lock_answer(std::shared_ptr<service::lock_order> order) : order_(std::move(order)) {}
   void finish(failure error, held_lock lock) override {
     const std::unique_ptr<client_lock_answer> self(this);
-    order_->done(error, error ? nullptr : std::make_shared<lock_of_client>(std::move(lock), manager_));
+    order_->done(error, error ? nullptr : std::make_shared<lock_of_client>(std::move(lock)));
   }
 
  private:
   std::shared_ptr<service::lock_order> order_;
-  const lock_manager& manager_;  // grants the lock, so it is there then
 };
 
 CONFMAN_DECL void lock_for_client(const std::shared_ptr<lock_manager>& manager,
@@ -51,8 +48,7 @@ CONFMAN_DECL void lock_for_client(const std::shared_ptr<lock_manager>& manager,
   how.wait = order->wait;
   how.who = order->who;
   const std::uint64_t number = manager->next_number();
-  manager->ask(number, order->key, std::move(how), lock_use::client, *new client_lock_answer(order, *manager),
-               {});
+  manager->ask(number, order->key, std::move(how), lock_use::client, *new client_lock_answer(order), {});
   order->on_cancel([weak = std::weak_ptr(manager), number] {
     if (const std::shared_ptr<lock_manager> there = weak.lock()) there->cancel(number);
   });

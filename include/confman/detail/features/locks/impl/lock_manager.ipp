@@ -134,9 +134,6 @@ class lock_manager_impl final : public lock_manager, public std::enable_shared_f
         self.give_up(found->second, failure(asio::error::operation_aborted, "the wait was cancelled"));
     });
   }
-  [[nodiscard]] std::shared_ptr<void> begin_work(const lock_place& place) const override {
-    return place.session.begin_work();
-  }
   void leave(const lock_place& place) override {
     run([session = place.session, key = place.key](lock_manager_impl& self) { self.leave(session, key, 0); });
   }
