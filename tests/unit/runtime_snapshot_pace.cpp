@@ -36,6 +36,6 @@ TEST_CASE("the count of entries waits in the same proportion, and begins anew wi
   CHECK_FALSE(pace.due(4000));
   pace.applied(10, 0);
   CHECK(pace.due(4000));
-  pace.begin_anew();
+  pace.reset();
   CHECK_FALSE(pace.due(0));
 }

@@ -335,7 +335,7 @@ class raft_core {
 
   // which data directory speaks for an id
   [[nodiscard]] const member* self_as_voter() const noexcept;
-  [[nodiscard]] bool speaks_for(const member& voter) const noexcept;
+  [[nodiscard]] bool bound_to_self(const member& voter) const noexcept;
   [[nodiscard]] bool may_be_newer(const message& m) const;
   [[nodiscard]] log_index acknowledged(const member& m) const noexcept;
   void note_incarnation(progress& peer, incarnation_id incarnation, bool acknowledges);

@@ -18,7 +18,7 @@ class disk_monitor {
   static constexpr tick_count most = 5;
 
   explicit disk_monitor(tick_count election_ticks) noexcept
-      : election_ticks_(election_ticks), pace_(slowest_at_first()) {}
+      : election_ticks_(election_ticks), ticks_per_byte_(slowest_at_first()) {}
 
   // A write of so many bytes was handed to the disk, or is done.
   void began(tick_count now, std::uint64_t bytes) noexcept {
@@ -31,7 +31,7 @@ class disk_monitor {
     under_way_ = false;
     if (bytes_ < large) return;
     const double latest = static_cast<double>(now - began_) / static_cast<double>(bytes_);
-    pace_ = std::max({latest, pace_ * 7 / 8, slowest_at_first()});
+    ticks_per_byte_ = std::max({latest, ticks_per_byte_ * 7 / 8, slowest_at_first()});
   }
 
   // For how many ticks the write has been under way; 0: there is none.
@@ -39,7 +39,7 @@ class disk_monitor {
   // How many ticks the write under way may take.
   [[nodiscard]] tick_count allowance() const noexcept {
     if (bytes_ < large) return election_ticks_;
-    const double bytes_need = 2 * pace_ * static_cast<double>(bytes_);
+    const double bytes_need = 2 * ticks_per_byte_ * static_cast<double>(bytes_);
     const double limit = static_cast<double>((most - 1) * election_ticks_);
     return election_ticks_ + static_cast<tick_count>(std::min(bytes_need, limit));
   }
@@ -55,7 +55,8 @@ class disk_monitor {
   }
 
   tick_count election_ticks_;
-  double pace_;  // ticks a byte: the slowest of the latest large writes, forgotten by an eighth with each
+  double ticks_per_byte_;  // ticks a byte: the slowest of the latest large writes, forgotten by an eighth
+                           // with each
   tick_count began_ = 0;
   std::uint64_t bytes_ = 0;
   bool under_way_ = false;

@@ -136,7 +136,7 @@ class group_snapshots {
   void send(node_id to, message_body body) { owner_.send(core_.envelope(to, std::move(body))); }
 
   snapshot_policy policy_;
-  snapshot_trigger pace_;
+  snapshot_trigger trigger_;
   raft_core& core_;
   group_owner& owner_;
   map_state& map_;

@@ -27,7 +27,7 @@ class joining {
  public:
   joining(join_plan plan, const raft_core& core)
       : plan_(std::move(plan)),
-        pace_(std::max<tick_count>(core.options().election_ticks, 1)),
+        interval_(std::max<tick_count>(core.options().election_ticks, 1)),
         began_empty_(!core.log().last_index()) {}
 
   // The member to ask now, if there is a reason and it is time; 0: none. Call it at every tick.
@@ -46,7 +46,7 @@ class joining {
   [[nodiscard]] bool has_reason(const raft_core& core) const;
 
   join_plan plan_;
-  tick_count pace_;
+  tick_count interval_;
   bool began_empty_;
   bool was_member_ = false;
   bool was_voter_ = false;  // with this directory, since the start

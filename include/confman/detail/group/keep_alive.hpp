@@ -82,7 +82,7 @@ class keep_alive {
 
   // Returns the duration, in ticks, of the slowest opening that has ended since the last call.
   tick_count settle();
-  void speak_in(tick_count ticks, tick_count now) noexcept;
+  void schedule_in(tick_count ticks, tick_count now) noexcept;
   [[nodiscard]] detail::boot_time longest_tick() const noexcept;
   void hurry_after_pause(tick_count now);
   // Lists this process's sessions that nobody relies on. True: the list has changed and isn't empty.

@@ -35,10 +35,10 @@ class lease_expiry {
   CONFMAN_DECL void lose_leadership() noexcept;
 
   // A process has spoken, and gives up some of its sessions.
-  CONFMAN_DECL void heard(incarnation_id directory, const std::vector<std::uint64_t>& given_up);
+  CONFMAN_DECL void heard(incarnation_id incarnation, const std::vector<std::uint64_t>& given_up);
   // Those of its sessions that are certainly there. Precondition: since it has spoken, a majority has
   // confirmed that this node leads, and all of the log that was committed then is applied.
-  [[nodiscard]] CONFMAN_DECL std::vector<std::uint64_t> alive(incarnation_id directory) const;
+  [[nodiscard]] CONFMAN_DECL std::vector<std::uint64_t> alive(incarnation_id incarnation) const;
 
   // Proposes the end of those that are due. Call it after each input, and so at least at each heartbeat.
   CONFMAN_DECL void end_due();
@@ -59,7 +59,7 @@ class lease_expiry {
   }
   // Catches up with the sessions that the log has opened, revoked and ended.
   void follow(tick_count now);
-  [[nodiscard]] tick_count last_word(const detail::live_session_row& s) const;
+  [[nodiscard]] tick_count last_heard(const detail::live_session_row& s) const;
   [[nodiscard]] bool propose(const std::vector<std::uint64_t>& ids);
 
   raft_core& core_;
@@ -91,7 +91,7 @@ class live_sessions {
         reads_(reads),
         writes_(writes),
         own_(core, owner, map, options),
-        times_(core, owner, map, options),
+        expiry_(core, owner, map, options),
         map_(map) {}
 
   // A session of this process is being opened: returns the command that does it.
@@ -106,13 +106,13 @@ class live_sessions {
   CONFMAN_DECL void proceed(tick_count now);
   CONFMAN_DECL void leadership(bool leads, tick_count now);
   [[nodiscard]] tick_count next_in(tick_count now) const noexcept {
-    return std::min(own_.next_in(now), times_.next_in());
+    return std::min(own_.next_in(now), expiry_.next_in());
   }
 
  private:
   struct asked {
     node_id from;
-    incarnation_id directory;
+    incarnation_id incarnation;
     std::uint64_t number = 0;
   };
   class confirmation;
@@ -127,13 +127,13 @@ class live_sessions {
   read_waiters& reads_;
   group_writes& writes_;
   keep_alive own_;
-  lease_expiry times_;
+  lease_expiry expiry_;
   std::vector<asked> waiting_;        // there was no room for their reads
   std::vector<asked> confirmed_;      // to be answered
   std::set<std::uint64_t> revoking_;  // sessions whose revocation is in flight
   const map_state& map_;
   tick_count led_since_ = 0;       // when the latest leader became known
-  tick_count restless_since_ = 0;  // no leader has led for long since then
+  tick_count unstable_since_ = 0;  // no leader has led for long since then
 };
 
 }  // namespace confman::detail

@@ -28,7 +28,7 @@ class snapshot_trigger {
     since_.count += entries;
     since_.bytes += bytes;
   }
-  void begin_anew() noexcept { since_ = {}; }
+  void reset() noexcept { since_ = {}; }
 
   // `state_bytes`: the size of the newest snapshot, 0 if there is none.
   [[nodiscard]] bool due(std::uint64_t state_bytes) const noexcept {

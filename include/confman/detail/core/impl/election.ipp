@@ -91,7 +91,7 @@ CONFMAN_DECL void raft_core::tick_leader(leader_role& self) {
   count_silence(self);
   const bool reached = count_votes(members(), [&](const member& m) {
                          const progress* p = m.id == options_.self ? nullptr : self.find(m.id);
-                         return std::optional<bool>(speaks_for(m) || (p && !is_silent(*p)));
+                         return std::optional<bool>(bound_to_self(m) || (p && !is_silent(*p)));
                        }) == vote_result::won;
   if (!reached) return become_follower(state_.term, node_id{});
   if (++self.period_elapsed < options_.election_ticks) return;

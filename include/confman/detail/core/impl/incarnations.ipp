@@ -26,7 +26,7 @@ namespace confman::detail {
 //     refusals: by pre-vote while we hear a leader, and by its log once we have newer entries.
 //   - that our data directory is refused: an empty one that wants to join under a used id knows no member.
 // Other answers are refused, since we ask members only.
-[[nodiscard]] inline bool heard_from_strangers(const message_body& body) noexcept {
+[[nodiscard]] inline bool accepted_from_non_members(const message_body& body) noexcept {
   return std::holds_alternative<append_request>(body) || std::holds_alternative<heartbeat>(body) ||
          std::holds_alternative<commit_notice>(body) || std::holds_alternative<snapshot_piece>(body) ||
          std::holds_alternative<timeout_now>(body) || std::holds_alternative<pre_vote_request>(body) ||
@@ -40,9 +40,9 @@ bool bind_members(std::initializer_list<std::vector<member>*> lists, Incarnation
   for (std::vector<member>* list : lists) {
     for (member& m : *list) {
       if (m.incarnation) continue;
-      const std::optional<incarnation_id> directory = incarnation_of(m.id);
-      if (!directory) continue;
-      m.incarnation = *directory;
+      const std::optional<incarnation_id> incarnation = incarnation_of(m.id);
+      if (!incarnation) continue;
+      m.incarnation = *incarnation;
       changed = true;
     }
   }
@@ -52,7 +52,7 @@ bool bind_members(std::initializer_list<std::vector<member>*> lists, Incarnation
 // --- whose word counts ---
 
 // Our own word counts for this voter: it is bound to this data directory.
-CONFMAN_DECL bool raft_core::speaks_for(const member& voter) const noexcept {
+CONFMAN_DECL bool raft_core::bound_to_self(const member& voter) const noexcept {
   return voter.id == options_.self && voter.incarnation == options_.incarnation;
 }
 
@@ -81,7 +81,7 @@ CONFMAN_DECL const member* raft_core::self_as_voter() const noexcept {
 CONFMAN_DECL bool raft_core::may_be_newer(const message& m) const {
   if (const auto* pre_vote = std::get_if<pre_vote_request>(&m.body)) return up_to_date(pre_vote->last);
   if (const auto* vote = std::get_if<vote_request>(&m.body)) return up_to_date(vote->last);
-  return detail::heard_from_strangers(m.body) && !std::holds_alternative<refused>(m.body);
+  return detail::accepted_from_non_members(m.body) && !std::holds_alternative<refused>(m.body);
 }
 
 CONFMAN_DECL std::error_code raft_core::check_incarnation(const member& sender, const message& m) {

@@ -54,7 +54,7 @@ CONFMAN_DECL std::uint32_t raft_core::how_lately(const configuration& next) cons
 
 // Returns nothing if it isn't known at the moment.
 CONFMAN_DECL std::optional<bool> raft_core::is_answering(const member& voter, std::uint32_t lately) const {
-  if (voter.id == options_.self) return speaks_for(voter);
+  if (voter.id == options_.self) return bound_to_self(voter);
   const progress* p = progress_of(voter.id);
   if (!p || is_silent(*p)) return false;
   if (p->heard && p->unheard_ticks <= lately) return true;

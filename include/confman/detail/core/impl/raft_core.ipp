@@ -131,7 +131,7 @@ CONFMAN_DECL std::error_code raft_core::check_sender(const message& m) {
   if (const std::error_code error = check_envelope(m)) return error;
   if (m.term > highest_term) return errc::bad_command;
   if (const member* sender = members().find_member(m.from)) return check_incarnation(*sender, m);
-  return detail::heard_from_strangers(m.body) ? std::error_code{} : errc::unknown_peer;
+  return detail::accepted_from_non_members(m.body) ? std::error_code{} : errc::unknown_peer;
 }
 
 CONFMAN_DECL std::error_code raft_core::admit(const message& m) {

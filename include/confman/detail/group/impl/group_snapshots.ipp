@@ -9,7 +9,7 @@ CONFMAN_DECL group_snapshots::group_snapshots(const snapshot_policy& policy, raf
                                               std::optional<snapshot_file> newest,
                                               const executed_entries& since)
     : policy_(policy),
-      pace_(policy.log_bytes, policy.log_entries, since),
+      trigger_(policy.log_bytes, policy.log_entries, since),
       core_(core),
       owner_(owner),
       map_(map),
@@ -24,8 +24,8 @@ CONFMAN_DECL void group_snapshots::tick(tick_count now) {
 
 CONFMAN_DECL void group_snapshots::applied(std::uint64_t entries, std::uint64_t bytes) {
   cut_log();
-  pace_.applied(entries, bytes);
-  if (pace_.due(newest_ ? newest_->bytes : 0)) take();
+  trigger_.applied(entries, bytes);
+  if (trigger_.due(newest_ ? newest_->bytes : 0)) take();
 }
 
 CONFMAN_DECL void group_snapshots::request(cluster_operation& operation) {
@@ -127,7 +127,7 @@ CONFMAN_DECL result<bool> group_snapshots::received(result<received_piece> outco
     map_.adopt(std::move(loaded.map));
     newest_ = loaded.file;
     ahead_.reset();
-    pace_.begin_anew();
+    trigger_.reset();
     owner_.on_installed(loaded.meta);
     settle(loaded.file);
   } else if (!agrees(loaded.meta)) {
@@ -152,7 +152,7 @@ CONFMAN_DECL result<bool> group_snapshots::received(result<received_piece> outco
 
 CONFMAN_DECL void group_snapshots::take() {
   if (taking_ || !core_.applied()) return;
-  pace_.begin_anew();
+  trigger_.reset();
   taking_ = core_.describe_snapshot();
   owner_.take_snapshot(map_.capture(), *taking_);
 }

@@ -11,7 +11,7 @@ CONFMAN_DECL node_id joining::ask(tick_count now, const raft_core& core) {
     if (me->incarnation == core.options().incarnation && core.members().is_voter(me->id)) was_voter_ = true;
   }
   if (now < next_ || !has_reason(core)) return node_id{};
-  next_ = now + pace_;
+  next_ = now + interval_;
   if (leader_) return std::exchange(leader_, node_id{});
   return plan_.contacts[turn_++ % plan_.contacts.size()];
 }

@@ -144,7 +144,7 @@ inline detail::boot_time keep_alive::longest_tick() const noexcept {
   return options_.longest(detail::boot_time(options_.tick));
 }
 
-inline void keep_alive::speak_in(tick_count ticks, tick_count now) noexcept {
+inline void keep_alive::schedule_in(tick_count ticks, tick_count now) noexcept {
   next_ = now + ticks;
   renew_by_ = owner_.boot_time() + static_cast<std::int64_t>(ticks + 2) * longest_tick();
 }
@@ -175,10 +175,11 @@ CONFMAN_DECL std::optional<live_request> keep_alive::next(tick_count now) {
     return std::nullopt;
   }
   // An opening counts as a keep-alive, and as with those its time runs from when it was sent.
-  if (const tick_count later = std::max(period(), spent) - spent; now + later < next_) speak_in(later, now);
+  if (const tick_count later = std::max(period(), spent) - spent; now + later < next_)
+    schedule_in(later, now);
   if (now < next_ && !urgent) return std::nullopt;
   const tick_count again = std::max<tick_count>(core_.options().election_ticks / 2, 1);
-  speak_in(again, now);  // unless an answer comes
+  schedule_in(again, now);  // unless an answer comes
   if (!core_.leader()) return std::nullopt;
   asked_.emplace(++number_, question{owner_.boot_time(), now});
   if (asked_.size() > most_questions) asked_.erase(asked_.begin());
@@ -192,7 +193,7 @@ CONFMAN_DECL void keep_alive::answered(const live_response& answer, tick_count n
     if (const auto known = open_.find(id); known != open_.end()) known->second->confirmed(asked->second.sent);
   // The answer to an older question must not put off the first keep-alive of a new session.
   if (unwanted_.empty() && asked->second.for_all)
-    speak_in(std::max(asked->second.at + period(), now + 1) - now, now);
+    schedule_in(std::max(asked->second.at + period(), now + 1) - now, now);
   asked_.erase(asked_.begin(), std::next(asked));
 }
 

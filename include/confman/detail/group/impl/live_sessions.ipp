@@ -78,7 +78,7 @@ CONFMAN_DECL std::error_code live_sessions::receive(const message& m, tick_count
   }
   const auto& request = std::get<live_request>(m.body);
   if (core_.role() != role::leader) return {};
-  times_.heard(m.incarnation, request.given_up);
+  expiry_.heard(m.incarnation, request.given_up);
   ask({m.from, m.incarnation, request.number}, now);
   return {};
 }
@@ -95,10 +95,10 @@ CONFMAN_DECL void live_sessions::ask(const asked& by, tick_count now) {
 }
 
 CONFMAN_DECL void live_sessions::proceed(tick_count now) {
-  times_.end_due();
+  expiry_.end_due();
   for (const asked& by : std::exchange(waiting_, {})) ask(by, now);
   for (const asked& by : std::exchange(confirmed_, {})) {
-    live_response answer{by.number, times_.alive(by.directory)};
+    live_response answer{by.number, expiry_.alive(by.incarnation)};
     if (by.from == core_.options().self)
       own_.answered(answer, now);
     else
@@ -109,18 +109,18 @@ CONFMAN_DECL void live_sessions::proceed(tick_count now) {
   if (!request) return;
   const raft_options& self = core_.options();
   if (core_.leader() != self.self) return owner_.send(core_.envelope(core_.leader(), *request));
-  times_.heard(self.incarnation, request->given_up);
+  expiry_.heard(self.incarnation, request->given_up);
   ask({self.self, self.incarnation, request->number}, now);
 }
 
 // Each new leader gives all sessions their whole time again: if none leads for so long, none ever ends.
 CONFMAN_DECL void live_sessions::watch_leaders(tick_count now) {
   const auto& all = *map_.live().image();
-  const tick_count timeout = all.empty() ? 0 : times_.timeout(all.front().time_to_live_ms);
-  if (now - led_since_ >= timeout) restless_since_ = now;
+  const tick_count timeout = all.empty() ? 0 : expiry_.timeout(all.front().time_to_live_ms);
+  if (now - led_since_ >= timeout) unstable_since_ = now;
   led_since_ = now;
-  if (now - restless_since_ <= 4 * timeout) return;
-  restless_since_ = now;  // told again after as long
+  if (now - unstable_since_ <= 4 * timeout) return;
+  unstable_since_ = now;  // told again after as long
   owner_.on_event(
       {errc::no_leader,
        "leases (live sessions) can't expire, because failovers are too frequent and each new "
@@ -132,8 +132,8 @@ CONFMAN_DECL void live_sessions::leadership(bool leads, tick_count now) {
   confirmed_.clear();
   waiting_.clear();
   if (core_.leader()) watch_leaders(now);
-  times_.lose_leadership();
-  if (leads) times_.lead();
+  expiry_.lose_leadership();
+  if (leads) expiry_.lead();
 }
 
 // A leader calls this at each heartbeat, so a gap of more than an election timeout is a pause of the process.
@@ -172,21 +172,22 @@ CONFMAN_DECL void lease_expiry::lose_leadership() noexcept {
   next_ = never;
 }
 
-CONFMAN_DECL void lease_expiry::heard(incarnation_id directory, const std::vector<std::uint64_t>& given_up) {
+CONFMAN_DECL void lease_expiry::heard(incarnation_id incarnation,
+                                      const std::vector<std::uint64_t>& given_up) {
   const tick_count now = read_clock();
-  heard_[directory] = now;
+  heard_[incarnation] = now;
   for (const std::uint64_t id : given_up) {
     const detail::live_session_row* const s = map_.live().find(id);
-    if (!s || s->directory != directory || ending_.contains(id)) continue;
+    if (!s || s->directory != incarnation || ending_.contains(id)) continue;
     given_up_.insert(id);
     next_ = now;
   }
 }
 
-CONFMAN_DECL std::vector<std::uint64_t> lease_expiry::alive(incarnation_id directory) const {
+CONFMAN_DECL std::vector<std::uint64_t> lease_expiry::alive(incarnation_id incarnation) const {
   std::vector<std::uint64_t> ids;
   for (const detail::live_session_row& s : *map_.live().image())
-    if (s.directory == directory && !s.revoked && !ending_.contains(s.id)) ids.push_back(s.id);
+    if (s.directory == incarnation && !s.revoked && !ending_.contains(s.id)) ids.push_back(s.id);
   return ids;
 }
 
@@ -212,7 +213,7 @@ CONFMAN_DECL void lease_expiry::follow(tick_count now) {
 }
 
 // A session that was revoked has had its last confirmation before that.
-CONFMAN_DECL tick_count lease_expiry::last_word(const detail::live_session_row& s) const {
+CONFMAN_DECL tick_count lease_expiry::last_heard(const detail::live_session_row& s) const {
   if (const auto since = revoked_.find(s.id); since != revoked_.end()) return since->second;
   const auto spoke = heard_.find(s.directory);
   return spoke == heard_.end() ? leads_since_ : spoke->second;
@@ -232,7 +233,7 @@ CONFMAN_DECL void lease_expiry::end_due() {
   std::size_t keys = 0;
   for (const detail::live_session_row& s : *map_.live().image()) {
     if (ending_.contains(s.id)) continue;
-    const tick_count at = given_up_.contains(s.id) ? now : last_word(s) + timeout(s.time_to_live_ms);
+    const tick_count at = given_up_.contains(s.id) ? now : last_heard(s) + timeout(s.time_to_live_ms);
     if (at > now) {
       next_ = std::min(next_, at);
       continue;

@@ -108,7 +108,7 @@ inline constexpr const char* taken_twice =
     "this thread already holds the lock, and locks aren't recursive: release it first, or use the existing "
     "held_lock";
 
-CONFMAN_DECL failure lock_manager_impl::too_late(const waiter& who) {
+CONFMAN_DECL failure lock_manager_impl::explain_timeout(const waiter& who) {
   const std::string time = who.how.wait->count() > 0 ? fmt::format(" in {} ms", who.how.wait->count()) : "";
   const auto say = [&who](errc code, const std::string& what) { return of_lock(who.key, {code, what}); };
   if (waits_for_itself(who)) return say(errc::lock_taken, taken_twice);
@@ -134,7 +134,7 @@ CONFMAN_DECL bool lock_manager_impl::waits_for_itself(const waiter& who) const {
 }
 
 // No error, and not at once: the thread may have passed its lock to another one, which will release it.
-CONFMAN_DECL void lock_manager_impl::tell_if_it_waits_for_itself(const waiter_ptr& who) {
+CONFMAN_DECL void lock_manager_impl::report_self_deadlock(const waiter_ptr& who) {
   if (!waits_for_itself(*who)) return;
   later(who->how.time_to_live, [weak = std::weak_ptr(who)](lock_manager_impl& self) {
     const waiter_ptr still = weak.lock();
@@ -272,10 +272,10 @@ struct elected::candidate {
       : manager(std::move(with)), key(lock), how(std::move(options)), work(std::move(what)) {}
 
   void stand() {
-    constexpr std::chrono::seconds rest{1};
+    constexpr std::chrono::seconds backoff{1};
     while (!ends()) {
       if (const held_lock lock = win()) serve(lock);
-      if (!election_task->sleep(std::chrono::steady_clock::now() + rest)) return;
+      if (!election_task->sleep(std::chrono::steady_clock::now() + backoff)) return;
     }
   }
 

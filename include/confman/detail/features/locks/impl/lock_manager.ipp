@@ -280,8 +280,8 @@ class lock_manager_impl final : public lock_manager, public std::enable_shared_f
 
   // --- sessions ---
   void with_session(const session_name& name, std::function<void(const failure&, const live_session&)> then);
-  void look_after();
-  void look_within(milliseconds time);
+  void check_sessions();
+  void schedule_check(milliseconds time);
   void note_in_doubt(const std::string& key, const live_session& session);
   void erase_strays();
 
@@ -292,12 +292,12 @@ class lock_manager_impl final : public lock_manager, public std::enable_shared_f
               std::error_code code, const commit_result& done);
   void try_again(const waiter_ptr& who, const failure& why);
   // Why the time to wait has passed without the lock.
-  [[nodiscard]] failure too_late(const waiter& who);
+  [[nodiscard]] failure explain_timeout(const waiter& who);
   [[nodiscard]] bool waits_for_itself(const waiter& who) const;
-  void tell_if_it_waits_for_itself(const waiter_ptr& who);
+  void report_self_deadlock(const waiter_ptr& who);
   // Removes `who` from waiters_. The returned node keeps it alive while its caller is answered.
   [[nodiscard]] std::map<std::uint64_t, waiter_ptr>::node_type forget(waiter& who);
-  void look(const waiter_ptr& who);
+  void check_queue(const waiter_ptr& who);
   void grant(const waiter_ptr& who);
   void give_up(const waiter_ptr& who, const failure& why);
   // Erases a key of this process; with a revision, only if it is still that one.
@@ -330,8 +330,8 @@ class lock_manager_impl final : public lock_manager, public std::enable_shared_f
   std::uint64_t places_ = 0;
   std::set<std::shared_ptr<asio::steady_timer>> timers_;
   // Made by the desk's thread: the first timer opens descriptors that parent and child must not share.
-  std::optional<asio::steady_timer> clock_;
-  bool ticking_ = false;
+  std::optional<asio::steady_timer> check_timer_;
+  bool check_scheduled_ = false;
 };
 
 CONFMAN_DECL void lock_manager_impl::end_here() {
@@ -342,7 +342,7 @@ CONFMAN_DECL void lock_manager_impl::end_here() {
     end_wait(*who, failure(errc::stopped));
   }
   for (const auto& timer : timers_) timer->cancel();
-  if (clock_) clock_->cancel();
+  if (check_timer_) check_timer_->cancel();
   sessions_.clear();
   queues_.clear();
   announcements_.clear();
@@ -366,7 +366,7 @@ CONFMAN_DECL void lock_manager_impl::with_session(
     const failure why = explain_opening(code);
     for (const auto& each : std::exchange(mine.waiting, {})) each(why, session);
     // Soon: clients may ask for many locks, each with a session.
-    self.look_within(std::min(name.time_to_live / 10, long_pause));
+    self.schedule_check(std::min(name.time_to_live / 10, long_pause));
   });
   initiate_live(map_.node_that_calls())(
       std::move(answered), name.time_to_live, {},
@@ -374,7 +374,7 @@ CONFMAN_DECL void lock_manager_impl::with_session(
 }
 
 // Every now and then, as long as there is a session: what was lost begins anew, and what nobody uses ends.
-CONFMAN_DECL void lock_manager_impl::look_after() {
+CONFMAN_DECL void lock_manager_impl::check_sessions() {
   for (guarded& g : guarded_) {
     const std::shared_ptr<lock_place> place = g.place.lock();
     if (!place || place->released) continue;
@@ -397,25 +397,25 @@ CONFMAN_DECL void lock_manager_impl::look_after() {
     const shared_session& s = named.second;
     return s.waiting.empty() && (!s.session.alive() || s.session.handles() == 1);
   });
-  ticking_ = false;
+  check_scheduled_ = false;
   if (!sessions_.empty())
-    look_within(sessions_.begin()->first.time_to_live / 10);  // the shortest time to live
-  if (!in_doubt_.empty()) look_within(long_pause);
+    schedule_check(sessions_.begin()->first.time_to_live / 10);  // the shortest time to live
+  if (!in_doubt_.empty()) schedule_check(long_pause);
 }
 
-CONFMAN_DECL void lock_manager_impl::look_within(milliseconds time) {
-  if (!clock_) clock_.emplace(context_.get_executor());
+CONFMAN_DECL void lock_manager_impl::schedule_check(milliseconds time) {
+  if (!check_timer_) check_timer_.emplace(context_.get_executor());
   const auto when = std::chrono::steady_clock::now() + time;
-  if (std::exchange(ticking_, true) && clock_->expiry() <= when) return;
-  clock_->expires_at(when);
-  clock_->async_wait([weak = weak_from_this()](std::error_code error) {
-    if (const auto self = weak.lock(); self && !error && !self->ended_) self->look_after();
+  if (std::exchange(check_scheduled_, true) && check_timer_->expiry() <= when) return;
+  check_timer_->expires_at(when);
+  check_timer_->async_wait([weak = weak_from_this()](std::error_code error) {
+    if (const auto self = weak.lock(); self && !error && !self->ended_) self->check_sessions();
   });
 }
 
 CONFMAN_DECL void lock_manager_impl::note_in_doubt(const std::string& key, const live_session& session) {
   in_doubt_.emplace(key, session.id());
-  look_within(long_pause);
+  schedule_check(long_pause);
 }
 
 // Erases the keys in doubt that have appeared and that nobody wants. None can appear after its session's end.
@@ -450,10 +450,10 @@ CONFMAN_DECL void lock_manager_impl::begin(const waiter_ptr& who) {
     who->deadline->async_wait(
         here([weak = std::weak_ptr(who)](lock_manager_impl& self, std::error_code error) {
           const waiter_ptr late = weak.lock();
-          if (!error && late && late->answer) self.give_up(late, self.too_late(*late));
+          if (!error && late && late->answer) self.give_up(late, self.explain_timeout(*late));
         }));
   }
-  tell_if_it_waits_for_itself(who);
+  report_self_deadlock(who);
   join(who);
 }
 
@@ -497,19 +497,19 @@ CONFMAN_DECL void lock_manager_impl::joined(const waiter_ptr& who, const live_se
   }
   if (code) return try_again(who, {code, done.what});
   who->revision = done.revision;
-  look(who);
+  check_queue(who);
 }
 
 // Grants the lock if no place is before ours, or else watches an earlier one. This member has applied the
 // entry that made our place, so it knows all earlier ones; if one is gone already, the watch will tell.
-CONFMAN_DECL void lock_manager_impl::look(const waiter_ptr& who) {
+CONFMAN_DECL void lock_manager_impl::check_queue(const waiter_ptr& who) {
   if (!who->answer || who->revision == 0) return;
   const map_snapshot now = map_.snapshot();
   const record* const own = now.find(who->place);
   if (!who->session.alive() || !own) return join(who);
   const std::optional<std::string> before = queues_.at(who->key).places.before(now, *own);
   if (!before) return grant(who);
-  if (who->how.wait && who->how.wait->count() <= 0) return give_up(who, too_late(*who));
+  if (who->how.wait && who->how.wait->count() <= 0) return give_up(who, explain_timeout(*who));
   watch_options what;
   what.keys = {*before};
   what.after = now.revision();
@@ -518,7 +518,7 @@ CONFMAN_DECL void lock_manager_impl::look(const waiter_ptr& who) {
     if (!next) return;
     // The map has ended: another watch would end the same way, at once.
     if (batch.error) return self.give_up(next, batch.error);
-    self.look(next);
+    self.check_queue(next);
   };
   who->before = map_.watch(what, here(changed));
 }
