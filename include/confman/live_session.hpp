@@ -1,4 +1,4 @@
-// A live session: this process is there, and some keys are there as long as it is. Needs no Asio.
+// A lease (live_session) ties keys to the life of this process. This header does not need Asio.
 #pragma once
 
 #include <chrono>
@@ -18,10 +18,10 @@ namespace detail {
 class lock_manager_impl;
 struct lock_place;
 
-// What the copies of a handle share.
+// The state that all copies of a live_session share.
 class live_hold {
  public:
-  // `wake`: has the map's queue look at what was given up.
+  // `wake` tells the Raft thread that the lease was given up.
   live_hold(std::shared_ptr<lease_state> lease, std::function<void()> wake)
       : lease_(std::move(lease)), wake_(std::move(wake)) {}
   live_hold(const live_hold&) = delete;
@@ -30,7 +30,7 @@ class live_hold {
 
   [[nodiscard]] lease_state& lease() const noexcept { return *lease_; }
   [[nodiscard]] bool forked() const noexcept { return process_.forked_since(); }
-  // Whether the session lasts for `margin`; `promise` records the answer.
+  // Returns whether the lease is valid for `margin` more, and records a positive answer in `promise`.
   [[nodiscard]] CONFMAN_DECL bool lasts(margin_promise& promise, boot_time margin) const noexcept;
   [[nodiscard]] bool lasts(boot_time margin) noexcept { return lasts(promise_, margin); }
   CONFMAN_DECL void close() noexcept;
@@ -46,50 +46,47 @@ class live_hold {
 
 class elected;
 
-// Made by config_map::async_open_live(). While it is alive, the keys that transactions have put with
-// owned_by() are there; when it ends, they go, all in one revision. It ends when its last handle is destroyed
-// or closed, when the map stops, or when this process has been silent for its time to live: it was killed,
-// stood still, or reached no majority.
+// A handle to a lease, which config_map::async_open_live() opens. When the lease ends, the cluster erases all
+// keys that transactions have put with owned_by(), in one revision. It ends when a handle is closed or the
+// last one is destroyed, when the map stops, or when this process has been silent for the time to live
+// because it was killed, paused or cut off from the majority. Locks, elections and announce() use leases.
 //
-// Locks, elections and announcements are made of it. Thread safety: all functions may be called from any
-// thread. Lifetime: a handle may outlive the map. In the child of a fork() it isn't alive: the parent has it.
+// Thread safety: any thread may call any function. Lifetime: a handle may outlive the map. In the child of a
+// fork(), alive() is false, because the lease belongs to the parent.
 class live_session {
  public:
   live_session() noexcept = default;
   explicit live_session(std::shared_ptr<detail::live_hold> hold) noexcept : hold_(std::move(hold)) {}
 
-  // Whether it was ever opened.
+  // Returns whether this handle refers to a lease, even to one that has ended.
   [[nodiscard]] explicit operator bool() const noexcept { return hold_ != nullptr; }
-  // What map_entry::owner() says of its keys; 0: none.
+  // Returns the lease's id, which map_entry::owner() reports for its keys, or 0 for an empty handle.
   [[nodiscard]] std::uint64_t id() const noexcept { return hold_ ? hold_->lease().id() : 0; }
-  // Whether it is certainly there, and for `margin` more. Compares a clock, asks nobody, takes some 30 ns.
-  // False (without a margin) is final, and comes before the cluster lets anybody else have its keys. True may
-  // be outdated an instruction later: only what a transaction expects, or a fencing token, is sure. After
-  // true with a margin, a map that stops lets the session expire instead of ending it, unless it is closed
-  // first.
+  // Returns whether the lease is valid now and for at least `margin` more. It only reads a clock, in about 30
+  // ns. False without a margin is final, and comes before any other process can take the lease's keys. True
+  // can be stale at once, so protect writes with a transaction's condition or a fencing token. After true
+  // with a margin, a map that stops lets the lease expire instead of ending it, unless you close it first.
   [[nodiscard]] CONFMAN_DECL bool alive(std::chrono::nanoseconds margin = {}) const noexcept;
-  // How long it would live on if nothing confirmed it any more; 0: it isn't alive.
+  // Returns the time until the lease expires unless it is renewed, or 0 if it is not alive.
   [[nodiscard]] CONFMAN_DECL std::chrono::nanoseconds left() const noexcept;
-  // What it was opened with; 0: it never was.
+  // Returns the time to live with which the lease was opened, or 0 for an empty handle.
   [[nodiscard]] std::chrono::nanoseconds time_to_live() const noexcept {
     return hold_ ? hold_->lease().time_to_live() : std::chrono::nanoseconds();
   }
-  // Ends it for all handles. Returns at once; the keys go a moment later.
+  // Ends the lease for all handles without blocking. The cluster erases its keys shortly afterwards.
   void close() const noexcept {
     if (hold_) hold_->close();
   }
 
-  // What fencing tokens of this cluster are counted from.
+  // Returns the number that this cluster adds to a lock's revision to form its fencing token.
   [[nodiscard]] std::uint64_t fence_base() const noexcept { return hold_ ? hold_->lease().fence_base() : 0; }
 
  private:
   friend class detail::lock_manager_impl;
   friend struct detail::lock_place;
 
-  // While the result lives, an orderly end of the map leaves the session to run out, so that work which only
-  // its owner may do has that time to notice.
+  // While the result lives, a map that stops lets the lease expire, so that the work has time to notice.
   [[nodiscard]] CONFMAN_DECL std::shared_ptr<void> begin_work() const;
-  // How many handles there are.
   [[nodiscard]] long handles() const noexcept { return hold_.use_count(); }
 
   std::shared_ptr<detail::live_hold> hold_;

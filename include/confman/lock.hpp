@@ -1,13 +1,13 @@
-// Locks, elections and announcements: what one process has, for as long as it is there. Include it by name.
+// Distributed locks, leader election and ephemeral keys (announcements). Include this header to use them.
 //
-//   const confman::held_lock lock = map.lock("/locks/import");            // waits for its turn
-//   import_all(lock.fence());                                             // the resource refuses older ones
+//   const confman::held_lock lock = map.lock("/locks/import");            // blocks until it is free
+//   import_all(lock.fence());                                             // passes the fencing token
 //
 //   confman::elected nightly(map, "/jobs/nightly", 10s, [](const confman::term_of_office& office) {
-//     while (office.wait_for(1s)) tidy_up();                              // in one process at a time
+//     while (office.wait_for(1s)) tidy_up();                              // one process at a time
 //   });
 //
-//   map.announce("/services/billing/host-7", "10.0.0.7:8080");            // there as long as this process is
+//   map.announce("/services/billing/host-7", "10.0.0.7:8080");            // lasts while this process lives
 #pragma once
 
 #include <asio/any_io_executor.hpp>
@@ -38,10 +38,10 @@ namespace detail {
 
 class lock_of_client;
 
-// A place in a lock's queue that has come first.
+// A place that has reached the head of a lock's queue, and so holds the lock.
 struct lock_place {
   live_session session;
-  std::string key;  // the place
+  std::string key;  // the key that represents the place
   std::uint64_t revision = 0;
   std::weak_ptr<lock_manager> manager;
   std::thread::id taker;  // the thread whose blocking call got it, if any
@@ -49,7 +49,7 @@ struct lock_place {
   mutable std::atomic<bool> margin_told{false};
   mutable margin_promise promise;
 
-  // Precondition of these functions: `session` was opened.
+  // These functions require that `session` was opened.
   [[nodiscard]] bool is_held(std::chrono::nanoseconds margin) const noexcept {
     return session.hold_->lasts(promise, margin);
   }
@@ -60,26 +60,27 @@ struct lock_place {
 
 // Decides which live session a lock shares, and who relies on that session.
 enum class lock_use : std::uint8_t {
-  plain,     // shares its session with the host's other locks
+  plain,     // shares its session with the application's other locks
   election,  // has a session of its own, under which work runs: see lease_state::begin_work()
-  client,    // as `election`, for a client
+  client,    // has a session of its own, on which a client relies
 };
 
-// Whether the place's session is there, and for `margin` more. Tells on_event, once, of a margin that no
-// session of that time to live can have.
+// Returns whether the place's lease is valid for `margin` more. Reports once to on_event if the margin is not
+// less than the time to live.
 [[nodiscard]] CONFMAN_DECL bool lasts(const lock_place& place, std::chrono::nanoseconds margin) noexcept;
 
 }  // namespace detail
 
-// A lock that this process has, until it is released, destroyed, or lost: then the process was silent for too
-// long. Locks are had in the order in which they were asked for, also by threads of one process; a thread
-// that asks for one that it has waits for itself; after the time to live on_event says so.
+// A distributed lock that this process holds until it is released, destroyed or lost. It is lost when its
+// lease expires. Waiters, including threads of one process, acquire a lock in the order of their requests.
+// Locks are not recursive: a thread that requests a lock twice deadlocks, and on_event reports that after the
+// time to live.
 //
-// Another process can only have the lock after still_held() is false here. But between that question and
-// what follows it any time may pass. So whatever must not be done by two at once needs the fence, too, or a
-// transaction that expects the lock: docs/develop/locks.md. Thread safety: as std::string. Many threads
-// may call still_held() and fence() at once, but not while one releases, moves or destroys the lock.
-// Lifetime: it may outlive the map, and isn't held then.
+// No other process can acquire the lock before still_held() is false here. But a thread can be paused for any
+// time after the check, so protect a resource with the fencing token too, or with a transaction that expects
+// the lock (docs/develop/locks.md). Thread safety: as std::string. Many threads may call still_held() and
+// fence() at once, but not while one releases, moves or destroys the lock. Lifetime: the object may outlive
+// the map. The lock is then lost, at the latest when its lease expires.
 class held_lock {
  public:
   held_lock() noexcept = default;
@@ -92,29 +93,29 @@ class held_lock {
   }
   ~held_lock() { release(); }
 
-  // still_held().
+  // Returns still_held().
   [[nodiscard]] explicit operator bool() const noexcept { return still_held(); }
-  // Whether nobody else can have it, now and for `margin` more. Asks nobody, and takes some 30 ns. False
-  // (without a margin) is final. With a margin of the time to live or more it is always false, and on_event
-  // says so. After true with a margin, a map that stops lets the lock expire instead of releasing it: release
-  // the lock first to pass it on at once.
+  // Returns whether this process holds the lock now and for at least `margin` more. It only reads a clock, in
+  // about 30 ns. False without a margin is final. A margin of the time to live or more always yields false,
+  // which on_event reports. After true with a margin, a map that stops lets the lock expire instead of
+  // releasing it; release the lock first to hand it over at once.
   [[nodiscard]] bool still_held(std::chrono::nanoseconds margin = {}) const noexcept {
     return place_ && !place_->released.load(std::memory_order_acquire) && detail::lasts(*place_, margin);
   }
-  // Greater than that of every holder before; also of those before a restore(), if the wall clocks of both
-  // clusters were right. A resource that remembers the greatest it has seen, and refuses smaller ones, is
-  // safe from holders that have lost the lock unawares.
+  // Returns the fencing token, or 0 after release(). It is greater than every earlier holder's, even across a
+  // restore() if the wall clocks of both clusters were correct. A resource that rejects tokens below the
+  // greatest that it has seen is safe from holders that have lost the lock without noticing.
   [[nodiscard]] std::uint64_t fence() const noexcept {
     return place_ ? place_->session.fence_base() + place_->revision : 0;
   }
-  // Gives it to the next one, a moment later; returns at once.
+  // Releases the lock without blocking. The next waiter acquires it shortly afterwards.
   CONFMAN_DECL void release() noexcept;
 
-  // For transaction::expect(lock): the key that stands for the lock as long as it is held.
+  // Returns the key that exists while the lock is held, which transaction::expect(lock) checks.
   [[nodiscard]] std::string_view key() const noexcept {
     return place_ ? std::string_view(place_->key) : std::string_view();
   }
-  // The revision that made that key.
+  // Returns the revision that created key().
   [[nodiscard]] std::uint64_t revision() const noexcept { return place_ ? place_->revision : 0; }
 
  private:
@@ -125,14 +126,15 @@ class held_lock {
 
 namespace detail {
 
-// What a map does for locks and announcements, on a thread of its own. Threads: any.
+// Manages a map's locks and ephemeral keys on the lock thread. Any thread may call it.
 class lock_manager : public part_of_map {
  public:
-  // For a caller who waits, and needs an answer even if the member never gets ready: starts the desk's thread
-  // now, or when the host's executor runs. Both throw std::system_error if there can be no thread.
+  // start() starts the lock thread now, and start_with_application() when the application's executor runs.
+  // They serve callers that need an answer even if the member never gets ready. Both throw std::system_error
+  // if the thread cannot be created.
   virtual void start() = 0;
   virtual void start_with_application() = 0;
-  // The desk's thread calls `begin`, which starts another one: so that is on the same side of a fork.
+  // Calls `begin` on the lock thread, so that the thread that it starts is on the same side of a fork.
   virtual void start_thread(std::function<void()> begin) = 0;
   [[nodiscard]] virtual asio::any_io_executor application() const = 0;
   [[nodiscard]] virtual std::uint64_t next_number() noexcept = 0;
@@ -140,7 +142,7 @@ class lock_manager : public part_of_map {
   virtual void ask(std::uint64_t number, std::string key, lock_options how, lock_use use,
                    completion<held_lock>& answer, std::thread::id blocked) = 0;
   virtual void cancel(std::uint64_t number) = 0;
-  // A place that nobody wants any more.
+  // Erases a place from its queue.
   virtual void leave(const lock_place& place) = 0;
   virtual void announce(std::string key, std::string value, std::chrono::milliseconds time_to_live) = 0;
   virtual void withdraw(std::string key) = 0;
@@ -165,45 +167,48 @@ struct initiate_lock {
 
 [[nodiscard]] CONFMAN_DECL held_lock lock_blocking(lock_manager& manager, std::string_view key,
                                                    const lock_options& how, failure& error);
-// Whether there can be such a lock.
+// Returns an error if `key` cannot name a lock.
 [[nodiscard]] CONFMAN_DECL failure check_lock_key(std::string_view key);
-// The first place in a lock's queue.
+// Returns the first place in a lock's queue, if there is one.
 [[nodiscard]] CONFMAN_DECL std::optional<map_entry> first_place(const map_view& now, std::string_view lock);
 
 }  // namespace detail
 
-// Waits for its turn, and completes with the lock. Until how.wait has passed it goes on trying, whatever
-// becomes of leaders and connections. Signature: void(std::error_code, held_lock). Errors: lock_taken: others
-// had it until then; no_leader, timed_out: nobody had it, but the cluster didn't answer until then; key_*,
-// bad_option: a key or time that can't be; busy, state_full, format_unsupported: as of async_commit();
-// stopped. Cancellation (any type): operation_aborted, and the place in the queue is given up.
+// Acquires the lock `key`. It retries across failovers and lost connections until how.wait has passed.
+// Signature: void(std::error_code, held_lock). Errors: lock_taken if others held the lock until then;
+// no_leader or timed_out if it was free but the cluster did not answer; key_* or bad_option for an invalid
+// key or time to live; busy, state_full and format_unsupported as for async_commit(); stopped;
+// process_forked. Cancellation of any type leaves the lock's queue and completes with operation_aborted.
 template <class CompletionToken>
 auto any_config_map::async_lock(std::string_view key, const lock_options& how, CompletionToken&& token) {
   return asio::async_initiate<CompletionToken, void(std::error_code, held_lock)>(
       detail::initiate_lock{locks()}, token, std::string(key), how);
 }
+// Acquires the lock `key` with the default lock_options, so it waits without a time limit.
 template <class CompletionToken>
 auto any_config_map::async_lock(std::string_view key, CompletionToken&& token) {
   return async_lock(key, lock_options{}, std::forward<CompletionToken>(token));
 }
-// The same, blocking the calling thread, whatever the host's executor does. Without `error` they throw
-// failure_exception. Further error: would_deadlock, on a thread of the map's own.
+// Blocks until it holds the lock `key`, and sets or clears `error`. No form of lock() needs the application's
+// executor to run. Errors: those of async_lock(), and would_deadlock on one of the map's own threads.
 inline held_lock any_config_map::lock(std::string_view key, const lock_options& how, std::error_code& error) {
   failure why;
   held_lock got = lock(key, how, why);
   error = why.code;
   return got;
 }
+// Blocks until it holds the lock `key`. Throws failure_exception on an error.
 inline held_lock any_config_map::lock(std::string_view key, const lock_options& how) {
   failure why;
   held_lock got = lock(key, how, why);
   if (why) detail::throw_failure(why);
   return got;
 }
+// Blocks until it holds the lock `key`, without a time limit. Throws failure_exception on an error.
 inline held_lock any_config_map::lock(std::string_view key) {
   return lock(key, lock_options{});
 }
-// Blocks until it has the lock. It stores the error's code and message in `error`, or clears it.
+// Blocks until it holds the lock `key`. It stores an error's code and message in `error`, or clears it.
 inline held_lock any_config_map::lock(std::string_view key, const lock_options& how, failure& error) {
   if (may_block()) return detail::lock_blocking(*locks(), key, how, error);
   error = {
@@ -213,14 +218,14 @@ inline held_lock any_config_map::lock(std::string_view key, const lock_options& 
   return {};
 }
 
-// Who has the lock, or the office, as this member knows: value() is its lock_options::who, author() its
-// member, owner() its live session. Nothing: nobody. Never blocks.
+// Returns the holder of the lock or election `key`, if there is one, from this member's state and without
+// blocking. The entry's value() is lock_options::who, author() the holder's member, and owner() its lease.
 inline std::optional<map_entry> any_config_map::holder(std::string_view key) const {
   return detail::first_place(snapshot(), key);
 }
-// Calls on_change(const std::optional<map_entry>&) with the holder now, before it returns, and then with each
-// other one, also when it is nobody. As watch() otherwise. Throws failure_exception for a key that no lock
-// can have.
+// Calls on_change(const std::optional<map_entry>&) with the current holder before it returns, and then
+// whenever the holder changes. The argument is empty if nobody holds the lock. The later calls follow the
+// rules of watch(). Throws failure_exception if `key` cannot name a lock.
 template <class OnChange>
 watch_handle any_config_map::watch_holder(std::string_view key, OnChange on_change) const {
   if (const failure wrong = detail::check_lock_key(key)) detail::throw_failure(wrong);
@@ -244,11 +249,11 @@ watch_handle any_config_map::watch_holder(std::string_view key, OnChange on_chan
                                 }));
 }
 
-// Puts a key that is there as long as this process is: it goes when the process ends or was silent for
-// `time_to_live`, and comes back by itself with what comes after. May be called at any time, also
-// before the map runs; again with another value, which replaces the first. Others find it with list() and
-// watch(). While there is such a key of others, this one waits, and on_event says so. Returns at once.
-// Errors, which on_event hears of, too: key_*, value_too_large (over 127 KiB), bad_option (the time);
+// Creates an ephemeral key in the background, and returns at once. The cluster erases the key when this
+// process ends or is silent for `time_to_live`; a process that recovers creates it again. You may call this
+// before the map runs, and again to replace the value. Other processes find the key with list() or watch().
+// If another writer's key exists, the map reports that to on_event and waits until it is gone. Errors: key_*,
+// value_too_large (over 127 KiB) and bad_option (an invalid time to live), which also go to on_event;
 // process_forked.
 inline failure any_config_map::announce(std::string_view key, std::string_view value,
                                         std::chrono::milliseconds time_to_live) {
@@ -268,26 +273,31 @@ inline failure any_config_map::announce(std::string_view key, std::string_view v
   locks()->announce(std::string(key), std::string(value), settle_time_to_live(time_to_live));
   return {};
 }
+// Creates an ephemeral key with the default time to live: 10 s, or 10 election timeouts if that is longer.
 inline failure any_config_map::announce(std::string_view key, std::string_view value) {
   return announce(key, value, {});
 }
-// Takes an announcement back. Returns at once. on_event hears of a key that can't be.
+// Erases a key that announce() created, and returns at once. An invalid key is reported to on_event.
 inline void any_config_map::withdraw(std::string_view key) {
   if (const failure wrong = validate_key(key))
     return detail::tell_application(*node_, events_, {wrong.code, "withdraw() had no effect: " + wrong.what});
   locks()->withdraw(std::string(key));
 }
 
-// What the one who was elected is told. Lifetime: copies may outlive the office. Thread safety: any thread.
+// One period of leadership, which `elected` passes to its work function. Lifetime: copies may outlive the
+// leadership. Thread safety: any thread may call it.
 class term_of_office {
  public:
-  // As held_lock::still_held(); false also when `elected` is being destroyed.
+  // Returns whether this process leads now and for at least `margin` more, by the rules of
+  // held_lock::still_held(). It returns false once the destructor of `elected` has begun.
   [[nodiscard]] CONFMAN_DECL bool still_held(std::chrono::nanoseconds margin = {}) const noexcept;
-  // Sleeps for `time`, or until the office ends; returns still_held().
+  // Sleeps for `time` or until the leadership ends, and returns still_held().
   CONFMAN_DECL bool wait_for(std::chrono::nanoseconds time) const;
-  // These tell what those of held_lock do.
+  // Returns the fencing token, which is greater than that of every earlier term; see held_lock::fence().
   [[nodiscard]] std::uint64_t fence() const noexcept { return fence_; }
+  // Returns the key that exists during this term, which transaction::expect(office) checks.
   [[nodiscard]] std::string_view key() const noexcept { return place_->key; }
+  // Returns the revision that created key().
   [[nodiscard]] std::uint64_t revision() const noexcept { return place_->revision; }
 
  private:
@@ -303,29 +313,28 @@ class term_of_office {
   std::uint64_t fence_;
 };
 
-// Stands for election to an office, as long as this object lives, and runs `work` when it is elected: in one
-// process of the cluster at a time. `work` runs on a thread of this object's own and may take as long as the
-// office lasts. Nobody else is elected before it has returned, or the process was silent for `time_to_live`;
-// then this one stands again, after a second. What it throws goes to on_event. map.holder(key) and
-// map.watch_holder(key, f) tell everybody who is in office. Threads: any thread may call in_office().
-// Lifetime: the map must outlive it.
+// A candidate in a leader election, which runs `work` in one process of the cluster at a time. `work` runs on
+// a dedicated thread, and may continue for as long as the leadership lasts. No other process is elected until
+// `work` has returned or this process's lease has expired. One second after `work` returns, this process
+// becomes a candidate again. Exceptions from `work` go to on_event. The map's holder() and watch_holder()
+// tell who leads. Thread safety: any thread may call in_office(). Lifetime: the map must outlive this object.
 class elected {
  public:
   using work_function = std::function<void(const term_of_office&)>;
 
-  // `who`: what others read as holder()->value(). Throws failure_exception for a key or time that can't be,
-  // and for an empty `work`. Give the object a name: a temporary one stands no more at once.
+  // Enters the election `key` until this object is destroyed, so do not create a temporary. Others read `who`
+  // as holder()->value(). Throws failure_exception for an invalid key or time to live, or an empty `work`.
   [[nodiscard]] CONFMAN_DECL elected(any_config_map& map, std::string_view key,
                                      std::chrono::milliseconds time_to_live, work_function work,
                                      std::string who = {});
   elected(const elected&) = delete;
   elected& operator=(const elected&) = delete;
-  // Tells `work` that its office ends, waits until it has returned, and gives the office up; on_event hears
-  // of work that goes on for the time to live. Within `work` it returns at once, and the office is given up
-  // when that returns. Before the map's destructor.
+  // Tells `work` that the leadership ends, waits until it returns, and resigns. If `work` continues for the
+  // time to live, on_event reports that. Called within `work`, the destructor returns at once, and the
+  // process resigns when `work` returns.
   CONFMAN_DECL ~elected();
 
-  // Whether `work` runs now.
+  // Returns whether `work` is running now.
   [[nodiscard]] CONFMAN_DECL bool in_office() const noexcept;
 
  private:

@@ -1,5 +1,4 @@
-// The chain hash: h(i) = H(h(i-1), term, type, payload). Not cryptographic: it finds accidents, not
-// attackers.
+// The chain hash h(i) = H(h(i-1), term, type, payload) detects accidental damage. It is not cryptographic.
 #pragma once
 
 #include <bit>
@@ -13,7 +12,7 @@ namespace confman {
 
 namespace detail {
 
-// fold_multiply() for compilers without integers of 128 bits, such as Visual C++.
+// Implements fold_multiply() for compilers without 128-bit integers, such as Visual C++.
 [[nodiscard]] constexpr std::uint64_t fold_multiply_by_halves(std::uint64_t a, std::uint64_t b) noexcept {
   constexpr std::uint64_t half = 0xFFFFFFFFu;
   const std::uint64_t first = (a >> 32) * (b & half) + ((a & half) * (b & half) >> 32);
@@ -21,7 +20,7 @@ namespace detail {
   return (a * b) ^ ((a >> 32) * (b >> 32) + (first >> 32) + (second >> 32));
 }
 
-// 128-bit multiply folded to 64 bits: every input bit reaches every output bit in a few cycles.
+// Folds a 128-bit product to 64 bits, so that every input bit affects every output bit in a few cycles.
 [[nodiscard]] inline std::uint64_t fold_multiply(std::uint64_t a, std::uint64_t b) noexcept {
 #if defined(__SIZEOF_INT128__)
   __extension__ using uint128 = unsigned __int128;
@@ -44,7 +43,7 @@ namespace detail {
 
 }  // namespace detail
 
-// The hash of a log whose last entry before this one hashes to `previous`. The empty log hashes to 0.
+// Returns the chain hash after one entry is appended to a log whose hash is `previous` (0 for an empty log).
 [[nodiscard]] inline chain_hash extend_chain(chain_hash previous, term_t term, std::uint8_t type,
                                              std::string_view payload) noexcept {
   constexpr std::uint64_t k0 = 0x9E3779B97F4A7C15u, k1 = 0xD1B54A32D192ED03u;

@@ -1,4 +1,4 @@
-// The members of a cluster. A value type; the rules for changing it are pure functions (joint_change.hpp).
+// The membership of a cluster, as a value type.
 #pragma once
 
 #include <algorithm>
@@ -12,32 +12,30 @@
 
 namespace confman {
 
-// Bytes of a member's address at most, in the log and in messages.
+// The maximum length of a member's address in bytes, in the log and in messages.
 inline constexpr std::size_t max_address_bytes = 512;
 
 // A voter or a learner of a cluster.
 struct member {
   node_id id;
-  // The data directory that speaks for this id; 0 until a leader has bound one. From then on the votes and
-  // acknowledgements of any other directory don't count: a wiped disk under an old id has forgotten what it
-  // promised.
+  // The data directory to which this id is bound, or 0 until a leader has bound one. After that, no other
+  // data directory's votes or acknowledgements count, because a wiped disk has forgotten its promises.
   incarnation_id incarnation;
-  // Where its peers reach it; opaque to the core. Empty: the address that the transport was given when it was
-  // made.
+  // The address at which peers reach the member. If it is empty, the transport uses its configured address.
   std::string address{};
-  // Of the voters that have caught up, the one with the highest priority should lead. A voter with 0 stands
-  // for election only after two election timeouts without a leader (sometimes one, see
-  // raft_core::may_campaign).
+  // Of the voters that have caught up, the one with the highest priority should lead. A voter with priority 0
+  // campaigns only after two election timeouts without a leader. It waits for only one if it has rejected a
+  // candidate with an older log, or if its newest configuration is not committed.
   std::uint8_t priority = 1;
 
   friend bool operator==(const member&, const member&) = default;
 };
 
-// A member in texts for people: "node 3 (10.0.0.3:7401)".
+// Returns a member's name for messages, such as "node 3 (10.0.0.3:7401)".
 [[nodiscard]] inline std::string name_of(const member& m) {
   return "node " + std::to_string(m.id.value()) + (m.address.empty() ? "" : " (" + m.address + ")");
 }
-// "node 2 (10.0.0.2:7401) and node 3 (10.0.0.3:7401)"
+// Returns a list of names for messages, such as "node 2 (10.0.0.2:7401) and node 3 (10.0.0.3:7401)".
 [[nodiscard]] inline std::string names_of(const std::vector<member>& members) {
   std::string all;
   for (std::size_t i = 0; i < members.size(); ++i)
@@ -49,33 +47,32 @@ struct member {
 //
 // Invariants:
 //   1. `incoming` is not empty once a cluster runs; each list is sorted by id, without duplicates.
-//   2. `outgoing` is empty unless the configuration is joint (thesis, 4.3): then a majority of both decides.
-//      `auto_leave` is false unless joint.
+//   2. `outgoing` is empty, and `auto_leave` is false, unless the configuration is joint (thesis, 4.3). In a
+//      joint configuration, each decision needs a majority of `incoming` and a majority of `outgoing`.
 //   3. a learner is in neither voter list; an id has one incarnation, address and priority in all lists.
-//   4. `learners_next` is empty unless joint. It holds outgoing voters, none of them in `incoming`, that
-//      become learners when the joint configuration is left.
-// check_configuration (joint_change.hpp) checks them.
+//   4. `learners_next` is empty unless the configuration is joint. It holds the outgoing voters, none of them
+//      in `incoming`, that become learners when the joint phase ends.
 struct configuration {
   std::vector<member> incoming;
   std::vector<member> outgoing;
   std::vector<member> learners;
   std::vector<member> learners_next;
-  bool auto_leave = false;  // joint: the leader proposes the way out as soon as this one is committed
+  bool auto_leave = false;  // whether the leader ends the joint phase as soon as it is committed
 
-  // Whether a change is between its two steps, so that old and new voters decide together.
+  // Returns whether a change is in its joint phase, in which the old and the new voters decide together.
   [[nodiscard]] bool joint() const noexcept { return !outgoing.empty(); }
-  // Whether it is among the old or the new voters.
+  // Returns whether `id` is an incoming or an outgoing voter.
   [[nodiscard]] bool is_voter(node_id id) const noexcept { return find(incoming, id) || find(outgoing, id); }
-  // Whether it is a voter or a learner.
+  // Returns whether `id` is a voter or a learner.
   [[nodiscard]] bool contains(node_id id) const noexcept { return find_member(id) != nullptr; }
-  // The voter or learner with this id, or null. Valid until this configuration changes.
+  // Returns the voter or learner `id`, or null. The pointer is valid until this configuration changes.
   [[nodiscard]] const member* find_member(node_id id) const noexcept {
     if (const member* m = find(incoming, id)) return m;
     if (const member* m = find(outgoing, id)) return m;
     return find(learners, id);
   }
 
-  // Every member once, sorted by id.
+  // Returns the ids of all members, sorted and without duplicates.
   [[nodiscard]] std::vector<node_id> ids() const {
     std::vector<node_id> all;
     for (const auto* list : {&incoming, &outgoing, &learners})
@@ -85,7 +82,7 @@ struct configuration {
     return all;
   }
 
-  // The member of one of these lists, or null.
+  // Returns the member `id` in `list`, or null.
   [[nodiscard]] static const member* find(const std::vector<member>& list, node_id id) noexcept {
     const auto it = std::find_if(list.begin(), list.end(), [id](const member& m) { return m.id == id; });
     return it == list.end() ? nullptr : &*it;

@@ -10,14 +10,14 @@
 namespace confman {
 
 enum class entry_type : std::uint8_t {
-  noop = 0,           // a new leader's first entry (paper, 8: a leader commits one of its own term first)
-  command = 1,        // bytes for the state machine
+  noop = 0,           // a new leader's first entry, which commits its term (paper, 8)
+  command = 1,        // a command for the state machine
   configuration = 2,  // an encoded configuration, effective as soon as it is appended (thesis, 4.1)
 };
 
-// Invariant: hash == extend_chain(hash of the entry before, term, type, payload). Equal (index, term) means
-// equal hash on every replica (log matching, paper 5.3) as long as no member forgets its vote; that is cheap
-// to check and is checked.
+// Invariant: hash == extend_chain(the previous entry's hash, term, type, payload). Entries with equal index
+// and term have equal hashes on all replicas (log matching, paper 5.3), unless a member forgets its vote.
+// Members check this property.
 struct entry {
   term_t term;
   log_index index;
@@ -28,7 +28,7 @@ struct entry {
   friend bool operator==(const entry&, const entry&) = default;
 };
 
-// What an entry counts for in every limit that is given in bytes: its payload and the struct around it.
+// Returns the bytes that an entry counts towards every size limit: its payload plus the struct itself.
 [[nodiscard]] inline std::size_t cost(const entry& e) noexcept {
   return e.payload.size() + sizeof(entry);
 }

@@ -1,10 +1,10 @@
-// The number that says what a build can read and write, on the wire, in the log and in snapshots.
+// Format numbers say what a build can read and write on the wire, in the log and in snapshots.
 #pragma once
 
 #include <cstdint>
 
-// CONFMAN_NEXT_FORMAT makes a build with one format more, for the tests of upgrades alone; no shipped library
-// defines it. What that format adds stands in CONFMAN_NEXT(...), where a real addition would stand.
+// CONFMAN_NEXT_FORMAT adds one more format for the upgrade tests; no shipped library defines it. The
+// additions of that format are wrapped in CONFMAN_NEXT(...), at the places where real additions would go.
 #if defined(CONFMAN_NEXT_FORMAT)
 #define CONFMAN_NEXT(...) __VA_ARGS__
 #else
@@ -13,10 +13,10 @@
 
 namespace confman {
 
-// Messages, commands and the state in snapshots share this number. A build reads every format from
-// oldest_format to newest_format. Each message, field, command and item of a snapshot belongs to the format
-// that brought it, and is written only where all its readers know that format: for a message, the format that
-// the other end reads; for the rest, the one that the cluster has agreed on (docs/format/README.md).
+// The version of the encoding of messages, commands and snapshots. A build reads every format from
+// oldest_format to newest_format. Each message, field, command and snapshot item belongs to the format that
+// introduced it, and is written only if all its readers know that format. Messages follow the receiver's
+// format, and everything else follows the format on which the cluster has agreed (docs/format/README.md).
 using format_number = std::uint16_t;
 
 inline constexpr format_number oldest_format = 1;
@@ -26,11 +26,11 @@ inline constexpr format_number newest_format = 3;
 inline constexpr format_number newest_format = 2;
 #endif
 
-// A cluster goes on writing this format, though all its members read later ones, until something is asked for
-// that needs a later one. So those who don't use that can go back to an older release at any time.
+// A cluster keeps writing this format until a request needs a later one, even if all members read later
+// formats. Users who avoid the newer features can therefore downgrade at any time.
 inline constexpr format_number unasked_format = CONFMAN_NEXT(2 +) 1;
 
-// The first release that reads `format`, for messages that tell a person what to start.
+// Returns the name of the first release that reads `format`, for error messages.
 [[nodiscard]] constexpr const char* first_release(format_number format) noexcept {
   constexpr const char* releases[] = {"confman 0.1.0 or later", "confman 0.2.0 or later",
                                       CONFMAN_NEXT("the next confman")};

@@ -1,5 +1,4 @@
-// What a node must find again after a crash (paper, figure 2 "persistent state"), and how it gets to the
-// disk.
+// The state that a member must recover after a crash (paper, figure 2), and the writes that persist it.
 #pragma once
 
 #include <optional>
@@ -12,9 +11,8 @@
 
 namespace confman {
 
-// term and vote are saved together in one record: after a crash either the old pair or the new pair is found.
-// commit is a hint that rides along (never worth a sync of its own): it lets a restarted node serve local
-// reads.
+// Storage saves `term` and `vote` atomically, so a crash leaves either the old pair or the new one. `commit`
+// is a hint that needs no sync of its own; it lets a restarted member serve local reads.
 struct hard_state {
   term_t term;
   node_id vote;
@@ -23,22 +21,21 @@ struct hard_state {
   friend bool operator==(const hard_state&, const hard_state&) = default;
 };
 
-// The older name of log_place; storages of users may use it.
+// The former name of log_place, which custom storages may still use.
 using log_reset = log_place;
 
-// One step of the ordered write stream. Within a batch the order is: reset, truncate, entries, hard state.
-// Storage completes batches in order of `seq`; acknowledging a batch means everything up to it survives a
-// crash.
+// One write to storage, which applies its parts in this order: reset, truncation, entries, hard state.
+// Storage completes batches in the order of `seq`. Completing a batch promises that it and all earlier
+// batches survive a crash.
 struct write_batch {
   write_seq seq;
-  std::optional<log_index> truncate_from;  // entries from this index on are void
-  std::vector<entry> entries;              // consecutive indices
+  std::optional<log_index> truncate_from;  // the first index to discard
+  std::vector<entry> entries;              // the entries to append, with consecutive indices
   std::optional<hard_state> state;
-  // The log begins anew: nothing of it is kept, the next entry is `at.index + 1`. A durable snapshot stands
-  // for what came before.
+  // If this is set, storage discards the whole log, which a durable snapshot replaces. The next entry has the
+  // index `at.index + 1`.
   std::optional<log_place> reset;
-  // Entries before this index are no longer needed (a durable snapshot holds them): storage may free any of
-  // them, at any time.
+  // Storage may free the entries before this index at any time, because a durable snapshot contains them.
   std::optional<log_index> release_before;
 
   [[nodiscard]] bool empty() const noexcept {
@@ -46,36 +43,35 @@ struct write_batch {
   }
 };
 
-// The beginning of a log, which recovery has left on the disk. All of it is committed, and something
-// committed follows it. So it only has to be executed, in order and a little at a time.
+// A prefix of the log that recovery has left on disk instead of loading it. Its entries and the next one are
+// committed, so they only have to be applied, in order and in small batches.
 struct left_entries {
-  log_place end;                      // the last of them
-  std::vector<version> terms;         // where each term begins in them
-  std::vector<entry> configurations;  // needed at once: they say who the members are
+  log_place end;                      // the last entry of the prefix
+  std::vector<version> terms;         // the first position of each term in the prefix
+  std::vector<entry> configurations;  // the configuration entries, which are needed before the replay
 };
 
-// What storage found when it opened; the input of a restart.
+// The state that storage recovered when it opened, from which a member restarts.
 struct recovered_log {
   hard_state state;
-  std::vector<entry> entries;  // consecutive, from before().at.index + 1 on; hashes verified
-  // Counts the starts of this data directory, 1 at the first, made durable before open() returns: what a node
-  // numbers with it never repeats.
+  std::vector<entry> entries;  // the entries from before().at.index + 1 on, with verified hashes
+  // The number of starts of this data directory, 1 at the first. Storage makes it durable before open()
+  // returns, so that request numbers derived from it never repeat.
   std::uint64_t boot = 0;
   incarnation_id incarnation;
   cluster_id cluster;
-  // The place just before the first entry: 0:0 as long as nothing was released.
+  // The position just before the first entry, which is 0:0 until entries are released.
   version base;
   chain_hash base_hash;
-  // The newest durable snapshot. Needed when base isn't 0:0. A crash may leave it ahead of the log
-  // (installed, log not reset yet) or the log far ahead of it.
+  // The newest durable snapshot, which is required unless `base` is 0:0. It may be far behind the log's end,
+  // or ahead of it after a crash between the snapshot's installation and the log's reset.
   std::optional<snapshot_meta> snapshot;
-  // Between base and the entries. The caller executes them before it makes a raft_core of this: see
-  // replay_committed().
+  // The entries between `base` and `entries`. The member applies them before it starts Raft.
   std::optional<left_entries> left;
 
-  // The place before `entries`.
+  // Returns the position just before `entries`.
   [[nodiscard]] log_place before() const { return left ? left->end : log_place{base, base_hash}; }
-  // The last place of the log.
+  // Returns the position of the log's last entry.
   [[nodiscard]] log_place end() const {
     return entries.empty() ? before()
                            : log_place{{entries.back().term, entries.back().index}, entries.back().hash};

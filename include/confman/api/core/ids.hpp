@@ -1,4 +1,4 @@
-// Strong integers: a term can't be passed where an index is wanted.
+// Strongly typed integers, so that a term cannot be passed where an index is expected.
 #pragma once
 
 #include <compare>
@@ -9,17 +9,17 @@
 
 namespace confman {
 
-// A number that converts to no other kind of number by itself. Threads and lifetime: as an integer.
+// An integer that does not convert implicitly to any other type. Threads and lifetime: as an integer.
 template <class Tag>
 class tagged {
  public:
   using rep = std::uint64_t;
 
   constexpr tagged() noexcept = default;
-  // Of a plain number: `node_id(3)`.
+  // Wraps a plain number, as in `node_id(3)`.
   constexpr explicit tagged(rep value) noexcept : value_(value) {}
 
-  // The plain number.
+  // Returns the plain number.
   [[nodiscard]] constexpr rep value() const noexcept { return value_; }
   constexpr explicit operator bool() const noexcept { return value_ != 0; }
 
@@ -29,7 +29,7 @@ class tagged {
   friend constexpr auto operator<=>(tagged, tagged) noexcept = default;
   friend constexpr tagged operator+(tagged a, rep n) noexcept { return tagged(a.value_ + n); }
   friend constexpr tagged operator-(tagged a, rep n) noexcept { return tagged(a.value_ - n); }
-  // The distance between two places. Precondition: a >= b.
+  // Returns the distance from `b` to `a`. Precondition: a >= b.
   friend constexpr rep operator-(tagged a, tagged b) noexcept { return a.value_ - b.value_; }
 
   template <class Archive>
@@ -41,18 +41,17 @@ class tagged {
   rep value_ = 0;
 };
 
-using term_t = tagged<struct term_tag>;            // Raft's generation clock; 0 is before the first election
-using log_index = tagged<struct log_index_tag>;    // place in the log; the first entry is 1, 0 is "none"
-using node_id = tagged<struct node_id_tag>;        // a member of the cluster; 0 is "none"
-using group_id = tagged<struct group_id_tag>;      // one Raft group; many may share a process
-using cluster_id = tagged<struct cluster_id_tag>;  // drawn once per cluster, so that two can't mix
-using incarnation_id =
-    tagged<struct incarnation_tag>;                // drawn once per data directory: a wiped disk gets another
-using write_seq = tagged<struct write_seq_tag>;    // place in a node's ordered stream of storage writes
-using read_id = tagged<struct read_id_tag>;        // names one read request between runtime and core
-using chain_hash = tagged<struct chain_hash_tag>;  // hash of the log up to and including an entry
+using term_t = tagged<struct term_tag>;                 // a Raft term; 0 is before the first election
+using log_index = tagged<struct log_index_tag>;         // a log position, from 1; 0 means none
+using node_id = tagged<struct node_id_tag>;             // a member's id; 0 means none
+using group_id = tagged<struct group_id_tag>;           // a Raft group's id; a process may run many groups
+using cluster_id = tagged<struct cluster_id_tag>;       // a random id that keeps two clusters from mixing
+using incarnation_id = tagged<struct incarnation_tag>;  // a data directory's id; a wiped disk gets a new one
+using write_seq = tagged<struct write_seq_tag>;         // the sequence number of a storage write
+using read_id = tagged<struct read_id_tag>;             // the id of a read request in the Raft core
+using chain_hash = tagged<struct chain_hash_tag>;       // the hash of the log through one entry
 
-// What a client holds: the place in the log of the write it saw. Ordered as Raft orders logs (paper, 5.4.1).
+// The log position of a write. Versions are ordered as Raft orders logs: by term, then index (paper, 5.4.1).
 struct version {
   term_t term;
   log_index index;
@@ -65,9 +64,8 @@ struct version {
   }
 };
 
-// A snapshot that claims a higher place is refused, whether a peer or the disk gave it: a damaged or forged
-// number must not make sums of places overflow. A log that grows by a million entries a second gets there in
-// 2,000 years.
+// The highest index that a snapshot from a peer or from disk may have, so that a corrupt or forged index
+// cannot cause an overflow. A log that grows by a million entries per second reaches it in 2,000 years.
 inline constexpr log_index highest_index{(std::uint64_t{1} << 56) - 1};
 
 }  // namespace confman

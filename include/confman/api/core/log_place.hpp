@@ -1,11 +1,11 @@
-// A place in the log, with what tells two logs apart.
+// A log position with the hash that tells two logs apart.
 #pragma once
 
 #include "confman/api/core/ids.hpp"
 
 namespace confman {
 
-// A place in the log and the chain hash of all up to it: what a consistency check compares.
+// A log position and the chain hash of all entries up to it. Raft's consistency check compares both.
 struct log_place {
   version at;
   chain_hash hash;

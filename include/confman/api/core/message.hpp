@@ -1,4 +1,4 @@
-// The messages between members, each a struct.
+// The messages that members exchange.
 #pragma once
 
 #include <string>
@@ -11,10 +11,10 @@
 
 namespace confman {
 
-// Would you vote for me in `campaign_term`? (thesis, 9.6). Binds neither side.
+// Asks whether the receiver would vote for the sender in `campaign_term`, without a promise (thesis, 9.6).
 struct pre_vote_request {
   term_t campaign_term;
-  version last;  // (term, index) of the candidate's last entry
+  version last;  // the position of the candidate's last entry
 };
 struct pre_vote_response {
   term_t campaign_term;
@@ -24,36 +24,36 @@ struct pre_vote_response {
 // RequestVote (paper, figure 2), for the term of the envelope.
 struct vote_request {
   version last;
-  bool transfer =
-      false;  // the leader itself asked for this election: stickiness doesn't apply (thesis, 4.2.3)
+  // Whether the leader asked for this election, so that leader stickiness does not apply (thesis, 4.2.3).
+  bool transfer = false;
 };
 struct vote_response {
   bool granted = false;
-  incarnation_id candidate = {};  // the data directory that asked: no other one of its id may count this
-  std::int64_t clock = 0;         // as in heartbeat_response
+  incarnation_id candidate = {};  // the data directory that asked; only it may count this vote
+  std::int64_t clock = 0;         // the sender's wall clock in microseconds since 1970, or 0
 };
 
 // AppendEntries with entries, or a probe without (paper, figure 2).
 struct append_request {
-  version previous;            // place just before `entries`
-  chain_hash previous_hash;    // the leader's chain hash there
+  version previous;            // the position just before `entries`
+  chain_hash previous_hash;    // the leader's chain hash at `previous`
   log_index commit;            // the leader's commit index
-  std::vector<entry> entries;  // consecutive, from previous.index + 1
+  std::vector<entry> entries;  // the consecutive entries from previous.index + 1
 };
-// Everything up to `match` equals the leader's log and is durable at the sender.
+// Confirms that the sender's log equals the leader's up to `match`, and is durable that far.
 struct append_ok {
   log_index match;
 };
-// The sender has no entry `rejected` of the term the leader named. `hint` is the last place at which the two
-// logs may still agree, found by skipping a whole term at a time (paper, 5.3, end). `rejected` 0: the
+// Reports that the sender has no entry at `rejected` with the term that the leader named. `hint` is the last
+// position at which the logs may agree, found by skipping whole terms (paper, 5.3). If `rejected` is 0, the
 // sender's log is empty, although the leader says that it has acknowledged entries.
 struct append_reject {
   log_index rejected;
   version hint;
 };
 
-// I still lead. `commit` never exceeds what the receiver is known to hold. `round` numbers the read-index
-// rounds. `clock`: the cluster's time, in microseconds since 1970; 0: unknown.
+// Asserts leadership. `commit` never exceeds what the receiver is known to hold. `round` numbers the
+// read-index rounds. `clock` is the cluster's time in microseconds since 1970, or 0 if it is unknown.
 struct heartbeat {
   log_index commit;
   std::uint64_t round = 0;
@@ -62,14 +62,14 @@ struct heartbeat {
 };
 struct heartbeat_response {
   std::uint64_t round = 0;
-  std::int64_t clock = 0;  // the sender's, in microseconds since 1970; 0: it has none
+  std::int64_t clock = 0;  // the sender's wall clock in microseconds since 1970, or 0
 };
-// The commit index moved and nothing else is on its way to tell you. Needs no answer.
+// Announces a new commit index when no other message would carry it. It has no response.
 struct commit_notice {
   log_index commit;
 };
 
-// A follower asks for a read index (thesis, 6.4); `context` comes back with the answer.
+// Asks the leader for a read index (thesis, 6.4). The response repeats `context`.
 struct read_index_request {
   std::uint64_t context = 0;
 };
@@ -78,21 +78,20 @@ struct read_index_response {
   log_index index;
 };
 
-// From a leader to the voter that should take over, once it holds the whole log: stand for election now
-// (thesis, 3.10).
+// Tells the target of a leadership transfer, once it has the whole log, to campaign now (thesis, 3.10).
 struct timeout_now {};
 
-// A part of a snapshot file, at most 256 KiB. `digest` names the file: pieces of two files never mix, and a
-// transfer goes on where it stopped when the same file is offered again.
+// Carries at most 256 KiB of a snapshot file. `digest` identifies the file, so pieces of two files never mix,
+// and an interrupted transfer resumes when the same file is offered again.
 struct snapshot_piece {
-  version at;  // what the snapshot contains
+  version at;  // the last entry that the snapshot contains
   std::uint64_t digest = 0;
-  std::uint64_t total = 0;   // bytes of the file
-  std::uint64_t offset = 0;  // of `bytes` in it
+  std::uint64_t total = 0;   // the file's size in bytes
+  std::uint64_t offset = 0;  // the offset of `bytes` in the file
   shared_bytes bytes;
 };
-// The snapshot's receiver has the bytes before `next` and wants those from there on; next == total: it has
-// the whole file. `installed`: it needs no more of the file, since its state contains the snapshot or more.
+// Requests the snapshot's bytes from `next` on; next == total confirms the whole file. If `installed` is set,
+// the sender needs no more pieces, because its state is at least as new as the snapshot.
 struct snapshot_piece_response {
   version at;
   std::uint64_t digest = 0;
@@ -100,16 +99,16 @@ struct snapshot_piece_response {
   bool installed = false;
 };
 
-// A node that is no member asks any member to be made one.
+// Asks any member to add the sender to the cluster.
 struct join_request {
   std::string address;
-  bool as_learner = false;  // stay a learner; else it is promoted when it has caught up
+  bool as_learner = false;  // if false, the sender is promoted once it has caught up
   std::uint8_t priority = 1;
 };
 enum class join_status : std::uint8_t {
-  accepted = 0,    // the change is on its way; ask again until the log says so
-  not_leader = 1,  // ask `leader`, at `leader_address`, if it is known
-  refused = 2,     // `code`, an errc, says why
+  accepted = 0,    // the change is under way; the sender repeats its request until it is in the log
+  not_leader = 1,  // the sender should ask `leader` at `leader_address`, if they are set
+  refused = 2,     // `code` holds the reason, as an errc
 };
 struct join_response {
   join_status status = join_status::refused;
@@ -118,28 +117,27 @@ struct join_response {
   std::string leader_address;
 };
 
-// Answers a message of an older term: the envelope tells the receiver the newer term, and it steps down.
+// Answers a message of an older term. The envelope carries the newer term, so the receiver steps down.
 struct stale_term {};
 
-// The sender refuses the receiver's messages, since the data directory `bound` speaks for the receiver's id.
-// Mostly that is another directory than the receiver's. It is the receiver's own if the receiver lacks
-// entries that it has acknowledged to this leader.
+// Rejects the receiver's messages, because the receiver's id is bound to the data directory `bound`. That is
+// usually another data directory. It is the receiver's own if the receiver has lost entries that it
+// acknowledged to this leader.
 struct refused {
   incarnation_id bound;
 };
 
-// A write offered to a follower, passed to the leader of the envelope's term, once. `request` never repeats
-// per sender, across restarts: the leader drops duplicates, and a leader of another term doesn't accept it at
-// all.
+// Forwards a write from a follower to the leader of the envelope's term. A sender never reuses `request`,
+// even after a restart. That leader drops duplicates, and a leader of another term ignores the request.
 struct forward_request {
   std::uint64_t request = 0;
   shared_bytes command;
 };
 enum class forward_status : std::uint8_t {
-  applied = 0,      // `at` and `result` say how
-  not_applied = 1,  // certainly not: no leader here
+  applied = 0,      // `at` and `result` hold the outcome
+  not_applied = 1,  // the write was certainly not applied, because the sender does not lead
   unknown = 2,
-  busy = 3,  // certainly not: the leader has no room for it now
+  busy = 3,  // the write was certainly not applied, because the leader is overloaded
 };
 struct forward_response {
   std::uint64_t request = 0;
@@ -148,21 +146,21 @@ struct forward_response {
   shared_bytes result;  // the state machine's encoded answer
 };
 
-// A process is there, says one message for all its live sessions. It wants the named ones no more.
+// A keep-alive for all leases of the sender's process. `given_up` lists those that the leader should end.
 struct live_request {
-  std::uint64_t number = 0;  // never repeats
+  std::uint64_t number = 0;  // a number that the sender never reuses
   std::vector<std::uint64_t> given_up;
 };
-// The leader's answer, once a majority has confirmed that it still led when it was asked: these sessions of
-// the process are there.
+// Lists the process's leases that are alive. The leader sends it after a majority has confirmed that it still
+// led when the keep-alive arrived.
 struct live_response {
   std::uint64_t number = 0;
   std::vector<std::uint64_t> alive;
 };
 
-// From one host of a partitioned cluster to another, for none of their groups (docs/format/hosts.md).
+// A message between two hosts of a partitioned map that belongs to no Raft group (docs/format/hosts.md).
 struct host_message {
-  std::uint8_t service = 0;  // who reads the bytes; 0: the host itself
+  std::uint8_t service = 0;  // the service that reads `bytes`, or 0 for the host itself
   shared_bytes bytes;
 };
 
@@ -178,11 +176,11 @@ struct message {
   group_id group;
   node_id from;
   node_id to;
-  incarnation_id incarnation;  // of the sender
+  incarnation_id incarnation;  // the sender's data directory
   term_t term;                 // the sender's current term
   message_body body;
-  // The newest format that the sender reads. Not in the message's bytes: a transport knows it from the hello.
-  // A map lowers it to the receiver's format before it hands the message to a custom transport.
+  // The newest format that the sender reads. It is not encoded: a transport learns it from the handshake. A
+  // map lowers it to the receiver's format before it passes the message to a custom transport.
   format_number reads = newest_format;
 };
 

@@ -1,4 +1,4 @@
-// What a member is in its term.
+// The Raft role that a member has in its current term.
 #pragma once
 
 #include <cstdint>

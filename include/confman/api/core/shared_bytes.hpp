@@ -20,10 +20,10 @@ class shared_bytes {
   };
 
  public:
-  // A block that is still being written by its one owner; `std::move(b).freeze()` makes it immutable.
+  // A block that its only owner is still writing. `std::move(b).freeze()` makes it immutable.
   class builder {
    public:
-    // Throws std::bad_alloc. The bytes are uninitialised.
+    // Allocates `size` uninitialised bytes. Throws std::bad_alloc.
     explicit builder(std::size_t size) : size_(size) {
       if (size != 0) block_ = allocate(size);
     }
@@ -47,8 +47,8 @@ class shared_bytes {
     std::size_t size_ = 0;
   };
 
-  // Copies small things one behind the other into blocks that they share. A block lives as long as any of
-  // them, so this suits things that are dropped in about the order in which they came. One thread at a time.
+  // Packs small byte strings into shared blocks. A block lives as long as any string in it, so this suits
+  // strings that are freed in about the order of their creation. Only one thread at a time may use a packer.
   class packer {
    public:
     explicit packer(std::size_t block_bytes) noexcept : block_bytes_(block_bytes) {}
@@ -56,7 +56,7 @@ class shared_bytes {
     packer& operator=(const packer&) = delete;
     ~packer() { release(block_); }
 
-    // Precondition: the bytes fit into a block. Throws std::bad_alloc.
+    // Copies `bytes`, which must fit into one block. Throws std::bad_alloc.
     [[nodiscard]] shared_bytes copy(std::string_view bytes) {
       if (!block_ || bytes.size() > block_bytes_ - used_) {
         release(std::exchange(block_, allocate(block_bytes_)));
@@ -71,7 +71,7 @@ class shared_bytes {
       result.size_ = bytes.size();
       return result;
     }
-    // The next copy takes the room of the last one. Precondition: nothing refers to that any more.
+    // Lets the next copy reuse the space of the last one. Precondition: nothing refers to the last copy.
     void take_back() noexcept { used_ = last_; }
 
    private:
@@ -104,7 +104,7 @@ class shared_bytes {
     return std::move(b).freeze();
   }
 
-  // A part of these bytes that shares their block. Precondition: offset + size <= this->size().
+  // Returns a range of these bytes without copying them. Precondition: offset + size <= this->size().
   [[nodiscard]] shared_bytes slice(std::size_t offset, std::size_t size) const noexcept {
     shared_bytes result(*this);
     result.data_ += offset;

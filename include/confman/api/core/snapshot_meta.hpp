@@ -1,4 +1,4 @@
-// What a snapshot of the state machine says about the log it replaces (paper, figure 13).
+// The metadata of a snapshot, which describes the log prefix that it replaces (paper, figure 13).
 #pragma once
 
 #include "confman/api/core/configuration.hpp"
@@ -10,15 +10,14 @@ namespace confman {
 // (thesis, 5.1.1).
 struct snapshot_meta {
   version at;       // the last entry that the state contains
-  chain_hash hash;  // of the log up to it
+  chain_hash hash;  // the chain hash at `at`
   configuration members;
-  log_index members_at;  // where that configuration stands in the log; 0: the bootstrap one
+  log_index members_at;  // the log index of `members`, or 0 for the bootstrap configuration
 
   friend bool operator==(const snapshot_meta&, const snapshot_meta&) = default;
 };
 
-// What a state still shows of the log that made it: the first and the last entry of one term that left a
-// trace in the state. All between them are of that term.
+// The first and last entry of one term that left a trace in the state. All entries between have that term.
 struct term_span {
   term_t term;
   log_index first;
