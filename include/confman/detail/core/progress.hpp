@@ -61,7 +61,7 @@ enum class progress_state : std::uint8_t {
 // Invariant: match < next, except in the leader's progress for itself.
 struct progress {
   node_id id;
-  incarnation_id incarnation;  // which data directory this progress speaks of
+  incarnation_id incarnation;  // the data directory that this progress describes
   log_index match;
   log_index next{1};
   progress_state state = progress_state::probe;

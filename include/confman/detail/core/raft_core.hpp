@@ -333,7 +333,7 @@ class raft_core {
   [[nodiscard]] bool close_behind(const progress& peer) const noexcept;
   [[nodiscard]] bool removed_for_good() const noexcept;
 
-  // which data directory speaks for an id
+  // the binding of ids to data directories
   [[nodiscard]] const member* self_as_voter() const noexcept;
   [[nodiscard]] bool bound_to_self(const member& voter) const noexcept;
   [[nodiscard]] bool may_be_newer(const message& m) const;

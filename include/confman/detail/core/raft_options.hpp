@@ -1,4 +1,4 @@
-// What a Raft core is told once.
+// The fixed options of a Raft core.
 #pragma once
 
 #include <cstddef>
@@ -13,7 +13,7 @@ struct raft_options {
   group_id group;
   node_id self;
   incarnation_id incarnation;              // of this data directory
-  std::uint64_t boot = 1;                  // counts this directory's starts; makes request ids unique
+  std::uint64_t boot = 1;                  // counts its starts, which makes request ids unique
   std::uint64_t seed = 1;                  // for election timeouts; should differ per node
   std::uint32_t heartbeat_ticks = 5;       // a leader speaks at least this often
   std::uint32_t election_ticks = 30;       // timeouts are drawn from [election_ticks, 2 * election_ticks)

@@ -1,4 +1,4 @@
-// What the core wants done: the only way anything leaves it.
+// The core's only output: the work that its owner must do.
 #pragma once
 
 #include <optional>

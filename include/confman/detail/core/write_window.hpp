@@ -24,7 +24,7 @@ namespace confman::detail {
 //
 // Invariants:
 //   1. stable <= handed <= last index of the log;
-//   2. writes in flight have increasing seq, all below next_seq.
+//   2. writes in flight have increasing seq, all below next_seq_.
 class write_window {
  public:
   write_window(log_index durable, const hard_state& state)

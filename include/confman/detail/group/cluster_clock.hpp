@@ -1,4 +1,4 @@
-// The time of the cluster: what most clocks of its voters say, written into the log now and then.
+// The cluster's time is the time on which most voters' clocks agree. The leader logs it periodically.
 #pragma once
 
 #include <chrono>

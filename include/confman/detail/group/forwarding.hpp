@@ -1,4 +1,4 @@
-// Writes that a follower passes to the leader: at most once, and each answer to the right asker.
+// A follower forwards each write to the leader at most once, and matches each answer to its caller.
 #pragma once
 
 #include <algorithm>

@@ -1,4 +1,4 @@
-// Keeps empty nodes from founding a second cluster beside one that already runs.
+// Keeps members with empty data directories from bootstrapping a second cluster while the first one runs.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// What a group asks of its owner, which runs it, and what it reports.
+// The interface through which a group uses the services of its owner and reports events to it.
 #pragma once
 
 #include <cstdint>

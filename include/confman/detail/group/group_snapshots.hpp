@@ -1,4 +1,4 @@
-// A group's snapshots: when one is taken, who is sent one, and what becomes of one that is received.
+// Takes a group's snapshots, sends them to followers, and installs those that it receives.
 #pragma once
 
 #include <algorithm>

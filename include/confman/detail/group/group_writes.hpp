@@ -1,4 +1,4 @@
-// The writes that wait on one node: in the leader's log, on their way to a leader, or for one.
+// A member's pending writes, which are in its log, forwarded to the leader, or waiting for a leader.
 #pragma once
 
 #include <cstddef>
@@ -23,38 +23,36 @@
 
 namespace confman::detail {
 
-// Decides whether a write may be proposed.
-
-// Refuses what can't be decoded and what would bring the state above its bound, and tells what other members
-// may not know yet. It stands where a write is asked for and again where it is proposed, never where it is
-// applied: replicas stay equal whatever their options say. Free of I/O; belongs to a group and follows its
-// rules.
+// Decides whether a write may be proposed. It refuses commands that cannot be decoded or would exceed the
+// state's size limit, and detects those that need a newer format. It is not consulted when entries are
+// applied, so replicas stay equal whatever their options are. It runs when a write is submitted and again
+// when it is proposed. The class belongs to a group and does no I/O.
 class write_gate {
  public:
-  // max_state_bytes: 0: no bound.
+  // A `max_state_bytes` of 0 means no limit.
   write_gate(const map_state& map, std::size_t max_state_bytes) : map_(map), limit_(max_state_bytes) {}
 
   struct verdict {
     std::error_code code;   // none, bad_command, format_unsupported or state_full
     std::size_t bytes = 0;  // what the write can add to the state
-    // Not 0: it is of this format, which the cluster doesn't write yet. The leader decides.
+    // The format that the write needs, if the cluster does not write it yet, or else 0. The leader decides.
     format_number needs = 0;
   };
   [[nodiscard]] CONFMAN_DECL verdict check(const shared_bytes& command);
 
-  // The format that the cluster writes.
+  // Returns the format that the cluster writes.
   [[nodiscard]] format_number written() const noexcept { return map_.format(); }
 
-  // A write that passed will be at this place: it counts until it is applied, or another entry in its place.
+  // Reserves `bytes` for the write at `at`, until an entry is applied at that index.
   CONFMAN_DECL void proposed(log_index at, std::size_t bytes);
   CONFMAN_DECL void applied(log_index last);
 
-  // Forgets this node's proposals: they may have lost their place in the log, and the next leader counts its
-  // own. Otherwise they would count for ever on a node that writes nothing because of them.
+  // Drops all reservations, because their entries may be overwritten and the next leader keeps its own. They
+  // could otherwise block this member's writes for ever.
   CONFMAN_DECL void lost_leadership() noexcept;
 
-  // The warnings to report, each once until the state is well below its bound again: that nine
-  // tenths are taken, and that a write was refused. Ask at every tick.
+  // Returns a warning if the state has reached 90% of its limit, or if a write was refused. Neither repeats
+  // until the state has fallen below 80%. Call it at every tick.
   [[nodiscard]] CONFMAN_DECL failure notice();
 
  private:
@@ -71,16 +69,13 @@ class write_gate {
   const map_state& map_;
   std::size_t limit_;
   std::size_t in_flight_ = 0;
-  std::deque<proposal> proposals_;  // by place
-  failure refused_;                 // the first since the state was well below its bound
+  std::deque<proposal> proposals_;  // ordered by index
+  failure refused_;                 // the first refusal since the state was below 80% of its limit
   bool told_ = false;
   bool warned_ = false;
 };
 
-// Proposals that wait for their entry to be applied.
-
-// A write in the leader's log, and whom to tell of its outcome: an operation of this process, or the member
-// that forwarded it.
+// A write in the leader's log, and the local operation or forwarding member that awaits its outcome.
 struct proposal {
   version at;
   write_operation* local = nullptr;
@@ -88,15 +83,15 @@ struct proposal {
   std::uint64_t request = 0;
 };
 
-// A proposal is decided when the index it was given is applied: by an entry of its term it is done, by an
-// entry of another term it is void for ever, since an entry is named by index and term alone. It is void as
-// well once any entry of a later term is applied at a lower index: terms never fall along a log (paper, 5.3),
-// so none of its term can follow. Until then, and whatever happens to the leader, its outcome is open.
+// The proposals that wait for their entries. A proposal is decided when its index is applied: it has
+// succeeded if the entry has its term, and can never be applied otherwise. It has also failed once an entry
+// of a later term is applied at a lower index, because terms never decrease along a log (paper, 5.3). Until
+// then its outcome is open, whatever happens to the leader.
 class proposals {
  public:
   [[nodiscard]] std::size_t size() const noexcept { return current_.size() + older_.size(); }
 
-  // Whether a write of this process that was proposed before this term is still open.
+  // Returns whether a local write that was proposed before `term` is still undecided.
   [[nodiscard]] bool open_before(term_t term) const noexcept {
     return older_local_ != 0 || (current_local_ != 0 && current_.back().at.term < term);
   }
@@ -118,7 +113,7 @@ class proposals {
       decided(p, false);
   }
 
-  // The state jumped to `index`: calls lost(proposal) for what was to be decided up to there.
+  // Calls lost(proposal) for each proposal up to `index`, to which a snapshot has advanced the state.
   template <class Lost>
   void jumped(log_index index, Lost&& lost) {
     take_up_to(index, lost);
@@ -132,7 +127,7 @@ class proposals {
       if (!pick(p)) continue;
       taken.push_back(p);
       current_local_ -= is_local(p);
-      p.local = nullptr;  // its place stays, so that the order of the others does
+      p.local = nullptr;  // the slot stays, which preserves the order of the others
       p.remote = node_id{};
     }
     while (!current_.empty() && vacant(current_.front())) current_.pop_front();
@@ -169,7 +164,7 @@ class proposals {
     }
   }
 
-  // This node led before, in an older term: those indices may be given again.
+  // Sets aside the proposals of an earlier term, because the new term may reuse their indices.
   void retire() {
     for (const proposal& p : current_)
       if (!vacant(p)) older_.emplace(p.at.index, p);
@@ -179,19 +174,19 @@ class proposals {
 
   std::deque<proposal> current_;
   std::multimap<log_index, proposal> older_;
-  std::size_t current_local_ = 0, older_local_ = 0;  // writes of this process among them
-  term_t term_;                                      // of the last entry that was applied
+  std::size_t current_local_ = 0, older_local_ = 0;  // the numbers of local writes in each
+  term_t term_;                                      // the term of the last applied entry
 };
 
 struct write_limits {
   std::size_t max_waiting;  // more are refused with errc::busy
-  // On their way to the leader; more is kept back, in order.
+  // The limits for forwarded writes in flight. Further writes wait in order.
   std::size_t max_forwarded;
   std::size_t max_forwarded_bytes;
 };
 
-// Belongs to a group and follows its rules: one owner, free of I/O. Each write that is submitted or received
-// is answered once, or given back by the functions that end it.
+// Proposes or forwards a group's writes, on the group's thread and without I/O. Each submitted or received
+// write is answered once, unless finish() or abandon() ends it.
 class group_writes {
  public:
   group_writes(const write_limits& limits, raft_core& core, group_owner& owner, write_gate& gate,
@@ -208,35 +203,34 @@ class group_writes {
 
   CONFMAN_DECL void submit(write_operation& operation);
 
-  // A forward_request or forward_response.
+  // Handles a forward_request or a forward_response.
   CONFMAN_DECL std::error_code receive(message&& m);
 
-  // --- what became of entries ---
+  // --- outcomes of entries ---
 
-  // An entry was executed. Its write is answered later, by tell(): the caller may read at once then, and must
-  // see its write.
+  // Records an applied entry. tell() answers its write later, because the caller may then read at once and
+  // must see its write.
   CONFMAN_DECL void applied(const entry& e, const apply_result& result, const detail::entry_stamps& stamps);
   CONFMAN_DECL void tell();
-  // This node's readers see everything up to `at`.
+  // Completes the writes up to `at`, which local reads now see.
   CONFMAN_DECL void visible(log_index at);
-  // The state was replaced: what became of the entries up to `at` isn't known here.
+  // Records that a snapshot replaced the state, so the outcomes of the entries up to `at` are unknown here.
   CONFMAN_DECL void jumped(log_index at);
 
   // --- the leader ---
 
   CONFMAN_DECL void leader_heard();
   CONFMAN_DECL void leader_unreachable();
-  // There is another leader, or none: writes that waited for one are passed on. Those that the old one has
-  // may or may not have happened: the log will tell.
+  // Forwards the waiting writes to the new leader, if there is one. The log will show whether the writes that
+  // were sent to the old leader took effect.
   CONFMAN_DECL void leader_changed();
-  // Passes on what was kept back, when it is time: not after each answer, since each call goes through all of
-  // it.
+  // Sends the waiting writes when there is enough room. Sending after each answer would scan them too often.
   CONFMAN_DECL void pass_on();
-  // Answers the forwarded writes that are applied here. Call it now and then: if the leader's connection to
-  // this node loses an answer, only the leader notices.
+  // Completes the forwarded writes that are applied here. Call it periodically, because only the leader
+  // notices when its connection to this member loses an answer.
   CONFMAN_DECL void ask_log();
 
-  // --- ends ---
+  // --- termination ---
 
   // Completes the writes that `pick(operation)` chooses: with `sent` those that may be applied, with `unsent`
   // those that certainly aren't, and with the leader's outcome those that are only not visible here yet.
@@ -250,7 +244,7 @@ class group_writes {
   CONFMAN_DECL void abandon() noexcept;
 
  private:
-  // A write that another node has sent here.
+  // A write that another member has forwarded to this one.
   struct held_write {
     node_id from;
     term_t term;
@@ -289,26 +283,26 @@ class group_writes {
     return found;
   }
 
-  // Passes a write on. False: there is no leader to pass it to yet, or it is just handing over, or it isn't
-  // clear yet what became of earlier ones.
+  // Proposes, forwards or refuses a write. Returns false if it must wait for a leader, for room, for a
+  // leadership transfer, for the members' formats, or for the outcome of earlier writes.
   bool offer(write_operation& operation);
-  // Whether this node's log can tell what became of a write: its entries are known by their author.
+  // Returns whether this member is the command's author, so that its log can reveal the write's outcome.
   [[nodiscard]] bool ours(const shared_bytes& command) const noexcept {
     constexpr std::size_t author_at = 24;  // see encode(const command_view&)
     return command.size() >= author_at + 8 &&
            detail::load_little_endian(command.data() + author_at) == core_.options().self.value();
   }
-  // Writes of an earlier term wait for an entry of a later one, which decides about them. Until then no other
-  // is passed on: an older value must not come behind a newer one.
+  // Returns whether writes of an earlier term still wait for an entry of a later term to decide them. No
+  // other write is sent until then, so that an older value cannot overwrite a newer one.
   [[nodiscard]] bool undecided() const noexcept {
     return (forwarded_.size() != 0 && forwarded_.term() < core_.term()) ||
            proposals_.open_before(core_.term());
   }
-  // An entry of a later term than that of the forwarded writes is applied, or in the state.
+  // Decides the forwarded writes, once the state contains an entry of a later term.
   void end_forwarded();
-  // What is to be sent again takes its turn among what waits.
+  // Merges the writes to retry into `unsent_`, in the order of their submission.
   void put_back();
-  // The leader asks this before it proposes what passed the gate.
+  // The leader checks the format with this before it proposes a write that passed the gate.
   [[nodiscard]] cluster_format::answer may_write(const write_gate::verdict& passed) {
     return passed.needs == 0 ? cluster_format::answer::yes
                              : formats_.may_write(core_, passed.needs, gate_.written());
@@ -322,19 +316,19 @@ class group_writes {
     if (proposed.code) packer_.take_back();
     return proposed;
   }
-  // The write isn't applied this time; an earlier try may have been.
+  // Fails a write with `why`, or with outcome_unknown if an earlier attempt may have been applied.
   static void refuse(write_operation& operation, std::error_code why);
-  // Nobody knows whether it will be applied: an error for the caller, unless it may be tried again.
+  // Retries a write whose outcome is unknown if it is repeatable, and otherwise fails it.
   void lose(write_operation& operation);
 
-  // Whether writes can be sent to the leader. Not before leader_changed(), which asks again for all that was
-  // sent. Nor while the connection to it is down: they would only get lost.
+  // Returns whether writes can be forwarded. That is false until leader_changed() has resent the earlier
+  // ones, and while the connection to the leader is down.
   [[nodiscard]] bool knows_leader() const noexcept;
 
   void offer_unsent();
-  // No answer may come to what was sent.
+  // Handles the possibility that the forwarded writes will never be answered.
   void doubt_forwarded();
-  // The leader is there again: what it has seen it ignores.
+  // Resends the forwarded writes when the leader is reachable again. The leader ignores duplicates.
   void ask_again();
 
   void answer(const proposal& p, bool applied, const apply_result& result);
@@ -342,8 +336,7 @@ class group_writes {
   void accept(node_id from, term_t term, forward_request&& request);
   void propose(node_id from, forward_request&& request);
 
-  // Ends the wait of the writes that were held: if this node still leads, they are proposed; if another does,
-  // they certainly aren't applied.
+  // Proposes the held writes if this member still leads in their term, and otherwise answers not_applied.
   void release_held();
 
   void answered(write_operation& operation, const forward_response& response);
@@ -363,15 +356,15 @@ class group_writes {
   proposals proposals_;
   forwarded_writes forwarded_;
   forward_filter filter_;
-  // Of the entries that are just being applied.
+  // The outcomes of the entries that are being applied.
   std::vector<outcome> outcomes_;
   std::vector<answered_write> told_by_log_;
   std::vector<write_operation*> lost_;
-  std::vector<write_operation*> again_;   // not applied, or repeatable: sent once more
-  std::vector<write_operation*> unsent_;  // wait for a leader, or for room on the way to it
-  // Came while leadership was being handed over, or before it was clear which format all members read.
+  std::vector<write_operation*> again_;   // the writes to retry: not applied, or repeatable
+  std::vector<write_operation*> unsent_;  // the writes that wait for a leader or for room
+  // The writes that arrived during a leadership transfer, or before all members' formats were known.
   std::vector<held_write> held_;
-  std::multimap<log_index, answered_write> unseen_;  // done, and not applied here yet
+  std::multimap<log_index, answered_write> unseen_;  // committed, but not yet applied here
   // The leader as it was last noticed, and whether the transport has reported no trouble with it since.
   node_id leader_;
   term_t term_;

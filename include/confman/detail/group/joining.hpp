@@ -1,5 +1,4 @@
-// How a node that is no member becomes one: it asks a member it knows, again and again, until the log says
-// that it is.
+// A process joins a cluster by asking a known member repeatedly, until the log lists it as a member.
 #pragma once
 
 #include <algorithm>

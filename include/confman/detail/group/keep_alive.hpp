@@ -24,11 +24,11 @@ struct live_options {
   // By how much the clock of any member may go faster or slower than true time, in thousandths; the same on
   // all. chrony corrects a clock by up to 83.
   std::uint32_t drift = 100;
-  // Passes a boot_time from one run of a data directory to the next one in the same process: the host's
-  // threads may rely on sessions of the earlier run until then. Null: each run has a process of its own.
+  // Passes a boot_time from one run of a data directory to the next in the same process. Until that time, the
+  // application may rely on the earlier run's sessions. It is null if each run has its own process.
   std::atomic<std::int64_t>* relied_on_until = nullptr;
 
-  // The most and the least that another member's clock can measure for `time` on this one's.
+  // Return the upper and lower bound of the duration `time` on another member's clock, given `drift`.
   template <class Time>
   [[nodiscard]] constexpr Time longest(Time time) const {
     return time * (1000 + drift) / (1000 - drift);
@@ -87,7 +87,7 @@ class keep_alive {
   void hurry_after_pause(tick_count now);
   // Lists this process's sessions that nobody relies on. True: the list has changed and isn't empty.
   [[nodiscard]] bool find_unwanted(tick_count now);
-  // For a session without a claim: whether its holder may still rely on it.
+  // Returns whether the holder of a session that is not in `open_` may still rely on it.
   [[nodiscard]] bool is_relied_on(const detail::live_session_row& s) const;
   [[nodiscard]] bool may_be_a_clients(const detail::live_session_row& s) const;
   [[nodiscard]] bool needs_revocation_at_stop(const detail::live_session_row& s) const noexcept;
@@ -109,13 +109,13 @@ class keep_alive {
   std::vector<std::uint64_t> unwanted_;
   std::vector<std::uint64_t> to_revoke_;
   std::optional<detail::boot_time> started_;  // the earlier runs were over at this time
-  tick_count check_again_ = never;            // while a session without a claim is relied on
+  tick_count check_again_ = never;            // set while a session outside `open_` is relied on
   bool stopping_ = false;
   std::uint64_t seen_ = 0;  // changes of the table when `unwanted_` was made
   std::uint64_t number_;
   std::map<std::uint64_t, question> asked_;
   tick_count next_ = never;
-  // The same by the clock that judges the claims: ticks stand still while the process does.
+  // The time of the next keep-alive on the leases' clock, because ticks stop while the process is paused.
   detail::boot_time renew_by_{};
   tick_count looked_at_ = 0;
 };

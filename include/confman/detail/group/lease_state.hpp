@@ -12,15 +12,15 @@
 
 namespace confman::detail {
 
-// By a clock that goes on while the machine sleeps: see group_owner::boot_time().
+// A time on a clock that also runs while the machine is suspended; see group_owner::boot_time().
 using boot_time = std::chrono::nanoseconds;
 
 // The process that relies on a live session. A client outlives a restart of the member that holds the session
 // for it, so the member's next run must be able to tell the two apart.
 enum class lease_holder : std::uint8_t { application, client };
 
-// The entry that opens a session has no field for its holder, so its time to live is odd for the host and
-// even for a client. Release 0.2.0 sets no mark, and its default is even.
+// The entry that opens a session has no field for its holder, so its time to live is odd for the application
+// and even for a client. Release 0.2.0 sets no mark, and its default is even.
 [[nodiscard]] constexpr std::uint64_t marked_time_to_live(std::uint64_t ms, lease_holder holder) noexcept {
   if ((ms % 2 == 1) == (holder == lease_holder::application)) return ms;
   return ms < max_live_ttl_ms ? ms + 1 : ms - 1;
@@ -29,9 +29,9 @@ enum class lease_holder : std::uint8_t { application, client };
   return marked_ms % 2 == 1;
 }
 
-// True until the time to live has passed since the last confirmed keep-alive was *sent*, which is before the
-// cluster lets anybody else have what the session owns. Once somebody was told false it stays false, whatever
-// the cluster confirms later. Thread safety: as each function says.
+// A lease holds until the time to live has passed since the last confirmed keep-alive was *sent*, which is
+// before the cluster lets anybody else take its keys. Once holds() has found it expired, it stays lost,
+// whatever the cluster confirms later. Thread safety: the section titles name the threads.
 class lease_state {
  public:
   explicit lease_state(std::chrono::milliseconds time_to_live,
@@ -41,7 +41,7 @@ class lease_state {
         trusted_for_(std::min(time_to_live, std::chrono::milliseconds(marked_ms_))) {}
 
   // --- any thread ---
-  // Whether the session is certainly there, and for `margin` more.
+  // Returns whether the lease is valid at `now` and for `margin` more.
   [[nodiscard]] bool holds(boot_time now, boot_time margin = {}) noexcept {
     std::int64_t until = until_.load(std::memory_order_acquire);
     while (until > 0 && now.count() >= until) {
@@ -53,24 +53,23 @@ class lease_state {
   }
   // holds() is false from now on. If work runs, the cluster keeps the session until relied_on_until().
   void give_up() noexcept { end(works_.fetch_or(takes_no_work, std::memory_order_acq_rel)); }
-  // For a claim that is lost: the time before which nobody else may get its keys.
+  // Returns the time before which nobody else may take the keys of a lost lease.
   [[nodiscard]] boot_time relied_on_until() const noexcept { return -until(); }
-  // The time to live for the entry that opens the session.
+  // Returns the time to live for the entry that opens the session.
   [[nodiscard]] std::uint64_t marked_ms() const noexcept { return marked_ms_; }
   [[nodiscard]] boot_time time_to_live() const noexcept { return time_to_live_; }
-  // Until when it holds; 0: it isn't open yet, negative: lost for good.
+  // Returns the expiry time. It is 0 before the lease is open, and negative once it is lost.
   [[nodiscard]] boot_time until() const noexcept { return boot_time(until_.load(std::memory_order_acquire)); }
 
-  // While work runs that nobody else may begin, the session isn't given up by an orderly end of the map: it
-  // runs out, so that the work has that time to notice.
-  // The caller asks holds() afterwards.
+  // Counts work that needs exclusion. While such work runs, a map that stops lets the lease expire instead of
+  // giving it up, so that the work has time to notice. The caller must check holds() afterwards.
   void begin_work() noexcept {
     const unsigned before = works_.fetch_add(1, std::memory_order_acq_rel);
     if ((before & takes_no_work) != 0) end(before);
   }
   void end_work() noexcept { works_.fetch_sub(1, std::memory_order_acq_rel); }
-  // One word decides between this and begin_work(), so no work begins under a claim that is being given up.
-  // Returns false if work runs.
+  // Gives the lease up, or returns false if work runs. One atomic variable orders this and begin_work(), so
+  // no work begins under a lease that is being given up.
   bool give_up_unless_working() noexcept {
     unsigned works = 0;
     if (works_.compare_exchange_strong(works, takes_no_work, std::memory_order_acq_rel)) end(0);
@@ -79,11 +78,11 @@ class lease_state {
 
   // --- once it is open ---
   [[nodiscard]] std::uint64_t id() const noexcept { return id_.load(std::memory_order_acquire); }
-  // Fencing tokens are this and the revision of the key that stands for the lock.
+  // A fencing token is the sum of this number and the revision of the lock's place.
   [[nodiscard]] std::uint64_t fence_base() const noexcept { return fence_base_; }
 
   // --- the operation that opens it ---
-  // Its command is on its way from now on.
+  // Records when the opening command was submitted.
   void sent(boot_time now) noexcept { sent_ = now; }
   void opened(std::uint64_t id, std::uint64_t fence_base) noexcept {
     fence_base_ = fence_base;
@@ -93,15 +92,14 @@ class lease_state {
                                    std::memory_order_acq_rel);
   }
 
-  // --- the group's queue ---
-  // A keep-alive that was sent at `when` has been confirmed.
+  // --- the Raft thread ---
   void confirmed(boot_time when) noexcept {
     const std::int64_t fresh = (when + trusted_for_).count();
     std::int64_t until = until_.load(std::memory_order_acquire);
     while (until > 0 && until < fresh)
       if (until_.compare_exchange_weak(until, fresh, std::memory_order_acq_rel)) return;
   }
-  // The claim sets `news` when it is lost or given up, so that the queue needn't look at each claim.
+  // The lease sets `news` when it is lost or given up, so that the Raft thread need not poll each lease.
   void tells(std::shared_ptr<std::atomic<bool>> news) noexcept { news_ = std::move(news); }
 
  private:
@@ -116,7 +114,7 @@ class lease_state {
         return tell();
   }
   void tell() const noexcept {
-    // Not a store: the queue must see the losses of all threads that have set it, not only of the last.
+    // A plain store is too weak: the Raft thread must see the losses of all threads that set the flag.
     if (news_) (void)news_->exchange(true, std::memory_order_release);
   }
 
@@ -131,16 +129,16 @@ class lease_state {
   std::shared_ptr<std::atomic<bool>> news_;  // set before the session is open
 };
 
-// A holder that was promised a margin may have begun work that it cannot interrupt. This class counts it as
-// work of the claim from the first such promise until end(). Thread safety: any thread.
+// A holder that was promised a margin may have begun work that it cannot interrupt. This class counts that as
+// work under the lease, from the first such promise until end(). Any thread may call it.
 class margin_promise {
  public:
-  // As lease_state::holds(), and records the promise.
+  // Returns lease.holds(), and records the promise if that is true for a positive margin.
   [[nodiscard]] bool holds(lease_state& lease, boot_time now, boot_time margin) noexcept {
     if (margin.count() <= 0 || made_.load(std::memory_order_acquire)) return lease.holds(now, margin);
     if (!lease.holds(now, margin)) return false;
     make(lease);
-    return lease.holds(now, margin);  // the claim may have been given up before the work was counted
+    return lease.holds(now, margin);  // the lease may have been given up before the work was counted
   }
   void make(lease_state& lease) noexcept {
     lease.begin_work();

@@ -1,5 +1,4 @@
-// What a group does for live sessions: keeps those of this process alive, confirms those of others while it
-// leads, and ends them.
+// A group renews this process's leases (live sessions). As leader, it also confirms and expires all leases.
 #pragma once
 
 #include <cstdint>
@@ -20,12 +19,10 @@
 
 namespace confman::detail {
 
-// The leader's side of live sessions: when those of a silent process end.
-
-// A session ends by an entry that the leader proposes, after its time to live, stretched by what two clocks
-// may be apart, has passed since its process was heard. A leader that has stood still has counted no ticks,
-// so it hears first what has arrived meanwhile. A new leader has heard nobody, and gives each the whole time
-// again. Free of I/O; belongs to a group and follows its rules.
+// Expires leases on the leader, which proposes a session's end when its process has been silent for the time
+// to live plus an allowance for clock drift. The leader's own pauses do not count, so it first reads the
+// keep-alives that arrived meanwhile. A new leader restarts every timer. The class belongs to a group and
+// does no I/O.
 class lease_expiry {
  public:
   lease_expiry(raft_core& core, const group_owner& owner, const map_state& map, const live_options& options)
@@ -34,25 +31,25 @@ class lease_expiry {
   CONFMAN_DECL void lead();
   CONFMAN_DECL void lose_leadership() noexcept;
 
-  // A process has spoken, and gives up some of its sessions.
+  // Records a keep-alive from a process, which gives up the listed sessions.
   CONFMAN_DECL void heard(incarnation_id incarnation, const std::vector<std::uint64_t>& given_up);
-  // Those of its sessions that are certainly there. Precondition: since it has spoken, a majority has
-  // confirmed that this node leads, and all of the log that was committed then is applied.
+  // Returns the process's sessions that are certainly alive. Precondition: since its keep-alive arrived, a
+  // majority has confirmed this leader, and all entries that were committed then are applied.
   [[nodiscard]] CONFMAN_DECL std::vector<std::uint64_t> alive(incarnation_id incarnation) const;
 
-  // Proposes the end of those that are due. Call it after each input, and so at least at each heartbeat.
+  // Proposes the end of the expired sessions. Call it after each input, and so at least at each heartbeat.
   CONFMAN_DECL void end_due();
-  // In how many ticks some may be due, at least 1.
+  // Returns the number of ticks until a session may expire, at least 1.
   [[nodiscard]] CONFMAN_DECL tick_count next_in() const noexcept;
 
-  // How many ticks after the last word of its process a session ends.
+  // Returns the number of ticks from a process's last keep-alive to the end of its session.
   [[nodiscard]] CONFMAN_DECL tick_count timeout(std::uint64_t time_to_live_ms) const noexcept;
 
  private:
   static constexpr tick_count never = ~tick_count{0};
 
-  // The time in ticks, without that in which this process stood still. The group's ticks won't do: on a busy
-  // machine it counts less of them than pass.
+  // Returns the time in ticks, without this process's pauses. The group's own count is unsuitable, because it
+  // misses ticks on a busy machine.
   [[nodiscard]] tick_count read_clock();
   [[nodiscard]] tick_count time_at(detail::boot_time when) const noexcept {
     return static_cast<tick_count>((when - stood_still_) / options_.tick);
@@ -71,17 +68,17 @@ class lease_expiry {
   bool leads_ = false;
   tick_count leads_since_ = 0;
   std::map<incarnation_id, tick_count> heard_;
-  std::map<std::uint64_t, tick_count> revoked_;  // since when, by id
+  std::map<std::uint64_t, tick_count> revoked_;  // the time of each revocation, by session
   std::set<std::uint64_t> given_up_;
-  std::set<std::uint64_t> ending_;  // their end is in the log
+  std::set<std::uint64_t> ending_;  // the sessions whose end is in the log
   std::uint64_t newest_ = 0;        // the last session that was seen
   std::uint64_t seen_ = 0;          // live_table::changes() when follow() ran last
   tick_count next_ = never;
 };
 
-// A keep-alive is no entry of the log. The leader confirms it as it confirms a linearizable read: by a round
-// of heartbeats begun after it has arrived. So no leader that was deposed unawares makes a process believe in
-// what another leader has ended. Free of I/O; belongs to a group and follows its rules.
+// A keep-alive is not a log entry. The leader confirms it like a linearizable read, by a heartbeat round that
+// begins after its arrival. So a deposed leader cannot confirm a session that its successor has ended. The
+// class belongs to a group and does no I/O.
 class live_sessions {
  public:
   live_sessions(raft_core& core, group_owner& owner, const map_state& map, read_waiters& reads,
@@ -94,13 +91,13 @@ class live_sessions {
         expiry_(core, owner, map, options),
         map_(map) {}
 
-  // A session of this process is being opened: returns the command that does it.
+  // Registers a new session of this process, and returns the command that opens it.
   [[nodiscard]] CONFMAN_DECL shared_bytes begin(const std::shared_ptr<detail::lease_state>& lease);
   void give_up_all() { own_.give_up_all(); }
   void stop() { own_.stop(); }
   [[nodiscard]] bool any_given_up() const { return own_.any_given_up(); }
 
-  // A live_request or live_response.
+  // Handles a live_request or a live_response.
   CONFMAN_DECL std::error_code receive(const message& m, tick_count now);
   // Call it after each input, when reads were answered, and at each tick.
   CONFMAN_DECL void proceed(tick_count now);
@@ -128,12 +125,12 @@ class live_sessions {
   group_writes& writes_;
   keep_alive own_;
   lease_expiry expiry_;
-  std::vector<asked> waiting_;        // there was no room for their reads
-  std::vector<asked> confirmed_;      // to be answered
+  std::vector<asked> waiting_;        // the keep-alives for which the read queue had no room
+  std::vector<asked> confirmed_;      // the keep-alives that are ready to be answered
   std::set<std::uint64_t> revoking_;  // sessions whose revocation is in flight
   const map_state& map_;
   tick_count led_since_ = 0;       // when the latest leader became known
-  tick_count unstable_since_ = 0;  // no leader has led for long since then
+  tick_count unstable_since_ = 0;  // no leader has outlasted a lease since then
 };
 
 }  // namespace confman::detail

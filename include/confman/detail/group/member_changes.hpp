@@ -1,4 +1,4 @@
-// Changes of members that somebody waits for, from the request until no joint phase is left.
+// Membership changes in progress, corrections of members' addresses, and reports of unreachable voters.
 #pragma once
 
 #include <algorithm>
@@ -18,37 +18,35 @@
 
 namespace confman::detail {
 
-// Members that are reached at other addresses than the log has for them: the leader corrects the log.
-
+// Tracks members that are reached at other addresses than those in the log, so that the leader corrects them.
 class moved_members {
  public:
-  // `first`: the members by this node's own options; a node that asks to join is at `joins_from` instead.
+  // `first` is the membership in this member's options. If that lacks `self`, its address is `joins_from`.
   moved_members(const configuration& first, node_id self, const std::string& joins_from)
       : own_(first.contains(self) ? first.find_member(self)->address : joins_from) {}
 
-  // Remembers where a member was reached, since this node may lead later: until the log agrees, or until it
-  // has changed since. In the second case the member may have moved on, and another leader have corrected
-  // that.
+  // Records where a member was reached, because this member may lead later. The record lasts until the log's
+  // address changes: the member may then have moved again, and another leader may have corrected that.
   CONFMAN_DECL void heard_at(const raft_core& core, node_id peer, const std::string& address);
 
-  // No message tells a leader where it is itself, and its options may be older than what a person has set in
-  // the log. So a follower that has reached it elsewhere tells it: call this when the leader has spoken.
-  // Returns nothing if there is nothing to tell.
+  // Returns a message that tells the leader at which address this follower reached it, if the log has
+  // another. A leader cannot observe its own address, and its options may be older than an operator's change
+  // in the log. Call this after each message from the leader.
   [[nodiscard]] CONFMAN_DECL std::optional<join_response> tell_leader(const raft_core& core, tick_count now);
-  // The leader's side. The news may be older than this process, so it counts only if the leader's own options
-  // say the same.
+  // Handles that message on the leader. It may predate this process, so it counts only if the leader's own
+  // options name the same address.
   CONFMAN_DECL void told(const raft_core& core, const join_response& news);
 
-  // Call it at every tick: what the leader should correct now, all in one change, so that two may swap their
-  // addresses.
+  // Returns the corrections that the leader should propose now. They form one change, so that two members can
+  // swap addresses. Call it at every tick.
   [[nodiscard]] CONFMAN_DECL std::vector<member_change> tick(const raft_core& core, tick_count now);
-  // The next tick() finds something to correct.
+  // Returns whether the next tick() will find a correction.
   [[nodiscard]] CONFMAN_DECL bool due(const raft_core& core) const;
 
  private:
   struct sighting {
     std::string address;
-    std::string listed;  // where the list of members had it then
+    std::string listed;  // the address that the configuration had at that time
 
     [[nodiscard]] bool corrects(const member& known) const {
       return known.address != address && known.address == listed;
@@ -61,15 +59,15 @@ class moved_members {
   }
   [[nodiscard]] std::map<node_id, std::string> wanted(const configuration& members) const;
 
-  // An address that was replaced is not put back for a while, by whomever it was replaced: a member that is
-  // reached at two addresses, or a person who knows better, must not make the log go to and fro.
+  // Records the addresses that were replaced, so that they are not restored for a while. Otherwise a member
+  // with two addresses, or an operator's change, could make the log flap.
   void follow(const configuration& members, tick_count now);
 
-  // If two members would get one address, neither does. True: some wishes were dropped; another member may
-  // want the address that those members keep.
+  // Drops the corrections that would give two members one address, and returns whether it dropped any. If so,
+  // call it again, because another member may want an address that those members now keep.
   static bool drop_doubles(const configuration& members, std::map<node_id, std::string>& wishes);
 
-  std::string own_;  // where this node is, by its own options
+  std::string own_;  // this member's address in its own options
   tick_count next_tell_ = 0;
   std::map<node_id, sighting> heard_;
   std::map<node_id, std::string> addresses_;  // as of the last committed configuration, at `followed_`
@@ -77,19 +75,18 @@ class moved_members {
   std::map<std::pair<node_id, std::string>, tick_count> replaced_;
 };
 
-// The members that a node without a leader misses, in words for the person who has to start them.
-
+// Tracks the voters that a member without a leader cannot reach, and names them for the operator.
 class missed_members {
  public:
   void heard(node_id from, tick_count now) { heard_[from] = now; }
-  // This peer runs, and doesn't count this node among the members.
+  // Records that `peer` runs but does not count this process as a member.
   void unknown_to(node_id peer, tick_count now) { refused_[peer] = now; }
 
-  // Why there is no leader, as far as silent or refusing voters explain it; else nothing.
+  // Explains why there is no leader, if unreachable or refusing voters are the cause.
   [[nodiscard]] CONFMAN_DECL failure explain(const raft_core& core, const detail::founding_guard& founding,
                                              tick_count now) const;
 
-  // The same, once a while, as an event: call it at every tick.
+  // Returns explain() at long intervals while this voter has no leader. Call it at every tick.
   [[nodiscard]] CONFMAN_DECL failure report(const raft_core& core, const detail::founding_guard& founding,
                                             tick_count now);
 
@@ -105,15 +102,14 @@ class missed_members {
   tick_count next_ = 0;
 };
 
-// A newcomer that is to vote comes in as a learner first: a mistyped address then costs no majority (thesis,
-// 4.2.1). The change that was asked for is proposed, as a whole, when every new voter has caught up:
+// A new voter joins as a learner first, so that a mistyped address cannot cost the majority (thesis, 4.2.1).
+// The requested change is proposed as a whole when every new voter has caught up:
 //
 //   submit -> newcomers are learners -> they hold the log -> the change is proposed -> committed, not joint
 //                     `preparing`, until the deadline      |             `begun`
 //
-// A change that is submitted to a new leader first waits for that leader's first commit.
-// Another leader knows nothing of what is being prepared here: then the operation ends with not_leader, and
-// asking that one again goes on from where this one was.
+// A change that is submitted to a new leader waits for that leader's first commit. After a failover during
+// the preparation, the operation fails with not_leader, and a retry on the new leader resumes the change.
 class member_changes {
  public:
   explicit member_changes(raft_core& core) : core_(core) {}
@@ -122,15 +118,15 @@ class member_changes {
 
   CONFMAN_DECL void submit(cluster_operation& operation);
 
-  // An entry was applied: it is a change's own, or it has taken its place.
+  // Records an applied entry, which may be a change's own entry or may have replaced it.
   CONFMAN_DECL void applied(version place);
-  // The state jumped to `index` without the entries between.
+  // Records that a snapshot advanced the state to `index`, so the entries before it were not seen.
   CONFMAN_DECL void jumped(log_index index);
 
-  // Does what has become possible: after each batch of inputs.
+  // Advances all waiting changes. Call it after each batch of inputs.
   CONFMAN_DECL void proceed();
 
-  // Ends the operations that have run out of time, with what is the case.
+  // Fails the operations whose deadline has passed, with an error that says how far they got.
   CONFMAN_DECL void expire(tick_count now);
 
   template <class Pick>
@@ -147,8 +143,8 @@ class member_changes {
  private:
   struct waiting {
     cluster_operation* operation;
-    version at;                   // where the change itself stands; 0:0: it is being prepared
-    std::vector<node_id> voters;  // that it adds: members, by the time that it is proposed
+    version at;                   // the change's log position, or 0:0 during the preparation
+    std::vector<node_id> voters;  // the voters to add, which are learners before the proposal
     bool admitted = false;        // the core has checked the change, and its newcomers are learners
     bool decided = false;
     bool undone = false;
@@ -165,10 +161,10 @@ class member_changes {
   [[nodiscard]] static std::vector<node_id> new_voters(const std::vector<member_change>& changes);
   failure take_in(const std::vector<member_change>& changes);
 
-  // The changes that are still to be made: a newcomer that asks to join may have become a voter by itself.
+  // Returns the remaining changes. A member that asked to join may have been promoted meanwhile.
   [[nodiscard]] std::vector<member_change> left(const waiting& w) const;
 
-  // The outcome of the operation; nothing if it goes on waiting.
+  // Both functions return the operation's outcome, or nothing if it must keep waiting.
   [[nodiscard]] std::optional<failure> prepare(waiting& w);
   [[nodiscard]] std::optional<failure> settle(const waiting& w) const;
 

@@ -1,5 +1,4 @@
-// Operations on the cluster itself that somebody waits for: changes of members, transfers of leadership,
-// snapshots.
+// Pending operations on the cluster itself: membership changes, leadership transfers and snapshots.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// What the runtime waits for on behalf of somebody: a write's outcome, or a read's permission.
+// The pending operations of a group: writes that await their outcome, and reads that await permission.
 #pragma once
 
 #include <cstdint>

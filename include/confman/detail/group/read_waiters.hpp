@@ -1,4 +1,4 @@
-// Reads that wait: first for a read index, if they need one, then for the state to have come that far.
+// Pending reads wait for a read index, if they need one, and then until the state has reached that index.
 #pragma once
 
 #include <map>

@@ -1,5 +1,4 @@
-// Snapshots on their way from one member to another, in pieces: what to read and to send next, what to ask
-// for.
+// Snapshot transfer between members: decides which piece to read, to send or to request next.
 #pragma once
 
 #include <algorithm>

@@ -1,4 +1,4 @@
-// When the next snapshot is due.
+// Decides when the next snapshot is due.
 #pragma once
 
 #include <algorithm>
@@ -9,17 +9,17 @@ namespace confman::detail {
 // The entries that were applied since the newest snapshot.
 struct executed_entries {
   std::uint64_t count = 0;
-  std::uint64_t bytes = 0;  // of cost()
+  std::uint64_t bytes = 0;  // the sum of their cost()
 };
 
-// Counts what was applied since the last snapshot. A snapshot writes the whole state, however little of it
-// has changed: so a large state waits for more log, half of its own size, and snapshots write at most twice
-// what the log does. Never for more than `most` times the least, since a restart replays it.
+// Counts the entries applied since the last snapshot. A snapshot writes the whole state, so a large state
+// waits for a log of half its own size, and snapshots write at most twice as much as the log. The threshold
+// never exceeds `most` times the configured one, because a restart replays that log.
 class snapshot_trigger {
  public:
   static constexpr std::uint64_t most = 4;
 
-  // At least so much log is waited for; `since`: what a start has found applied already.
+  // `log_bytes` and `log_entries` are the lowest thresholds. `since` counts what recovery has replayed.
   snapshot_trigger(std::uint64_t log_bytes, std::uint64_t log_entries,
                    const executed_entries& since = {}) noexcept
       : log_bytes_(log_bytes), log_entries_(log_entries), since_(since) {}
@@ -30,7 +30,7 @@ class snapshot_trigger {
   }
   void reset() noexcept { since_ = {}; }
 
-  // `state_bytes`: the size of the newest snapshot, 0 if there is none.
+  // `state_bytes` is the size of the newest snapshot, or 0 if there is none.
   [[nodiscard]] bool due(std::uint64_t state_bytes) const noexcept {
     const double more =
         std::clamp(static_cast<double>(state_bytes) / 2 / static_cast<double>(std::max(log_bytes_, least)),
@@ -40,7 +40,7 @@ class snapshot_trigger {
   }
 
  private:
-  static constexpr std::uint64_t least = 1;  // nought divides nothing
+  static constexpr std::uint64_t least = 1;  // avoids a division by zero
 
   std::uint64_t log_bytes_;
   std::uint64_t log_entries_;

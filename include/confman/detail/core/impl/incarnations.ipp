@@ -1,10 +1,9 @@
-// Which data directory speaks for an id.
+// Binds member ids to data directories (incarnations).
 //
-// The log binds each member's id to one data directory. Votes and acknowledgements of another one under the
-// same id don't count: a directory that was wiped has forgotten what it promised, and could help to a second
-// leader of a term, or to a majority that lacks a committed entry. The first leader binds the directories
-// that elected it; later ones bind those that have acknowledged entries. Which votes count before that is in
-// votes.hpp (ADR 2).
+// The log binds each member's id to one data directory. Votes and acknowledgements from another one do not
+// count: a wiped data directory has forgotten its promises, and could help to elect a second leader in a
+// term, or form a majority that lacks a committed entry. The first leader binds the voters that elected it,
+// and later leaders bind members that have acknowledged entries. votes.hpp counts unbound votes (ADR 2).
 #pragma once
 
 #include <initializer_list>
@@ -15,8 +14,8 @@
 
 namespace confman::detail {
 
-// The messages that we accept from an id that isn't in our configuration, because the sender may have a newer
-// one:
+// Returns whether a message is accepted from an id outside our configuration, whose sender may have a newer
+// configuration. Accepted messages are:
 //   - from a leader: members learn of a new configuration from it, and one that is being removed leads on
 //     until its removal is committed, when its followers have already struck it off (thesis, 4.2.2);
 //   - from a candidate: in {1,2,3,4} of which we know only {1,2,3}, with leader 1 gone, 4 may be the only one
@@ -33,7 +32,7 @@ namespace confman::detail {
          std::holds_alternative<vote_request>(body) || std::holds_alternative<refused>(body);
 }
 
-// Binds the members that aren't bound yet; `incarnation_of(id)` may know none. False: nothing has changed.
+// Binds each unbound member for which `incarnation_of(id)` has a value. Returns whether it bound any.
 template <class IncarnationOf>
 bool bind_members(std::initializer_list<std::vector<member>*> lists, IncarnationOf&& incarnation_of) {
   bool changed = false;
@@ -49,18 +48,17 @@ bool bind_members(std::initializer_list<std::vector<member>*> lists, Incarnation
   return changed;
 }
 
-// --- whose word counts ---
+// --- whose votes and acknowledgements count ---
 
-// Our own word counts for this voter: it is bound to this data directory.
+// Returns whether `voter` has our id and is bound to this data directory.
 CONFMAN_DECL bool raft_core::bound_to_self(const member& voter) const noexcept {
   return voter.id == options_.self && voter.incarnation == options_.incarnation;
 }
 
-// Our own entry, if we are a voter and this data directory is the one that speaks for us. As long as the
-// effective configuration isn't known to be committed, the one before it counts, too: a voter whose removal
-// is in its log alone may be the only one that can win, since the others' logs are shorter than its own
-// (thesis, 4.2.2). It doesn't count its own vote then. None of this holds if the effective configuration
-// binds our id to another directory: a node that counts by it takes that directory's word for ours.
+// Returns our own member entry if we are a voter, or else null. Until the effective configuration is known to
+// be committed, the previous one counts too: a voter whose removal is only in its own log may be the only one
+// that can win, because the other logs are shorter (thesis, 4.2.2). It does not count its own vote then. The
+// result is null if the effective configuration binds our id to another data directory.
 CONFMAN_DECL const member* raft_core::self_as_voter() const noexcept {
   const member* bound = members().find_member(options_.self);
   if (bound && bound->incarnation && bound->incarnation != options_.incarnation) return nullptr;
@@ -71,13 +69,12 @@ CONFMAN_DECL const member* raft_core::self_as_voter() const noexcept {
   return nullptr;
 }
 
-// Our configuration binds the sender's id to another directory than the sender's. Whether a newer one may
-// bind it to the sender's, since the id was removed and added again while we lagged behind. For a leader it
-// does: an elected node is bound, or every founder has elected it. For a candidate it may, if its log is at
-// least as new as ours. A wiped directory may have a log, too, if a leader's appends came before its answers
-// were refused; but it doesn't stand for election once that log binds its id to the directory before it, see
-// self_as_voter(). A vote for it promises no more than one to a stranger: its own configuration decides which
-// votes count.
+// Returns whether a newer configuration may bind the sender's id to its data directory, although ours does
+// not, because the id was removed and added again while we lagged. For a leader it does: a leader is bound,
+// or every bootstrap voter has elected it. For a candidate it may, if its log is at least as new as ours. A
+// wiped data directory may have a log too, if appends arrived before its answers were refused. But it does
+// not campaign once that log binds its id to its predecessor; see self_as_voter(). A vote for it promises no
+// more than a vote for a non-member, because its own configuration decides which votes count.
 CONFMAN_DECL bool raft_core::may_be_newer(const message& m) const {
   if (const auto* pre_vote = std::get_if<pre_vote_request>(&m.body)) return up_to_date(pre_vote->last);
   if (const auto* vote = std::get_if<vote_request>(&m.body)) return up_to_date(vote->last);
@@ -95,14 +92,12 @@ CONFMAN_DECL std::error_code raft_core::on_refused(const message& m, const refus
     refused_by_ = m.from;
     return {};
   }
-  // Entries that were acknowledged to the leader of this term stay for as long as it leads. Here there are
-  // none.
+  // Entries that were acknowledged to this term's leader stay while it leads, so an empty log is damaged.
   const bool emptied = m.from == leader_ && m.term == state_.term && !log_.last_index();
   return emptied ? errc::log_damaged : std::error_code{};
 }
 
-// How far this member is known to hold the leader's log. Only the directory that the member is bound to
-// counts.
+// Returns how far a member is known to hold the leader's log. Only its bound data directory counts.
 CONFMAN_DECL log_index raft_core::acknowledged(const member& m) const noexcept {
   const progress* p = progress_of(m.id);
   return p && p->incarnation && p->incarnation == m.incarnation ? p->match : log_index{};
@@ -110,8 +105,7 @@ CONFMAN_DECL log_index raft_core::acknowledged(const member& m) const noexcept {
 
 // --- binding ---
 
-// Before an id is bound, two directories may answer under it, one after the other: nothing of the first holds
-// for the second.
+// Before an id is bound, two data directories may answer under it in turn. The second inherits no progress.
 CONFMAN_DECL void raft_core::note_incarnation(progress& peer, incarnation_id incarnation, bool acknowledges) {
   if (peer.incarnation || !incarnation || peer.answered_by == incarnation) return;
   if (peer.answered_by) {
@@ -125,9 +119,9 @@ CONFMAN_DECL void raft_core::note_incarnation(progress& peer, incarnation_id inc
   if (acknowledges) peer.answered_by = incarnation;
 }
 
-// What the first entry of a new leader's term binds: the directories that elected the first leader, so that
-// nothing is ever committed before a majority is bound. Later leaders bind only if all voters are with them:
-// else another leader's log could bind an id to another directory at the same time, see bind_answered().
+// Returns the configuration that a new leader appends first, if any. The first leader binds its electors, so
+// that nothing commits before a majority is bound. A later leader binds only after a unanimous vote, because
+// another leader's log could otherwise bind an id differently; see bind_answered().
 CONFMAN_DECL std::optional<configuration> raft_core::bind_electors(const votes& granted) const {
   if (!founding() && !granted.unanimous(members())) return std::nullopt;
   configuration next = members();
@@ -140,13 +134,12 @@ CONFMAN_DECL std::optional<configuration> raft_core::bind_electors(const votes& 
   return bound ? std::optional(std::move(next)) : std::nullopt;
 }
 
-// Binds each member that has acknowledged entries to its data directory, by an entry in the log; its
-// acknowledgements count from then on. This changes no set of voters, but it does change whose word counts.
-// So it waits, like any change, for a commit of our own term: a binding that an earlier leader left
-// uncommitted, to another directory perhaps, is then in no log that could still win. It may overlap with a
-// change of voters: it only adds to those who may form the majorities, whose sizes stay. Where a majority may
-// found a cluster, the members outside that majority are bound at once, as long as no configuration after the
-// bootstrap one is committed: some of the founders may be gone.
+// Appends an entry that binds each member that has acknowledged entries to its data directory. This keeps the
+// voters, but changes whose acknowledgements count. Like any change, it therefore waits for a commit in our
+// term: a conflicting binding that an earlier leader left uncommitted is then in no log that could win. It
+// may overlap with a change of voters, because the sizes of the majorities stay. If a majority may bootstrap
+// the cluster, the other members are bound at once until a configuration after the bootstrap one is
+// committed, because some of the first electors may be gone.
 CONFMAN_DECL void raft_core::bind_answered() {
   leader_role& self = *as_leader();
   const bool founded_by_majority =

@@ -71,8 +71,8 @@ CONFMAN_DECL bool raft_core::install(const snapshot_meta& meta) {
   }
   const bool known = log_.matches(meta.at);
   // Equal places have equal histories (log matching, paper 5.3), and a leader has every committed entry
-  // (paper, 5.4.3). Where that doesn't hold, a data directory was put back, or hardware or code is broken: no
-  // data is thrown away for it.
+  // (paper, 5.4.3). A violation means a stale data directory, or broken hardware or code, so no data is
+  // discarded.
   if (known ? log_.hash_at(meta.at.index) != meta.hash : is_leader()) return false;
   if (meta.at.term > state_.term) become_follower(meta.at.term, node_id{});
   if (known) {

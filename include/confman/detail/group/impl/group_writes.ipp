@@ -16,8 +16,8 @@ CONFMAN_DECL void group_writes::submit(write_operation& operation) {
   if (waiting() >= limits_.max_waiting) return operation.complete(errc::busy, {});
   operation.turn = ++turns_;
   put_back();
-  // Behind those that are kept back: writes of one caller keep their order, but for one that needs a format
-  // which the cluster doesn't write yet.
+  // The write queues after those that wait, so one caller's writes keep their order. The exception is a write
+  // that needs a format which the cluster does not write yet.
   if (!unsent_.empty() || !offer(operation)) unsent_.push_back(&operation);
 }
 
@@ -80,7 +80,7 @@ CONFMAN_DECL void group_writes::jumped(log_index at) {
     if (p.remote) respond(p.remote, {p.request, forward_status::unknown, {}, {}});
   });
   for (write_operation* w : lost) lose(*w);
-  // The state has entries of this term: what is open from earlier ones was not applied behind it.
+  // The state has entries of this term, so undecided proposals of earlier terms can no longer be applied.
   const term_t term = core_.log().term_at(at).value_or(term_t{});
   for (const proposal& p : proposals_.take_if([&](const proposal& q) { return q.at.term < term; }))
     outcomes_.push_back({p, false, {}});
@@ -193,7 +193,7 @@ CONFMAN_DECL void group_writes::ask_log() {
   for (const answered_write& w : forwarded_.doubt()) w.operation->complete(w.result.code, w.result);
 }
 
-// Under the same numbers, which a leader takes once.
+// The requests keep their numbers, and a leader accepts each number only once.
 CONFMAN_DECL void group_writes::ask_again() {
   if (!asks_again_ || !knows_leader()) return;
   asks_again_ = false;
@@ -215,8 +215,8 @@ CONFMAN_DECL void group_writes::answer(const proposal& p, bool applied, const ap
 }
 
 CONFMAN_DECL void group_writes::accept(node_id from, term_t term, forward_request&& request) {
-  // No answer: this may be the duplicate of a request that was accepted when this node led, so "certainly
-  // not applied" would be a guess. The sender learns of the change of leader, and its log tells.
+  // There is no answer, because this may duplicate a request that this member accepted while it led, so
+  // not_applied could be wrong. The sender learns of the failover, and finds the outcome in its log.
   if (term != core_.term() || core_.role() != role::leader) return;
   if (!filter_.accept(term, from, request.request)) return;
   if (waiting() >= limits_.max_waiting) return respond(from, {request.request, forward_status::busy, {}, {}});

@@ -60,8 +60,8 @@ CONFMAN_DECL bool keep_alive::is_relied_on(const detail::live_session_row& s) co
          (options_.relied_on_until && now.count() < *options_.relied_on_until);
 }
 
-// A client's session owns only places in the queue of one lock, and those are in one directory. That test
-// recognizes many unmarked sessions that a host of release 0.2.0 has left.
+// A client's session owns only places in the queue of one lock, which share a parent key. That test
+// recognizes many unmarked sessions that an application of release 0.2.0 has left.
 CONFMAN_DECL bool keep_alive::may_be_a_clients(const detail::live_session_row& s) const {
   if (detail::is_marked_for_application(s.time_to_live_ms)) return false;
   const auto parent_key_of = [](std::string_view key) { return key.substr(0, key.rfind('/')); };
@@ -75,7 +75,7 @@ CONFMAN_DECL bool keep_alive::needs_revocation_at_stop(const detail::live_sessio
   return stopping_ && !s.revoked && detail::is_marked_for_application(s.time_to_live_ms);
 }
 
-// Moves claims whose opening has ended to `open_`, and drops those that are lost or have no handle left.
+// Moves leases whose opening has ended to `open_`, and drops those that are lost or have no handle left.
 CONFMAN_DECL tick_count keep_alive::settle() {
   detail::boot_time slowest{};
   std::erase_if(opening_, [&](const begun& b) {
@@ -109,8 +109,8 @@ CONFMAN_DECL bool keep_alive::find_unwanted(tick_count now) {
   const tick_count soon = now + std::max<tick_count>(core_.options().election_ticks / 4, 1);
   // An entry that is not applied yet may revoke a session of an earlier run.
   const bool replays = map_.applied().index < std::min(recovered_, core_.log().last_index());
-  // A keep-alive renews all sessions of the directory. Without a revocation, a member that restarts again and
-  // again would keep a client's lock for ever.
+  // A keep-alive renews all sessions of the data directory. Without a revocation, a member that restarts
+  // repeatedly would keep a client's lock for ever.
   const bool renews = !open_.empty() || !opening_.empty();
   const std::vector<std::uint64_t> before = std::exchange(unwanted_, {});
   std::uint64_t known = ~std::uint64_t{0};

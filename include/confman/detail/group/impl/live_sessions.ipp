@@ -8,8 +8,8 @@
 
 namespace confman::detail {
 
-// Waits until this node is known to lead still. If it has lost its term, the next leader answers the read,
-// but hasn't heard the process: that confirms nothing. Owns itself.
+// Waits for the confirmation that this member still leads. After a failover the next leader answers the read,
+// which confirms nothing, because that leader has not seen the keep-alive. The object deletes itself.
 class live_sessions::confirmation final : public read_operation {
  public:
   confirmation(live_sessions& of, const asked& by) : of_(of), by_(by), term_(of.core_.term()) {}
@@ -26,7 +26,7 @@ class live_sessions::confirmation final : public read_operation {
   const term_t term_;
 };
 
-// Owns itself. If it fails, keep_alive asks for it again.
+// A write that revokes a session and then deletes itself. If it fails, keep_alive requests it again.
 class live_sessions::revocation final : public write_operation {
  public:
   revocation(live_sessions& of, std::uint64_t session) : of_(of), session_(session) {}
@@ -42,7 +42,7 @@ class live_sessions::revocation final : public write_operation {
 };
 
 CONFMAN_DECL void live_sessions::revoke(std::uint64_t id, tick_count now) {
-  constexpr std::size_t most_in_flight = 64;  // leaves room for the host's writes
+  constexpr std::size_t most_in_flight = 64;  // leaves room for the application's writes
   if (revoking_.size() == most_in_flight || !revoking_.insert(id).second) return;
   const std::string value = detail::pack_numbers({id});
   command_view command;
@@ -113,14 +113,14 @@ CONFMAN_DECL void live_sessions::proceed(tick_count now) {
   ask({self.self, self.incarnation, request->number}, now);
 }
 
-// Each new leader gives all sessions their whole time again: if none leads for so long, none ever ends.
+// Reports frequent failovers. Each one restarts all lease timers, so they can keep leases from expiring.
 CONFMAN_DECL void live_sessions::watch_leaders(tick_count now) {
   const auto& all = *map_.live().image();
   const tick_count timeout = all.empty() ? 0 : expiry_.timeout(all.front().time_to_live_ms);
   if (now - led_since_ >= timeout) unstable_since_ = now;
   led_since_ = now;
   if (now - unstable_since_ <= 4 * timeout) return;
-  unstable_since_ = now;  // told again after as long
+  unstable_since_ = now;  // the report repeats after the same time
   owner_.on_event(
       {errc::no_leader,
        "leases (live sessions) can't expire, because failovers are too frequent and each new "
@@ -160,7 +160,7 @@ CONFMAN_DECL void lease_expiry::lead() {
   leads_since_ = now;
   const auto& all = *map_.live().image();
   newest_ = all.empty() ? 0 : all.back().id;
-  follow(now);  // also what was revoked before
+  follow(now);  // includes earlier revocations
 }
 
 CONFMAN_DECL void lease_expiry::lose_leadership() noexcept {
@@ -193,7 +193,7 @@ CONFMAN_DECL std::vector<std::uint64_t> lease_expiry::alive(incarnation_id incar
 
 CONFMAN_DECL tick_count lease_expiry::timeout(std::uint64_t time_to_live_ms) const noexcept {
   const std::uint64_t longest = options_.longest(time_to_live_ms * 1000);
-  // One tick had begun when the process was heard, and one is for what was rounded off.
+  // One extra tick covers the tick in which the keep-alive arrived, and one covers rounding.
   return longest / static_cast<std::uint64_t>(options_.tick.count()) + 2;
 }
 
@@ -212,7 +212,7 @@ CONFMAN_DECL void lease_expiry::follow(tick_count now) {
   next_ = now;
 }
 
-// A session that was revoked has had its last confirmation before that.
+// A revoked session is never confirmed again, so its timer runs from the revocation.
 CONFMAN_DECL tick_count lease_expiry::last_heard(const detail::live_session_row& s) const {
   if (const auto since = revoked_.find(s.id); since != revoked_.end()) return since->second;
   const auto spoke = heard_.find(s.directory);

@@ -13,7 +13,7 @@ CONFMAN_DECL bool live_hold::lasts(margin_promise& promise, boot_time margin) co
   return !forked() && promise.holds(*lease_, boot_now(), margin);
 }
 
-// A child of a fork has neither the queue nor anything to give up.
+// The child of a fork has no Raft thread, and the lease belongs to its parent.
 CONFMAN_DECL void live_hold::close() noexcept {
   if (forked() || lease_->until().count() < 0) return;
   promise_.end(*lease_);

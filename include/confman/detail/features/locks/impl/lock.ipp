@@ -22,10 +22,10 @@
 
 namespace confman::detail {
 
-// How the desk keeps the keys that this process has announced.
+// --- ephemeral keys
 
-// Takes the next step towards what the caller wants now. A key has one put under way at most, and each answer
-// leads back here: meanwhile the caller may have wanted something else, or the session may have been lost.
+// Moves an ephemeral key one step towards its desired state. A key has at most one put in flight. Each answer
+// calls this again, because the desired state may have changed, or the session may have been lost.
 CONFMAN_DECL void lock_manager_impl::advance(const std::string& key) {
   const auto found = announcements_.find(key);
   if (found == announcements_.end() || found->second.busy) return;
@@ -54,7 +54,7 @@ CONFMAN_DECL void lock_manager_impl::publish(const std::string& key, const live_
   }
   a.session = session;
   a.sent = true;
-  // Its own key is replaced, and no other.
+  // The put may replace only a key that this session owns.
   const std::optional<map_entry> there = map_.get(key);
   const bool ours = there && there->owner() == session.id();
   transaction t;
@@ -79,7 +79,7 @@ CONFMAN_DECL void lock_manager_impl::published(const std::string& key, const fai
   a.sent = false;
   const bool occupied = why.code == errc::compare_failed || why.code == errc::key_owned;
   const std::optional<map_entry> there = map_.get(key);
-  // This member was behind, or an earlier key of this process is about to go.
+  // The key will soon be free if this member was lagging, or if an earlier session of this process owns it.
   const bool soon =
       occupied &&
       (!there || (there->owner() != 0 && (there->owner() == a.former || is_ours(there->owner()))));
@@ -102,7 +102,7 @@ CONFMAN_DECL bool lock_manager_impl::is_ours(std::uint64_t session) const {
                      [session](const auto& named) { return named.second.session.id() == session; });
 }
 
-// How the desk tells why somebody doesn't get a lock.
+// --- diagnostics for waiters
 
 inline constexpr const char* taken_twice =
     "this thread already holds the lock, and locks aren't recursive: release it first, or use the existing "
@@ -133,7 +133,7 @@ CONFMAN_DECL bool lock_manager_impl::waits_for_itself(const waiter& who) const {
   return place && place->taker == who.thread && !place->released && place->session.alive();
 }
 
-// No error, and not at once: the thread may have passed its lock to another one, which will release it.
+// This only warns, and only after a delay: the thread may have passed its lock to another that releases it.
 CONFMAN_DECL void lock_manager_impl::report_self_deadlock(const waiter_ptr& who) {
   if (!waits_for_itself(*who)) return;
   later(who->how.time_to_live, [weak = std::weak_ptr(who)](lock_manager_impl& self) {
@@ -214,7 +214,7 @@ CONFMAN_DECL std::shared_ptr<detail::lock_manager> any_config_map::locks() {
     locks_ = made;
   });
   auto manager = std::static_pointer_cast<detail::lock_manager_impl>(locks_);
-  if (!manager) {  // The destructor has begun. An ended desk answers every request with errc::stopped.
+  if (!manager) {  // The destructor has begun. An ended manager answers every request with errc::stopped.
     manager = std::make_shared<detail::lock_manager_impl>(*this, [](const failure&) {});
     manager->end();
   }
@@ -231,7 +231,7 @@ CONFMAN_DECL void held_lock::release() noexcept {
   try {
     manager->leave(*place);
   } catch (...) {
-    place->session.close();  // without memory for more: it goes with all that its session has
+    place->session.close();  // memory ran out, so the place ends with all other keys of its session
   }
 }
 
@@ -240,9 +240,9 @@ CONFMAN_DECL void held_lock::release() noexcept {
 struct term_of_office::election_task {
   std::mutex mutex;
   std::condition_variable news;
-  bool ends = false;  // the candidate stands no more
+  bool ends = false;  // the candidate has withdrawn
 
-  // False: it ends.
+  // Returns false if the candidate has withdrawn.
   template <class Until>
   bool sleep(Until until) {
     std::unique_lock lock(mutex);
@@ -256,7 +256,7 @@ CONFMAN_DECL bool term_of_office::still_held(std::chrono::nanoseconds margin) co
   return !election_->ends && !place_->released && detail::lasts(*place_, margin);
 }
 
-// Looks at the session now and then: it can end by its own clock alone.
+// This polls, because a lease expires by the clock and without a notification.
 CONFMAN_DECL bool term_of_office::wait_for(std::chrono::nanoseconds time) const {
   const auto end =
       std::chrono::steady_clock::now() + std::min<std::chrono::nanoseconds>(time, detail::longest_wait);
@@ -279,7 +279,7 @@ struct elected::candidate {
     }
   }
 
-  // Waits until it is elected, or stands no more.
+  // Waits until the candidate is elected or withdraws.
   held_lock win() {
     const auto answer = detail::make_blocking<detail::blocking_lock>();
     {
@@ -287,7 +287,7 @@ struct elected::candidate {
       asked = manager->next_number();
     }
     manager->ask(asked, key, how, detail::lock_use::election, *answer, std::this_thread::get_id());
-    if (ends()) manager->cancel(asked);  // end() may have come before the question
+    if (ends()) manager->cancel(asked);  // end() may have run before ask()
     detail::call_outcome<held_lock> outcome = answer->wait();
     if (outcome.error && !ends() && outcome.error.code != errc::stopped) manager->report(outcome.error);
     return std::move(outcome.value);
@@ -349,7 +349,7 @@ struct elected::candidate {
   std::uint64_t asked = 0;
   std::atomic<bool> serving{false};
   std::thread thread;
-  std::unique_ptr<candidate> itself;  // once `work` has destroyed its `elected`
+  std::unique_ptr<candidate> itself;  // set when `work` destroys its own `elected`
 };
 
 CONFMAN_DECL elected::elected(any_config_map& map, std::string_view key,
@@ -378,7 +378,7 @@ CONFMAN_DECL elected::elected(any_config_map& map, std::string_view key,
 
 CONFMAN_DECL elected::~elected() {
   if (candidate_->manager->forked()) {
-    detail::keep_for_ever(std::shared_ptr<candidate>(std::move(candidate_)));  // its thread isn't here
+    detail::keep_for_ever(std::shared_ptr<candidate>(std::move(candidate_)));  // the child lacks its thread
     return;
   }
   candidate& c = *candidate_;

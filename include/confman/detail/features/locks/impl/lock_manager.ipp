@@ -1,4 +1,4 @@
-// How a map gets locks and keeps announcements: on a thread of its own, by the map's public calls alone.
+// The lock manager acquires locks and maintains ephemeral keys on its own thread, using the map's API.
 #pragma once
 
 #include <fmt/format.h>
@@ -34,7 +34,7 @@
 
 namespace confman::detail {
 
-// Whether another try may succeed: a leader comes back, a queue empties.
+// Returns whether a retry may succeed, for example after a failover.
 [[nodiscard]] inline bool is_transient(std::error_code code) noexcept {
   return code == errc::no_leader || code == errc::not_leader || code == errc::busy ||
          code == errc::timed_out || code == errc::outcome_unknown || code == errc::session_expired;
@@ -44,7 +44,7 @@ namespace confman::detail {
   return {why.code, "lock(" + detail::quoted(key) + "): " + why.what};
 }
 
-// Of a live session.
+// Describes an error from opening a live session.
 [[nodiscard]] inline failure explain_opening(std::error_code code) {
   if (code != errc::format_unsupported) return code ? failure(code, code.message()) : failure();
   return {code,
@@ -52,19 +52,19 @@ namespace confman::detail {
           "ephemeral key: start the members that are down, and upgrade those on confman 0.1"};
 }
 
-// A lock's queue is the keys below it, in the order in which the log created them; the first one has the
-// lock. Each waiter watches the place before its own, so a place that goes wakes one waiter.
-// Everything but the functions of lock_manager happens on the context's thread.
+// A lock's queue consists of the keys below it (places), in the order of their creation. The first one holds
+// the lock. Each waiter watches its predecessor, so erasing a place wakes only one waiter. Everything except
+// the functions of lock_manager runs on the lock thread.
 class lock_manager_impl final : public lock_manager, public std::enable_shared_from_this<lock_manager_impl> {
  public:
   // The map must outlive end().
   lock_manager_impl(any_config_map& map, std::function<void(const failure&)> report)
       : map_(map), node_(map.node_), application_(map.get_executor()), report_(std::move(report)) {}
 
-  // The desk's thread doesn't begin before the member's unless somebody waits for an answer: until then a
-  // server may fork. Once.
+  // Starts the lock thread when the member is ready, so that a server may fork until then. Only a caller that
+  // waits for an answer starts it earlier. Call this once.
   void start_when_ready() { map_.node_->when_run_and_ready(*new starter(weak_from_this())); }
-  // Throws as start().
+  // Retries a start that failed in the background. Throws as start() does.
   void start_if_overdue() {
     if (lacks_thread_) start();
   }
@@ -100,7 +100,7 @@ class lock_manager_impl final : public lock_manager, public std::enable_shared_f
     if (std::unique_lock lock(start_mutex_); !started_) {
       ended_ = true;
       lock.unlock();
-      context_.keep_alive()->poll();  // tells those who wait
+      context_.keep_alive()->poll();  // completes the waiters with errc::stopped
       return;
     }
     if (context_.running_in_this_thread()) return end_here();
@@ -157,10 +157,10 @@ class lock_manager_impl final : public lock_manager, public std::enable_shared_f
 
  private:
   using milliseconds = std::chrono::milliseconds;
-  static constexpr milliseconds pause{100};  // before something is tried again
+  static constexpr milliseconds pause{100};  // the delay before a retry
   static constexpr milliseconds long_pause{1000};
 
-  // Waits until the member is ready, or has ended. Owns itself.
+  // Starts the lock thread when the member is ready or has ended. The object deletes itself.
   class starter final : public read_operation {
    public:
     explicit starter(std::weak_ptr<lock_manager_impl> manager) : manager_(std::move(manager)) {}
@@ -183,7 +183,7 @@ class lock_manager_impl final : public lock_manager, public std::enable_shared_f
     }
   }
 
-  // Always answered, with `stopped` if nothing else comes of it.
+  // A pending lock request. The destructor answers it with `stopped` if nothing else has answered it.
   struct waiter {
     waiter(std::uint64_t n, std::string lock, lock_options o, lock_use used_as, completion<held_lock>& who,
            std::thread::id blocked)
@@ -197,32 +197,32 @@ class lock_manager_impl final : public lock_manager, public std::enable_shared_f
     lock_options how;
     const lock_use use;
     const std::thread::id thread;
-    completion<held_lock>* answer;  // null: told
+    completion<held_lock>* answer;  // null once the caller is answered
     live_session session{};
     std::string place{};
     std::uint64_t revision = 0;
-    watch_handle before{};  // of the place before
+    watch_handle before{};  // the watch on the preceding place
     std::unique_ptr<asio::steady_timer> deadline{};
   };
   using waiter_ptr = std::shared_ptr<waiter>;
   struct announcement {
-    // The caller's latest wish.
-    std::optional<std::string> value;  // nothing: withdrawn
+    // The desired state.
+    std::optional<std::string> value;  // empty after withdraw()
     milliseconds time_to_live{};
-    // The desk's progress towards it.
-    live_session session{};      // of the last put
-    std::uint64_t revision = 0;  // of the last put that succeeded under that session
-    std::uint64_t former = 0;    // the session before, whose key may be there for a while
-    bool sent = false;           // the value is there, or on its way
+    // The progress towards the desired state.
+    live_session session{};      // the session of the last put
+    std::uint64_t revision = 0;  // the revision of the last successful put under that session
+    std::uint64_t former = 0;    // the previous session, whose key may still exist
+    bool sent = false;           // the value is stored, or its put is in flight
     bool busy = false;           // an opening or a put has not been answered
-    bool retries = false;        // a timer runs
-    bool told = false;           // on_event knows that the key isn't there
+    bool retries = false;        // a retry is scheduled
+    bool told = false;           // the failure was reported to on_event
   };
   // Locks and announcements with the same name share a session. Announcements share none with locks, so they
   // vanish at stop() even if a lock has to expire.
   struct session_name {
     milliseconds time_to_live;
-    std::optional<lock_use> use;  // nothing: announcements
+    std::optional<lock_use> use;  // empty for announcements
     std::string lock;             // empty for announcements and plain locks
 
     friend bool operator<(const session_name& a, const session_name& b) {
@@ -250,7 +250,7 @@ class lock_manager_impl final : public lock_manager, public std::enable_shared_f
       if (const auto self = weak.lock(); self && !self->ended_) work(*self);
     });
   }
-  // A handler of the map's operations.
+  // Wraps `work` in a handler that runs on the lock thread, unless the manager has ended.
   template <class Work>
   auto here(Work work) {
     return asio::bind_executor(context_.get_executor(), [weak = weak_from_this(), work = std::move(work)](
@@ -291,7 +291,7 @@ class lock_manager_impl final : public lock_manager, public std::enable_shared_f
   void joined(const waiter_ptr& who, const live_session& session, const std::string& place,
               std::error_code code, const commit_result& done);
   void try_again(const waiter_ptr& who, const failure& why);
-  // Why the time to wait has passed without the lock.
+  // Explains why lock_options::wait has passed without a grant.
   [[nodiscard]] failure explain_timeout(const waiter& who);
   [[nodiscard]] bool waits_for_itself(const waiter& who) const;
   void report_self_deadlock(const waiter_ptr& who);
@@ -300,7 +300,7 @@ class lock_manager_impl final : public lock_manager, public std::enable_shared_f
   void check_queue(const waiter_ptr& who);
   void grant(const waiter_ptr& who);
   void give_up(const waiter_ptr& who, const failure& why);
-  // Erases a key of this process; with a revision, only if it is still that one.
+  // Erases a key of this process. A nonzero `revision` makes that conditional on the key's revision.
   void leave(const live_session& session, const std::string& key, std::uint64_t revision);
 
   // --- announcements ---
@@ -315,21 +315,21 @@ class lock_manager_impl final : public lock_manager, public std::enable_shared_f
   const std::function<void(const failure&)> report_;
   std::atomic<std::uint64_t> last_number_{0};
   owned_context context_{"confman locks"};
-  std::mutex start_mutex_;  // between start() and end()
+  std::mutex start_mutex_;  // serializes start() and end()
   std::atomic<bool> started_{false};
   std::atomic<bool> lacks_thread_{false};  // a start failed where no caller could be told
   std::atomic<bool> ended_{false};
   std::map<session_name, shared_session> sessions_;
-  std::map<std::string, shared_queue> queues_;  // of the locks that have waiters here
+  std::map<std::string, shared_queue> queues_;  // the queues that have waiters here
   std::map<std::uint64_t, waiter_ptr> waiters_;
   std::map<std::string, announcement> announcements_;
   std::list<guarded> guarded_;
-  std::map<std::string, std::weak_ptr<lock_place>> taken_;  // by blocking calls, under the lock's key
+  std::map<std::string, std::weak_ptr<lock_place>> taken_;  // the locks of blocking calls, by key
   // Keys, with their session, whose put ended with outcome_unknown: the cluster may apply it at any time.
   std::set<std::pair<std::string, std::uint64_t>> in_doubt_;
   std::uint64_t places_ = 0;
   std::set<std::shared_ptr<asio::steady_timer>> timers_;
-  // Made by the desk's thread: the first timer opens descriptors that parent and child must not share.
+  // The lock thread creates this, because the first timer opens descriptors that a fork must not share.
   std::optional<asio::steady_timer> check_timer_;
   bool check_scheduled_ = false;
 };
@@ -365,7 +365,7 @@ CONFMAN_DECL void lock_manager_impl::with_session(
     const live_session session = mine.session;
     const failure why = explain_opening(code);
     for (const auto& each : std::exchange(mine.waiting, {})) each(why, session);
-    // Soon: clients may ask for many locks, each with a session.
+    // The check comes soon, because clients may request many locks, each with its own session.
     self.schedule_check(std::min(name.time_to_live / 10, long_pause));
   });
   initiate_live(map_.node_that_calls())(
@@ -373,7 +373,7 @@ CONFMAN_DECL void lock_manager_impl::with_session(
       name.use == lock_use::client ? lease_holder::client : lease_holder::application);
 }
 
-// Every now and then, as long as there is a session: what was lost begins anew, and what nobody uses ends.
+// Runs periodically while sessions exist. It calls at_risk, recreates lost keys, and drops unused sessions.
 CONFMAN_DECL void lock_manager_impl::check_sessions() {
   for (guarded& g : guarded_) {
     const std::shared_ptr<lock_place> place = g.place.lock();
@@ -457,7 +457,7 @@ CONFMAN_DECL void lock_manager_impl::begin(const waiter_ptr& who) {
   join(who);
 }
 
-// Takes a place at the end of the queue.
+// Appends a place for `who` to the lock's queue.
 CONFMAN_DECL void lock_manager_impl::join(const waiter_ptr& who) {
   if (!who->answer) return;
   who->before.cancel();
@@ -490,7 +490,7 @@ CONFMAN_DECL void lock_manager_impl::joined(const waiter_ptr& who, const live_se
                                             const std::string& place, std::error_code code,
                                             const commit_result& done) {
   if (code == errc::outcome_unknown) note_in_doubt(place, session);
-  if (code == errc::session_expired) session.close();  // the cluster knows better
+  if (code == errc::session_expired) session.close();  // the cluster has already ended it
   if (!who->answer) {
     if (!code) leave(session, place, 0);
     return;
@@ -516,7 +516,7 @@ CONFMAN_DECL void lock_manager_impl::check_queue(const waiter_ptr& who) {
   const auto changed = [weak = std::weak_ptr(who)](lock_manager_impl& self, const watch_batch& batch) {
     const waiter_ptr next = weak.lock();
     if (!next) return;
-    // The map has ended: another watch would end the same way, at once.
+    // An error means that the map has ended, so a new watch would fail at once too.
     if (batch.error) return self.give_up(next, batch.error);
     self.check_queue(next);
   };
@@ -557,7 +557,7 @@ CONFMAN_DECL std::map<std::uint64_t, lock_manager_impl::waiter_ptr>::node_type l
   return waiters_.extract(who.number);
 }
 
-// Again and again until the key is gone, or the session: a place that stays would block all who come after.
+// This retries until the key or the session is gone, because a leftover place would block all later waiters.
 CONFMAN_DECL void lock_manager_impl::leave(const live_session& session, const std::string& key,
                                            std::uint64_t revision) {
   if (!session.alive()) return;
