@@ -36,7 +36,6 @@ namespace confman::detail {
 // One call of a client, from its first try to its end.
 
 class client_engine;
-class member_link;
 
 struct write_session {
   protocol::session_name name{};
@@ -79,6 +78,8 @@ class client_call {
 
   // The client is about to fail all its calls, because it ends.
   virtual void client_ends() {}
+
+  [[nodiscard]] bool has_target() const noexcept { return target.id || !target.address.empty(); }
 
   // --- set by the derived class ---
   call_record record;

@@ -49,6 +49,7 @@ struct call_record {
   [[nodiscard]] bool has_effect() const noexcept {
     return kind == call_kind::write || kind == call_kind::change;
   }
+  [[nodiscard]] bool lasts() const noexcept { return kind == call_kind::watch || kind == call_kind::lock; }
 
   // A request was sent, and nobody will read its answer. False: it must not be sent again.
   bool lost() noexcept {
@@ -70,9 +71,8 @@ struct call_record {
     }
     if (code == errc::outcome_unknown) in_doubt = has_effect();
     // A member bounds watches and locks by themselves: it may well serve all other calls.
-    const bool lasts = kind == call_kind::watch || kind == call_kind::lock;
     if (code == errc::not_leader || code == errc::upload_expired || code == errc::watch_lagged ||
-        (code == errc::busy && lasts))
+        (code == errc::busy && lasts()))
       return next_step::again;
     if (is_of_member(code)) return next_step::elsewhere;
     if (kind != call_kind::write) return next_step::deliver;

@@ -17,10 +17,6 @@ namespace confman::detail {
 inline constexpr std::size_t max_listings_at_once = 8;
 inline constexpr std::chrono::hours longest_snapshot{1};
 
-[[nodiscard]] inline bool lasts(const client_call& call) noexcept {
-  return call.record.kind == call_kind::watch || call.record.kind == call_kind::lock;
-}
-
 // The place in the log that gave an answer; index 0: it doesn't say.
 [[nodiscard]] inline version place_of(const protocol::answer& answer) {
   return std::visit(
@@ -78,14 +74,14 @@ CONFMAN_DECL void client_engine::look_at_sent(client_call& call, outlook& look) 
   }
   look.writes_wait = look.writes_wait || call.holds_writes;
   const known_member& at = call.link->member;
-  const bool may_move = call.repeatable && !call.target.id && call.target.address.empty() &&
-                        call.record.kind != call_kind::change && call.record.kind != call_kind::snapshot;
+  const bool may_move = call.repeatable && !call.has_target() && call.record.kind != call_kind::change &&
+                        call.record.kind != call_kind::snapshot;
   // Only for a better member: this one may still say that a write was certainly not applied.
   if (may_move && roster_.cut_off(at, look.now)) {
     if (roster_.serving(true, look.now))
       return interrupted(call, {errc::no_leader, at.name() + " has no known leader"}, look.now);
     look.wants_member = true;
-    look.hurries = look.hurries || !lasts(call);
+    look.hurries = look.hurries || !call.record.lasts();
   }
   look.wake_by(call.look_after(*this, look.now));
 }
@@ -96,8 +92,7 @@ CONFMAN_DECL void client_engine::look_at_waiting(client_call& call, outlook& loo
   look.wake_by(call.look_while_waiting(*this, look.now));
   look.writes_wait = look.writes_wait || call.holds_writes;
   if (look.now < call.not_before) return look.wake_by(call.not_before);
-  const bool named = call.target.id || !call.target.address.empty();
-  if (const known_member* const to = named ? named_member(call, look) : any_member(call, look))
+  if (const known_member* const to = call.has_target() ? named_member(call, look) : any_member(call, look))
     send(call, *links_.at(to), look);
 }
 
@@ -188,7 +183,7 @@ CONFMAN_DECL void client_engine::send(client_call& call, member_link& link, outl
       return fail(call, wrong);
   if (writes && (look.writes_wait || !join_session(call, look.now))) return;
   if (call.paged && link.listings() >= max_listings_at_once) return;
-  if (!lasts(call) && (look.full == &link || !link.has_room(call.bytes))) {
+  if (!call.record.lasts() && (look.full == &link || !link.has_room(call.bytes))) {
     // The writes that wait for a session don't get here, so its opening never waits behind them.
     look.full = &link;
     return;
@@ -214,7 +209,7 @@ CONFMAN_DECL void client_engine::send(client_call& call, member_link& link, outl
   const bool needs_incarnations = std::holds_alternative<protocol::status>(call.request) ||
                                   std::holds_alternative<protocol::change_members>(call.request);
   if (needs_incarnations && !link.silent_since()) link.ping(look.now);
-  call.id = link.ask(call.request, {call.number, call.bytes, look.now, lasts(call), call.paged});
+  call.id = link.ask(call.request, {call.number, call.bytes, look.now, call.record.lasts(), call.paged});
   call.link = &link;
   call.listed.clear();
   link.used_at = look.now;
@@ -237,7 +232,7 @@ CONFMAN_DECL void client_engine::answered(client_call& call, protocol::answer&& 
   if (why.code == errc::session_expired && session_ && call.session == session_) session_.reset();
   next_step step = call.record.answered(why.code, static_cast<bool>(at.index));
   // Each member has its own history, and its own room for what lasts. It may well serve all other calls.
-  const bool no_room = why.code == errc::busy && (call.paged || lasts(call));
+  const bool no_room = why.code == errc::busy && (call.paged || call.record.lasts());
   const bool forgotten =
       why.code == errc::compacted && !std::holds_alternative<protocol::status>(call.request);
   if (call.repeatable && (no_room || forgotten)) {
@@ -333,11 +328,10 @@ CONFMAN_DECL void client_engine::time_is_up(client_call& call) {
                        "the write was not applied: " + opening->second->link->member.name() +
                            " could not open a session within " + std::to_string(taken.count()) + " ms" +
                            "; check that a majority of the members is running, or allow more time"});
-  const bool named = call.target.id || !call.target.address.empty();
   const client_time now = std::chrono::steady_clock::now();
   failure why = roster_.explain();
   // While members serve others, the call's own last try says more.
-  if (named || (call.last && roster_.serving(true, now))) {
+  if (call.has_target() || (call.last && roster_.serving(true, now))) {
     const std::string who =
         call.target.id ? "node " + std::to_string(call.target.id.value()) : call.target.address;
     why = call.last ? call.last : failure(errc::unreachable, who + " has not answered");
@@ -354,7 +348,8 @@ CONFMAN_DECL void client_engine::withdraw(client_call& call) {
   member_link::asked* const note = link ? link->find(call.id) : nullptr;
   if (!note) return;
   note->call = 0;
-  if (!call.paged && !lasts(call)) return;  // it counts against the member's bounds until it is answered
+  if (!call.paged && !call.record.lasts())
+    return;  // it counts against the member's bounds until it is answered
   link->forget(call.id);
   if (!call.left_to_expire) link->tell(call.id, protocol::cancel{});
 }

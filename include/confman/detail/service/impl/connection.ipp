@@ -27,6 +27,11 @@ inline constexpr std::chrono::seconds timeout_when_full{1};
   return std::to_string(time.count()) + " ms (options.clients." + option + ")";
 }
 
+[[nodiscard]] inline failure not_a_hello() {
+  return {errc::bad_frame,
+          "the first request is not a protocol handshake (hello): check which program sends it"};
+}
+
 CONFMAN_DECL task::task(connection& of, std::uint64_t request)
     : id(request), client_(of), kept_(of.shared_from_this()) {}
 
@@ -87,9 +92,7 @@ CONFMAN_DECL void connection::opened(const failure& error) {
 
 CONFMAN_DECL void connection::greet(const protocol::request& asked) {
   const auto* const hello = std::get_if<protocol::hello>(&asked.body);
-  if (hello == nullptr || asked.id != 0)
-    return dismiss({errc::bad_frame,
-                    "the first request is not a protocol handshake (hello): check which program sends it"});
+  if (hello == nullptr || asked.id != 0) return dismiss(not_a_hello());
   result<caller> known = identify(home.settings.clients, stream_.peer());
   if (!known) return dismiss(known.error());
   who_ = *std::move(known);
@@ -228,9 +231,7 @@ CONFMAN_DECL bool connection::serve_request() {
 // Asked again as the request arrives: only bytes that are there count, so announcing much reserves nothing.
 CONFMAN_DECL failure connection::admit(const request_reader::request_head& head) {
   if (head.bytes <= small_request_bytes) return {};
-  if (state_ == state::greeting)
-    return {errc::bad_frame,
-            "the first request is not a protocol handshake (hello): check which program sends it"};
+  if (state_ == state::greeting) return not_a_hello();
   if (failure never = check_size(home.settings, who_, head.kind, head.bytes)) return never;
   const bound most = bound_of(home.settings, resource::request_bytes);
   const std::size_t here = used_[resource::request_bytes] - unread_.amount();
