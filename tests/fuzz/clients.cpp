@@ -51,7 +51,7 @@ std::vector<std::string> requests_of(std::string_view stream, std::size_t piece)
   std::vector<std::string> all;
   service::request_reader reader;
   for (std::size_t at = 0; at < stream.size(); at += piece) {
-    reader.feed(stream.substr(at, piece));
+    reader.append(stream.substr(at, piece));
     while (const auto head = reader.head()) {
       if (head->bytes > 200) {
         reader.skip();

@@ -150,7 +150,7 @@ TEST_CASE("clients' protocol: the reader keeps nothing of a request that is skip
   service::request_reader reader;
   std::vector<std::uint64_t> taken;
   for (std::size_t at = 0; at < stream.size(); at += 7) {
-    reader.feed(std::string_view(stream).substr(at, 7));
+    reader.append(std::string_view(stream).substr(at, 7));
     REQUIRE(reader.buffered() < 32);
     if (const auto head = reader.head(); head && head->bytes > 1000)
       reader.skip();

@@ -48,7 +48,7 @@ struct member_search {
   std::vector<node_id> passed{};
   client_time since{};  // a member that has failed since then isn't waited for
   // What the call ends with if no member is left. Nothing: it asks them all again after a pause.
-  std::optional<protocol::answer> last_word{};
+  std::optional<protocol::answer> final_answer{};
 };
 
 // The engine sends it, sends it again and bounds its time; what its answers mean is up to the derived class.
@@ -94,7 +94,7 @@ class client_call {
   bool holds_writes = false;    // a watch "from now on" that doesn't know its revision yet
   bool prefers_leader = false;  // a member without a leader serves it only if no other does
   client_time deadline{};
-  client_time patient_until{};  // it waits although all breakers are open
+  client_time waits_until{};  // it waits although all breakers are open
 
   // --- the engine's ---
   std::uint64_t number = 0;
@@ -134,7 +134,7 @@ class client_engine final : public client_dispatcher,
   // Runs work(call) on the engine's thread, unless the call has ended by then.
   CONFMAN_DECL void with(std::uint64_t number, std::function<void(client_call&)> work) noexcept;
   // Runs work() on a thread of its own, for which close() waits. Errors: stopped, no_more_threads().
-  [[nodiscard]] CONFMAN_DECL failure run_aside(std::function<void()> work);
+  [[nodiscard]] CONFMAN_DECL failure run_in_thread(std::function<void()> work);
   // Members that a reader's sources have named. The client may dial them when it has no connection.
   CONFMAN_DECL void hear_of(std::vector<std::string> members);
   // Sets the cluster of the reader that owns this client. New connections to any other one are refused.
@@ -174,7 +174,7 @@ class client_engine final : public client_dispatcher,
     std::shared_ptr<std::atomic<bool>> done;
   };
   // What one turn has found out so far.
-  struct outlook {
+  struct turn_state {
     client_time now;
     client_time wake = client_time::max();
     bool wants_member = false;   // one that has a leader
@@ -198,13 +198,13 @@ class client_engine final : public client_dispatcher,
   CONFMAN_DECL void shut_down();
 
   // --- impl/engine_calls.ipp ---
-  CONFMAN_DECL void look_at_sent(client_call& call, outlook& look);
-  CONFMAN_DECL void look_at_waiting(client_call& call, outlook& look);
-  [[nodiscard]] CONFMAN_DECL known_member* any_member(client_call& call, outlook& look);
-  [[nodiscard]] CONFMAN_DECL known_member* other_member(client_call& call, outlook& look);
-  [[nodiscard]] CONFMAN_DECL known_member* named_member(client_call& call, outlook& look);
-  [[nodiscard]] CONFMAN_DECL bool one_cluster(client_call& call, outlook& look);
-  CONFMAN_DECL void send(client_call& call, member_link& link, outlook& look);
+  CONFMAN_DECL void look_at_sent(client_call& call, turn_state& look);
+  CONFMAN_DECL void look_at_waiting(client_call& call, turn_state& look);
+  [[nodiscard]] CONFMAN_DECL known_member* any_member(client_call& call, turn_state& look);
+  [[nodiscard]] CONFMAN_DECL known_member* other_member(client_call& call, turn_state& look);
+  [[nodiscard]] CONFMAN_DECL known_member* named_member(client_call& call, turn_state& look);
+  [[nodiscard]] CONFMAN_DECL bool one_cluster(client_call& call, turn_state& look);
+  CONFMAN_DECL void send(client_call& call, member_link& link, turn_state& look);
   CONFMAN_DECL void answered(client_call& call, protocol::answer&& answer, client_time now);
   CONFMAN_DECL void deliver(client_call& call, protocol::answer&& answer, client_time now);
   CONFMAN_DECL void pass_over(client_call& call, const known_member& whom, protocol::answer&& answer,
@@ -228,14 +228,14 @@ class client_engine final : public client_dispatcher,
                                                       const protocol::welcome& welcome) const;
   [[nodiscard]] CONFMAN_DECL bool heard(member_link& from, bool fit, client_time now);
   CONFMAN_DECL void learn(const member_link& from, const configuration& members, client_time now);
-  CONFMAN_DECL void begin_afresh(const member_link& at, client_time now);
+  CONFMAN_DECL void adopt_new_cluster(const member_link& at, client_time now);
   CONFMAN_DECL void hang_up(member_link& link, const failure& why, client_time now);
   CONFMAN_DECL void dial(known_member& whom, client_time now);
-  CONFMAN_DECL void check_silence(member_link& link, outlook& look);
-  CONFMAN_DECL void keep_up(member_link& link, outlook& look);
+  CONFMAN_DECL void check_silence(member_link& link, turn_state& look);
+  CONFMAN_DECL void keep_up(member_link& link, turn_state& look);
   CONFMAN_DECL void blame(known_member& whom, failure why, client_time now);
   CONFMAN_DECL void drop(member_link& link);
-  CONFMAN_DECL void learn_anew();
+  CONFMAN_DECL void refresh_members();
   [[nodiscard]] CONFMAN_DECL std::vector<call_pointer> calls_at(const member_link& link) const;
 
   owned_context context_{"confman client"};  // first: all that follows may refer to it

@@ -80,10 +80,10 @@ class member_roster {
     unknown,   // the member has to catch up first
   };
   [[nodiscard]] CONFMAN_DECL identity identify(known_member& at,
-                                               const std::vector<std::uint64_t>& directories, bool fit);
+                                               const std::vector<std::uint64_t>& incarnations, bool fit);
   // The client's cluster has these data directories, or has had them.
-  CONFMAN_DECL void note_incarnations(const std::vector<std::uint64_t>& directories);
-  [[nodiscard]] bool knows_cluster() const noexcept { return !directories_.empty(); }
+  CONFMAN_DECL void note_incarnations(const std::vector<std::uint64_t>& incarnations);
+  [[nodiscard]] bool knows_cluster() const noexcept { return !incarnations_.empty(); }
   // Forgets addresses that nobody needs any more.
   CONFMAN_DECL void tidy(client_time now);
 
@@ -149,8 +149,8 @@ class member_roster {
   known_member* current_ = nullptr;
   bool met_any_ = false;
   configuration members_;
-  std::vector<std::uint64_t> directories_;  // of the cluster's members, earlier ones first
-  bool seen_at_work_ = false;               // a member of that cluster was fit
+  std::vector<std::uint64_t> incarnations_;  // of the cluster's members, earlier ones first
+  bool seen_at_work_ = false;                // a member of that cluster was fit
   bool compared_ = false;
   client_time learned_at_{};
 };

@@ -96,7 +96,7 @@ struct pong {
   std::uint64_t revision = 0;
   bool ready = false;
   // The incarnations of the members, as a welcome has them: so a client keeps up while members are replaced.
-  std::vector<std::uint64_t> directories{};
+  std::vector<std::uint64_t> incarnations{};
 };
 
 struct value_answer {

@@ -97,7 +97,7 @@ void fields(auto& a, welcome& x) {
   a(x.id);
 }
 void fields(auto& a, pong& x) {
-  a(x.leader, x.revision, x.ready, x.directories);
+  a(x.leader, x.revision, x.ready, x.incarnations);
 }
 void fields(auto& a, value_answer& x) {
   a(x.entry, x.at);

@@ -24,7 +24,7 @@ namespace confman::detail::service {
 // Cuts a client's bytes into requests, without I/O.
 
 // Unlike a frame_reader it takes memory only for bytes that have arrived, none while it is idle, and lets its
-// owner refuse a request by its first bytes. Usage: feed(); then, while there is a head(): skip() it, or
+// owner refuse a request by its first bytes. Usage: append(); then, while there is a head(): skip() it, or
 // take() it once it is complete(). Not thread-safe.
 class request_reader {
  public:
@@ -34,7 +34,7 @@ class request_reader {
     std::size_t bytes = 0;  // of the frame's body
   };
 
-  CONFMAN_DECL void feed(std::string_view bytes);
+  CONFMAN_DECL void append(std::string_view bytes);
 
   // Of the next request; nothing: more bytes are needed, or error() says what is wrong.
   [[nodiscard]] CONFMAN_DECL std::optional<request_head> head();
@@ -194,7 +194,7 @@ class connection : public std::enable_shared_from_this<connection> {
   clock::time_point since_ = clock::now();  // in this state; the states before `open` count as one
   clock::time_point heard_at_ = since_;     // a whole request, or a good part of one
   clock::time_point wrote_at_ = since_;     // or had nothing to write
-  clock::time_point handshake_at_;          // by server::waking_time()
+  clock::time_point handshake_at_;          // by server::unpaused_time()
   state state_ = state::silent;
   bool awake_ = false;     // a turn is posted, or running
   bool readable_ = false;  // perhaps

@@ -66,7 +66,7 @@ class time_share {
     const duration earned = std::min<duration>(passed, std::chrono::hours(1)) * percent / 100;
     credit_ = std::clamp(credit_ + earned - used, -most_debt, burst_);
     if (percent >= 100) credit_ = std::max(credit_, duration());
-    return credit_ >= duration() ? duration() : std::min(-credit_ * 100 / percent, longest_rest);
+    return credit_ >= duration() ? duration() : std::min(-credit_ * 100 / percent, longest_pause);
   }
 
   [[nodiscard]] bool busy() const noexcept { return busy_for_ > duration(); }
@@ -74,7 +74,7 @@ class time_share {
  private:
   static constexpr duration least_burst = std::chrono::milliseconds(10);
   static constexpr duration most_debt = std::chrono::milliseconds(250);
-  static constexpr duration longest_rest = std::chrono::seconds(2);  // leases and timeouts are looked after
+  static constexpr duration longest_pause = std::chrono::seconds(2);  // leases and timeouts are looked after
   static constexpr duration window = std::chrono::milliseconds(100);
   static constexpr duration busy_lasts = std::chrono::seconds(1);
   static constexpr duration between_busy_writes = std::chrono::milliseconds(20);
@@ -216,7 +216,7 @@ class server {
   served_source& source;
   const options& settings;
   connection_counters& counters;
-  std::string backup_folder;
+  std::string backup_directory;
   std::shared_ptr<feed_server> readers;  // of a member: null until the first one comes
   usage used;
   time_share share;
@@ -229,7 +229,7 @@ class server {
   // Precondition: this is no relay.
   [[nodiscard]] served_map& map() const noexcept { return *map_; }
   // A clock that stands still while the thread rests: that time is no client's fault.
-  [[nodiscard]] clock::time_point waking_time() const noexcept { return clock::now() - rested_; }
+  [[nodiscard]] clock::time_point unpaused_time() const noexcept { return clock::now() - paused_; }
   [[nodiscard]] bool ended() const noexcept { return ended_; }
   [[nodiscard]] bool full(resource what) const noexcept {
     return used[what] >= bound_of(settings, what).in_all;
@@ -241,7 +241,7 @@ class server {
   // Calls connection::shake_hands(), now or when one of options.clients.max_handshakes is over.
   CONFMAN_DECL void queue_handshake(const std::shared_ptr<connection>& who);
   CONFMAN_DECL void end_handshake();
-  [[nodiscard]] bool handshakes_wait() const noexcept { return !unshaken_.empty(); }
+  [[nodiscard]] bool handshakes_wait() const noexcept { return !handshake_queue_.empty(); }
   CONFMAN_DECL void forget(const connection& closed);
   // Keeps the lock of a client that is gone, for as long as that may believe in it.
   CONFMAN_DECL void keep_until(std::shared_ptr<client_lock> lock, clock::time_point until);
@@ -264,15 +264,15 @@ class server {
   std::vector<char> scratch_;
   std::map<std::pair<event_kind, int>, told> told_;
   std::map<std::pair<std::vector<std::string>, std::vector<std::string>>, std::size_t> combinations_;
-  std::deque<std::weak_ptr<connection>> unshaken_;
+  std::deque<std::weak_ptr<connection>> handshake_queue_;
   std::size_t handshakes_ = 0;
   std::multimap<clock::time_point, std::shared_ptr<client_lock>> left_locks_;
-  usage of_the_gone_;
-  quota_guard left_locks_quota_{of_the_gone_, used, resource::locks};
+  usage left_locks_usage_;
+  quota_guard left_locks_quota_{left_locks_usage_, used, resource::locks};
   asio::steady_timer timer_;
   clock::time_point settled_at_;
   std::chrono::nanoseconds settled_use_;
-  std::chrono::nanoseconds rested_{};
+  std::chrono::nanoseconds paused_{};
   bool round_planned_ = false;
   bool ended_ = false;
   bool finished_ = false;

@@ -112,7 +112,7 @@ CONFMAN_DECL void client_engine::cancel(std::uint64_t number) noexcept {
   });
 }
 
-CONFMAN_DECL failure client_engine::run_aside(std::function<void()> work) {
+CONFMAN_DECL failure client_engine::run_in_thread(std::function<void()> work) {
   if (forked()) return failure(errc::process_forked);
   // What it refers to must not be destroyed under the mutex.
   const auto job = std::make_shared<std::function<void()>>(std::move(work));
@@ -254,7 +254,7 @@ CONFMAN_DECL void client_engine::turn() {
     const std::lock_guard lock(mutex_);
     for (const std::string& address : std::exchange(heard_of_, {})) roster_.hear_of(address);
   }
-  outlook look{std::chrono::steady_clock::now()};
+  turn_state look{std::chrono::steady_clock::now()};
   for (const auto& [whom, link] : std::map(links_)) check_silence(*link, look);
   // By number, since a call may end others.
   for (auto next = calls_.begin(); next != calls_.end();) {
@@ -268,7 +268,7 @@ CONFMAN_DECL void client_engine::turn() {
     if (known_member* const next = roster_.to_dial(look.now)) dial(*next, look.now);
     look.wake_by(look.now + std::chrono::milliseconds(look.hurries ? 10 : 50));
   }
-  if (look.wants_members) learn_anew();
+  if (look.wants_members) refresh_members();
   if (session_ && session_->numbers.idle()) {
     // Cheaper than keeping it alive for a write that may never come.
     const client_time unused = session_->used_at + options_.session_time_to_live / 2;

@@ -44,7 +44,7 @@ inline constexpr std::chrono::hours longest_snapshot{1};
 }
 
 // Each page gives a list more time, so one whose pages don't get on would never end.
-[[nodiscard]] inline bool gets_on(client_call& call, const protocol::answer& answer) {
+[[nodiscard]] inline bool makes_progress(client_call& call, const protocol::answer& answer) {
   const auto* const page = std::get_if<protocol::list_page>(&answer.body);
   if (!page) return true;
   std::string_view greatest = page->entries.empty() ? std::string_view() : page->entries.back().key();
@@ -66,7 +66,7 @@ CONFMAN_DECL std::uint64_t client_engine::add_own(call_kind kind, protocol::requ
 
 // --- what a turn does
 
-CONFMAN_DECL void client_engine::look_at_sent(client_call& call, outlook& look) {
+CONFMAN_DECL void client_engine::look_at_sent(client_call& call, turn_state& look) {
   if (call.deadline != client_time::max()) {
     const client_time deadline = call.deadline + std::chrono::seconds(call.link->arriving_bytes() >> 20);
     if (look.now >= deadline) return time_is_up(call);
@@ -86,7 +86,7 @@ CONFMAN_DECL void client_engine::look_at_sent(client_call& call, outlook& look) 
   look.wake_by(call.look_after(*this, look.now));
 }
 
-CONFMAN_DECL void client_engine::look_at_waiting(client_call& call, outlook& look) {
+CONFMAN_DECL void client_engine::look_at_waiting(client_call& call, turn_state& look) {
   if (look.now >= call.deadline) return time_is_up(call);
   look.wake_by(call.deadline);
   look.wake_by(call.look_while_waiting(*this, look.now));
@@ -96,7 +96,7 @@ CONFMAN_DECL void client_engine::look_at_waiting(client_call& call, outlook& loo
     send(call, *links_.at(to), look);
 }
 
-CONFMAN_DECL known_member* client_engine::any_member(client_call& call, outlook& look) {
+CONFMAN_DECL known_member* client_engine::any_member(client_call& call, turn_state& look) {
   const bool needs_leader =
       call.record.kind != call_kind::local_read && call.record.kind != call_kind::snapshot;
   if (!call.search.passed.empty()) return other_member(call, look);
@@ -107,8 +107,8 @@ CONFMAN_DECL known_member* client_engine::any_member(client_call& call, outlook&
   }
   if (!look.given_up) look.given_up = roster_.given_up(look.now) ? roster_.explain() : failure();
   // An answer to a write in doubt is worth the wait.
-  const bool patient = call.record.in_doubt || (look.now < call.patient_until && roster_.met_any());
-  if (*look.given_up && (!patient || needs_a_person(look.given_up->code))) {
+  const bool waits = call.record.in_doubt || (look.now < call.waits_until && roster_.met_any());
+  if (*look.given_up && (!waits || needs_a_person(look.given_up->code))) {
     fail(call, *look.given_up);
     return nullptr;
   }
@@ -117,11 +117,11 @@ CONFMAN_DECL known_member* client_engine::any_member(client_call& call, outlook&
   return nullptr;
 }
 
-CONFMAN_DECL known_member* client_engine::other_member(client_call& call, outlook& look) {
+CONFMAN_DECL known_member* client_engine::other_member(client_call& call, turn_state& look) {
   known_member* const to = roster_.besides(call.search.passed, call.search.since, look.now);
   if (!to) {
     member_search over = std::exchange(call.search, {});
-    if (over.last_word) deliver(call, *std::move(over.last_word), look.now);
+    if (over.final_answer) deliver(call, *std::move(over.final_answer), look.now);
     // The client's writes must not wait until there is room for a watch. A listing gets room soon.
     else if (call.holds_writes && !call.paged && call.tries >= 2)
       fail(call, failure(call.last));
@@ -136,7 +136,7 @@ CONFMAN_DECL known_member* client_engine::other_member(client_call& call, outloo
   return nullptr;
 }
 
-CONFMAN_DECL known_member* client_engine::named_member(client_call& call, outlook& look) {
+CONFMAN_DECL known_member* client_engine::named_member(client_call& call, turn_state& look) {
   const member_roster::way way = call.target.id
                                      ? roster_.way_to(call.target.id, call.target_since, look.now)
                                      : roster_.way_to(call.target.address, call.target_since, look.now);
@@ -165,7 +165,7 @@ CONFMAN_DECL known_member* client_engine::named_member(client_call& call, outloo
 
 // With two clusters among the addresses, chance would decide which one is changed. False: the call has to
 // wait, or has failed.
-CONFMAN_DECL bool client_engine::one_cluster(client_call& call, outlook& look) {
+CONFMAN_DECL bool client_engine::one_cluster(client_call& call, turn_state& look) {
   member_roster::comparison found = roster_.compare_addresses(look.now);
   for (; found.to_dial; found = roster_.compare_addresses(look.now)) dial(*found.to_dial, look.now);
   if (found.wait_until) look.wake_by(*found.wait_until);
@@ -173,7 +173,7 @@ CONFMAN_DECL bool client_engine::one_cluster(client_call& call, outlook& look) {
   return !found.wait_until && !found.two_clusters;
 }
 
-CONFMAN_DECL void client_engine::send(client_call& call, member_link& link, outlook& look) {
+CONFMAN_DECL void client_engine::send(client_call& call, member_link& link, turn_state& look) {
   const bool writes = call.record.kind == call_kind::write;
   const bool changes = writes || call.record.kind == call_kind::change || call.record.kind == call_kind::lock;
   if (changes && !one_cluster(call, look)) return;
@@ -286,10 +286,10 @@ CONFMAN_DECL void client_engine::pass_over(client_call& call, const known_member
   if (first) search.since = now;
   search.passed.push_back(whom.id);
   // A member without room may still have the history.
-  if (answer.error.code == errc::compacted && (first || search.last_word))
-    search.last_word = std::move(answer);
+  if (answer.error.code == errc::compacted && (first || search.final_answer))
+    search.final_answer = std::move(answer);
   else
-    search.last_word.reset();
+    search.final_answer.reset();
   call.link->forget(call.id);
   take_back(call, now);
 }
@@ -314,8 +314,8 @@ CONFMAN_DECL void client_engine::interrupted(client_call& call, const failure& w
 }
 
 CONFMAN_DECL void client_engine::time_is_up(client_call& call) {
-  if (!call.link && call.search.last_word)
-    return deliver(call, *std::exchange(call.search.last_word, {}), call.deadline);
+  if (!call.link && call.search.final_answer)
+    return deliver(call, *std::exchange(call.search.final_answer, {}), call.deadline);
   const auto taken = std::chrono::duration_cast<std::chrono::milliseconds>(call.deadline - call.began);
   const std::string after = " after " + std::to_string(taken.count()) + " ms";
   if (call.link)

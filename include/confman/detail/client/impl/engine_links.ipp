@@ -77,7 +77,7 @@ CONFMAN_DECL void client_engine::welcomed(member_link& from, const protocol::wel
   learn(from, welcome.members, now);
   from.used_at = now;
   if (!named && cluster_.empty()) cluster_ = welcome.cluster;
-  if (is == identity::replaced) begin_afresh(from, now);
+  if (is == identity::replaced) adopt_new_cluster(from, now);
 }
 
 // A member that may be of another cluster must not lead the client to the rest of that one.
@@ -102,7 +102,7 @@ CONFMAN_DECL bool client_engine::heard(member_link& from, bool fit, client_time 
 
 // The new cluster gives the same revisions and the same ids of sessions out again. With the old session a
 // write could get the answer that another client's write has had, and never be applied.
-CONFMAN_DECL void client_engine::begin_afresh(const member_link& at, client_time now) {
+CONFMAN_DECL void client_engine::adopt_new_cluster(const member_link& at, client_time now) {
   const failure why(
       errc::history_lost,
       at.member.name() +
@@ -133,7 +133,7 @@ CONFMAN_DECL void client_engine::on_answer(member_link& from, protocol::answer&&
     return welcomed(from, *welcome, now);
   if (const auto* const pong = std::get_if<protocol::pong>(&answer.body)) {
     if (!heard(from, pong->leader && pong->ready, now)) return;
-    if (from.of_cluster) roster_.note_incarnations(pong->directories);
+    if (from.of_cluster) roster_.note_incarnations(pong->incarnations);
   }
   if (const auto* const status = std::get_if<protocol::status_answer>(&answer.body);
       status && !answer.error) {
@@ -145,7 +145,7 @@ CONFMAN_DECL void client_engine::on_answer(member_link& from, protocol::answer&&
   const auto found = calls_.find(note->call);
   const call_pointer call = found == calls_.end() ? nullptr : found->second;
   const bool is_its_request = call && call->link == &from && call->id == answer.id;
-  if (is_its_request && !answer.error && !(fits(call->request, answer) && gets_on(*call, answer)))
+  if (is_its_request && !answer.error && !(fits(call->request, answer) && makes_progress(*call, answer)))
     return on_lost(
         from, {errc::unreachable,
                "its response doesn't match the request: check that it runs a compatible confman version"});
@@ -193,7 +193,7 @@ CONFMAN_DECL void client_engine::drop(member_link& link) {
   links_.erase(&link.member);
 }
 
-CONFMAN_DECL void client_engine::check_silence(member_link& link, outlook& look) {
+CONFMAN_DECL void client_engine::check_silence(member_link& link, turn_state& look) {
   known_member& who = link.member;
   const auto for_so_long = [](auto time) {
     return std::to_string(std::chrono::duration_cast<std::chrono::milliseconds>(time).count()) + " ms";
@@ -226,7 +226,7 @@ CONFMAN_DECL void client_engine::check_silence(member_link& link, outlook& look)
     if (!call->held && calls_.contains(call->number)) interrupted(*call, who.last_failure(), look.now);
 }
 
-CONFMAN_DECL void client_engine::keep_up(member_link& link, outlook& look) {
+CONFMAN_DECL void client_engine::keep_up(member_link& link, turn_state& look) {
   using std::chrono::milliseconds;
   const known_member& who = link.member;
   if (who.state == known_member::link::dialing) return look.wake_by(who.dialed_at + options_.connect_timeout);
@@ -238,7 +238,7 @@ CONFMAN_DECL void client_engine::keep_up(member_link& link, outlook& look) {
     look.wake_by(link.used_at + unused_link_stays);
   } else if (options_.learn_members && !closes_at_ &&
              look.now >= std::max(roster_.learned_at(), learning_began_) + members_grow_old) {
-    learn_anew();
+    refresh_members();
   }
   if (!link.silent_since()) {
     // Requests that are answered quickly need no ping, and ten thousand watchers must not keep a member busy.
@@ -258,7 +258,7 @@ CONFMAN_DECL void client_engine::keep_up(member_link& link, outlook& look) {
 }
 
 // The answer teaches the roster, as every status does.
-CONFMAN_DECL void client_engine::learn_anew() {
+CONFMAN_DECL void client_engine::refresh_members() {
   if (calls_.contains(learning_)) return;
   learning_began_ = std::chrono::steady_clock::now();
   learning_ = add_own(call_kind::local_read, protocol::status{}, {}, {});

@@ -27,14 +27,14 @@ class lock_call final : public client_call {
   }
 
   void admitted(client_engine& engine) override {
-    patient_until = wait_ ? began + std::max(*wait_, std::chrono::milliseconds(0)) : client_time::max();
+    waits_until = wait_ ? began + std::max(*wait_, std::chrono::milliseconds(0)) : client_time::max();
     // The member says lock_taken at the end of the wait; this is for when it doesn't.
-    deadline = wait_ ? std::max(deadline, patient_until + engine.options().silence_timeout) : patient_until;
+    deadline = wait_ ? std::max(deadline, waits_until + engine.options().silence_timeout) : waits_until;
   }
   void prepare(client_time now) override {
     granted_.reset();
     renewal_ = 0;
-    const auto left = std::chrono::ceil<std::chrono::milliseconds>(std::max(patient_until, now) - now);
+    const auto left = std::chrono::ceil<std::chrono::milliseconds>(std::max(waits_until, now) - now);
     if (wait_) std::get<protocol::lock>(request).wait_ms = static_cast<std::uint64_t>(left.count());
   }
 

@@ -120,14 +120,14 @@ CONFMAN_DECL void member_roster::learn(const configuration& members, const known
 }
 
 CONFMAN_DECL member_roster::identity member_roster::identify(known_member& at,
-                                                             const std::vector<std::uint64_t>& directories,
+                                                             const std::vector<std::uint64_t>& incarnations,
                                                              bool fit) {
-  const bool shares = std::find_first_of(directories.begin(), directories.end(), directories_.begin(),
-                                         directories_.end()) != directories.end();
+  const bool shares = std::find_first_of(incarnations.begin(), incarnations.end(), incarnations_.begin(),
+                                         incarnations_.end()) != incarnations.end();
   // A member that is catching up may still have a list from before the client's time.
-  if (!shares && !fit && (knows_cluster() || directories.empty())) return identity::unknown;
+  if (!shares && !fit && (knows_cluster() || incarnations.empty())) return identity::unknown;
   // A founder may catch up while it puts its welcome together, and call itself fit with an empty list.
-  if (directories.empty() && knows_cluster()) return identity::unknown;
+  if (incarnations.empty() && knows_cluster()) return identity::unknown;
   const bool other = !shares && knows_cluster();
   const bool still_works = std::any_of(all_.begin(), all_.end(), [&at](const known_member& m) {
     return &m != &at && m.ours && m.state == known_member::link::connected && !m.leaderless_since;
@@ -135,7 +135,7 @@ CONFMAN_DECL member_roster::identity member_roster::identify(known_member& at,
   at.twin = other && seen_at_work_ && (!at.ours || still_works);
   if (at.twin) return identity::twin;
   if (other) {
-    directories_.clear();
+    incarnations_.clear();
     for (known_member& m : all_) {
       m.ours = m.ours && seen_at_work_;  // the cluster that answered first may still come to work there
       if (!std::exchange(m.twin, false)) continue;
@@ -144,18 +144,18 @@ CONFMAN_DECL member_roster::identity member_roster::identify(known_member& at,
       m.breaker = circuit_breaker(threshold_);
     }
   }
-  note_incarnations(directories);
+  note_incarnations(incarnations);
   seen_at_work_ = seen_at_work_ || fit;
   at.ours = true;
   return other ? identity::replaced : identity::same;
 }
 
-CONFMAN_DECL void member_roster::note_incarnations(const std::vector<std::uint64_t>& directories) {
+CONFMAN_DECL void member_roster::note_incarnations(const std::vector<std::uint64_t>& incarnations) {
   constexpr std::size_t most = 256;  // any one of the present members is enough
-  for (const std::uint64_t directory : directories) {
-    std::erase(directories_, directory);
-    if (directories_.size() == most) directories_.erase(directories_.begin());
-    directories_.push_back(directory);
+  for (const std::uint64_t incarnation : incarnations) {
+    std::erase(incarnations_, incarnation);
+    if (incarnations_.size() == most) incarnations_.erase(incarnations_.begin());
+    incarnations_.push_back(incarnation);
   }
 }
 
@@ -264,8 +264,8 @@ CONFMAN_DECL const known_member* member_roster::refuser() const {
 CONFMAN_DECL bool member_roster::given_up(client_time now) const {
   const bool refused = refuser() != nullptr;
   return std::none_of(all_.begin(), all_.end(), [&](const known_member& m) {
-    const bool rests = m.state == known_member::link::none && m.breaker.pauses(now);
-    return serves_all(m) && !(refused && rests) && worth_waiting_for(m, now);
+    const bool backs_off = m.state == known_member::link::none && m.breaker.pauses(now);
+    return serves_all(m) && !(refused && backs_off) && worth_waiting_for(m, now);
   });
 }
 

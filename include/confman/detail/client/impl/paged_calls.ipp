@@ -14,7 +14,7 @@
 namespace confman::detail {
 
 // A stream that keeps breaking is given up, although each page gives it more time.
-inline constexpr unsigned max_new_beginnings = 3;
+inline constexpr unsigned max_restarts = 3;
 
 // add(Result&, Page&) returns how many bytes it has added.
 template <class Result, class Page>
@@ -27,7 +27,7 @@ class collecting_call final : public client_call {
   }
 
   void prepare(client_time) override {
-    if (std::exchange(collected_, 0) != 0) repeatable = ++beginnings_ < max_new_beginnings;
+    if (std::exchange(collected_, 0) != 0) repeatable = ++restarts_ < max_restarts;
     result_ = {};
   }
   void take(client_engine& engine, protocol::answer&& answer, client_time now) override {
@@ -50,7 +50,7 @@ class collecting_call final : public client_call {
   const shared_reply<Result> reply_;
   Result result_{};
   std::size_t collected_ = 0;
-  unsigned beginnings_ = 0;
+  unsigned restarts_ = 0;
 };
 
 template <class Result, class Page>
@@ -67,12 +67,12 @@ template <class Result, class Page>
 // The answers of a stream for a thread that blocks. Destroying it ends the stream.
 class page_reader {
  public:
-  // `begins_anew`: the reader can cope with a stream that another member begins from the start.
+  // `may_restart`: the reader can cope with a stream that another member begins from the start.
   page_reader(std::shared_ptr<client_engine> engine, std::uint64_t number, single_request what,
-              bool begins_anew)
+              bool may_restart)
       : engine_(std::move(engine)), number_(number) {
     const failure wrong = what.wrong;
-    engine_->submit(number, std::make_shared<call>(std::move(what), box_, begins_anew), wrong);
+    engine_->submit(number, std::make_shared<call>(std::move(what), box_, may_restart), wrong);
   }
   page_reader(const page_reader&) = delete;
   page_reader& operator=(const page_reader&) = delete;
@@ -99,21 +99,21 @@ class page_reader {
 
   class call final : public client_call {
    public:
-    call(single_request&& asked, std::shared_ptr<box> into, bool begins_anew)
+    call(single_request&& asked, std::shared_ptr<box> into, bool may_restart)
         : client_call(asked.kind, std::move(asked.body), asked.name),
           box_(std::move(into)),
-          beginnings_(begins_anew ? 0 : max_new_beginnings) {
+          restarts_(may_restart ? 0 : max_restarts) {
       paged = true;
       prefers_leader = asked.kind == call_kind::snapshot;  // a member that is cut off has an old state
     }
 
     void prepare(client_time) override {
-      if (std::exchange(has_begun_, false)) ++beginnings_;
+      if (std::exchange(has_begun_, false)) ++restarts_;
       owes_more_ = false;
     }
     void take(client_engine& engine, protocol::answer&& answer, client_time) override {
       has_begun_ = owes_more_ = true;
-      repeatable = beginnings_ < max_new_beginnings;
+      repeatable = restarts_ < max_restarts;
       deadline = client_time::max();  // it is the reader's turn
       if (answer.last || answer.error) engine.finish(*this);
       put(std::move(answer));
@@ -136,7 +136,7 @@ class page_reader {
     }
 
     const std::shared_ptr<box> box_;
-    unsigned beginnings_;
+    unsigned restarts_;
     bool has_begun_ = false;
     bool owes_more_ = false;
   };

@@ -232,7 +232,7 @@ CONFMAN_DECL client_plan<version> plan_backup(std::string path) {
       [path = std::move(path)](client_engine& engine, std::uint64_t number,
                                const shared_reply<version>& reply) {
         auto file = std::make_shared<backup_file>(engine.shared_from_this(), number, path);
-        failure no_thread = engine.run_aside([file = std::move(file), reply] {
+        failure no_thread = engine.run_in_thread([file = std::move(file), reply] {
           const result<version> done = caught("to write the backup", [&] { return file->receive({}); });
           reply(done.error(), done ? *done : version());
         });

@@ -105,7 +105,7 @@ class watch_call final : public client_call {
 
   void note_begun() {
     if (has_begun()) return;
-    deadline = patient_until = client_time::max();
+    deadline = waits_until = client_time::max();
     holds_writes = false;
     stream_->begun(*position_.after());
   }

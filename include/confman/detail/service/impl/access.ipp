@@ -11,9 +11,9 @@
 namespace confman::detail::service {
 
 // The rights that each kind of request needs.
-class judge {
+class authorizer {
  public:
-  explicit judge(const caller& who) noexcept : who_(who) {}
+  explicit authorizer(const caller& who) noexcept : who_(who) {}
 
   failure operator()(const protocol::get& r) const { return need(read, r.key, one_key); }
   failure operator()(const protocol::history& r) const { return need(read, r.key, one_key); }
@@ -173,11 +173,11 @@ CONFMAN_DECL result<caller> identify(const client_access& access, const tls_iden
 }
 
 CONFMAN_DECL failure authorize(const caller& who, const protocol::request_body& asked) {
-  return std::visit(judge(who), asked);
+  return std::visit(authorizer(who), asked);
 }
 
 CONFMAN_DECL failure authorize_any_write(const caller& who, const std::string& what) {
-  return judge(who).writes_anywhere(what);
+  return authorizer(who).writes_anywhere(what);
 }
 
 CONFMAN_DECL bool sees_everything(const caller& who) {

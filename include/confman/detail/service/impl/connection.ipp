@@ -73,7 +73,7 @@ CONFMAN_DECL void connection::begin(native_socket descriptor) {
 
 CONFMAN_DECL void connection::shake_hands() {
   state_ = state::shaking_hands;
-  handshake_at_ = home.waking_time();
+  handshake_at_ = home.unpaused_time();
   guard([this] {
     stream_.async_accept(home.settings.tls, [self = shared_from_this()](const failure& error) {
       self->guard([&] { self->opened(error); });
@@ -197,7 +197,7 @@ CONFMAN_DECL void connection::read() {
     heard_at_ = clock::now();
     since_progress_ = 0;
   }
-  reader_.feed({into.data(), size});
+  reader_.append({into.data(), size});
   unread_.set(reader_.buffered());
   // A large value goes to the disks of all members. Paying as it arrives spreads the pauses.
   if (head && head->bytes > small_request_bytes) home.share.charge(cost_of_bytes(size));
@@ -344,7 +344,7 @@ CONFMAN_DECL failure connection::overdue(clock::time_point now) const {
       return {errc::timed_out,
               "it has not completed the handshake within " + in_words("hello_timeout", bounds.hello_timeout)};
     if (state_ == state::shaking_hands && home.handshakes_wait() &&
-        home.waking_time() - handshake_at_ > bounds.hello_timeout / 4)
+        home.unpaused_time() - handshake_at_ > bounds.hello_timeout / 4)
       return {
           errc::timed_out,
           "its TLS handshake is slow, and other connections are waiting (options.clients.max_handshakes)"};
@@ -458,7 +458,7 @@ CONFMAN_DECL void connection::close() noexcept {
   if (had_place) home.end_handshake();
 }
 
-CONFMAN_DECL void request_reader::feed(std::string_view bytes) {
+CONFMAN_DECL void request_reader::append(std::string_view bytes) {
   const auto skipped = static_cast<std::size_t>(std::min<std::uint64_t>(skipping_, bytes.size()));
   skipping_ -= skipped;
   if (error_ || skipped == bytes.size()) return;

@@ -214,15 +214,15 @@ CONFMAN_DECL void handle(const request_context& o, protocol::revert&& r) {
 // kernel frees it whenever the stream or the process ends.
 class backup_file {
  public:
-  explicit backup_file(std::string folder) : folder_(std::move(folder)) { remove(); }
+  explicit backup_file(std::string directory) : directory_(std::move(directory)) { remove(); }
   backup_file(backup_file&&) = delete;
   ~backup_file() {
     file_ = {};  // on Windows an open file may keep its folder
     remove();
   }
 
-  [[nodiscard]] std::string path() const { return folder_ + "/backup"; }
-  [[nodiscard]] failure make_folder() { return files_.make_directory(folder_); }
+  [[nodiscard]] std::string path() const { return directory_ + "/backup"; }
+  [[nodiscard]] failure make_directory() { return files_.make_directory(directory_); }
   [[nodiscard]] failure open(version at) {
     at_ = at;
     result<native_file_system::file> opened = files_.open_file(path(), open_mode::existing);
@@ -247,9 +247,9 @@ class backup_file {
   }
 
  private:
-  void remove() { confman::detail::remove_tree(folder_); }
+  void remove() { confman::detail::remove_tree(directory_); }
 
-  const std::string folder_;
+  const std::string directory_;
   native_file_system files_;
   native_file_system::file file_;
   version at_;
@@ -265,8 +265,8 @@ CONFMAN_DECL void handle(const request_context& o, protocol::backup&&) {
          "this member is already sending a backup: wait until it finishes, or use another member"});
   const result<call_pointer> waits = o.begin_call();
   if (!waits) return o.refuse(waits.error());
-  const auto file = std::make_shared<backup_file>(home.backup_folder);
-  if (failure error = file->make_folder()) return o.refuse(std::move(error));
+  const auto file = std::make_shared<backup_file>(home.backup_directory);
+  if (failure error = file->make_directory()) return o.refuse(std::move(error));
   home.backup = file;
   tell_of_administration(o.client, "take a backup");
   const auto begin = listing::prepare(

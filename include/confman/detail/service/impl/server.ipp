@@ -30,8 +30,8 @@ CONFMAN_DECL server::server(const executor_type& on, served_map& of, const optio
                             const std::string& directory, connection_counters& counts)
     : server(on, of, nullptr, given, counts) {
   map_ = &of;
-  backup_folder = directory + "/client-backup";
-  detail::remove_tree(backup_folder);  // of a process that died during a backup
+  backup_directory = directory + "/client-backup";
+  detail::remove_tree(backup_directory);  // of a process that died during a backup
 }
 
 CONFMAN_DECL server::~server() = default;
@@ -57,7 +57,7 @@ CONFMAN_DECL std::chrono::nanoseconds server::rest() {
   const std::chrono::nanoseconds pause =
       share.settle(now - std::exchange(settled_at_, now), use - std::exchange(settled_use_, use),
                    source.state().revision());
-  rested_ += pause;
+  paused_ += pause;
   return pause;
 }
 
@@ -65,7 +65,7 @@ CONFMAN_DECL void server::finish() {
   ended_ = finished_ = true;
   timer_.cancel();
   if (readers) readers->finish();
-  unshaken_.clear();
+  handshake_queue_.clear();
   while (!connections_.empty()) std::shared_ptr(connections_.begin()->second)->finish();
   left_locks_.clear();
 }
@@ -86,16 +86,16 @@ CONFMAN_DECL void server::report(severity how, event_kind kind, std::error_code 
 }
 
 CONFMAN_DECL void server::queue_handshake(const std::shared_ptr<connection>& who) {
-  if (handshakes_ == settings.clients.max_handshakes) return unshaken_.push_back(who);
+  if (handshakes_ == settings.clients.max_handshakes) return handshake_queue_.push_back(who);
   ++handshakes_;
   who->shake_hands();
 }
 
 CONFMAN_DECL void server::end_handshake() {
   // The newest first: after a rush the oldest have little time left, or have given up.
-  while (!unshaken_.empty()) {
-    const std::shared_ptr<connection> next = unshaken_.back().lock();
-    unshaken_.pop_back();
+  while (!handshake_queue_.empty()) {
+    const std::shared_ptr<connection> next = handshake_queue_.back().lock();
+    handshake_queue_.pop_back();
     if (next && connections_.count(next.get()) != 0) return next->shake_hands();
   }
   --handshakes_;
@@ -147,7 +147,7 @@ CONFMAN_DECL void server::make_round() {
   const clock::time_point now = clock::now();
   left_locks_.erase(left_locks_.begin(), left_locks_.upper_bound(now));
   left_locks_quota_.set(left_locks_.size());
-  std::erase_if(unshaken_, [](const std::weak_ptr<connection>& each) { return each.expired(); });
+  std::erase_if(handshake_queue_, [](const std::weak_ptr<connection>& each) { return each.expired(); });
   const bool running = source.status().running;
   for (const std::shared_ptr<connection>& client : all_connections())
     client->guard([&] { client->look(now, running); });
