@@ -107,12 +107,14 @@ class client {
     return start(detail::plan_write(detail::command_kind::put, key, value),
                  std::forward<CompletionToken>(token));
   }
+  CONFMAN_DECL write_result put(std::string_view key, std::string_view value, error_out error = {});
   // Erases the key. If there is none, that is no error; result.existed tells.
   template <class CompletionToken>
   auto async_erase(std::string_view key, CompletionToken&& token) {
     return start(detail::plan_write(detail::command_kind::erase, key, {}),
                  std::forward<CompletionToken>(token));
   }
+  CONFMAN_DECL write_result erase(std::string_view key, error_out error = {});
   // Puts only if the key's modify revision is `expected_revision` (0: only if it doesn't exist); else
   // compare_failed.
   template <class CompletionToken>
@@ -121,16 +123,14 @@ class client {
     return start(detail::plan_write(detail::command_kind::compare_exchange, key, value, expected_revision),
                  std::forward<CompletionToken>(token));
   }
+  CONFMAN_DECL write_result compare_exchange(std::string_view key, std::uint64_t expected_revision,
+                                             std::string_view value, error_out error = {});
   // Erases only if the key's modify revision is `expected_revision`; else compare_failed.
   template <class CompletionToken>
   auto async_compare_erase(std::string_view key, std::uint64_t expected_revision, CompletionToken&& token) {
     return start(detail::plan_write(detail::command_kind::compare_erase, key, {}, expected_revision),
                  std::forward<CompletionToken>(token));
   }
-  CONFMAN_DECL write_result put(std::string_view key, std::string_view value, error_out error = {});
-  CONFMAN_DECL write_result erase(std::string_view key, error_out error = {});
-  CONFMAN_DECL write_result compare_exchange(std::string_view key, std::uint64_t expected_revision,
-                                             std::string_view value, error_out error = {});
   CONFMAN_DECL write_result compare_erase(std::string_view key, std::uint64_t expected_revision,
                                           error_out error = {});
 
@@ -334,11 +334,13 @@ class client {
   auto async_change_members(std::vector<member_change> changes, CompletionToken&& token) {
     return start(detail::plan_change(std::move(changes), false), std::forward<CompletionToken>(token));
   }
+  CONFMAN_DECL failure change_members(std::vector<member_change> changes);
   // The same although too few voters would answer after it.
   template <class CompletionToken>
   auto async_change_members(std::vector<member_change> changes, forced_t, CompletionToken&& token) {
     return start(detail::plan_change(std::move(changes), true), std::forward<CompletionToken>(token));
   }
+  CONFMAN_DECL failure change_members(std::vector<member_change> changes, forced_t);
   // Has the leader hand over to `to` (0: to the best of the others). The request isn't sent again when an
   // answer is lost: outcome_unknown. Signature: void(std::error_code). Further errors: those of
   // any_config_map::async_transfer_leadership() but not_leader.
@@ -346,8 +348,6 @@ class client {
   auto async_transfer_leadership(std::uint64_t to, CompletionToken&& token) {
     return start(detail::plan_transfer(to), std::forward<CompletionToken>(token));
   }
-  CONFMAN_DECL failure change_members(std::vector<member_change> changes);
-  CONFMAN_DECL failure change_members(std::vector<member_change> changes, forced_t);
   CONFMAN_DECL failure transfer_leadership(std::uint64_t to);
 
   // A member takes a snapshot, which may take an hour as long as the member answers at all. Signature:
