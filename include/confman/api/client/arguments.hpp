@@ -1,4 +1,4 @@
-// What a client's calls take and give where the map's have nothing like it.
+// These argument and result types are specific to a client's calls.
 #pragma once
 
 #include <concepts>
@@ -19,13 +19,13 @@
 
 namespace confman {
 
-// The last argument of a blocking call: a std::error_code, or a failure for the sentence, too. The call
-// clears it if all is well. Without one the call throws failure_exception. Threads and lifetime: as a
-// reference to that variable.
+// The last argument of a blocking call, which receives the error. Pass a std::error_code, or a failure to get
+// the message too. The call clears it on success. If you omit it, the call throws failure_exception. Threads
+// and lifetime: an error_out is a reference to your variable.
 class error_out {
  public:
   error_out() noexcept = default;
-  // The call sets this variable, and throws no failure_exception.
+  // Makes the call store its error in this variable instead of throwing failure_exception.
   // NOLINTNEXTLINE(google-explicit-constructor): an argument
   error_out(std::error_code& code) noexcept : code_(&code) {}
   // NOLINTNEXTLINE(google-explicit-constructor)
@@ -45,17 +45,17 @@ class error_out {
   failure* why_ = nullptr;
 };
 
-// A member by its id, or by an address that needn't be among the client's. By default: the one that serves.
-// Threads and lifetime: as std::string.
+// Selects a member by id, or by an address that need not be in client_options.addresses. The default lets the
+// client choose. Threads and lifetime: it is a value, like std::string.
 struct which_member {
   which_member() = default;
-  // The member with this id.
+  // Selects the member with this id.
   template <std::integral Id>
   // NOLINTNEXTLINE(google-explicit-constructor): an argument
   which_member(Id of) : id(static_cast<std::uint64_t>(of)) {}
   // NOLINTNEXTLINE(google-explicit-constructor)
   which_member(node_id of) : id(of) {}
-  // The member at "host:port".
+  // Selects the member at the address "host:port".
   template <std::convertible_to<std::string_view> Text>
   // NOLINTNEXTLINE(google-explicit-constructor)
   which_member(const Text& at) : address(std::string_view(at)) {}
@@ -64,43 +64,44 @@ struct which_member {
   std::string address{};
 };
 
-// Which keys client::list() gives, and as of when.
+// These options select the keys that client::list() returns, and their revision.
 struct list_options {
-  std::string prefix{};  // how the keys begin; empty: all
-  // Only what comes after this key, or with one_level after this directory; it needn't exist.
+  std::string prefix{};  // The prefix of the keys. An empty prefix selects all keys.
+  // The listing starts after this key or, with one_level, after this directory. It need not exist.
   std::string start_after{};
-  std::uint64_t limit = 0;  // of entries and directories together; 0: none
-  bool keys_only = false;   // the entries have empty values
-  bool one_level = false;   // keys with a further '/' behind the prefix are told as their directory
-  std::optional<std::uint64_t> revision{};  // as it was then, within options.history_bytes of the member
+  std::uint64_t limit = 0;  // The limit on entries and directories together, or 0 for no limit.
+  bool keys_only = false;   // The entries are returned with empty values.
+  bool one_level = false;   // Keys with another '/' after the prefix are grouped into directories.
+  std::optional<std::uint64_t> revision{};  // A past revision, which must still be in a member's history.
   consistency freshness = linearizable;
 };
 
-// Keys of one revision, or a page of them.
+// A listing holds keys from one revision. It is the result of client::list(), or one page of list_pages().
 struct listing {
-  std::vector<map_entry> entries{};          // in the order of their keys
-  std::vector<std::uint64_t> value_bytes{};  // keys_only: the size of each entry's value
-  std::vector<std::string> directories{};    // one_level: whole paths that end in '/', in their order
-  version at{};                              // of the state that was read: watch after at.index
-  bool truncated = false;                    // the limit was reached, and there is more
+  std::vector<map_entry> entries{};          // The entries, in key order.
+  std::vector<std::uint64_t> value_bytes{};  // With keys_only, the size of each entry's value.
+  std::vector<std::string> directories{};    // With one_level, the sorted full paths, which end in '/'.
+  version at{};                              // The version that was read. Start a watch after at.index.
+  bool truncated = false;                    // The limit was reached, and more keys follow.
 };
 
-// What one member says of itself.
+// The status that one member reports about itself.
 struct member_status {
-  node_status node{};     // incarnations are 0 unless the client may administer
-  std::string address{};  // where the client has reached it
-  std::string cluster{};  // its options.cluster
-  std::string build{};    // its version of confman
-  bool ready = false;     // config_map::ready()
-  // Equal on all members at one revision; 0 unless the client may administer, or read all keys.
+  node_status node{};     // The Raft state. Incarnations are 0 unless the client may administer.
+  std::string address{};  // The address at which the client reached the member.
+  std::string cluster{};  // The member's options.cluster.
+  std::string build{};    // The member's version of confman.
+  bool ready = false;     // The value of config_map::ready() on the member.
+  // A hash of the map at hash_revision, which is equal on all members. It is 0 unless the client may
+  // administer or read all keys.
   std::uint64_t state_hash = 0;
   std::uint64_t hash_revision = 0;
-  std::uint64_t keys = 0;  // at that revision
-  std::uint64_t oldest_revision = 0;
+  std::uint64_t keys = 0;             // The number of keys at hash_revision.
+  std::uint64_t oldest_revision = 0;  // The oldest revision in the member's history.
   confman::metrics metrics{};
 };
 
-// Bytes that are in the file, and of all. The first number goes back when another member has to begin anew.
+// Receives the bytes written so far and the total. `done` goes back if a failover restarts the backup.
 using backup_progress = std::function<void(std::uint64_t done, std::uint64_t total)>;
 
 }  // namespace confman

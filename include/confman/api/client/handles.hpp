@@ -1,4 +1,4 @@
-// A client's watches and locks, as their owners hold them.
+// These handles own a client's watches and locks.
 #pragma once
 
 #include <chrono>
@@ -19,9 +19,10 @@ struct client_lease;
 
 }  // namespace detail
 
-// Keeps a watch going, and its executor busy: destroying it ends the watch. After that no call begins; one
-// that is running on another thread may still end. Lifetime: it must be destroyed before the context of the
-// callback's executor; may outlive the client. Thread safety: as std::string.
+// Owns a watch, and counts as work of the callback's executor. Destroying the handle ends the watch. No
+// callback starts after that, but one that is running on another thread may still finish. Lifetime: the
+// handle may outlive the client, but not the context of the callback's executor. Thread safety: concurrent
+// calls are safe only if all of them are const.
 class client_watch {
  public:
   client_watch() noexcept = default;
@@ -34,24 +35,26 @@ class client_watch {
   }
   ~client_watch() { cancel(); }
 
-  // Ends the watch as the destructor does; does nothing without one. May be called from within on_change.
+  // Ends the watch and empties the handle. You may call it on an empty handle, and inside on_change.
   CONFMAN_DECL void cancel() noexcept;
-  // Whether there is a watch to end; it may have ended by itself, with an error in its last batch.
+  // Returns whether the handle owns a watch, even one that has already ended with an error.
   [[nodiscard]] explicit operator bool() const noexcept { return stream_ != nullptr; }
 
-  // Blocks until a member has begun the watch, for up to request_timeout, and returns the revision after
-  // which it tells of changes. Errors: the one with which the watch has ended instead; stopped.
+  // Blocks for up to request_timeout until a member has started the watch. Returns the revision after which
+  // it reports changes. Errors: the one that ended the watch before it started; stopped (empty handle).
   [[nodiscard]] CONFMAN_DECL result<std::uint64_t> wait_until_begun() const;
 
  private:
   std::shared_ptr<detail::watch_stream> stream_;
 };
 
-// A lock that a client has: what held_lock is to a map, with the same rules for the fence. One member holds
-// it for the client. So it is also lost when that member or the connection to it is: at_risk is called then,
-// and still_held() stays true for as long as the member has promised. Lifetime: it may outlive the client,
-// whose end releases it; after still_held() was true with a margin, or with at_risk, it expires instead.
-// Thread safety: as std::string; many threads may call still_held() and fence() at once.
+// Owns a lock that a client has acquired. Use its fencing token as you would that of a held_lock. One member
+// holds the lock for the client, so it is also lost if that member or the connection fails. The client then
+// calls at_risk, and still_held() stays true until the last lease expires.
+//
+// Lifetime: the handle may outlive the client, whose destructor releases the lock. If at_risk is set, or
+// still_held() has returned true for a margin, that destructor lets the lock expire instead. Thread safety:
+// concurrent calls are safe only if all of them are const, such as still_held() and fence().
 class client_lock {
  public:
   client_lock() noexcept = default;
@@ -64,22 +67,22 @@ class client_lock {
   }
   ~client_lock() { release(); }
 
-  // still_held().
+  // Returns still_held().
   [[nodiscard]] explicit operator bool() const noexcept { return still_held(); }
-  // Whether nobody else can have it, now and for `margin` more. Asks nobody. False (without a margin) is
-  // final.
+  // Returns whether the lock is certain to be held now and for `margin` longer. The check is local. Once it
+  // has returned false without a margin, it never returns true again.
   [[nodiscard]] CONFMAN_DECL bool still_held(std::chrono::nanoseconds margin = {}) const noexcept;
-  // Greater than that of every holder before, be it a client or a map.
+  // Returns the fencing token, which is greater than that of every earlier holder, whether client or map.
   [[nodiscard]] CONFMAN_DECL std::uint64_t fence() const noexcept;
-  // Gives it to the next one, a moment later; returns at once.
+  // Starts to release the lock and returns at once. The next waiter acquires it shortly afterwards.
   CONFMAN_DECL void release() noexcept;
-  // The same, and blocks until the cluster has done so, for up to request_timeout. Errors: those of
-  // client::holder(); timed_out. After an error the lock goes when its time to live is over, at the latest.
+  // Releases the lock, and blocks for up to request_timeout until the cluster has done so. After an error, it
+  // is freed at the latest when its time to live expires. Errors: timed_out, and those of client::holder().
   CONFMAN_DECL failure release_and_wait();
 
-  // For transaction::expect(lock): the key that stands for the lock as long as it is held.
+  // Returns the key that exists while this lock is held. transaction::expect(lock) checks that key.
   [[nodiscard]] CONFMAN_DECL std::string_view key() const noexcept;
-  // The revision that made that key.
+  // Returns the revision that created key().
   [[nodiscard]] CONFMAN_DECL std::uint64_t revision() const noexcept;
 
  private:

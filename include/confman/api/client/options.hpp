@@ -1,4 +1,4 @@
-// Everything that can be set of a confman::client. The defaults suit a cluster in the same data centre.
+// These are the options of a confman::client. The defaults suit a cluster in the same data centre.
 #pragma once
 
 #include <chrono>
@@ -15,56 +15,57 @@
 
 namespace confman {
 
-// No time may be longer than a day.
+// The options of a client. Every duration must be between 1 ms and one day.
 struct client_options {
-  // Of any members, at least one: "host:port" or "[ipv6]:port". Names are looked up for each connection.
+  // One or more member addresses, as "host:port" or "[ipv6]:port". Names are resolved for each connection.
   std::vector<std::string> addresses{};
-  // The client uses the other members, too, at the addresses that the cluster has for them. False: these
-  // addresses alone, as behind NAT or a proxy.
+  // The client also uses the other members, at the addresses that the cluster reports. Set this to false to
+  // use only `addresses`, for example behind NAT or a proxy.
   bool learn_members = true;
-  // Members of another options.cluster refuse the client. Empty: the name that the first member tells.
+  // The expected options.cluster. Members of other clusters reject the client. If it is empty, the client
+  // adopts the name that the first member reports.
   std::string cluster{};
-  // A client's certificate, see confman/tls.hpp. With one the client never speaks plain text.
+  // The client's certificate: see confman/tls.hpp. A client that has one never uses plain text.
   std::shared_ptr<security> tls{};
 
-  // How long a call may take, with all of its tries. A request of many megabytes gets a second more for each;
-  // a list, history, diff or backup gets this time for each page.
+  // The deadline of a call, including retries. A large request gets one more second per MiB. A list, history,
+  // diff or backup gets this time for each page.
   std::chrono::milliseconds request_timeout{10'000};
-  // For one member's name, connection, handshake and welcome together. The next member is tried beside it
-  // after a quarter of a second.
+  // The deadline for resolving, connecting to and handshaking with one member. After 250 ms the client tries
+  // the next member in parallel.
   std::chrono::milliseconds connect_timeout{3000};
-  // The client leaves a member that hasn't answered for so long, or has known no leader for half of it.
+  // The client fails over if its member is silent for this long, or has no leader for half as long.
   std::chrono::milliseconds silence_timeout{2000};
-  // How long the destructor may wait for the cluster to end the session and to release the locks.
+  // The time that the destructor may wait for the cluster to close the session and release the locks.
   std::chrono::milliseconds close_timeout{1000};
 
-  // The pause after a failure doubles from the first to the second. Each is between half of that and all.
+  // The pause after a failure doubles from backoff_min up to backoff_max. Jitter shortens it by up to half.
   std::chrono::milliseconds backoff_min{50};
   std::chrono::milliseconds backoff_max{2000};
-  // After so many failures in a row a member's circuit breaker is open: it gets one try in backoff_max, and
-  // while all are open, calls fail at once.
+  // A member's circuit breaker opens after this many consecutive failures. The client then tries that member
+  // once per backoff_max. Calls fail at once while all breakers are open.
   unsigned breaker_failures = 5;
 
-  // So many calls, watches and locks may be under way, with so many bytes of values unless there is only
-  // one; then errc::busy.
+  // The limits on pending calls, watches and locks, and on the bytes of their values. Further calls fail with
+  // errc::busy. A single value may exceed max_pending_bytes.
   std::size_t max_pending_requests = 4096;
   std::size_t max_pending_bytes = std::size_t{256} << 20;
-  // What the client collects for one list, history, diff, or difference of a watch; then value_too_large.
+  // The size limit of one list, history, diff or watch resync. A larger result fails with value_too_large.
   std::size_t max_result_bytes = std::size_t{1} << 30;
-  // The cluster forgets the session of a client that was killed after this time. A write whose answer is
-  // lost can be sent again for so long.
+  // The cluster discards the session of a dead client after this time. Within it, the client can safely
+  // resend a write whose response was lost.
   std::chrono::milliseconds session_time_to_live{300'000};
 
-  // Told when a member fails, when it serves again, and when the cluster was founded anew. It also gets a
-  // warning when a watch ends with an error, or has had no member for request_timeout. Runs where the
-  // client's callbacks run, one call at a time, and never after the destructor has returned. Events are
-  // dropped while 1,024 wait.
+  // Receives an event when a member fails or recovers, and when the cluster was bootstrapped again. It also
+  // gets a warning when a watch ends with an error, or has had no member for request_timeout. It runs on the
+  // client's executor, one call at a time, and never after the destructor has returned. Events are dropped
+  // while 1,024 are queued.
   std::function<void(const event&)> on_log{};
-  // Empty: getaddrinfo().
+  // The resolver for host names. If it is empty, the client uses getaddrinfo().
   host_lookup look_up{};
 };
 
-// Says which option is wrong, what it is and what it may be. Errors: bad_option, bad_address.
+// Checks the options, and names an invalid one and its allowed values. Errors: bad_option, bad_address.
 [[nodiscard]] CONFMAN_DECL failure validate(const client_options& o);
 
 }  // namespace confman
