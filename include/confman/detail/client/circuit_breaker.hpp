@@ -1,4 +1,4 @@
-// How long a client leaves a member alone after failures. Without I/O and without a clock.
+// Backoff and the circuit breaker decide when a client retries a member. They use no I/O and no clock.
 #pragma once
 
 #include <algorithm>

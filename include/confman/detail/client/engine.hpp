@@ -1,4 +1,4 @@
-// What a client does on its own thread: it gives each call to a member, and to the next one if that fails.
+// The engine runs on a client's own thread. It sends each call to a member, and fails over if necessary.
 #pragma once
 
 #include <algorithm>
@@ -33,8 +33,6 @@
 
 namespace confman::detail {
 
-// One call of a client, from its first try to its end.
-
 class client_engine;
 
 struct write_session {
@@ -43,16 +41,17 @@ struct write_session {
   client_time used_at{};
 };
 
-// The members that could not serve one call, though they serve others: it asks each of the rest once.
+// Lists the working members that could not serve one call. The call asks each of the others once.
 struct member_search {
   std::vector<node_id> passed{};
-  client_time since{};  // a member that has failed since then isn't waited for
-  // What the call ends with if no member is left. Nothing: it asks them all again after a pause.
+  client_time since{};  // The call does not wait for a member that has failed since this time.
+  // The call's result if no member is left. If it is empty, the call asks all members again after a pause.
   std::optional<protocol::answer> final_answer{};
 };
 
-// The engine sends it, sends it again and bounds its time; what its answers mean is up to the derived class.
-// It ends by one call of fail(), or of client_engine::finish(). Used on the engine's thread once it is there.
+// A call lasts from its first attempt to its result. The engine sends it, retries it and enforces its
+// deadline. The derived class interprets the answers. The call ends with exactly one fail() or
+// client_engine::finish(). After submission, only the engine's thread uses it.
 class client_call {
  public:
   client_call(call_kind kind, protocol::request_body body, std::string name)
@@ -61,22 +60,22 @@ class client_call {
   client_call& operator=(const client_call&) = delete;
   virtual ~client_call() = default;
 
-  // Once, when the engine has set the deadline.
+  // The engine calls this once, after it has set the deadline.
   virtual void admitted(client_engine&) {}
-  // Before each try.
+  // The engine calls this before each attempt.
   virtual void prepare(client_time) {}
-  // An answer that is no reason for another try.
+  // Handles an answer that does not lead to a retry.
   virtual void take(client_engine& engine, protocol::answer&& answer, client_time now) = 0;
   virtual void fail(client_engine& engine, failure why) = 0;
-  // Now and then while it is sent; returns when it has to be called again at the latest.
+  // Each turn calls this while the call is at a member. Returns the latest time for the next turn.
   virtual client_time look_after(client_engine&, client_time) { return client_time::max(); }
-  // The engine calls this instead while the call waits for a member.
+  // Each turn calls this while the call waits for a member. Returns the latest time for the next turn.
   virtual client_time look_while_waiting(client_engine&, client_time) { return client_time::max(); }
 
-  // The cluster was founded anew, and the call is at no member: what it has learned of the old one is void.
+  // Discards what the call knows of a cluster that was bootstrapped again. The call is at no member.
   virtual void cluster_replaced(client_engine&) {}
 
-  // The client is about to fail all its calls, because it ends.
+  // The engine calls this when the client shuts down, just before it fails the call.
   virtual void client_ends() {}
 
   [[nodiscard]] bool has_target() const noexcept { return target.id || !target.address.empty(); }
@@ -84,83 +83,82 @@ class client_call {
   // --- set by the derived class ---
   call_record record;
   protocol::request_body request;
-  std::string what;  // how its sentences begin: put "/a"
+  std::string what;  // The prefix of its error messages, such as: put "/a"
   which_member target{};
-  std::size_t bytes = 0;   // of its value
-  bool paged = false;      // the member keeps a state for it until the last answer
-  bool repeatable = true;  // another member could take over
-  bool held = false;       // a lock that is granted: it stays with its connection, and can't be cancelled
-  bool left_to_expire = false;  // a lock whose holder may rely on it: the member gets no cancellation
-  bool holds_writes = false;    // a watch "from now on" that doesn't know its revision yet
-  bool prefers_leader = false;  // a member without a leader serves it only if no other does
+  std::size_t bytes = 0;        // The size of its value.
+  bool paged = false;           // The member keeps state for it until the last answer.
+  bool repeatable = true;       // Another member can take it over.
+  bool held = false;            // It is a granted lock, which can neither move nor be cancelled.
+  bool left_to_expire = false;  // The lock's holder may rely on it, so no cancellation is sent.
+  bool holds_writes = false;    // It is a watch "from now on" that does not know its revision yet.
+  bool prefers_leader = false;  // A member without a leader serves it only if no other does.
   client_time deadline{};
-  client_time waits_until{};  // it waits although all breakers are open
+  client_time waits_until{};  // Until this time it waits even if all breakers are open.
 
-  // --- the engine's ---
+  // --- set by the engine ---
   std::uint64_t number = 0;
-  bool counted = false;  // against max_pending_requests: it is a user's
+  bool counted = false;  // It is a user's call, and counts against max_pending_requests.
   client_time began{};
   client_time target_since{};
   client_time not_before{};
-  client_time::duration time_left{};  // of a snapshot that is sent
-  unsigned tries = 0;                 // that have failed
-  failure last{};                     // why the last one did
-  member_link* link = nullptr;        // null: it waits
-  std::uint64_t id = 0;               // there
-  std::string listed{};               // the greatest key of a list's pages from there
+  client_time::duration time_left{};  // The rest of the timeout, saved while a snapshot runs.
+  unsigned tries = 0;                 // The number of failed attempts.
+  failure last{};                     // The error of the last attempt.
+  member_link* link = nullptr;        // It is null while the call waits for a member.
+  std::uint64_t id = 0;               // The request's id on that link.
+  std::string listed{};               // The greatest key in the list pages from that link.
   member_search search{};
-  std::optional<protocol::freshness> fresh{};  // as the user has asked for it
+  std::optional<protocol::freshness> fresh{};  // The freshness that the user asked for.
   std::shared_ptr<write_session> session{};
   std::uint64_t sequence = 0;
 };
 
 using call_pointer = std::shared_ptr<client_call>;
 
-// Whatever happens only changes the state and asks for a turn(), which looks at all links and calls, and does
-// what is due. Functions of the user's never run on its thread.
+// An event only updates the state and requests a turn(), which visits all links and calls and does what is
+// due. User code never runs on the engine's thread.
 class client_engine final : public client_dispatcher,
                             public member_link::listener,
                             public std::enable_shared_from_this<client_engine> {
  public:
-  // `calls`: the context of `application`, if that is the client's own.
+  // `calls` is the context of `application` if the client owns that context, and otherwise null.
   CONFMAN_DECL client_engine(client_options o, asio::any_io_executor application,
                              std::shared_ptr<owned_context> calls);
 
   // --- any thread ---
   [[nodiscard]] std::uint64_t next_number() noexcept override { return ++last_number_; }
   CONFMAN_DECL void cancel(std::uint64_t number) noexcept override;
-  // Takes the call, or fails it on this thread: with `wrong` if that is an error.
+  // Queues the call, or fails it on the calling thread. If `wrong` is an error, the call fails with it.
   CONFMAN_DECL void submit(std::uint64_t number, call_pointer call, failure wrong = {});
   // Runs work(call) on the engine's thread, unless the call has ended by then.
   CONFMAN_DECL void with(std::uint64_t number, std::function<void(client_call&)> work) noexcept;
   // Runs work() on a thread of its own, for which close() waits. Errors: stopped, no_more_threads().
   [[nodiscard]] CONFMAN_DECL failure run_in_thread(std::function<void()> work);
-  // Members that a reader's sources have named. The client may dial them when it has no connection.
+  // Records members that a reader's sources have named. The client may dial them when it has no connection.
   CONFMAN_DECL void hear_of(std::vector<std::string> members);
   // Sets the cluster of the reader that owns this client. New connections to any other one are refused.
   CONFMAN_DECL void pin(std::string name, cluster_id id);
-  // Ends all calls. When it returns the thread has ended, unless it is called there. Once.
+  // Ends all calls and joins the engine's thread, unless it runs on that thread. Call it at most once.
   CONFMAN_DECL void close();
 
   [[nodiscard]] bool forked() const noexcept { return context_.forked(); }
   [[nodiscard]] const client_options& options() const noexcept { return options_; }
-  // Whether close() was called.
   [[nodiscard]] CONFMAN_DECL bool closed() const;
   [[nodiscard]] CONFMAN_DECL version seen() const;
   [[nodiscard]] CONFMAN_DECL failure last_failure() const;
-  // Keeps it for last_failure(), and returns it.
+  // Stores the error for last_failure(), and returns it.
   CONFMAN_DECL failure noted(failure error);
 
   // --- for calls, on the engine's thread ---
-  // The call has had its last answer, or wants no further one. Before it tells its user.
+  // Removes a call that needs no further answer. The call must do this before it notifies its user.
   CONFMAN_DECL void finish(client_call& call);
   CONFMAN_DECL void fail(client_call& call, const failure& why);
-  // The call begins anew, on whichever member.
+  // Withdraws the call from its member, so that it restarts on any member.
   CONFMAN_DECL void take_back(client_call& call, client_time now);
   CONFMAN_DECL void saw(version at);
-  // Runs where the client's callbacks run.
+  // Posts `work` to the executor of the client's callbacks.
   CONFMAN_DECL void call_application(std::function<void()> work) noexcept;
-  // Tells client_options.on_log.
+  // Reports an event to client_options.on_log.
   CONFMAN_DECL void log(severity how, const failure& what, event_kind kind = event_kind::client);
 
   // These limit the events about watches that have ended, and about those that wait for a member.
@@ -173,16 +171,16 @@ class client_engine final : public client_dispatcher,
     std::thread thread;
     std::shared_ptr<std::atomic<bool>> done;
   };
-  // What one turn has found out so far.
+  // Holds what the current turn has found so far.
   struct turn_state {
     client_time now;
     client_time wake = client_time::max();
-    bool wants_member = false;   // one that has a leader
-    bool hurries = false;        // a call with a deadline waits
-    bool wants_members = false;  // as the cluster has them now
+    bool wants_member = false;   // A call needs a member that has a leader.
+    bool hurries = false;        // A call with a deadline is waiting.
+    bool wants_members = false;  // A call needs the current membership.
     bool writes_wait = false;
-    const member_link* full = nullptr;  // later calls must not pass the one that didn't fit
-    std::optional<failure> given_up{};  // of the roster, once it was asked
+    const member_link* full = nullptr;  // A call did not fit on this link. Later calls must not overtake it.
+    std::optional<failure> given_up{};  // The cached verdict of member_roster::given_up().
 
     void wake_by(client_time when) noexcept { wake = std::min(wake, when); }
   };
@@ -238,16 +236,16 @@ class client_engine final : public client_dispatcher,
   CONFMAN_DECL void refresh_members();
   [[nodiscard]] CONFMAN_DECL std::vector<call_pointer> calls_at(const member_link& link) const;
 
-  owned_context context_{"confman client"};  // first: all that follows may refer to it
+  owned_context context_{"confman client"};  // It comes first, because the other fields may refer to it.
   const std::shared_ptr<owned_context> calls_context_;
   const std::shared_ptr<log_gate> log_;
   const client_options options_;
   const failure bad_options_;
   std::atomic<std::uint64_t> last_number_{0};
 
-  mutable std::mutex mutex_;  // guards this group
+  mutable std::mutex mutex_;  // It guards this group of fields.
   bool started_ = false;
-  bool closed_ = false;  // nothing is posted any more
+  bool closed_ = false;  // Nothing is posted any more.
   std::size_t pending_ = 0;
   std::size_t pending_bytes_ = 0;
   version seen_;
@@ -257,20 +255,20 @@ class client_engine final : public client_dispatcher,
   std::string pinned_name_;
   cluster_id pinned_id_;
 
-  // The thread's.
+  // Only the engine's thread uses the remaining fields.
   asio::any_io_executor application_;
   std::string cluster_;
   cluster_id cluster_id_;
   member_roster roster_;
-  // These two are made by the thread: the first timer opens descriptors that a fork must not share.
+  // It also creates timer_ and names_, because the first timer opens descriptors that a fork must not share.
   std::optional<asio::steady_timer> timer_;
   std::shared_ptr<name_lookup> names_;
   std::optional<client_time> timer_due_;
   std::map<const known_member*, link_pointer> links_;
   std::map<std::uint64_t, call_pointer> calls_;
   std::shared_ptr<write_session> session_;
-  std::uint64_t opening_ = 0;   // the call that opens one
-  std::uint64_t learning_ = 0;  // the call that asks for the members
+  std::uint64_t opening_ = 0;   // The id of the call that opens a session.
+  std::uint64_t learning_ = 0;  // The id of the call that asks for the membership.
   client_time learning_began_{};
   std::size_t dials_ = 0;
   bool turn_asked_ = false;
@@ -278,7 +276,7 @@ class client_engine final : public client_dispatcher,
   bool shut_ = false;
 };
 
-// A call with one answer; `done` gets a failure as an answer, too.
+// A call that has a single answer. `done` also receives failures, in the form of an answer.
 class single_call final : public client_call {
  public:
   using done_function = std::function<void(protocol::answer&&)>;

@@ -1,4 +1,4 @@
-// A client's connection to one member: from the name to the welcome, and frames in both directions.
+// A link is a client's connection to one member. It resolves, connects, handshakes, and exchanges frames.
 #pragma once
 
 #include <asio/any_io_executor.hpp>

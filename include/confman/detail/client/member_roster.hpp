@@ -1,4 +1,4 @@
-// The members that a client knows, and which of them it turns to. Without I/O and without a clock.
+// The roster tracks the members that a client knows, and chooses among them. It uses no I/O and no clock.
 #pragma once
 
 #include <chrono>
@@ -81,7 +81,7 @@ class member_roster {
   };
   [[nodiscard]] CONFMAN_DECL identity identify(known_member& at,
                                                const std::vector<std::uint64_t>& incarnations, bool fit);
-  // The client's cluster has these data directories, or has had them.
+  // Records incarnations that the members of the client's cluster have or once had.
   CONFMAN_DECL void note_incarnations(const std::vector<std::uint64_t>& incarnations);
   [[nodiscard]] bool knows_cluster() const noexcept { return !incarnations_.empty(); }
   // Forgets addresses that nobody needs any more.

@@ -1,4 +1,4 @@
-// Whether a client sends a request again. Without I/O and without a clock.
+// These rules decide whether a client resends a request. They use no I/O and no clock.
 #pragma once
 
 #include <cstdint>

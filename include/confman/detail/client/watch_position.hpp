@@ -1,4 +1,4 @@
-// How far a client's watch has got, so that any member can go on with it. Without I/O and without a clock.
+// Tracks the progress of a client's watch, so that any member can resume it. It uses no I/O and no clock.
 #pragma once
 
 #include <algorithm>

@@ -1,4 +1,4 @@
-// What the engine of a client shares with the owners of its watches and locks.
+// The engine of a client shares these objects with the handles of its watches and locks.
 #pragma once
 
 #include <atomic>
@@ -21,8 +21,8 @@
 
 namespace confman::detail {
 
-// The batches of one watch on their way to its consumer. The member is asked for the next one when the
-// consumer has taken the last. Threads: any.
+// Queues the batches of one watch for its consumer. The client asks the member for more only when the queue
+// is empty. Threads: any thread may call it.
 class watch_stream : public std::enable_shared_from_this<watch_stream> {
  public:
   explicit watch_stream(std::shared_ptr<client_engine> engine)
@@ -43,16 +43,16 @@ class watch_stream : public std::enable_shared_from_this<watch_stream> {
 
  protected:
   using guard = std::unique_lock<std::mutex>;
-  // There is a batch, or the owner has ended the watch. May unlock.
+  // Reacts to a new batch, or to the owner ending the watch. It may unlock `held`.
   virtual void notified(guard& held) = 0;
-  // After a fork the mutex may be locked for ever, and isn't touched.
+  // Locks the mutex, except in a forked child, where the mutex may stay locked for ever.
   [[nodiscard]] guard hold() { return engine_->forked() ? guard() : guard(mutex_); }
-  // Precondition: there is one.
+  // Removes the oldest batch. Precondition: the queue is not empty.
   [[nodiscard]] CONFMAN_DECL watch_batch pop();
 
   const std::shared_ptr<client_engine> engine_;
-  std::deque<watch_batch> batches_;  // guarded by the mutex, as is the next
-  bool ended_ = false;               // by the owner
+  std::deque<watch_batch> batches_;  // The mutex guards this queue and ended_.
+  bool ended_ = false;               // The owner has ended the watch.
 
  private:
   const std::uint64_t number_;
@@ -61,24 +61,24 @@ class watch_stream : public std::enable_shared_from_this<watch_stream> {
   std::optional<result<std::uint64_t>> beginning_;
 };
 
-// `derives_erases`: the watch has one prefix and no revision, and its consumer never gets `anew`.
+// With `derives_erases`, the watch must have one prefix and no revision, and its consumer never gets `anew`.
 [[nodiscard]] CONFMAN_DECL std::shared_ptr<watch_stream> start_callback_stream(
     std::shared_ptr<client_engine> engine, watch_options what,
     std::unique_ptr<watch_delivery<watch_batch>> delivery, bool derives_erases);
 [[nodiscard]] CONFMAN_DECL std::shared_ptr<pulled_watch> start_pulled_stream(
     std::shared_ptr<client_engine> engine, watch_options what, const asio::any_io_executor& executor);
 
-// A lock that was granted. Only the last four members change.
+// The state of a granted lock. Only the last four fields change.
 struct client_lease {
   std::shared_ptr<client_engine> engine;
-  std::uint64_t number = 0;  // of its call
+  std::uint64_t number = 0;  // The id of the lock's call.
   std::string lock;
   protocol::lock_answer granted;
-  // Each renewal says itself how long it lasts.
+  // The duration is 0, because each renewal reports its own.
   lease_state state{std::chrono::milliseconds(0)};
   margin_promise promise;
-  std::atomic<bool> released{false};     // by its owner
-  std::atomic<bool> margin_told{false};  // on_log has heard of a margin that can never hold
+  std::atomic<bool> released{false};     // The owner has released the lock.
+  std::atomic<bool> margin_told{false};  // on_log was warned of a margin that can never hold.
 };
 
 }  // namespace confman::detail

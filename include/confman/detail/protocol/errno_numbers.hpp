@@ -1,5 +1,5 @@
-// Errors of the system in the clients' protocol. Each system numbers them in its own way: 11 is EAGAIN on
-// Linux, and EDEADLK on macOS. The protocol has the numbers of Linux.
+// The client protocol sends system errors with Linux's numbers, because each system has its own: 11 is EAGAIN
+// on Linux, and EDEADLK on macOS.
 #pragma once
 
 #include <algorithm>

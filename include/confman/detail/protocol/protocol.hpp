@@ -1,13 +1,12 @@
-// What a client and a member say to each other, without I/O. docs/format/clients.md is the layout in words.
+// These are the messages between a client and a member. docs/format/clients.md describes their layout.
 //
-// After the transport's preamble, and the TLS handshake if there is one, both sides send the frames of
-// detail/transport/framing.hpp. The client begins with a hello, and may send requests right behind it. It
-// gives each request an id that none of its unfinished ones has; answers carry that id, and come in any
-// order. An answer with id 0 is the welcome or, with an error, the reason why the member closes the
-// connection.
+// After the transport's preamble and any TLS handshake, both sides send the frames of
+// detail/transport/framing.hpp. The client begins with a hello, and may send requests right after it. Each
+// request has an id that no unfinished request has. Answers carry that id, and come in any order. An answer
+// with id 0 is the welcome or, if it has an error, the reason why the member closes the connection.
 //
 // Streams (list, watch, history, diff, backup) have several answers. The member sends the first one, and one
-// further for each `more`; the one with `last` ends the stream. An error may come unasked.
+// further for each `more`. The answer with `last` ends the stream. An error may come unrequested.
 #pragma once
 
 #include <cstddef>
@@ -218,7 +217,8 @@ struct hello {
 struct ping {
   using answer_type = pong;
 };
-// These two have the id of the request that they are about, and no answer. An unknown id is ignored.
+// `more` and `cancel` carry the id of the request that they refer to, and get no answer. Unknown ids are
+// fine.
 struct more {
   std::uint32_t answers = 1;
 };
@@ -276,7 +276,7 @@ struct watch {
   using answer_type = watch_answer;
   watch_options what{};
 };
-// Streams. These three look at the member's state once that is as fresh as asked.
+// history and diff are streams. Like revert, they read the member's state once it is as fresh as requested.
 struct history {
   using answer_type = history_page;
   std::string key{};
@@ -321,7 +321,7 @@ struct status {
   using answer_type = status_answer;
   std::optional<std::uint64_t> hash_at{};  // a past revision for state_hash; errors as of at()
 };
-// These two need the leader.
+// Only the leader accepts change_members and transfer_leadership.
 struct change_members {
   using answer_type = cluster_answer;
   std::vector<member_change> changes{};
@@ -339,8 +339,8 @@ struct backup {
   using answer_type = backup_piece;
 };
 
-// A relay serves only these two and ping. This one has a readers::feed_request, and is answered when there
-// is a change, or after a heartbeat. A connection has one at a time.
+// A long poll for changes, which is answered at the next change or heartbeat. `bytes` is a
+// readers::feed_request. A connection has one at a time. A relay serves only feed, gossip and ping.
 struct feed {
   using answer_type = carried_answer;
   std::string bytes{};

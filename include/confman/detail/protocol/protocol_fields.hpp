@@ -1,4 +1,4 @@
-// The fields of each request and answer, in their order on the wire: one description for both directions.
+// These functions list the fields of each request and answer in wire order, for both encoding and decoding.
 #pragma once
 
 #include <cstdint>

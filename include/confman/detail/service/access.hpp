@@ -1,4 +1,4 @@
-// Who a client is, and what it may do. No I/O.
+// These functions authenticate a client and authorize its requests. They do no I/O.
 #pragma once
 
 #include <cstdint>

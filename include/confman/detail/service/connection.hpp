@@ -1,4 +1,4 @@
-// One client's connection: its socket, its bounds and its deadlines.
+// A connection reads one client's requests, writes its answers, and enforces its limits and deadlines.
 #pragma once
 
 #include <cstddef>
@@ -21,34 +21,32 @@
 
 namespace confman::detail::service {
 
-// Cuts a client's bytes into requests, without I/O.
-
-// Unlike a frame_reader it takes memory only for bytes that have arrived, none while it is idle, and lets its
-// owner refuse a request by its first bytes. Usage: append(); then, while there is a head(): skip() it, or
-// take() it once it is complete(). Not thread-safe.
+// Splits a client's bytes into requests, without I/O. Unlike frame_reader, it allocates only for bytes that
+// have arrived, and lets its owner refuse a request by its first bytes. Call append(). Then, while there is a
+// head(), skip() the request, or take() it once it is complete(). The class is not thread-safe.
 class request_reader {
  public:
   struct request_head {
     std::uint64_t id = 0;
-    std::size_t kind = 0;   // the index in protocol::request_body, if it is one
-    std::size_t bytes = 0;  // of the frame's body
+    std::size_t kind = 0;   // The index in protocol::request_body, if it is valid.
+    std::size_t bytes = 0;  // The size of the frame's body.
   };
 
   CONFMAN_DECL void append(std::string_view bytes);
 
-  // Of the next request; nothing: more bytes are needed, or error() says what is wrong.
+  // Returns the head of the next request, or nothing if more bytes are needed or error() is set.
   [[nodiscard]] CONFMAN_DECL std::optional<request_head> head();
-  // Precondition of these three: there is a head().
+  // complete(), skip() and take() require a head().
   [[nodiscard]] bool complete() const noexcept { return buffered() - frame_header_bytes >= body_bytes(); }
-  // Drops the request, also what is still to come of it.
+  // Drops the request, including its bytes that have not arrived yet.
   CONFMAN_DECL void skip();
-  // Precondition: complete(). Nothing: see error().
+  // Decodes a complete() request. Returns nothing and sets error() if the request is invalid.
   [[nodiscard]] CONFMAN_DECL std::optional<protocol::request> take();
 
-  // bad_frame. The stream can't be read on.
+  // Returns bad_frame once the stream has become unreadable.
   [[nodiscard]] const failure& error() const noexcept { return error_; }
   [[nodiscard]] std::size_t buffered() const noexcept { return bytes_.size() - at_; }
-  // Whether a request has begun to arrive.
+  // Returns whether part of a request has arrived.
   [[nodiscard]] bool in_request() const noexcept { return buffered() != 0 || skipping_ != 0; }
 
  private:
@@ -61,8 +59,7 @@ class request_reader {
   failure error_;
 };
 
-// A request that outlasts its first answer: a stream, or a lock. Its connection owns it; all others hold it
-// weakly.
+// A task is a request that outlasts its first answer: a stream or a lock. Only its connection owns it.
 class task : public std::enable_shared_from_this<task> {
  public:
   CONFMAN_DECL task(connection& of, std::uint64_t request);
@@ -70,19 +67,19 @@ class task : public std::enable_shared_from_this<task> {
   virtual ~task() = default;
 
   const std::uint64_t id;
-  bool queued = false;  // the connection's: it will call go_on()
+  bool queued = false;  // The connection sets this while a call of go_on() is scheduled.
 
-  // After connection::schedule(), when the connection has room for an answer.
+  // Continues the task after connection::schedule(), once the connection has room for an answer.
   virtual void go_on() {}
-  // Now and then.
+  // Checks the task's deadlines. The connection calls this periodically.
   virtual void look(clock::time_point now) = 0;
-  // The connection ends without the client having cancelled this.
+  // The connection calls this if it ends before the client has cancelled the task.
   virtual void abandon() noexcept {}
-  // The client has asked for further answers.
+  // Records that the client has asked for further answers.
   CONFMAN_DECL void allow(std::uint32_t answers);
 
  protected:
-  // Sends an answer of the stream. After the last one this is no task of the connection any more.
+  // Sends an answer of the stream. The last answer removes the task from its connection.
   CONFMAN_DECL void answer(protocol::answer_body body, bool last, failure error = {});
 
   connection& client_;
@@ -90,11 +87,11 @@ class task : public std::enable_shared_from_this<task> {
   clock::time_point answered_at_ = clock::now();
 
  private:
-  const std::shared_ptr<connection> kept_;  // claims refer to it; closing it drops its tasks
+  const std::shared_ptr<connection> kept_;  // Quota guards refer to it. Closing it drops its tasks.
 };
 
-// A turn reads once, serves requests for a moment, and writes; then the others have theirs. While the client
-// doesn't take its answers nothing is read, so that TCP holds it back. Threads: the server's.
+// In each turn a connection reads once, serves requests briefly, writes, and yields. It stops reading while
+// the client does not read its answers, so TCP applies backpressure. It runs on the server's thread.
 class connection : public std::enable_shared_from_this<connection> {
  public:
   CONFMAN_DECL connection(server& at, connection_limiter::ticket ticket);
@@ -103,40 +100,41 @@ class connection : public std::enable_shared_from_this<connection> {
 
   CONFMAN_DECL void begin(native_socket descriptor);
   CONFMAN_DECL void shake_hands();
-  // Now and then. `running`: whether the member does.
+  // Checks the deadlines. The server calls this periodically, and says whether the member is `running`.
   CONFMAN_DECL void look(clock::time_point now, bool running);
-  // The map is gone: says so if the socket takes it at once, and closes.
+  // Tells the client that the map has stopped, if that does not block, and closes.
   CONFMAN_DECL void finish();
 
   // --- for requests and tasks ---
 
   server& home;
-  protocol::session_name proven;  // the last session that has passed the check
+  protocol::session_name proven;  // The last session whose proof was verified.
 
   [[nodiscard]] const caller& who() const noexcept { return who_; }
-  // For events: "client 10.0.0.7:50112 (admin/ann)".
+  // Returns the name for events, such as "client 10.0.0.7:50112 (admin/ann)".
   [[nodiscard]] CONFMAN_DECL std::string name() const;
-  // Does nothing once the connection ends.
+  // Queues an answer, unless the connection is closing.
   CONFMAN_DECL void send(protocol::answer what);
   CONFMAN_DECL void refuse(std::uint64_t id, failure why);
   // Tells the client why, and closes.
   CONFMAN_DECL void dismiss(const failure& why);
 
-  // busy, if so much more would pass a bound.
+  // Returns busy if `amount` more would exceed a limit.
   [[nodiscard]] CONFMAN_DECL failure lacks(resource what, std::size_t amount = 1) const;
   [[nodiscard]] quota_guard take(resource what, std::size_t amount) noexcept {
     return {used_, home.used, what, amount};
   }
-  // How much of keys and values to put into one answer of a stream.
+  // Returns how many bytes of keys and values one answer of a stream should hold.
   [[nodiscard]] CONFMAN_DECL std::size_t page_bytes() const noexcept;
 
-  // Precondition: find() has none with its id.
+  // Precondition: the connection has no task with this id.
   void add(const std::shared_ptr<task>& what) { tasks_.emplace(what->id, what); }
   [[nodiscard]] CONFMAN_DECL std::shared_ptr<task> find(std::uint64_t id) const;
   void remove(std::uint64_t id) { tasks_.erase(id); }
   CONFMAN_DECL void schedule(task& what);
 
-  // Runs `work` unless the connection has ended. A lack of memory costs this connection, and nothing else.
+  // Runs `work` unless the connection is closed. An exception, such as bad_alloc, closes only this
+  // connection.
   template <class Work>
   void guard(Work work) noexcept {
     if (state_ == state::closed) return;
@@ -179,25 +177,25 @@ class connection : public std::enable_shared_from_this<connection> {
 
   request_reader reader_;
   quota_guard unread_ = take(resource::request_bytes, 0);
-  std::size_t since_progress_ = 0;  // bytes of the request that is arriving
+  std::size_t since_progress_ = 0;  // The bytes of the incoming request since heard_at_.
 
-  std::string sending_;  // doesn't change until all of it is sent
+  std::string sending_;  // It does not change until all of it is sent.
   std::size_t sent_ = 0;
-  std::string next_;  // behind that
-  std::list<protocol::answer>
-      held_;  // behind that, until there is room: they share their values with the map
+  std::string next_;  // The bytes to send after sending_.
+  // These answers follow next_ once there is room. Until then they share their values with the map.
+  std::list<protocol::answer> held_;
   quota_guard unsent_ = take(resource::answer_bytes, 0);
 
   std::map<std::uint64_t, std::shared_ptr<task>> tasks_;
   std::list<std::weak_ptr<task>> scheduled_;
 
-  clock::time_point since_ = clock::now();  // in this state; the states before `open` count as one
-  clock::time_point heard_at_ = since_;     // a whole request, or a good part of one
-  clock::time_point wrote_at_ = since_;     // or had nothing to write
-  clock::time_point handshake_at_;          // by server::unpaused_time()
+  clock::time_point since_ = clock::now();  // The start of this state. The states before `open` count as one.
+  clock::time_point heard_at_ = since_;     // The arrival of a whole request, or of progress_bytes of one.
+  clock::time_point wrote_at_ = since_;     // The last write, or the last time with nothing to write.
+  clock::time_point handshake_at_;          // The start of the handshake, in server::unpaused_time().
   state state_ = state::silent;
-  bool awake_ = false;     // a turn is posted, or running
-  bool readable_ = false;  // perhaps
+  bool awake_ = false;     // A turn is posted or running.
+  bool readable_ = false;  // The socket may have bytes to read.
   bool waits_for_bytes_ = false;
   bool writing_ = false;
   bool finishing_ = false;

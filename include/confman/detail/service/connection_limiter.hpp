@@ -1,4 +1,4 @@
-// Counts clients in as they are accepted, before the service's thread sees them: that may be resting.
+// Limits client connections as they are accepted, without the service's thread, which may be throttled.
 #pragma once
 
 #include <algorithm>
@@ -16,20 +16,19 @@
 
 namespace confman::detail::service {
 
-// Thread safety: enter() from one thread at a time; tickets may go on any thread. Must outlive its tickets.
+// Only one thread at a time may call enter(). Any thread may destroy a ticket. The limiter must outlive them.
 class connection_limiter {
  public:
   // A connection counts as long as its ticket lives.
   struct ticket {
-    std::shared_ptr<void> place;  // null: close it at once
-    failure refusal;              // with a place: it is let in only to be told this
+    std::shared_ptr<void> place;  // If it is null, the connection must be closed at once.
+    failure refusal;              // If it is set, the connection is admitted only to receive this error.
   };
 
   connection_limiter(std::size_t max_connections, std::shared_ptr<connection_counters> counters) noexcept
       : max_connections_(max_connections), counters_(std::move(counters)) {}
 
-  // A new descriptor is the lowest that was free (open(2)), so it tells that all below it are in use,
-  // whichever part of the process has them.
+  // A new descriptor is the lowest free one (open(2)), so its number shows how many the whole process uses.
   [[nodiscard]] ticket enter(native_socket descriptor) {
     const std::uint64_t files = detail::descriptor_limit().value_or(~std::uint64_t{0});
     const std::uint64_t reserve = std::min(std::max<std::uint64_t>(files / 4, 128), files / 2);

@@ -1,4 +1,4 @@
-// The readers that a member or a relay feeds: which connection each has, and what it has asked.
+// The feed server tracks the connection and the pending request of each reader of a member or relay.
 #pragma once
 
 #include <asio/io_context.hpp>
@@ -18,7 +18,7 @@ namespace confman::detail::service {
 
 struct request_context;
 
-// Ages have to count the time in which the machine was suspended.
+// Returns the time for feeds. It includes time during which the machine was suspended, as ages must.
 [[nodiscard]] inline readers::instant feed_time() noexcept {
   return std::chrono::duration_cast<readers::instant>(detail::boot_now());
 }
@@ -35,20 +35,20 @@ struct request_context;
   return source;
 }
 
-// The derived class makes all decisions, and is never called inside deliver() or dismiss(). Threads:
-// the server's. Lifetime: shared by the server.
+// The derived class makes all decisions, and is never called inside deliver() or dismiss(). The server shares
+// ownership of this object, and only the server's thread uses it.
 class feed_server : public std::enable_shared_from_this<feed_server> {
  public:
   feed_server(feed_server&&) = delete;
   virtual ~feed_server() = default;
 
-  // Precondition: the client has the rights for it.
+  // Handles a reader's request. Precondition: the request is authorized.
   CONFMAN_DECL void ask(const request_context& o, readers::feed_request&& request);
   [[nodiscard]] virtual std::optional<gossip::message> on_gossip(const gossip::message& m) = 0;
-  // The server ends: it calls nothing any more.
+  // The server calls this when it shuts down, and calls nothing afterwards.
   virtual void finish() { finished_ = true; }
 
-  // As answer() and hang_up() of readers::source_owner.
+  // These functions implement answer() and hang_up() of readers::source_owner.
   CONFMAN_DECL void deliver(readers::link_id link, const readers::feed_answer& what);
   CONFMAN_DECL void dismiss(readers::link_id link);
 

@@ -1,4 +1,4 @@
-// What a member does for each kind of request.
+// These functions handle each kind of client request on a member.
 #pragma once
 
 #include <chrono>
@@ -35,7 +35,7 @@ inline constexpr std::chrono::microseconds cost_of_call{10};
 
 // A request that waits for the map. It counts until the map has answered, even if the client is gone by then.
 struct call {
-  std::shared_ptr<connection> client;  // first: the claims refer to it
+  std::shared_ptr<connection> client;  // It comes first, because the quota guards refer to it.
   std::uint64_t id;
   quota_guard count;
   quota_guard bytes;

@@ -1,4 +1,4 @@
-// The map as the clients' service sees it. config_map implements this, so that the service lies below it.
+// The client service uses the map through these interfaces, so that it does not depend on config_map.
 #pragma once
 
 #include <chrono>
@@ -56,7 +56,7 @@ class lock_order {
     cancelled_ = true;
     if (withdraw_) std::exchange(withdraw_, nullptr)();
   }
-  // For the one who carries the order out: how to end the wait.
+  // Registers the function with which cancel() ends the wait.
   void on_cancel(std::function<void()> withdraw) {
     const std::lock_guard lock(mutex_);
     if (cancelled_) return withdraw();

@@ -1,4 +1,4 @@
-// The member's side of the clients' protocol: what all connections share.
+// The server holds what all client connections of a member share, including the CPU throttle and the quotas.
 #pragma once
 
 #include <algorithm>
@@ -28,38 +28,36 @@
 
 namespace confman::detail::service {
 
-// How much of a processor the clients' service may take. No clocks: its owner tells the times.
-
-// A bucket of processor time that fills at the allowed share of the time that passes. The share is the
-// smaller one while others write to the map: the host, or anybody at another member. The service tells that
-// from the revisions that its own clients don't account for. Not thread-safe.
+// A token bucket that limits the service's CPU time to a share of the elapsed time. The smaller share applies
+// while the application or anyone at another member writes to the map. The bucket detects that from revisions
+// that this member's clients do not account for. It reads no clock, and is not thread-safe.
 class time_share {
  public:
   using duration = std::chrono::nanoseconds;
 
-  // `step`: the unit in which the system counts processor time. The bucket holds two steps more; otherwise an
-  // idle service would have to rest whenever the system charges it one.
+  // `step` is the resolution of the system's CPU clock. The bucket holds two extra steps, so that an idle
+  // service does not pause whenever the system charges it one.
   time_share(unsigned percent, unsigned busy_percent, std::uint64_t revision, duration step = {}) noexcept
       : percent_(percent),
         busy_percent_(std::min(percent, busy_percent)),
         burst_(least_burst + 2 * step),
         revision_(revision) {}
 
-  // A client's write is on its way, and takes so many entries of the log.
+  // Records that a client's write has started, and will take this many log entries.
   void begin_write(std::uint64_t entries) noexcept {
     expected_ += entries;
     ++writing_;
   }
   void end_write() noexcept { --writing_; }
-  // Work that a request causes on other threads and members. It counts only while others write.
+  // Charges work that a request causes on other threads and members. It counts only while others write.
   void charge(duration elsewhere) noexcept {
     if (busy()) credit_ -= elsewhere;
   }
-  // The same for work that has to stay bounded at all times.
+  // Charges work on other threads and members, even while nobody else writes.
   void charge_always(duration elsewhere) noexcept { credit_ -= elsewhere; }
 
-  // In the time `passed` since the last call the service has `used` so much, and the map has come to
-  // `revision`. Returns how long the service has to rest now.
+  // Accounts for the CPU time `used` in the time `passed` since the last call. `revision` is the map's
+  // current revision. Returns how long the service must pause.
   [[nodiscard]] duration settle(duration passed, duration used, std::uint64_t revision) noexcept {
     observe(passed, revision);
     const std::int64_t percent = busy() ? busy_percent_ : percent_;
@@ -74,7 +72,8 @@ class time_share {
  private:
   static constexpr duration least_burst = std::chrono::milliseconds(10);
   static constexpr duration most_debt = std::chrono::milliseconds(250);
-  static constexpr duration longest_pause = std::chrono::seconds(2);  // leases and timeouts are looked after
+  static constexpr duration longest_pause =
+      std::chrono::seconds(2);  // Leases and timeouts still need service.
   static constexpr duration window = std::chrono::milliseconds(100);
   static constexpr duration busy_lasts = std::chrono::seconds(1);
   static constexpr duration between_busy_writes = std::chrono::milliseconds(20);
@@ -94,19 +93,18 @@ class time_share {
   const unsigned busy_percent_;
   const duration burst_;
   duration credit_ = burst_;
-  duration observed_{};  // since revision_
+  duration observed_{};  // The time since revision_ was recorded.
   duration busy_for_{};
   std::uint64_t revision_;
-  std::uint64_t expected_ = 0;  // entries of clients' writes that haven't been seen yet
+  std::uint64_t expected_ = 0;  // The entries of clients' writes that have not been observed yet.
   std::uint64_t writing_ = 0;
 };
 
-// What clients may take of a member: counted for each connection, and for all together.
-
+// A member limits these resources for each connection, and for all clients together.
 enum class resource : std::size_t { requests, request_bytes, answer_bytes, watches, locks, listings };
 inline constexpr std::size_t resource_count = 6;
 
-// How much of each is in use. Not thread-safe.
+// Counts how much of each resource is in use. It is not thread-safe.
 class usage {
  public:
   [[nodiscard]] std::size_t& operator[](resource what) noexcept {
@@ -120,7 +118,7 @@ class usage {
   std::array<std::size_t, resource_count> used_{};
 };
 
-// An amount that counts for one connection and for all, as long as this lives. Both must outlive it.
+// Counts an amount against one connection and the total while it lives. Both counters must outlive it.
 class quota_guard {
  public:
   quota_guard(usage& one, usage& all, resource what, std::size_t amount = 0) noexcept
@@ -145,11 +143,11 @@ class quota_guard {
 };
 
 struct bound {
-  const char* option;  // behind "options.clients.max_"
+  const char* option;  // The option's name after "options.clients.max_".
   std::size_t per_connection;
   std::size_t in_all;
 
-  // `here`: the connection's bound is reached, not that of all.
+  // Returns the error for the connection's limit if `here` is true, and otherwise for the total limit.
   [[nodiscard]] failure refusal(bool here) const {
     return {errc::busy, std::string(here ? "this connection has" : "the clients of this member have") +
                             " reached options.clients.max_" + option + (here ? "_per_connection (" : " (") +
@@ -162,7 +160,7 @@ struct bound {
 [[nodiscard]] inline bound bound_of(const options& o, resource what) noexcept {
   const client_access& c = o.clients;
   switch (what) {
-    case resource::requests:  // the rest of the map's queues is the host's
+    case resource::requests:  // The rest of the map's queues is reserved for the application.
       return {"requests", c.max_requests_per_connection,
               std::min(c.max_requests, std::max<std::size_t>(o.max_pending_requests / 4, 1))};
     case resource::request_bytes:
@@ -185,29 +183,29 @@ class feed_server;
 
 using clock = std::chrono::steady_clock;
 
-// Who owns whom: this owns the connections, each of those its tasks; what waits for the socket or the map
-// owns its connection. Threads: that of the executor alone. Lifetime: the map and the options must outlive
-// finish(), and this must outlive the executor's last handler.
+// The server owns the connections, and each connection owns its tasks. A handler that waits for the socket or
+// the map also owns its connection. Only the executor's thread uses the server. The map and the options must
+// outlive finish(), and the server must outlive the executor's last handler.
 class server {
  public:
   using executor_type = asio::io_context::executor_type;
 
-  // `directory`: the data directory, as an absolute path.
+  // Creates a member's server. `directory` is the absolute path of the data directory.
   CONFMAN_DECL server(const executor_type& on, served_map& of, const options& given,
                       const std::string& directory, connection_counters& counts);
-  // Of a relay: it serves nothing but feeds and gossip, by `feeds`.
+  // Creates a relay's server, which serves only feeds and gossip, through `feeds`.
   CONFMAN_DECL server(const executor_type& on, served_source& of, std::shared_ptr<feed_server> feeds,
                       const options& given, connection_counters& counts);
   server(server&&) = delete;
   CONFMAN_DECL ~server();
 
-  // Owns the descriptor.
+  // Takes ownership of the descriptor.
   CONFMAN_DECL void accept(native_socket descriptor, connection_limiter::ticket ticket);
-  // Call it between handlers. Returns how long the thread has to rest.
+  // Returns how long the thread must pause to stay within its CPU share. Call it between handlers.
   [[nodiscard]] CONFMAN_DECL std::chrono::nanoseconds rest();
-  // The map is asked for nothing that waits any more.
+  // Stops the server from starting further operations that wait for the map.
   void end() noexcept { ended_ = true; }
-  // After the map has answered everything: closes all connections. The executor then runs out of work.
+  // Closes all connections, so that the executor runs out of work. The map must have answered everything.
   CONFMAN_DECL void finish();
 
   // --- for connections and their tasks ---
@@ -217,35 +215,35 @@ class server {
   const options& settings;
   connection_counters& counters;
   std::string backup_directory;
-  std::shared_ptr<feed_server> readers;  // of a member: null until the first one comes
+  std::shared_ptr<feed_server> readers;  // On a member, it is null until the first reader connects.
   usage used;
   time_share share;
   detail::lock_holders holders;
-  std::weak_ptr<void> backup;  // there is one at a time
-  // A request was refused for the bytes of others: until then slow requests have to give way.
+  std::weak_ptr<void> backup;  // The running backup. There is at most one.
+  // Slow requests are dropped until this time, because a request was refused for lack of buffer space.
   clock::time_point room_wanted_until;
 
   [[nodiscard]] bool is_relay() const noexcept { return map_ == nullptr; }
-  // Precondition: this is no relay.
+  // Precondition: the server is not a relay's.
   [[nodiscard]] served_map& map() const noexcept { return *map_; }
-  // A clock that stands still while the thread rests: that time is no client's fault.
+  // Returns a time that excludes the thread's pauses, which must not count against a client.
   [[nodiscard]] clock::time_point unpaused_time() const noexcept { return clock::now() - paused_; }
   [[nodiscard]] bool ended() const noexcept { return ended_; }
   [[nodiscard]] bool full(resource what) const noexcept {
     return used[what] >= bound_of(settings, what).in_all;
   }
-  // For a read whose bytes are used at once.
+  // Returns a shared buffer for a read whose bytes are consumed at once.
   [[nodiscard]] std::span<char> scratch() noexcept { return scratch_; }
-  // Tells the host's log, unless much of that kind and code was told lately.
+  // Reports an event to the application. The rate is limited for each kind and code.
   CONFMAN_DECL void report(severity how, event_kind kind, std::error_code code, const std::string& what);
-  // Calls connection::shake_hands(), now or when one of options.clients.max_handshakes is over.
+  // Calls connection::shake_hands() as soon as options.clients.max_handshakes allows.
   CONFMAN_DECL void queue_handshake(const std::shared_ptr<connection>& who);
   CONFMAN_DECL void end_handshake();
   [[nodiscard]] bool handshakes_wait() const noexcept { return !handshake_queue_.empty(); }
   CONFMAN_DECL void forget(const connection& closed);
-  // Keeps the lock of a client that is gone, for as long as that may believe in it.
+  // Keeps the lock of a disconnected client until its lease expires.
   CONFMAN_DECL void keep_until(std::shared_ptr<client_lock> lock, clock::time_point until);
-  // Counts a watch of several keys or prefixes as long as the result lives; equal ones count once. Null:
+  // Counts a watch of several keys or prefixes while the result lives. Equal sets count once. Returns null if
   // options.clients.max_watch_combinations is reached.
   [[nodiscard]] CONFMAN_DECL std::shared_ptr<void> count_combination(const watch_options& what);
 
@@ -276,7 +274,8 @@ class server {
   bool round_planned_ = false;
   bool ended_ = false;
   bool finished_ = false;
-  std::unordered_map<const connection*, std::shared_ptr<connection>> connections_;  // last: they use the rest
+  std::unordered_map<const connection*, std::shared_ptr<connection>>
+      connections_;  // They must be destroyed first.
 };
 
 }  // namespace confman::detail::service

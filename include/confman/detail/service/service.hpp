@@ -1,4 +1,4 @@
-// The clients' service as a whole. Its parts call each other, so their bodies come after all declarations.
+// This header includes the whole client service. Its parts call each other, so all declarations come first.
 #pragma once
 
 #include "confman/detail/service/connection.hpp"

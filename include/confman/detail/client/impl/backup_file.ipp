@@ -1,4 +1,4 @@
-// A backup that a client receives: complete, verified and synced under its name, or not there.
+// Receives a backup. The file gets its name only after it is complete, verified and synced.
 #pragma once
 
 #include <optional>

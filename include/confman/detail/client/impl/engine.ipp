@@ -1,4 +1,4 @@
-// The life of a client's engine: its thread, its turns and its end.
+// This file has the life cycle of a client's engine: its thread, its turns and its shutdown.
 #pragma once
 
 #include <asio/error.hpp>
@@ -205,7 +205,7 @@ CONFMAN_DECL void client_engine::call_application(std::function<void()> work) no
     if (application_ && (!calls_context_ || calls_context_->start()))
       asio::post(application_, std::move(work));
   } catch (...) {
-    return;  // as post_to_application(): the host's trouble must not end the client
+    return;  // A failure of the application's executor must not stop the client.
   }
 }
 
@@ -221,7 +221,7 @@ CONFMAN_DECL void client_engine::log(severity how, const failure& what, event_ki
     try {
       if (!gate->closed) gate->on_log(told);
     } catch (const std::exception&) {
-      return;  // a log that fails must not end the host's loop
+      return;  // An exception from on_log must not stop the application's event loop.
     }
   });
 }

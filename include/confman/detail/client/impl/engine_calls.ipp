@@ -1,4 +1,4 @@
-// The way of a call through a client's engine: to a member, back with its answer, and to the next one.
+// The client's engine sends calls to members, handles their answers, and retries or fails over.
 #pragma once
 
 #include <algorithm>

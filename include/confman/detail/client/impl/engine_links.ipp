@@ -1,4 +1,4 @@
-// The connections of a client's engine: when it opens them, asks for a sign of life, and closes them.
+// The client's engine opens, pings and closes its connections here.
 #pragma once
 
 #include <algorithm>

@@ -1,4 +1,4 @@
-// A client's lock: it waits in a member's queue, and then asks that member again and again whether it holds.
+// A client's lock call waits in a member's queue, and then keeps renewing its lease with that member.
 #pragma once
 
 #include <algorithm>

@@ -1,4 +1,4 @@
-// A client's calls with several answers: collected into one result, or handed to a thread page by page.
+// A paged call either collects its answers into one result, or hands them to a blocked thread one by one.
 #pragma once
 
 #include <condition_variable>

@@ -1,4 +1,4 @@
-// This file has the call that runs a client's watch, and the two feeds that pass its batches to a consumer.
+// This file has the call that runs a client's watch, and the two streams that pass its batches to a consumer.
 #pragma once
 
 #include <asio/error.hpp>
@@ -230,8 +230,8 @@ CONFMAN_DECL watch_batch watch_stream::pop() {
   return batch;
 }
 
-// This feed passes its batches to a callback. The engine may keep the feed longer than the executor's context
-// lives, so the feed frees the callback and its executor when the owner ends the watch.
+// This stream passes its batches to a callback. The engine may keep the stream longer than the executor's
+// context lives, so the stream frees the callback and its executor when the owner ends the watch.
 class callback_watch_stream final : public watch_stream {
  public:
   callback_watch_stream(std::shared_ptr<client_engine> engine,
@@ -261,7 +261,7 @@ class callback_watch_stream final : public watch_stream {
   std::shared_ptr<watch_delivery<watch_batch>> delivery_;
 };
 
-// This feed keeps its batches until a watch_reader asks for them.
+// This stream keeps its batches until a watch_reader asks for them.
 class pulled_watch_stream final : public watch_stream, public pulled_watch {
  public:
   pulled_watch_stream(std::shared_ptr<client_engine> engine, asio::any_io_executor executor)
@@ -304,7 +304,7 @@ class pulled_watch_stream final : public watch_stream, public pulled_watch {
       if (cancelled_ || ended_) {
         code = asio::error::operation_aborted;
       } else {
-        // The last batch stays, for each further call.
+        // The batch with the error stays queued, so that every later call receives it.
         batch = batches_.front().error ? batches_.front() : pop();
         code = batch.error.code;
       }

@@ -13,14 +13,14 @@
 
 namespace confman::detail::service {
 
-// Smaller requests and answers pass whatever the others have: a client with large ones shuts nobody out.
+// Smaller requests and answers ignore the shared limits, so a client with large ones cannot lock others out.
 inline constexpr std::size_t small_request_bytes = 4096;
 inline constexpr std::size_t small_answer_bytes = 16384;
-// While answers have no room, a connection on which so many requests wait isn't read: each may end up held.
+// While answer memory is full, a connection with this many pending requests is not read: each may be held.
 inline constexpr std::size_t few_requests = 8;
-// A client has to send or take so much in options.clients.stall_timeout, or all that there is.
+// A client must transfer this much, or all that is pending, within options.clients.stall_timeout.
 inline constexpr std::size_t progress_bytes = std::size_t{256} << 10;
-// The same while others lack the room that it holds.
+// This replaces stall_timeout while other clients need the memory that the connection holds.
 inline constexpr std::chrono::seconds timeout_when_full{1};
 
 [[nodiscard]] inline std::string in_words(const char* option, std::chrono::milliseconds time) {
@@ -58,10 +58,10 @@ CONFMAN_DECL void connection::begin(native_socket descriptor) {
     std::error_code gone;
     peer_ = stream_.socket().remote_endpoint(gone);
     if (gone) return close();
-    // The deadlines are this class's; the kernel's come later.
+    // This class enforces the deadlines, so the kernel's timeout is set to expire later.
     const client_access& bounds = home.settings.clients;
     detail::tune_socket(stream_.socket(), 2 * std::max(bounds.idle_timeout, bounds.stall_timeout));
-    // A client that says nothing takes no handshake's place.
+    // A silent client must not occupy a handshake slot.
     stream_.async_wait_readable([self = shared_from_this()](std::error_code error) {
       self->guard([&] {
         if (error) return self->close();
@@ -182,7 +182,7 @@ CONFMAN_DECL void connection::read() {
   const auto head = reader_.head();
   if (head && reader_.complete()) return;
   readable_ = false;
-  // Little at a time, since what can't be served at once has to be kept; but all of a large request.
+  // Reads are small, because unserved bytes must be buffered. Only a large request is read in full.
   const std::size_t missing = head ? frame_header_bytes + head->bytes - reader_.buffered() : 0;
   const std::span<char> into = home.scratch();
   const std::size_t most = std::clamp(missing, small_request_bytes, into.size());
@@ -228,7 +228,7 @@ CONFMAN_DECL bool connection::serve_request() {
   return true;
 }
 
-// Asked again as the request arrives: only bytes that are there count, so announcing much reserves nothing.
+// This runs repeatedly as a request arrives. Only received bytes count, so a large header reserves nothing.
 CONFMAN_DECL failure connection::admit(const request_reader::request_head& head) {
   if (head.bytes <= small_request_bytes) return {};
   if (state_ == state::greeting) return not_a_hello();
@@ -304,7 +304,7 @@ CONFMAN_DECL void connection::refuse(std::uint64_t id, failure why) {
   send({id, true, std::move(why), {}});
 }
 
-// One piece in a turn. Each that the kernel takes is progress.
+// Writes one chunk per turn. Each chunk that the kernel accepts counts as progress.
 CONFMAN_DECL void connection::write() {
   if (writing_ || state_ == state::closed) return;
   if (sending_.empty()) sending_.swap(next_);
@@ -320,7 +320,7 @@ CONFMAN_DECL void connection::write() {
                         self->guard([&] {
                           if (failed) return self->close();
                           self->wrote(size);
-                          self->heard_at_ = self->wrote_at_;  // it may not have been listened to meanwhile
+                          self->heard_at_ = self->wrote_at_;  // Reading may have been paused.
                           self->wake();
                         });
                       });
@@ -418,7 +418,7 @@ CONFMAN_DECL void connection::dismiss(const failure& why) {
   since_ = clock::now();
   drop_tasks();
   held_.clear();
-  // The stream's and the deadlines' sentences are about "it".
+  // The messages of the stream and of the deadlines call the client "it".
   const std::string subject = why.what.starts_with("it") ? "the member disconnected this client: " : "";
   if (stream_.writable()) protocol::append_answer(next_, {0, true, {why.code, subject + why.what}, {}});
   reader_ = {};  // last: `why` may be its error
@@ -430,7 +430,7 @@ CONFMAN_DECL void connection::finish() {
   guard([this] {
     dismiss(has_stopped(home));
     write();
-    write();  // what stood behind that
+    write();  // This sends next_, if sending_ was not empty.
   });
   close();
 }

@@ -1,4 +1,4 @@
-// Answers that come in pages: lists, histories, differences, backups.
+// These handlers serve the paged requests: lists, histories, diffs and backups.
 #pragma once
 
 #include <algorithm>

@@ -1,4 +1,4 @@
-// Locks that the member holds for its clients.
+// These handlers acquire and renew the locks that a member holds for its clients.
 #pragma once
 
 #include <algorithm>

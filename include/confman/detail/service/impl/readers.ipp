@@ -1,4 +1,4 @@
-// Feeds and gossip, at a member's port and at a relay's.
+// These handlers serve feeds and gossip, on both members and relays.
 #pragma once
 
 #include <asio/steady_timer.hpp>
@@ -24,7 +24,7 @@ class feed_server::fed_reader final : public task {
   }
   ~fed_reader() override {
     feeds_.links_.erase(link);
-    // Later: a connection may end while the desk answers it.
+    // This is posted, because a connection may end while the feed server answers it.
     (void)detail::post_to_application(feeds_.executor_, [weak = feeds_.weak_from_this(), gone = link] {
       if (const auto feeds = weak.lock(); feeds && !feeds->finished_) feeds->on_gone(gone);
     });
@@ -84,7 +84,7 @@ class member_feed_server final : public feed_server, private readers::member_own
   }
 
  private:
-  // A handler that does `work` unless the desk has ended, and then sets the timer.
+  // Returns a handler that runs `work` and then sets the timer, unless the feed server has finished.
   template <class Work>
   [[nodiscard]] std::function<void()> guarded(Work work) {
     return [weak = weak_from_this(), work] {

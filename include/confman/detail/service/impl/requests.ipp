@@ -1,4 +1,4 @@
-// Rights, the requests that are answered at once, and those of administrators.
+// This file authorizes and dispatches requests, and handles the immediate and the administrative ones.
 #pragma once
 
 #include <algorithm>

@@ -1,4 +1,4 @@
-// Watches of clients.
+// This handler serves the watches of clients.
 #pragma once
 
 #include <algorithm>

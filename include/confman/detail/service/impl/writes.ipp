@@ -1,4 +1,4 @@
-// Writes, transactions and sessions of clients, and how they come to bear the client's name.
+// These handlers serve clients' writes, transactions and sessions, and record the client as the actor.
 #pragma once
 
 #include <algorithm>
