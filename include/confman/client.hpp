@@ -60,13 +60,13 @@ struct command_line;
 // there, or throws failure_exception if you omit that argument. The other blocking forms return their error.
 //
 // Errors: every call can fail with one of these codes, and then has had no effect.
-//   unreachable, no_leader, busy   No member could serve the call within request_timeout. Calls fail at once
-//                                  while all circuit breakers are open, and with busy at a max_pending_*
-//                                  limit.
+//   unreachable, no_leader, busy   No member could serve the call within request_timeout. It fails at once if
+//                                  all circuit breakers are open, and with busy at a max_pending_* limit.
 //   timed_out                      A member accepted a read, but did not answer in time.
-//   not_allowed, bad_certificate, tls_mismatch, wrong_cluster, protocol_mismatch, bad_frame (no member
-//   listens at the address), bad_address, bad_option (see validate())
-//                                  The call fails at once, because the configuration must be corrected.
+//   not_allowed, bad_certificate,  These configuration errors fail the call at once. bad_frame means that
+//   tls_mismatch, wrong_cluster,   the program at the address is not a member. validate() explains
+//   protocol_mismatch, bad_frame,  bad_address and bad_option.
+//   bad_address, bad_option
 //   stopped, process_forked        The client was destroyed, or belongs to the parent process.
 // Only outcome_unknown and operation_aborted leave it open whether a change took effect.
 class client {

@@ -217,8 +217,7 @@ struct hello {
 struct ping {
   using answer_type = pong;
 };
-// `more` and `cancel` carry the id of the request that they refer to, and get no answer. Unknown ids are
-// fine.
+// `more` and `cancel` carry the id of their request, and get no answer. The member ignores unknown ids.
 struct more {
   std::uint32_t answers = 1;
 };

@@ -133,8 +133,7 @@ class connection : public std::enable_shared_from_this<connection> {
   void remove(std::uint64_t id) { tasks_.erase(id); }
   CONFMAN_DECL void schedule(task& what);
 
-  // Runs `work` unless the connection is closed. An exception, such as bad_alloc, closes only this
-  // connection.
+  // Runs `work` unless the connection is closed. An exception (out of memory) closes only this connection.
   template <class Work>
   void guard(Work work) noexcept {
     if (state_ == state::closed) return;

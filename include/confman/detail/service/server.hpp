@@ -72,8 +72,7 @@ class time_share {
  private:
   static constexpr duration least_burst = std::chrono::milliseconds(10);
   static constexpr duration most_debt = std::chrono::milliseconds(250);
-  static constexpr duration longest_pause =
-      std::chrono::seconds(2);  // Leases and timeouts still need service.
+  static constexpr duration longest_pause = std::chrono::seconds(2);  // Leases must still be renewed.
   static constexpr duration window = std::chrono::milliseconds(100);
   static constexpr duration busy_lasts = std::chrono::seconds(1);
   static constexpr duration between_busy_writes = std::chrono::milliseconds(20);
@@ -274,8 +273,8 @@ class server {
   bool round_planned_ = false;
   bool ended_ = false;
   bool finished_ = false;
-  std::unordered_map<const connection*, std::shared_ptr<connection>>
-      connections_;  // They must be destroyed first.
+  // The connections come last, because they use the other fields.
+  std::unordered_map<const connection*, std::shared_ptr<connection>> connections_;
 };
 
 }  // namespace confman::detail::service
