@@ -19,5 +19,4 @@
 #include "confman/detail/settings/impl/settings.ipp"
 #include "confman/detail/settings/impl/settings_registry.ipp"
 #include "confman/detail/settings/impl/settings_survey.ipp"
-#include "confman/detail/settings/impl/settings_writes.ipp"
 #include "confman/detail/settings/impl/value_text.ipp"

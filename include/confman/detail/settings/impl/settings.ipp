@@ -13,7 +13,6 @@
 #include "confman/detail/platform/lost_threads.hpp"
 #include "confman/detail/settings/impl/settings_registry.ipp"
 #include "confman/detail/settings/impl/settings_survey.ipp"
-#include "confman/detail/settings/impl/settings_writes.ipp"
 #include "confman/detail/settings/setting_value.hpp"
 #include "confman/detail/settings/settings_source.hpp"
 #include "confman/settings/settings.hpp"

@@ -25,7 +25,6 @@
 namespace confman::detail {
 
 struct key_record;
-class followed_call;
 
 // The text of a check or an exception is shortened to this many bytes.
 inline constexpr std::size_t max_refusal_bytes = 1024;
