@@ -31,7 +31,7 @@ TEST_CASE("a reader gets the cluster's records as they are, and its watches each
   process& r = w.add_reader("r", options);
   w.run(20ms);
   REQUIRE(mirrors(r, m));
-  CHECK(r.core->status().caught_up);
+  CHECK(r.core->status().fresh_as_of.has_value());
   CHECK(r.core->status().depth == 1);
   CHECK(r.core->status().cluster.name == "test");
 

@@ -73,7 +73,6 @@ struct core_status {
   std::uint32_t depth = 0;  // 1: a member feeds this reader; 0: nobody does
   std::uint64_t revision = 0;
   bool from_disk = false;  // the state is the saved one, and no source has confirmed it
-  bool caught_up = false;  // the age is known, or was
   // The map has every write that had ended by then: the age is the time since. It never goes back.
   std::optional<instant> fresh_as_of;
   cluster_identity cluster;

@@ -387,7 +387,6 @@ CONFMAN_DECL core_status reader_core::status() const {
   }
   s.revision = mirror_.revision();
   s.from_disk = from_disk_;
-  s.caught_up = fresh_as_of_.has_value();
   s.fresh_as_of = fresh_as_of_;
   s.cluster = cluster_;
   s.readers = relay_ ? relay_->source.readers() : 0;
