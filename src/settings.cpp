@@ -17,6 +17,6 @@
 #include "confman/detail/settings/impl/json_value.ipp"
 #include "confman/detail/settings/impl/pins.ipp"
 #include "confman/detail/settings/impl/settings.ipp"
+#include "confman/detail/settings/impl/settings_queries.ipp"
 #include "confman/detail/settings/impl/settings_registry.ipp"
-#include "confman/detail/settings/impl/settings_survey.ipp"
 #include "confman/detail/settings/impl/value_text.ipp"

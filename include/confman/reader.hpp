@@ -207,6 +207,6 @@ class reader : private any_config_map {
 #include "confman/detail/node/reader/impl/reader.ipp"
 #include "confman/detail/node/reader/impl/reader_links.ipp"
 #include "confman/detail/node/reader/impl/reader_node.ipp"
-#include "confman/detail/node/reader/impl/reader_port.ipp"
 #include "confman/detail/node/reader/impl/reader_requests.ipp"
+#include "confman/detail/node/reader/impl/relay_port.ipp"
 #endif

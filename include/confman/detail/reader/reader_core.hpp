@@ -141,9 +141,9 @@ class reader_core {
     instant given_up{0};  // of a candidate
     instant expected{0};  // of a candidate: it is overdue from then on
     urgency need = urgency::if_room;
-    int patient = 1;       // see patient_
-    bool first = true;     // that request is the first of the link
-    bool overdue = false;  // of a candidate: another was asked in its place
+    int timeout_factor = 1;  // see timeout_factor_
+    bool first = true;       // that request is the first of the link
+    bool overdue = false;    // of a candidate: another was asked in its place
   };
   // Why this reader looks for a source, from the least pressing to the most.
   enum class reason : std::uint8_t { none, deep, crowded, stale, lost };
@@ -179,8 +179,8 @@ class reader_core {
   CONFMAN_DECL void ask(link& to, bool first, instant now);
   CONFMAN_DECL void learn_from(const link& from, const feed_answer& answer, instant now);
   [[nodiscard]] CONFMAN_DECL bool is_fresh(const feed_answer& answer) const noexcept;
-  [[nodiscard]] CONFMAN_DECL failure objection(const link& from, const feed_answer& answer,
-                                               instant now) const;
+  [[nodiscard]] CONFMAN_DECL failure check_answer(const link& from, const feed_answer& answer,
+                                                  instant now) const;
   CONFMAN_DECL void note(const failure& why);
   // The cluster.
   [[nodiscard]] CONFMAN_DECL bool is_configured(const std::string& address) const noexcept;
@@ -193,7 +193,7 @@ class reader_core {
   [[nodiscard]] CONFMAN_DECL bool is_better(const feed_answer& answer, instant now) const noexcept;
   CONFMAN_DECL void take_source(link from, const feed_answer& answer, instant now);
   [[nodiscard]] CONFMAN_DECL reason why_search(instant now) const noexcept;
-  CONFMAN_DECL void look_around(instant now);
+  CONFMAN_DECL void run_search(instant now);
   CONFMAN_DECL bool ask_another(bool nobody_pending, instant now);
   CONFMAN_DECL void end_round(instant now);
   CONFMAN_DECL void age_candidates(instant now);
@@ -205,13 +205,13 @@ class reader_core {
   // The rest, after each input.
   CONFMAN_DECL void settle(instant now);
   CONFMAN_DECL void start_from_disk(instant now);
-  CONFMAN_DECL void keep_house(instant now);
+  CONFMAN_DECL void collect_and_save(instant now);
   CONFMAN_DECL void run_relay(instant now);
   CONFMAN_DECL void run_gossip(instant now);
   [[nodiscard]] CONFMAN_DECL gossip::source offer() const;
   [[nodiscard]] CONFMAN_DECL std::vector<gossip::source> others(std::string_view prefix);
   [[nodiscard]] CONFMAN_DECL bool unsaved() const noexcept;
-  [[nodiscard]] CONFMAN_DECL duration about(duration time);
+  [[nodiscard]] CONFMAN_DECL duration jittered(duration time);
 
   core_options options_;
   reader_owner& owner_;
@@ -236,7 +236,7 @@ class reader_core {
   source_news news_;
   bool silent_ = false;  // the source is suspect, and stays until another one answers
   bool ever_fed_ = false;
-  int patient_ = 1;  // the patience with candidates is so many times that of the options
+  int timeout_factor_ = 1;  // the patience with candidates is so many times that of the options
   std::vector<link> candidates_;
   search search_;
   std::uint64_t last_number_ = 0;  // of links and requests

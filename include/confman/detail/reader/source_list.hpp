@@ -18,7 +18,7 @@ class source_list {
  public:
   static constexpr std::size_t max_relays = 24, max_members = 16;
 
-  struct wish {
+  struct criteria {
     bool for_relay = false;             // relays want the top of the tree, and count on others making room
     bool members_first = false;         // otherwise they come after the relays
     bool needs_room = false;            // only sources that are not known to be full
@@ -32,7 +32,7 @@ class source_list {
   // Depth 0 is a member.
   CONFMAN_DECL void learn(const gossip::source& heard);
   // The best one now; of equals, any.
-  [[nodiscard]] CONFMAN_DECL std::optional<std::string> pick(const wish& wanted, instant now);
+  [[nodiscard]] CONFMAN_DECL std::optional<std::string> pick(const criteria& wanted, instant now);
 
   // The outcomes of asking a source.
   CONFMAN_DECL void answered(std::string_view address, std::uint32_t depth);
@@ -40,7 +40,7 @@ class source_list {
   // The same, guessed without asking.
   CONFMAN_DECL void is_full(std::string_view address, instant now);
   // It isn't asked again until then.
-  CONFMAN_DECL void rest(std::string_view address, instant until);
+  CONFMAN_DECL void back_off(std::string_view address, instant until);
   // It can't be reached, or won't ever do: it rests, and is the first to be dropped.
   CONFMAN_DECL void failed(std::string_view address, instant until);
 
@@ -57,13 +57,13 @@ class source_list {
     bool given = false;  // by the options
     bool failed = false;
     std::uint64_t heard = 0;  // larger for newer ones
-    instant rests_until = instant::min();
+    instant backoff_until = instant::min();
     urgency takes = urgency::if_room;  // the least that it accepts
     instant takes_until = instant::min();
   };
 
   [[nodiscard]] CONFMAN_DECL entry* find(std::string_view address) noexcept;
-  [[nodiscard]] CONFMAN_DECL static std::optional<unsigned> rank(const entry& e, const wish& wanted,
+  [[nodiscard]] CONFMAN_DECL static std::optional<unsigned> rank(const entry& e, const criteria& wanted,
                                                                  instant now);
 
   std::vector<entry> entries_;

@@ -37,12 +37,12 @@ class reader_links final : public member_link::listener, public std::enable_shar
   CONFMAN_DECL void dial(readers::link_id source, const std::string& address);
   CONFMAN_DECL void ask(readers::link_id source, const readers::feed_request& what);
   CONFMAN_DECL void close(readers::link_id source);
-  CONFMAN_DECL void tell(const gossip::envelope& what);
+  CONFMAN_DECL void send_gossip(const gossip::envelope& what);
 
   // Closes connections for gossip that are silent or unused. Call it about once a second.
-  CONFMAN_DECL void tidy();
+  CONFMAN_DECL void close_idle();
   // Whether gossip waits for an answer.
-  [[nodiscard]] CONFMAN_DECL bool gossips() const noexcept;
+  [[nodiscard]] CONFMAN_DECL bool gossip_pending() const noexcept;
   CONFMAN_DECL void stop();
 
  private:

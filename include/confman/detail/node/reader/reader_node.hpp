@@ -19,8 +19,8 @@
 #include "confman/detail/async/mailbox.hpp"
 #include "confman/detail/node/any_node.hpp"
 #include "confman/detail/node/reader/reader_links.hpp"
-#include "confman/detail/node/reader/reader_port.hpp"
 #include "confman/detail/node/reader/reader_requests.hpp"
+#include "confman/detail/node/reader/relay_port.hpp"
 #include "confman/detail/reader/reader_core.hpp"
 #include "confman/options.hpp"
 
@@ -100,7 +100,7 @@ class reader_node final : private reader_with_core,
   void dial(readers::link_id source, const std::string& address) override { links_->dial(source, address); }
   void ask(readers::link_id source, readers::feed_request&& what) override { links_->ask(source, what); }
   void close(readers::link_id source) override { links_->close(source); }
-  void gossip(confman::detail::gossip::envelope&& what) override { links_->tell(what); }
+  void gossip(confman::detail::gossip::envelope&& what) override { links_->send_gossip(what); }
   CONFMAN_DECL void answer(readers::link_id reader, readers::feed_answer&& what) override;
   CONFMAN_DECL void hang_up(readers::link_id reader) override;
   CONFMAN_DECL void save(readers::state_to_save&& what) override;

@@ -33,7 +33,7 @@ class reader_requests {
  public:
   using instant = readers::instant;
 
-  // `answered`: look() has work. `refused`: a sentence that the operation's code can't carry.
+  // `answered`: complete_due() has work. `refused`: a sentence that the operation's code can't carry.
   CONFMAN_DECL reader_requests(const asio::io_context::executor_type& queue, client& members,
                                const map_reader& map, const reader_options& o, std::function<void()> answered,
                                std::function<void(const failure&)> refused);
@@ -47,7 +47,7 @@ class reader_requests {
 
   // Completes what the map now allows, and what is late. Returns when it has to be called again at the
   // latest.
-  [[nodiscard]] CONFMAN_DECL instant look(std::optional<instant> fresh_as_of, instant now);
+  [[nodiscard]] CONFMAN_DECL instant complete_due(std::optional<instant> fresh_as_of, instant now);
   // Completes all. The client's answers are ignored from now on.
   CONFMAN_DECL void end();
 
@@ -67,9 +67,9 @@ class reader_requests {
 
   [[nodiscard]] CONFMAN_DECL failure send(write_operation& write, const command_view& command);
   CONFMAN_DECL void written(std::int64_t number, std::error_code code, const apply_result& outcome);
-  [[nodiscard]] CONFMAN_DECL std::string sentence_for(std::error_code code);
+  [[nodiscard]] CONFMAN_DECL std::string message_for(std::error_code code);
   [[nodiscard]] CONFMAN_DECL bool full() const noexcept;
-  CONFMAN_DECL void end_late_ones(instant now);
+  CONFMAN_DECL void expire_overdue(instant now);
 
   const asio::io_context::executor_type queue_;
   client& members_;

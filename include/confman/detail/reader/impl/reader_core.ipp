@@ -102,7 +102,7 @@ CONFMAN_DECL void reader_core::ask(link& to, bool first, instant now) {
     // A reader must know of other sources before it needs one.
     const bool soon = news_.crowded || known_sources_.relays() < source_list::max_relays / 3;
     request.wants_others = true;
-    next_sample_ = now + about(options_.heartbeat * (soon ? 5 : 25));
+    next_sample_ = now + jittered(options_.heartbeat * (soon ? 5 : 25));
   }
   to.asked = now;
   to.first = first;
@@ -112,13 +112,13 @@ CONFMAN_DECL void reader_core::ask(link& to, bool first, instant now) {
 CONFMAN_DECL void reader_core::hear_source(const feed_answer& answer, instant now) {
   link& from = *source_;
   learn_from(from, answer, now);
-  failure failed = objection(from, answer, now);
+  failure failed = check_answer(from, answer, now);
   if (!failed) failed = take_page(answer, now);
   if (failed) {
     // A source that has sent wrong keys will probably do so again, and each try may cost a whole state.
-    known_sources_.rest(from.address, now + options_.heartbeat * (failed.code == errc::busy ? 2 : 25));
+    known_sources_.back_off(from.address, now + options_.heartbeat * (failed.code == errc::busy ? 2 : 25));
     // Any other source has as many keys.
-    if (failed.code == errc::state_full) next_search_ = now + about(300 * options_.heartbeat);
+    if (failed.code == errc::state_full) next_search_ = now + jittered(300 * options_.heartbeat);
     return lose_source(failed, true);
   }
   if (!from.first) observe(from, answer, now);
@@ -216,7 +216,7 @@ CONFMAN_DECL void reader_core::learn_from(const link& from, const feed_answer& a
     if (!other.covers(options_.prefix) || other.address == options_.address) continue;
     known_sources_.learn(other);
     if (search_.why == reason::crowded && other.room != 0 && search_.resumes > now + 8 * options_.heartbeat)
-      search_.resumes = now + about(5 * options_.heartbeat);
+      search_.resumes = now + jittered(5 * options_.heartbeat);
   }
   if (relay_ && !answer.others.empty()) relay_->learnt = true;
 }
@@ -228,7 +228,8 @@ CONFMAN_DECL bool reader_core::is_fresh(const feed_answer& answer) const noexcep
   return answer.age_us && *answer.age_us <= heartbeat * (5 + 3 * answer.path.size());
 }
 
-CONFMAN_DECL failure reader_core::objection(const link& from, const feed_answer& answer, instant now) const {
+CONFMAN_DECL failure reader_core::check_answer(const link& from, const feed_answer& answer,
+                                               instant now) const {
   const auto refused = [&](std::error_code code, const std::string& why) {
     return failure(code, "the source " + from.address + " " + why);
   };
@@ -325,9 +326,9 @@ CONFMAN_DECL void reader_core::on_time(instant now) {
 CONFMAN_DECL void reader_core::settle(instant now) {
   const bool may_start = saved_ && (!source_ || silent_);
   if (may_start && now >= started_ + options_.first_timeout) start_from_disk(now);
-  look_around(now);
+  run_search(now);
   if (relay_) run_relay(now);
-  keep_house(now);
+  collect_and_save(now);
   due_ = std::min({silent_at(), search_due(now), next_collect_});
   if (saved_ && may_start) due_ = std::min(due_, started_ + options_.first_timeout);
   if (!saving_ && unsaved()) due_ = std::min(due_, next_save_);
@@ -358,7 +359,7 @@ CONFMAN_DECL bool reader_core::unsaved() const noexcept {
   return options_.save_every && mirror_.revision() != 0 && saved_hash_ != mirror_.hash();
 }
 
-CONFMAN_DECL void reader_core::keep_house(instant now) {
+CONFMAN_DECL void reader_core::collect_and_save(instant now) {
   if (now >= next_collect_) {
     const std::optional<duration> again = mirror_.collect();
     next_collect_ = again ? now + *again : instant::max();
@@ -395,7 +396,7 @@ CONFMAN_DECL core_status reader_core::status() const {
 }
 
 // Between half and one and a half of it, so that readers that began together don't stay in step.
-CONFMAN_DECL duration reader_core::about(duration time) {
+CONFMAN_DECL duration reader_core::jittered(duration time) {
   return time / 2 +
          duration(static_cast<duration::rep>(random_.below(static_cast<std::uint64_t>(time.count()))));
 }

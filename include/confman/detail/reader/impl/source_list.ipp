@@ -46,9 +46,9 @@ CONFMAN_DECL void source_list::learn(const gossip::source& heard) {
 }
 
 // The lower, the better.
-CONFMAN_DECL std::optional<unsigned> source_list::rank(const entry& e, const wish& wanted, instant now) {
+CONFMAN_DECL std::optional<unsigned> source_list::rank(const entry& e, const criteria& wanted, instant now) {
   const bool member = e.depth == 0;
-  if (now < e.rests_until || (now < e.takes_until && wanted.need < e.takes) || e.depth > wanted.deepest)
+  if (now < e.backoff_until || (now < e.takes_until && wanted.need < e.takes) || e.depth > wanted.deepest)
     return std::nullopt;
   if (wanted.needs_room && !member && (e.failed || (!e.has_room && !wanted.for_relay))) return std::nullopt;
   if (std::find(wanted.but.begin(), wanted.but.end(), e.address) != wanted.but.end()) return std::nullopt;
@@ -62,7 +62,7 @@ CONFMAN_DECL std::optional<unsigned> source_list::rank(const entry& e, const wis
   return last + depth + (e.has_room ? 0 : wanted.need == urgency::if_room ? 3 * step : step);
 }
 
-CONFMAN_DECL std::optional<std::string> source_list::pick(const wish& wanted, instant now) {
+CONFMAN_DECL std::optional<std::string> source_list::pick(const criteria& wanted, instant now) {
   const entry* best = nullptr;
   unsigned best_rank = 0;
   std::uint64_t equals = 0;
@@ -90,7 +90,7 @@ CONFMAN_DECL void source_list::was_full(std::string_view address, urgency asked,
   e->has_room = false;
   e->takes = leads ? urgency::last_resort : urgency::insisting;
   e->takes_until = now + std::chrono::seconds(leads ? 60 : 5);
-  if (asked >= e->takes) e->rests_until = now + std::chrono::seconds(1);
+  if (asked >= e->takes) e->backoff_until = now + std::chrono::seconds(1);
 }
 
 CONFMAN_DECL void source_list::is_full(std::string_view address, instant now) {
@@ -98,8 +98,8 @@ CONFMAN_DECL void source_list::is_full(std::string_view address, instant now) {
     was_full(address, urgency::if_room, false, now);
 }
 
-CONFMAN_DECL void source_list::rest(std::string_view address, instant until) {
-  if (entry* const e = find(address)) e->rests_until = std::max(e->rests_until, until);
+CONFMAN_DECL void source_list::back_off(std::string_view address, instant until) {
+  if (entry* const e = find(address)) e->backoff_until = std::max(e->backoff_until, until);
 }
 
 CONFMAN_DECL void source_list::failed(std::string_view address, instant until) {
@@ -107,7 +107,7 @@ CONFMAN_DECL void source_list::failed(std::string_view address, instant until) {
   if (e == nullptr) return;
   e->failed = true;
   // Others go on naming a dead relay until the gossip has buried it.
-  rest(address, e->given || e->depth == 0 ? until : until + std::chrono::seconds(5));
+  back_off(address, e->given || e->depth == 0 ? until : until + std::chrono::seconds(5));
 }
 
 CONFMAN_DECL std::vector<std::string> source_list::members() const {

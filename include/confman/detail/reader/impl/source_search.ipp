@@ -32,12 +32,12 @@ CONFMAN_DECL int reader_core::slowness() const noexcept {
   return static_cast<int>(std::clamp<duration::rep>(silence_.limit() / (options_.heartbeat * 5 / 2), 1, 4));
 }
 
-CONFMAN_DECL void reader_core::look_around(instant now) {
+CONFMAN_DECL void reader_core::run_search(instant now) {
   if (const reason why = why_search(now); why != search_.why) {
     search_ = {why, 0, 0, now};
     // All readers of a source see these at the same time, and a stale relay is itself looking.
     if (why == reason::crowded || (why == reason::stale && !news_.path.empty()))
-      search_.resumes += about(5 * options_.heartbeat);
+      search_.resumes += jittered(5 * options_.heartbeat);
     if (why == reason::none) dismiss_candidates(now);
   }
   if (search_.why == reason::none) return;
@@ -69,7 +69,7 @@ CONFMAN_DECL void reader_core::age_candidates(instant now) {
           "the source " + c->address + " doesn't answer: check that it runs and can be reached"});
     // If its queue is longer than the patience, asking again would only keep it so: for all readers, for
     // ever.
-    patient_ = std::max(patient_, std::min(2 * c->patient, 4));
+    timeout_factor_ = std::max(timeout_factor_, std::min(2 * c->timeout_factor, 4));
     known_sources_.failed(c->address, now);
     owner_.close(c->id);
     c = candidates_.erase(c);
@@ -87,7 +87,7 @@ CONFMAN_DECL bool reader_core::ask_another(bool nobody_pending, instant now) {
                        : ever_fed_ || search_.rounds >= 2 ? urgency::last_resort
                        : search_.rounds == 1              ? urgency::insisting
                                                           : urgency::if_room;
-  source_list::wish wanted;
+  source_list::criteria wanted;
   if ((lost && ever_fed_) || (on_its_own && search_.rounds != 0)) wanted.need = urgency::insisting;
   if (on_its_own && search_.rounds >= 2 && search_.asked + 1 == asks_in_a_round()) wanted.need = most;
   wanted.for_relay = relay_ != nullptr;
@@ -109,9 +109,9 @@ CONFMAN_DECL bool reader_core::ask_another(bool nobody_pending, instant now) {
   const int doubled = 1 << std::min<std::size_t>(candidates_.size() / 2, 3);
   link& to = candidates_.emplace_back();
   to.expected = now + std::min(options_.heartbeat * 3 / 4 * doubled * slowness(), options_.timeout);
-  to.patient = patient_;
-  to.given_up = now + options_.timeout * patient_ +
-                (patient_ == 1 ? duration(0) : about(options_.timeout) - options_.timeout);
+  to.timeout_factor = timeout_factor_;
+  to.given_up = now + options_.timeout * timeout_factor_ +
+                (timeout_factor_ == 1 ? duration(0) : jittered(options_.timeout) - options_.timeout);
   to.id = ++last_number_;
   to.address = *std::move(address);
   to.need = wanted.need;
@@ -125,11 +125,11 @@ CONFMAN_DECL void reader_core::end_round(instant now) {
   const int doubled = 1 << std::min(search_.rounds++, 8u);
   search_.asked = 0;
   search_.resumes =
-      now + slowness() * about(search_.why == reason::lost    ? heartbeat * std::min(doubled, 20) / 2
-                               : search_.why == reason::stale ? heartbeat * std::min(5 * doubled, 25)
-                                                              : heartbeat * std::min(5 * doubled, 300));
+      now + slowness() * jittered(search_.why == reason::lost    ? heartbeat * std::min(doubled, 20) / 2
+                                  : search_.why == reason::stale ? heartbeat * std::min(5 * doubled, 25)
+                                                                 : heartbeat * std::min(5 * doubled, 300));
   if (search_.why == reason::deep) {
-    next_climb_ = now + about(25 * heartbeat);
+    next_climb_ = now + jittered(25 * heartbeat);
     search_ = {};
     dismiss_candidates(now);
   }
@@ -168,9 +168,9 @@ CONFMAN_DECL instant reader_core::search_due(instant now) const noexcept {
 CONFMAN_DECL void reader_core::hear_candidate(link from, const feed_answer& answer, instant now) {
   pin(from, answer);
   learn_from(from, answer, now);
-  if (!from.overdue) patient_ = 1;
+  if (!from.overdue) timeout_factor_ = 1;
   if (from.overdue) observe(from, answer, now);  // else most of the time was that of connecting
-  const failure refused = objection(from, answer, now);
+  const failure refused = check_answer(from, answer, now);
   if (!refused && is_better(answer, now)) return take_source(std::move(from), answer, now);
   owner_.close(from.id);
   if (refused && refused.code != errc::busy)
@@ -178,7 +178,7 @@ CONFMAN_DECL void reader_core::hear_candidate(link from, const feed_answer& answ
   else if (answer.said == verdict::full || answer.said == verdict::leads)
     known_sources_.was_full(from.address, from.need, answer.said == verdict::leads, now);
   else
-    known_sources_.rest(from.address, now + options_.heartbeat);
+    known_sources_.back_off(from.address, now + options_.heartbeat);
   // Where one member is full, the others are, too, and one of them leads. A plain reader spares them.
   if (answer.said == verdict::full && answer.path.empty() && !relay_ && known_sources_.relays() != 0)
     for (const std::string& member : known_sources_.members()) known_sources_.is_full(member, now);
@@ -206,14 +206,14 @@ CONFMAN_DECL void reader_core::take_source(link from, const feed_answer& answer,
     known_sources_.failed(source_->address, now);
     lose_source({errc::timed_out, "the source " + source_->address + " has stopped responding"}, true);
   } else if (source_) {
-    known_sources_.rest(source_->address, now + 5 * options_.heartbeat);
+    known_sources_.back_off(source_->address, now + 5 * options_.heartbeat);
     owner_.close(source_->id);
   }
   dismiss_candidates(now);
   mirror_.abandon();
   source_ = std::move(from);
-  next_climb_ = now + about(25 * options_.heartbeat);
-  next_sample_ = now + about(5 * options_.heartbeat);
+  next_climb_ = now + jittered(25 * options_.heartbeat);
+  next_sample_ = now + jittered(5 * options_.heartbeat);
   if (relay_) relay_->moved = true;
   hear_source(answer, now);
   if (!source_) return;

@@ -11,8 +11,8 @@
 #include "confman/api/map/limits.hpp"
 #include "confman/detail/platform/fork_mark.hpp"
 #include "confman/detail/platform/lost_threads.hpp"
+#include "confman/detail/settings/impl/settings_queries.ipp"
 #include "confman/detail/settings/impl/settings_registry.ipp"
-#include "confman/detail/settings/impl/settings_survey.ipp"
 #include "confman/detail/settings/setting_value.hpp"
 #include "confman/detail/settings/settings_source.hpp"
 #include "confman/settings/settings.hpp"
@@ -22,12 +22,12 @@ namespace confman {
 
 namespace detail {
 
-CONFMAN_DECL std::recursive_mutex& mutex_of_books() {
+CONFMAN_DECL std::recursive_mutex& registry_mutex() {
   static std::recursive_mutex* const own = [] {
     keep_pins_in_forks();
-    call_around_forks([] { mutex_of_books().lock(); }, [] { mutex_of_books().unlock(); },
+    call_around_forks([] { registry_mutex().lock(); }, [] { registry_mutex().unlock(); },
                       // The thread has another id in the child, and can't unlock what it has locked here.
-                      [] { ::new (&mutex_of_books()) std::recursive_mutex; });
+                      [] { ::new (&registry_mutex()) std::recursive_mutex; });
     return new std::recursive_mutex;
   }();
   return *own;

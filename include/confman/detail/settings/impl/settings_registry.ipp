@@ -144,7 +144,7 @@ class followed_call {
 };
 
 // Of all books: one, so that a fork can wait for it, and the child finds their contents whole.
-[[nodiscard, CONFMAN_SHARED]] CONFMAN_DECL std::recursive_mutex& mutex_of_books();
+[[nodiscard, CONFMAN_SHARED]] CONFMAN_DECL std::recursive_mutex& registry_mutex();
 
 // Thread safety: any thread. Followers are called without the lock. It may be taken again by the thread that
 // has it: the user's functions that read and check a value may make settings of their own.
@@ -221,7 +221,7 @@ class settings_registry : public std::enable_shared_from_this<settings_registry>
   CONFMAN_DECL void show(kept_value& value, calls& to_call);
 
   const bool lasting_;
-  std::recursive_mutex& mutex_ = mutex_of_books();  // guards everything below
+  std::recursive_mutex& mutex_ = registry_mutex();  // guards everything below
   std::unordered_map<std::string_view, std::shared_ptr<key_record>>
       records_;                           // the keys stand in the records
   std::unordered_set<std::string> told_;  // to the source

@@ -38,13 +38,13 @@ namespace detail {
 
 // The options that a reader shares with a member are judged by the member's rules.
 [[nodiscard]] inline failure validate_as_member(const reader_options& o) {
-  options stand_in = as_map_options(o);
-  stand_in.self = 1;
-  stand_in.members = {{1, "127.0.0.1:1"}};
-  stand_in.directory = o.directory.empty() ? "-" : o.directory;
-  stand_in.request_timeout = options().request_timeout;
-  if (std::exchange(stand_in.tls, nullptr) && !stand_in.clients.plain) stand_in.clients.plain.emplace();
-  failure wrong = validate(stand_in);
+  options as_member = as_map_options(o);
+  as_member.self = 1;
+  as_member.members = {{1, "127.0.0.1:1"}};
+  as_member.directory = o.directory.empty() ? "-" : o.directory;
+  as_member.request_timeout = options().request_timeout;
+  if (std::exchange(as_member.tls, nullptr) && !as_member.clients.plain) as_member.clients.plain.emplace();
+  failure wrong = validate(as_member);
   for (std::size_t at = 0; (at = wrong.what.find("options.", at)) != std::string::npos; at += 8)
     wrong.what.insert(at, "reader_");
   return wrong;

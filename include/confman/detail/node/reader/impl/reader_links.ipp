@@ -86,7 +86,7 @@ CONFMAN_DECL void reader_links::close(readers::link_id source) {
   if (const auto found = find(source); found != peers_.end()) drop(found);
 }
 
-CONFMAN_DECL void reader_links::tell(const gossip::envelope& what) {
+CONFMAN_DECL void reader_links::send_gossip(const gossip::envelope& what) {
   peer* to = nullptr;
   for (const auto& [link, each] : peers_)
     if (each->source == 0 && each->whom.address == what.to) to = each.get();
@@ -142,13 +142,13 @@ CONFMAN_DECL void reader_links::on_lost(member_link& which, failure why) {
   source != 0 ? to_->on_lost(source, why) : to_->on_gossip_answer(nullptr);
 }
 
-CONFMAN_DECL void reader_links::tidy() {
+CONFMAN_DECL void reader_links::close_idle() {
   const client_time old = std::chrono::steady_clock::now() - gossip_link_lasts;
   for (auto each = peers_.begin(); each != peers_.end();)
     each = each->second->source == 0 && each->second->heard_at < old ? drop(each) : std::next(each);
 }
 
-CONFMAN_DECL bool reader_links::gossips() const noexcept {
+CONFMAN_DECL bool reader_links::gossip_pending() const noexcept {
   return std::any_of(peers_.begin(), peers_.end(), [](const auto& each) {
     return each.second->source == 0 && each.second->link->requests() != 0;
   });

@@ -289,7 +289,7 @@ CONFMAN_DECL std::size_t reader_node::take_requests() {
 CONFMAN_DECL void reader_node::settle() {
   const readers::instant now = service::feed_time();
   if (state_ == state::leaving)
-    return links_->gossips() && now < leaves_by_ ? wake_by(leaves_by_, now) : begin_stop({});
+    return links_->gossip_pending() && now < leaves_by_ ? wake_by(leaves_by_, now) : begin_stop({});
   if (!running()) return;
   pin_client();
   readers::core_status seen = core_.status();
@@ -308,7 +308,7 @@ CONFMAN_DECL void reader_node::settle() {
   const bool will_do = seen.fresh_as_of >= started_at_ || (now >= anything_from && seen.revision != 0);
   if (will_do && !ready()) ready_.set_ready();
   if (!ready() && now < anything_from) wake_by(anything_from, now);
-  wake_by(waiting_.look(ready() ? seen.fresh_as_of : std::nullopt, now), now);
+  wake_by(waiting_.complete_due(ready() ? seen.fresh_as_of : std::nullopt, now), now);
   wake_by(core_.next_time(), now);
 }
 
@@ -327,7 +327,7 @@ CONFMAN_DECL void reader_node::wake_by(readers::instant due, readers::instant no
     if (replaced || state_ == state::stopped) return;
     timer_due_ = readers::instant::max();
     if (running()) core_.on_time(service::feed_time());
-    links_->tidy();
+    links_->close_idle();
     settle();
   });
 }

@@ -121,7 +121,7 @@ CONFMAN_DECL void reader_requests::written(std::int64_t number, std::error_code 
   one.outcome = outcome;
   // After compare_failed, too, the caller wants to read what was faster.
   if (code && code != errc::compare_failed) {
-    one.write->why = sentence_for(code);
+    one.write->why = message_for(code);
     return one.complete({});
   }
   if (!one.held_here) return one.complete({});
@@ -130,7 +130,7 @@ CONFMAN_DECL void reader_requests::written(std::int64_t number, std::error_code 
   answered_();
 }
 
-CONFMAN_DECL std::string reader_requests::sentence_for(std::error_code code) {
+CONFMAN_DECL std::string reader_requests::message_for(std::error_code code) {
   const failure last = members_.last_failure();
   if (last.code != code) return {};
   if (needs_a_person(code)) refused_(last);
@@ -156,7 +156,7 @@ CONFMAN_DECL void reader_requests::accept(read_operation& read, readers::duratio
 
 // --- time, and the end
 
-CONFMAN_DECL readers::instant reader_requests::look(std::optional<instant> fresh_as_of, instant now) {
+CONFMAN_DECL readers::instant reader_requests::complete_due(std::optional<instant> fresh_as_of, instant now) {
   const auto complete = [](waiters& all, waiters::iterator from, waiters::iterator to) {
     while (from != to) all.extract(from++).mapped().complete({});
   };
@@ -166,11 +166,11 @@ CONFMAN_DECL readers::instant reader_requests::look(std::optional<instant> fresh
   }
   if (for_time_.empty() && for_revision_.empty()) return instant::max();
   complete(for_revision_, for_revision_.begin(), for_revision_.upper_bound(order_of(map_.revision())));
-  if (now >= sweep_at_) end_late_ones(now);
+  if (now >= sweep_at_) expire_overdue(now);
   return sweep_at_;
 }
 
-CONFMAN_DECL void reader_requests::end_late_ones(instant now) {
+CONFMAN_DECL void reader_requests::expire_overdue(instant now) {
   sweep_at_ = now + reader_sweep;
   for (waiters* const all : {&for_time_, &for_revision_})
     for (auto next = all->begin(); next != all->end();) {

@@ -22,7 +22,7 @@ namespace detail {
 
 CONFMAN_DECL failure refuse_text_of(const setting_value& value, std::string_view text,
                                     const std::string& why) {
-  const std::lock_guard lock(mutex_of_books());
+  const std::lock_guard lock(registry_mutex());
   const key_record& record = *value.kept->key;
   return {errc::bad_value, value.kept->place + ": the setting " + detail::quoted(record.key) + " can't be " +
                                record.describe(refused_text(text, why), audience::caller)};
@@ -31,7 +31,7 @@ CONFMAN_DECL failure refuse_text_of(const setting_value& value, std::string_view
 CONFMAN_DECL failure read_text_of(const setting_value& value, std::string_view text,
                                   setting_value::content& read) {
   std::string why;
-  const std::lock_guard lock(mutex_of_books());
+  const std::lock_guard lock(registry_mutex());
   read = value.read(text, why);
   return read ? failure() : refuse_text_of(value, text, why);
 }
@@ -45,7 +45,7 @@ CONFMAN_DECL result<std::string> renew_text_of(const setting_value& value, std::
   const bool loses_fields = !next.ambiguous.empty() || (!reads_back && next.had_unknown_fields);
   if (whole || !loses_fields) return reads_back ? std::move(next.text) : std::string(fresh);
 
-  const std::lock_guard lock(mutex_of_books());
+  const std::lock_guard lock(registry_mutex());
   const key_record& record = *value.kept->key;
   const std::string part = next.ambiguous.empty() || record.secret
                                ? "a part of its value"

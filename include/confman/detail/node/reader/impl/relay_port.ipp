@@ -3,7 +3,7 @@
 #include <array>
 #include <utility>
 
-#include "confman/detail/node/reader/reader_port.hpp"
+#include "confman/detail/node/reader/relay_port.hpp"
 #include "confman/detail/platform/remedies.hpp"
 #include "confman/detail/transport/name_lookup.hpp"
 #include "confman/detail/transport/stream.hpp"
@@ -13,8 +13,8 @@
 
 namespace confman::detail {
 
-struct relay_port::arrival {
-  explicit arrival(const asio::io_context::executor_type& on) : socket(on), deadline(on) {}
+struct relay_port::handshake {
+  explicit handshake(const asio::io_context::executor_type& on) : socket(on), deadline(on) {}
   void drop() {
     std::error_code ignored;
     socket.close(ignored);
@@ -75,7 +75,7 @@ CONFMAN_DECL void relay_port::await() {
 // Asio's own accept would leave the descriptor to programs that the host starts.
 CONFMAN_DECL void relay_port::accept() {
   if (!acceptor_.is_open()) return;
-  const auto who = std::make_shared<arrival>(server_.executor);
+  const auto who = std::make_shared<handshake>(server_.executor);
   std::error_code error = accept_into(who->socket, acceptor_, protocol_);
   if (error == asio::error::would_block) return await();
   if (error) {
@@ -92,8 +92,8 @@ CONFMAN_DECL void relay_port::accept() {
   if (who->ticket.place && !error) expect_preamble(who);
 }
 
-CONFMAN_DECL void relay_port::expect_preamble(const std::shared_ptr<arrival>& who) {
-  const auto place = arrivals_.insert(arrivals_.end(), who);
+CONFMAN_DECL void relay_port::expect_preamble(const std::shared_ptr<handshake>& who) {
+  const auto place = handshakes_.insert(handshakes_.end(), who);
   who->deadline.expires_after(server_.settings.clients.hello_timeout);
   who->deadline.async_wait([weak = std::weak_ptr(who)](std::error_code) {
     if (const auto silent = weak.lock()) silent->drop();
@@ -101,9 +101,9 @@ CONFMAN_DECL void relay_port::expect_preamble(const std::shared_ptr<arrival>& wh
   read_preamble(place);
 }
 
-CONFMAN_DECL void relay_port::read_preamble(std::list<std::shared_ptr<arrival>>::iterator place) {
+CONFMAN_DECL void relay_port::read_preamble(std::list<std::shared_ptr<handshake>>::iterator place) {
   // NOLINTNEXTLINE(performance-unnecessary-copy-initialization): the copy outlives the erase() below
-  const std::shared_ptr<arrival> who = *place;
+  const std::shared_ptr<handshake> who = *place;
   std::error_code error;  // also after drop()
   while (!error && who->size < who->first.size())
     who->size += who->socket.read_some(asio::buffer(who->first) + who->size, error);
@@ -112,7 +112,7 @@ CONFMAN_DECL void relay_port::read_preamble(std::list<std::shared_ptr<arrival>>:
       if (ended) (*place)->drop();
       read_preamble(place);
     });
-  arrivals_.erase(place);
+  handshakes_.erase(place);
   if (error || std::string_view(who->first.data(), who->first.size()) != client_preamble) return;
   const native_socket descriptor = who->socket.release(error);
   if (!error) server_.accept(descriptor, std::move(who->ticket));
@@ -123,7 +123,7 @@ CONFMAN_DECL void relay_port::close() {
   if (acceptor_.is_open()) end_for_children(acceptor_.native_handle());
   acceptor_.close(ignored);
   pause_.cancel();
-  for (const std::shared_ptr<arrival>& each : arrivals_) each->drop();
+  for (const std::shared_ptr<handshake>& each : handshakes_) each->drop();
   server_.finish();
 }
 

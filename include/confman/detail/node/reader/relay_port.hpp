@@ -31,13 +31,13 @@ class relay_port {
   CONFMAN_DECL void close();
 
  private:
-  struct arrival;
+  struct handshake;
 
   [[nodiscard]] CONFMAN_DECL std::error_code open_at(const asio::ip::tcp::endpoint& where);
   CONFMAN_DECL void await();
   CONFMAN_DECL void accept();
-  CONFMAN_DECL void expect_preamble(const std::shared_ptr<arrival>& who);
-  CONFMAN_DECL void read_preamble(std::list<std::shared_ptr<arrival>>::iterator place);
+  CONFMAN_DECL void expect_preamble(const std::shared_ptr<handshake>& who);
+  CONFMAN_DECL void read_preamble(std::list<std::shared_ptr<handshake>>::iterator place);
 
   const std::shared_ptr<connection_counters> counters_ = std::make_shared<connection_counters>();
   service::connection_limiter limiter_;
@@ -46,7 +46,7 @@ class relay_port {
   asio::ip::tcp protocol_ = asio::ip::tcp::v4();
   std::uint16_t port_ = 0;
   asio::steady_timer pause_;
-  std::list<std::shared_ptr<arrival>> arrivals_;
+  std::list<std::shared_ptr<handshake>> handshakes_;
 };
 
 }  // namespace confman::detail
