@@ -1,4 +1,4 @@
-// The map, or a part of it, in the memory of a process that is no member. There may be thousands of these.
+// A reader caches the map, or one prefix of it, in a process that is not a member. There may be thousands.
 //
 //   confman::reader map({.addresses = {"10.0.0.1:7401", "10.0.0.2:7401"}, .prefix = "/billing/"});
 //   if (const auto failed = map.start()) return complain(failed.what);
@@ -6,7 +6,7 @@
 //   if (const auto rate = map.get("/billing/rate")) use(rate->value());
 #pragma once
 
-// Before Asio: see config_map.hpp.
+// This header must be included before Asio; config_map.hpp explains why.
 #include "confman/config.hpp"
 
 #include <asio/async_result.hpp>
@@ -25,7 +25,7 @@
 
 namespace confman {
 
-class client;  // confman/client.hpp, which a file that calls reader::client() includes
+class client;  // Callers of reader::client() must include confman/client.hpp.
 
 namespace detail {
 
@@ -55,89 +55,89 @@ class reader_access {
 
 }  // namespace detail
 
-// Says which option is wrong, what it is and what it may be. Changes nothing, touches nothing. Errors:
-// bad_option, bad_address, bad_certificate (a member's).
+// Checks the options, without side effects. A failure names the wrong option, its value and the valid values.
+// Errors: bad_option, bad_address, bad_certificate (`tls` holds a member's certificate).
 [[nodiscard]] CONFMAN_DECL failure validate(const reader_options& o);
 
-// A copy of the map that a member or another reader feeds. It has no vote, and no write waits for it. It
-// shows only states that the cluster had, and never an older one than before. When its source fails it goes
-// on at another, from where it stood: watches and settings notice nothing. docs/develop/readers.md explains
-// it.
+// A reader is a replica of the map that is fed by a source: a member, or another reader that acts as a relay.
+// It has no vote, and no write waits for it. It shows only states that the cluster had, and never goes back
+// to an older one. If its source fails, it resumes at another without interrupting watches or settings.
+// docs/develop/readers.md is the guide.
 //
-// The functions that have the names of any_config_map's are the same code, and config_map.hpp describes them:
-// what is said here differs. Completion, cancellation and fork() are as there.
+// A reader shares many operations with any_config_map. config_map.hpp documents their signatures, completion,
+// cancellation and behaviour after fork(); the comments here add what is specific to a reader.
 //
-// Thread safety: every member function may be called from any thread, at the same time, except the
-// constructor, the destructor and start(). Lifetime: the executor's context must outlive the reader; entries,
-// snapshots and watches may outlive it, guards may not.
+// Thread safety: all member functions except the constructors, the destructor and start() may be called
+// concurrently from any thread. Lifetime: the executor's context must outlive the reader. Entries, snapshots
+// and watches may outlive the reader, but guards must not.
 //
-// The reader has a thread of its own; one for callbacks if you give it no executor; one that saves the state
-// if it has a directory; and its client's, from the first write on.
+// A reader runs one thread of its own. It adds one for callbacks if it has no executor, one that saves the
+// state if it has a directory, and one for its client from the first write on.
 class reader : private any_config_map {
  public:
   using executor_type = any_config_map::executor_type;
 
-  // Callbacks run on the host's executor, whose context must outlive the reader. Starts nothing and opens
-  // nothing yet; if validate() refuses the options, the start fails with what it says.
+  // Creates a reader whose callbacks run on the given executor or context. No constructor starts or opens
+  // anything. If validate() rejects the options, the start fails with that error.
   CONFMAN_DECL reader(executor_type executor, reader_options o);
   template <std::derived_from<asio::execution_context> ExecutionContext>
   reader(ExecutionContext& context, reader_options o) : reader(context.get_executor(), std::move(o)) {}
-  // For hosts without an event loop: callbacks run on another thread of the reader's own.
+  // Creates a reader that runs callbacks on a thread of its own, for programs without an event loop.
   CONFMAN_DECL explicit reader(reader_options o);
-  // Completes every operation, and ends the watches. When it returns, address and directory are free, and no
-  // event comes any more. May be called within any callback. Waits for the state to be saved; after a write
-  // up to a second for its session to end; a relay up to 100 ms to tell the others.
+  // Completes all operations and ends the watches. Afterwards the address and the directory are free, and no
+  // event is delivered. It may be called from any callback. It waits until the state is saved, up to 1 s for
+  // the session to end if the reader has written, and up to 100 ms for a relay to tell its peers.
   ~reader() = default;
 
   using any_config_map::get_executor;
 
-  // --- life ---
+  // --- life cycle ---
 
-  // The start needs no source: the reader looks for one until it is stopped, and status() says why it finds
-  // none. Errors of the start: those of validate(); address_in_use, directory_in_use, storage_failed. A saved
-  // state that can't be used is only an event.
+  // Starting needs no source: the reader searches until it is stopped, and status() reports why it finds
+  // none. An unusable saved state only causes an event. Errors of the start: bad_option, bad_address,
+  // bad_certificate, address_in_use, directory_in_use, storage_failed.
   using any_config_map::async_run;
   using any_config_map::last_failure;
   using any_config_map::start;
   using any_config_map::stop;
   using any_config_map::wait;
 
-  // A reader is ready when it has every write that had ended before its start. After
-  // reader_options.start_timeout an older state will do, such as the saved one, so that a server can start
-  // while the cluster is down: age() and status().from_disk tell.
+  // A reader is ready when it has every write that completed before it started. After
+  // reader_options.start_timeout it also accepts an older state, such as the saved one, so that a server can
+  // start while the cluster is down. Use age() and status().from_disk to detect that case.
   using any_config_map::async_ready;
   using any_config_map::ready;
-  // Blocks the calling thread until ready(), for up to `limit`. Errors: stopped, or why the reader ended;
-  // process_forked; would_deadlock; timed_out, whose text says why no source feeds it.
+  // Blocks the calling thread until the reader is ready, for at most `limit`. Errors: stopped, or the failure
+  // that stopped the reader; process_forked; would_deadlock; timed_out, whose message gives the cause.
   [[nodiscard]] CONFMAN_DECL failure wait_until_ready(std::chrono::milliseconds limit);
 
-  // Source, depth, age and what is wrong. Never waits for the network or the disk.
+  // Returns the reader's source, depth, age and current problem. It never waits for the network or the disk.
   [[nodiscard]] CONFMAN_DECL reader_status status() const;
 
   // --- age ---
 
-  // The map has every write that ended longer ago than this, whatever the clocks of other machines say.
-  // Usually some 200 ms for each level of the tree, though changes arrive within milliseconds; it grows while
-  // the reader, a relay above it or its member is cut off. Nothing: not known, as of a saved state. It holds
-  // for what you read afterwards. Never blocks.
+  // Returns an upper bound on staleness: later reads see every write that completed longer ago than this,
+  // regardless of other machines' clocks. It is typically 200 ms per hop from a member, although changes
+  // arrive within milliseconds. It grows while the reader, an upstream relay or their member is disconnected.
+  // The result is empty if the age is unknown, as for a saved state. The call never blocks.
   [[nodiscard]] CONFMAN_DECL std::optional<std::chrono::milliseconds> age() const noexcept;
-  // Completes when the reader is ready and age() is at most `max_age`; there is no deadline. Signature:
+  // Waits, without a deadline, until the reader is ready and age() is at most `max_age`. Signature:
   // void(std::error_code). Errors: stopped, busy, process_forked; operation_aborted. Cancellation: any type.
   template <class CompletionToken>
   auto async_fresh(std::chrono::milliseconds max_age, CompletionToken&& token) {
     return asio::async_initiate<CompletionToken, void(std::error_code)>(
         detail::initiate_fresh(detail::reader_access::node_that_calls(*this)), token, max_age);
   }
-  // The same, blocking the calling thread for up to `limit`. Further errors: would_deadlock; timed_out, whose
-  // text says how old the state is, and why.
+  // Blocks the calling thread until the reader is ready and age() is at most `max_age`, or `limit` passes.
+  // Errors: stopped, busy, process_forked, would_deadlock; timed_out, whose message gives age and cause.
   [[nodiscard]] CONFMAN_DECL failure wait_until_fresh(std::chrono::milliseconds max_age,
                                                       std::chrono::milliseconds limit);
 
   // --- reads ---
 
-  // A key outside of reader_options.prefix doesn't exist here. A `linearizable` read waits until the age
-  // shows that the map has all that came before the call: that takes about as long as age() says, and costs
-  // the cluster nothing. client() is faster.
+  // Reads use the local replica, in which keys outside reader_options.prefix do not exist. A `linearizable`
+  // read waits until the age proves that the replica has every write that completed before the call. That
+  // takes about as long as age() and puts no load on the cluster; reading through client() is faster.
   using any_config_map::async_get;
   using any_config_map::async_list;
   using any_config_map::async_read_barrier;
@@ -147,7 +147,7 @@ class reader : private any_config_map {
   using any_config_map::read_barrier;
   using any_config_map::snapshot;
 
-  // The past, within reader_options.history_bytes.
+  // These operations use past revisions, which the reader keeps up to reader_options.history_bytes.
   using any_config_map::at;
   using any_config_map::diff;
   using any_config_map::history;
@@ -156,21 +156,24 @@ class reader : private any_config_map {
 
   // --- watches, settings, scopes ---
 
-  // A reader that has missed more than its new source remembers gets the difference, as a member that is sent
-  // a snapshot does; so does the first state come. Begin a watch of the plain form when the reader is ready.
+  // If the reader has missed more than its new source's history holds, it receives the net difference, like a
+  // member that installs a snapshot. Its first state also arrives that way, so wait until the reader is ready
+  // before you start a watch without watch_options.
   using any_config_map::scope;
   using any_config_map::watch;
-  // Has `which` follow the keys below the directory `below`, as any_config_map::attach() does. Errors: as
-  // there; bad_option also if the reader's prefix has no key of that directory.
+  // Makes the settings in `which` follow the keys below the directory `below`: with "/prod/", the setting
+  // "/a" reads the key "/prod/a". Errors: bad_option (`below` is not a directory or is disjoint from the
+  // reader's prefix, or `which` is already attached); process_forked.
   [[nodiscard]] CONFMAN_DECL failure attach(settings& which, std::string_view below = "/");
 
   // --- writes ---
 
-  // They go to a member through client(), so each has one effect, and those that are under way at the same
-  // time may be applied in any order. A write completes when this reader's map has it. Errors: those of
-  // confman::client; outcome_unknown also if the write doesn't come back in reader_options.request_timeout;
-  // bad_option: it compares or updates a key outside of the prefix; not_a_member: it has a `once`;
-  // wrong_cluster, history_lost: status() has that problem, and nothing was sent.
+  // Writes go to a member through client(). Each takes effect at most once, and concurrent writes may be
+  // applied in any order. A write within the prefix completes when the local replica has it. Errors: those of
+  // confman::client; outcome_unknown also if the write does not reach the replica within
+  // reader_options.request_timeout; bad_option for a compare_exchange, compare_erase or update outside the
+  // prefix; not_a_member for a write with a `once`; wrong_cluster or history_lost while status() reports that
+  // problem, in which case nothing was sent.
   using any_config_map::async_commit;
   using any_config_map::async_compare_erase;
   using any_config_map::async_compare_exchange;
@@ -184,21 +187,21 @@ class reader : private any_config_map {
   using any_config_map::put;
   using any_config_map::update;
 
-  // --- other faces ---
+  // --- other interfaces ---
 
-  // For locks, other keys and the cluster. It has the reader's addresses, certificate and executor, connects
-  // with its first call, and lives as long as the reader. In a callback that runs during the reader's
-  // destructor, its calls fail with errc::stopped.
+  // Returns a client for locks, keys outside the prefix and cluster operations. It uses the reader's
+  // addresses, certificate and executor, connects at its first call, and lives as long as the reader. In a
+  // callback that runs during the reader's destructor, its calls fail with errc::stopped.
   [[nodiscard]] CONFMAN_DECL confman::client& client() noexcept;
-  // For functions that take an any_config_map&. What only a member can do (sessions, locks, announcements,
-  // changes of the cluster, snapshots) ends with not_a_member there.
+  // Returns this reader as an any_config_map. Operations that need a member (sessions, locks, announcements,
+  // membership changes, taking snapshots) fail with not_a_member.
   [[nodiscard]] any_config_map& as_map() noexcept { return *this; }
   [[nodiscard]] const any_config_map& as_map() const noexcept { return *this; }
 
  private:
   CONFMAN_DECL void make_node(executor_type executor, reader_options&& o, bool own_callbacks);
 
-  detail::reader_node* own_node_ = nullptr;  // the base owns it
+  detail::reader_node* own_node_ = nullptr;  // The base class owns the node.
 };
 
 }  // namespace confman

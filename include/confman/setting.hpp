@@ -1,5 +1,5 @@
-// Live settings: typed values that follow the map, and that any thread reads for next to nothing. All that
-// application code includes; the map itself is attached where it is made, see config_map::attach().
+// Live settings are typed values that follow the map and are cheap to read from any thread. Application code
+// needs only this header; the code that creates the map connects it with config_map::attach().
 //
 //   confman::setting<std::chrono::milliseconds> timeout{"/billing/timeout", 250ms};
 //   use(*timeout);
@@ -18,9 +18,9 @@
 
 namespace confman {
 
-// A value in place, for one expression: what `setting->` gives. The value stays as it is meanwhile, also if
-// the setting changes, or if the expression ends on another thread. Threads: one at a time. Lifetime: until
-// the end of that expression; the setting must outlive it.
+// `setting->` returns this guard, which keeps the value unchanged for one expression, even if the setting
+// changes or the expression ends on another thread. Thread safety: one thread may use it at a time. Lifetime:
+// it lasts until the end of the expression, and the setting must outlive it.
 template <class T>
 class pinned {
  public:
@@ -45,16 +45,16 @@ class pinned<T> {
   const T value_;
 };
 
-// A value that this program declares, and others change while it runs: its default, until the map has another
-// one. settings/value_text.hpp lists the types, and how each is written; setting_rules, in
-// settings/typed_value.hpp, what may be asked of a value. A text that isn't one, or that the rules refuse,
-// leaves the last good value in force; settings::problems() and explain() say why.
+// A setting is a value that the program declares and that others can change at run time. It has its default
+// until the map provides a value. settings/value_text.hpp lists the supported types and their text formats,
+// and setting_rules adds constraints. If a text cannot be parsed or breaks the rules, the last valid value
+// stays in effect; settings::problems() and explain() give the reason.
 //
-// Lifetime: it works before there is a map, and after it. Thread safety: all functions but constructor and
-// destructor may be called from any thread. Reading a small value never blocks; a larger one may wait for a
-// lock that is held briefly, when it is the thread's first one or when the thread has 8 others in place. Each
-// `*setting` and `setting->` reads anew: read once into a const where two uses must agree, and keep values
-// that belong together in one struct.
+// Lifetime: a setting works before a map is attached and after the map is destroyed. Thread safety: all
+// functions except the constructors and the destructor may be called from any thread. Reading a small value
+// (trivially copyable, of 1, 2, 4 or 8 bytes) never blocks. Reading another may wait briefly for a lock, on a
+// thread's first such read or while the thread pins 8 other values. Each `*setting` and `setting->` reads
+// again, so copy the value if two uses must agree, and keep related values in one struct.
 template <class T>
 class setting {
   static_assert(
@@ -66,27 +66,27 @@ class setting {
  public:
   using value_type = T;
 
-  // Of settings::of_process(). Throws std::bad_alloc, and what copying a T throws.
+  // Declares a setting in settings::of_process(). Throws std::bad_alloc, or what copying a T throws.
   setting(const setting_key& key, T initial, const setting_rules<T>& rules = {})
       : setting(settings::of_process(), key, std::move(initial), rules) {}
-  // The same, but of these settings.
+  // Declares a setting in `of`. Throws std::bad_alloc, or what copying a T throws.
   setting(settings& of, const setting_key& key, T initial, const setting_rules<T>& rules = {})
       : value_(&detail::declare(of, key, std::move(initial), rules)) {}
   setting(const setting&) = delete;
   setting& operator=(const setting&) = delete;
   ~setting() { detail::release(*value_); }
 
-  // A copy of the value. May throw only where copying a T may.
+  // Returns a copy of the value. It throws only if copying a T throws.
   [[nodiscard]] T operator*() const noexcept(detail::is_atomic<T>) {
     if constexpr (detail::is_atomic<T>)
       return value().load();
     else
       return *pinned<T>(value()).operator->();
   }
-  // A part of the value, without a copy: `quota->rate`. Not for a reference that outlives the expression, nor
-  // for a loop over a part. Write `for (auto& h : (*quota).hosts)` instead.
+  // Accesses a member of the value without a copy: `quota->rate`. Do not keep a reference beyond the
+  // expression, and do not loop over a member this way; write `for (auto& h : (*quota).hosts)` instead.
   [[nodiscard]] pinned<T> operator->() const noexcept { return pinned<T>(value()); }
-  // The value as it is now, for as long as you like, without a copy unless it is small.
+  // Returns the current value in a pointer that you may keep indefinitely. Only a small value is copied.
   [[nodiscard]] std::shared_ptr<const T> share() const {
     if constexpr (detail::is_atomic<T>) {
       return std::make_shared<const T>(value().load());
@@ -95,9 +95,10 @@ class setting {
     }
   }
 
-  // Calls f(const T&) with the value now, before it returns, and with the newest one after each change, one
-  // call at a time: where the map's callbacks run; in settings::set(); with a setting_override on its thread.
-  // What the first call throws is passed on; later ones should throw nothing, settings::problems() tells.
+  // Calls f(const T&) with the current value before it returns, and with the newest value after each change.
+  // Calls never overlap. They run where the map's callbacks run, inside settings::set(), or on the thread
+  // that creates or destroys a setting_override. An exception from the first call propagates to the caller.
+  // Later calls should not throw; settings::problems() reports it if they do.
   template <class F>
   [[nodiscard]] subscription follow(F f) const {
     class caller final : public detail::setting_follower {
@@ -120,14 +121,14 @@ class setting {
     return detail::follow(value(), std::make_unique<caller>(value(), std::move(f)));
   }
 
-  // The value as text, and where it is from.
+  // Returns the current value as text, and the layer that it comes from.
   [[nodiscard]] explanation explain() const { return detail::explain(value()); }
 
  private:
   template <class>
   friend class setting_override;
   template <class>
-  friend class live_settings;  // of a map, which writes it
+  friend class live_settings;  // A map's put() and update() write the setting.
 
   [[nodiscard]] detail::typed_value<T>& value() const noexcept {
     if (value_ == nullptr) [[unlikely]]
@@ -135,7 +136,7 @@ class setting {
     return *value_;
   }
 
-  detail::typed_value<T>* value_;  // null before the constructor of a global has run
+  detail::typed_value<T>* value_;  // It is null until the constructor of a global setting has run.
 };
 
 setting(const setting_key&, const char*)->setting<std::string>;
@@ -143,14 +144,14 @@ setting(const setting_key&, const char*, const setting_rules<std::string>&)->set
 setting(settings&, const setting_key&, const char*)->setting<std::string>;
 setting(settings&, const setting_key&, const char*, const setting_rules<std::string>&)->setting<std::string>;
 
-// Gives a setting another value in this process until the scope ends, whatever the map says and its rules
-// allow: for tests. Of several the youngest one wins. Threads: any thread may make one; all see its value.
-// Lifetime: the setting may be destroyed before.
+// Overrides a setting in this process until the scope ends, regardless of the map and of the setting's rules.
+// It is meant for tests. The most recent override wins. Thread safety: any thread may create one, and all
+// threads see its value. Lifetime: the setting may be destroyed before the override.
 template <class T>
 class [[nodiscard]] setting_override {
  public:
-  // The setting has `value` from now on, and its followers are called with it. Give the override a name: a
-  // temporary one ends at once, of which g++ warns only if the constructor is nodiscard, too.
+  // Gives the setting `value` and calls its callbacks. Name the override, because a temporary ends at once.
+  // The constructor is nodiscard so that g++ warns about that mistake.
   [[nodiscard]] setting_override(const setting<T>& which, std::type_identity_t<T> value)
       : value_(which.value()) {
     detail::begin_override(value_, this,

@@ -1,4 +1,4 @@
-// What importing a file would change, to be shown before it is done.
+// This header computes what an import would change, so that you can show it before you commit it.
 #pragma once
 
 #include <cstdint>
@@ -11,25 +11,24 @@
 
 namespace confman::files {
 
-// One key whose value would be another. `before` is empty for a new key, `after` for one that would be
-// erased.
+// Describes the change of one key. `before` is empty for a new key, and `after` is empty for an erased one.
 struct import_change {
   std::string key;
   std::optional<std::string> before{};
   std::optional<std::string> after{};
-  // The key's modify revision when it was compared, 0 for a new key: a write that expects it overwrites
-  // nobody's newer value.
+  // The key's modify revision at the comparison, or 0 for a new key. A write that expects this revision
+  // cannot overwrite a newer value.
   std::uint64_t revision = 0;
 
   friend bool operator==(const import_change&, const import_change&) = default;
 };
 
-// What becomes of keys that the map has below the tree's prefix, and the tree lacks. Locks and announcements
-// stay.
+// Selects what happens to keys below the tree's prefix that the map has and the tree lacks. Locks and
+// announcements (ephemeral keys) are never erased.
 enum class missing_keys { keep, erase };
 
-// What has to change in the map, sorted by key, so that it holds what `wanted` says. `current` is a snapshot
-// or a guard of the map. Does no I/O.
+// Returns the changes that make the map match `wanted`, sorted by key. `current` is a snapshot or a guard of
+// the map. The function does no I/O.
 [[nodiscard]] std::vector<import_change> import_changes(const map_view& current, const file_tree& wanted,
                                                         missing_keys missing);
 

@@ -1,4 +1,4 @@
-// Imports a file in one step: all of it or nothing, and over nobody's newer values.
+// This header imports a file atomically, without overwriting newer values.
 #pragma once
 
 #include <vector>
@@ -8,9 +8,9 @@
 
 namespace confman::files {
 
-// Makes the changes if each key still is as it was compared; else the commit ends with compare_failed. Each
-// change takes two of max_transaction_items. For more of them, or none, the transaction's problem() says why
-// it can't be committed. Does no I/O.
+// Returns a transaction that applies `changes` if none of their keys has changed since the comparison;
+// otherwise its commit fails with compare_failed. Each change uses two of max_transaction_items. With too
+// many changes, or none, the transaction's problem() says why it cannot be committed. It does no I/O.
 [[nodiscard]] transaction import_transaction(const std::vector<import_change>& changes);
 
 }  // namespace confman::files

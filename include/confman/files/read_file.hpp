@@ -1,4 +1,4 @@
-// Reads configuration files: JSON, YAML, TOML, .env, .properties, INI, and directories with a file for each
+// These functions read JSON, YAML, TOML, .env, .properties and INI files, and directories with a file per
 // key.
 #pragma once
 
@@ -12,34 +12,35 @@
 
 namespace confman::files {
 
-// Where the keys of a file go, and how it is read.
+// Controls how a file is read, and where its keys go.
 struct read_options {
-  // The keys go below this path: with "/prod/", the name "a" becomes "/prod/a".
+  // The directory for the keys: with "/prod/", the name "a" becomes "/prod/a".
   std::string prefix = "/";
-  // Needed only where the file's name doesn't tell.
+  // The format, which is needed only if the file's name does not imply it.
   std::optional<file_format> format{};
-  // Of text that has no byte-order mark, as iconv calls it, such as "windows-1252". Empty: UTF-8.
+  // The encoding of text without a byte order mark, as an iconv name ("windows-1252"). Empty means UTF-8.
   std::string encoding{};
-  // What messages call the text that from_text() reads. read_file() says the path instead.
+  // The name of the input in the error messages of from_text(). read_file() uses the path instead.
   std::string name{};
-  // Of the file, of all files of a directory, and of what a YAML file's aliases make of it.
+  // The size limit for a file, for all files of a directory together, and for YAML after alias expansion.
   std::size_t max_bytes = std::size_t{16} << 20;
-  // Keys, and whatever is in lists; in a directory, files and directories.
+  // The maximum number of keys and list items. For a directory, it counts files and subdirectories.
   std::size_t max_keys = 100'000;
 };
 
-// The deepest nesting that is read.
+// Input that is nested more deeply than this is rejected.
 inline constexpr std::size_t max_file_depth = 100;
 
-// The keys and values of a file or directory. A value is the text that stands in the file: 1.10 stays 1.10.
-// What programs read in different ways is refused, with the place and with what to write instead:
+// Reads the keys and values of a file or directory. Values keep their spelling: 1.10 stays 1.10. Input that
+// programs interpret differently is rejected, with its position and a suggested fix:
 //   app.yaml:3:9: no means false to some programs and is text to others: write false, or "no"
-// Errors: std::errc::bad_message for what can't be read as it is, illegal_byte_sequence for text in another
-// encoding, file_too_large and value_too_large for the limits; errc::bad_option; the system's own codes.
-// Blocks while it reads; any thread may call it.
+// Errors: std::errc::bad_message for malformed or ambiguous input, illegal_byte_sequence for a wrong
+// encoding, file_too_large and value_too_large for the limits, and invalid_argument for a pipe or device;
+// errc::bad_option and key_*; system errors. The call blocks while it reads, and may be made from any thread.
 [[nodiscard]] result<file_tree> read_file(const std::string& path, const read_options& options = {});
 
-// The same from the bytes of a file; `format` can't be a directory. Ignores options.format.
+// Parses the content of a file, with the rules and errors of read_file() but without I/O. `format` must not
+// be `directory`, and options.format is ignored.
 [[nodiscard]] result<file_tree> from_text(std::string_view bytes, file_format format,
                                           const read_options& options = {});
 

@@ -1,4 +1,4 @@
-// Writes trees of keys as configuration files that read_file() reads as the same trees.
+// These functions write a tree of keys as a configuration file from which read_file() returns the same tree.
 #pragma once
 
 #include <optional>
@@ -9,32 +9,33 @@
 
 namespace confman::files {
 
-// How a tree of keys is written.
+// Controls how a tree of keys is written.
 struct write_options {
-  // Needed only where the file's name doesn't tell.
+  // The format, which is needed only if the file's name does not imply it.
   std::optional<file_format> format{};
-  // JSON, YAML and TOML: numbers, true and false without quotes, for programs that ask for them. Values are
-  // text, so that "1.10" may then become 1.1 there.
+  // Writes numbers, true and false without quotes in JSON, YAML and TOML, for programs that require it. Such
+  // a program may then read the text "1.10" as 1.1.
   bool bare_numbers = false;
 };
 
-// The tree as the text of a file, in which names begin behind the tree's prefix. What from_text() would not
-// read as the same tree, with large enough limits, is refused with the key and the reason:
-// std::errc::not_supported. `format` can't be a directory. Ignores options.format. Does no I/O.
+// Returns the tree as the text of a file, with names relative to the tree's prefix. If from_text() could not
+// read the same tree back, even with large limits, it fails with std::errc::not_supported and gives the key
+// and the reason. `format` must not be `directory`, and options.format is ignored. It does no I/O.
 [[nodiscard]] result<std::string> to_text(const file_tree& tree, file_format format,
                                           const write_options& options = {});
 
-// The same into a file, which is replaced as a whole or not at all, and keeps its owner, group, mode and
-// access control list (on Windows: its owner only if the process may give files away). A link stays: the file
-// that it names is written. Pipes and devices are refused. A new file is readable by its owner alone. A
-// directory must be new or empty, and keeps its own rights; the files in it are readable by their owner
-// alone. A path that ends with '/' names a directory. Errors: as to_text(), errc::bad_option, and the
-// system's own codes. Blocks until the disk has everything; may be called from any thread.
+// Writes the tree to a file or directory. A file is replaced atomically, and keeps its owner, group, mode and
+// access control list (on Windows, the owner only if the process may assign owners). A symbolic link is
+// followed and kept. Pipes and devices are rejected. A path that ends with '/' names a directory, which must
+// be new or empty and keeps its permissions. New files, including those in a directory, are readable only by
+// their owner. Errors: std::errc::not_supported if the format cannot represent the tree; errc::bad_option;
+// system errors. The call blocks until the data is durable, and may be made from any thread.
 [[nodiscard]] failure write_file(const std::string& path, const file_tree& tree,
                                  const write_options& options = {});
 
-// Any bytes into a file, as write_file() does it: for text that you have made or added to. Errors: the
-// system's own codes. Blocks until the disk has everything; may be called from any thread.
+// Atomically replaces a file with `bytes`, such as text that you generated or extended. It treats permissions
+// and links as write_file() does, and fails with system errors. The call blocks until the data is durable,
+// and may be made from any thread.
 [[nodiscard]] failure replace_file(const std::string& path, std::string_view bytes);
 
 }  // namespace confman::files

@@ -1,11 +1,11 @@
-// Settings of the types that nlohmann/json converts: by to_json() and from_json(), as
-// NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE declares them, or by itself, such as std::map. Needs version 3.9 or
-// later, which confman itself does without. Every file that has such a setting includes this one.
+// This header adds settings of any type that nlohmann/json converts, either natively, such as std::map, or
+// through to_json() and from_json(), as NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE declares them. Only this header
+// needs nlohmann/json (3.9 or later). Include it in every file that has such a setting.
 //
 //   confman::setting<std::map<std::string, int>> weights{"/billing/weights", {}};  // {"eu-1": 3}
 //
-// A struct is given what the document doesn't name at its top from the default. Types that settings know
-// without this header, also by serialize(), stay as they are.
+// Top-level fields of a struct that the document omits keep their defaults. Types that settings support
+// without this header, including structs with serialize(), are not affected.
 #pragma once
 
 #if __has_include(<nlohmann/json.hpp>)
@@ -31,9 +31,7 @@ template <converted_by_nlohmann T>
 struct json_form<T> {
   static void read(std::string_view document, T& value) {
     nlohmann::json given = nlohmann::json::parse(document);
-    if constexpr (!requires {
-                    typename T::mapped_type;
-                  }) {  // a map has the keys that were written, and no others
+    if constexpr (!requires { typename T::mapped_type; }) {  // A map has only the keys that were written.
       if (nlohmann::json whole = value; whole.is_object() && given.is_object()) {
         whole.update(given);
         given = std::move(whole);

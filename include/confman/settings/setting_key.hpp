@@ -1,4 +1,4 @@
-// The key of a setting, with the place in the program that names it.
+// This header defines the key of a setting, which also records the source location of the declaration.
 #pragma once
 
 #include <cstddef>
@@ -10,19 +10,19 @@ namespace confman {
 
 namespace detail {
 
-// These are called while a program is compiled only to make that fail. clang 14 doesn't evaluate the keys of
-// globals and members then: there the check when the setting is made finds them.
+// Calling one of these functions during constant evaluation causes a compile error that shows its name. clang
+// 14 does not evaluate the keys of globals and members; there the setting's constructor finds the mistake.
 inline void a_key_starts_with_a_slash() {}
 inline void a_key_has_no_nul() {}
 inline void a_key_has_at_most_512_bytes() {}
 
 }  // namespace detail
 
-// Made of a literal, `"/billing/timeout"`, which is checked while the program is compiled, or by dynamic().
-// Threads: any. Lifetime: an argument; a setting keeps a copy of the text.
+// A key is either a literal such as "/billing/timeout", which is checked at compile time, or comes from
+// dynamic(). Any thread may use it. It only needs to live as an argument, because a setting copies the text.
 class setting_key {
  public:
-  // A literal that can't be a key doesn't compile.
+  // Takes a literal. An invalid key does not compile.
   template <std::size_t N>
   // NOLINTNEXTLINE(google-explicit-constructor): a key is written as a literal
   consteval setting_key(const char (&literal)[N], const char* file = __builtin_FILE(),
@@ -33,8 +33,8 @@ class setting_key {
       if (literal[i] == '\0') detail::a_key_has_no_nul();
     if (N - 1 > 512) detail::a_key_has_at_most_512_bytes();
   }
-  // A key that is known only when the program runs. Copies `text`. A text that can't be a key is found when
-  // the setting is made: that keeps its default, and settings::problems() says why. Throws std::bad_alloc.
+  // Copies a key that is known only at run time. A setting with an invalid key keeps its default, and
+  // settings::problems() gives the reason. Throws std::bad_alloc.
   [[nodiscard]] static setting_key dynamic(std::string_view text, const char* file = __builtin_FILE(),
                                            int line = __builtin_LINE()) {
     return {text, file, line};
@@ -43,12 +43,12 @@ class setting_key {
   setting_key& operator=(const setting_key&) = delete;
   constexpr ~setting_key() { delete[] own_; }
 
-  // The key; valid as long as this object.
+  // Returns the key. The view is valid as long as this object.
   [[nodiscard]] constexpr std::string_view text() const noexcept { return {text_, bytes_}; }
-  // These tell where the program names it.
+  // file() and line() return the source location at which the key was written.
   [[nodiscard]] constexpr const char* file() const noexcept { return file_; }
   [[nodiscard]] constexpr int line() const noexcept { return line_; }
-  // False if dynamic() made it.
+  // Returns false if the key came from dynamic().
   [[nodiscard]] constexpr bool is_literal() const noexcept { return own_ == nullptr; }
 
  private:

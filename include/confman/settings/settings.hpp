@@ -1,4 +1,4 @@
-// Where settings get their values from: one `settings` for each map that is followed, or for a test.
+// A `settings` object supplies the values of a group of settings. Use one for each map, or for each test.
 #pragma once
 
 #include <cstdint>
@@ -20,53 +20,53 @@ class settings_binding;
 
 }  // namespace detail
 
-// What a setting's value comes from. A later one wins over those before it.
+// Names the origin of a setting's value. A later layer takes precedence over the earlier ones.
 enum class setting_layer : std::uint8_t {
-  initial,      // the default that the program gives it
+  initial,      // the default in the declaration
   replicated,   // the map, or settings::set()
-  environment,  // the variable that its rules name
+  environment,  // the environment variable that setting_rules names
   overridden,   // a setting_override in this process
 };
 
-// Why a setting has its value.
+// Describes a setting's current value and its origin.
 struct explanation {
-  std::string value;  // as one would write it; "(secret)" if the setting is secret
+  std::string value;  // the value as text, or "(secret)" if the setting is secret
   setting_layer layer = setting_layer::initial;
-  std::uint64_t revision = 0;  // of the map, if the value is from there
-  std::string refused;         // what the key holds now, and why it isn't in force; "" if all is well
+  std::uint64_t revision = 0;  // the map's revision, if the value comes from the map
+  std::string refused;         // the key's current text and why it was rejected, or "" if it was not
 };
 
-// Settings that follow one map, or none. Lifetime: settings may outlive it, and keep their last values.
-// Thread safety: all functions may be called from any thread.
+// Groups the settings that follow one map, or no map. Lifetime: the settings may outlive this object, and
+// then keep their last values. Thread safety: all functions may be called from any thread.
 class settings {
  public:
-  // Has no settings yet, and follows no map.
+  // Creates an empty group that is not attached to a map.
   CONFMAN_DECL settings();
   settings(const settings&) = delete;
   settings& operator=(const settings&) = delete;
   CONFMAN_DECL ~settings();
 
-  // The one that settings belong to where none is named. Never destroyed. A plugin may have one of its own:
-  // give it a `settings&`. One that was built with another minor version of confman always has.
+  // Returns the default group, which is never destroyed. A plugin may get a separate instance, and always
+  // does if it was built with another minor version of confman, so pass it a `settings&`.
   [[nodiscard, CONFMAN_SHARED]] CONFMAN_DECL static settings& of_process();
 
-  // Gives the settings of that key a value without a map, for tests; also those that are made later. Calls
-  // their followers before it returns. Errors: key_*; bad_value: a setting can't read the text or its rules
-  // refuse it, and it keeps its value; bad_option: these settings follow a map.
+  // Sets the text of `key` without a map, for tests. It also applies to settings that are declared later.
+  // Callbacks run before it returns. Errors: key_*; bad_value if a setting cannot parse the text or its rules
+  // reject it, in which case that setting keeps its value; bad_option if the group is attached to a map.
   CONFMAN_DECL failure set(std::string_view key, std::string_view text);
 
-  // Whether the settings of that key would take this text; changes nothing. For values on their way into the
-  // map, from a file or a form. `key` is the one that the program declares, without the directory of
-  // attach(). Errors: key_*; bad_value: a setting can't read the text, or its rules refuse it; bad_option: no
-  // setting has that key now.
+  // Checks whether the settings of `key` would accept `text`, and changes nothing. Use it before you write a
+  // value from a file or a form to the map. `key` is the declared key, without the directory of attach().
+  // Errors: key_*; bad_value if a setting cannot parse the text or its rules reject it; bad_option if no
+  // current setting has that key.
   [[nodiscard]] CONFMAN_DECL failure check(std::string_view key, std::string_view text) const;
 
-  // The key of each setting that there is now, with what its explain() says; sorted by key. Declarations of
-  // one key that contradict each other have an element each.
+  // Returns the key and the explanation of each current setting, sorted by key. Conflicting declarations of
+  // one key have one element each.
   [[nodiscard]] CONFMAN_DECL std::vector<std::pair<std::string, explanation>> explain() const;
 
-  // What is wrong now, a sentence each: refused values, keys that can't exist, and declarations of one key
-  // that contradict each other, with file and line. Empty in a healthy program.
+  // Returns one message for each current problem, such as a rejected value, an invalid key, or conflicting
+  // declarations of one key, with file and line. The result is empty in a healthy program.
   [[nodiscard]] CONFMAN_DECL std::vector<std::string> problems() const;
 
  private:

@@ -1,4 +1,4 @@
-// A function that is called with each new value of a setting, as its owner holds it.
+// This header defines the handle that setting::follow() returns.
 #pragma once
 
 #include <memory>
@@ -13,21 +13,22 @@ namespace detail {
 class setting_value;
 class followed_call;
 
-// The user's function, of an unknown type.
+// Erases the type of the user's callback.
 class setting_follower {
  public:
   setting_follower() = default;
   setting_follower(const setting_follower&) = delete;
   setting_follower& operator=(const setting_follower&) = delete;
   virtual ~setting_follower() = default;
-  // Calls it with the value that readers get now.
+  // Calls the callback with the setting's current value.
   virtual void call() = 0;
 };
 
 }  // namespace detail
 
-// Keeps the calls coming: destroying it ends them. Threads: one at a time. Lifetime: declare it behind
-// everything that the function uses, and hold no lock that the function takes while you destroy it.
+// Keeps a setting's callback registered until it is destroyed. Thread safety: one thread may use it at a
+// time. Lifetime: declare it after everything that the callback uses, and do not destroy it while you hold a
+// lock that the callback takes.
 class subscription {
  public:
   subscription() noexcept = default;
@@ -42,8 +43,8 @@ class subscription {
   }
   ~subscription() { cancel(); }
 
-  // Ends the calls as the destructor does; does nothing without any. Waits for a call that runs on another
-  // thread; within the function itself it returns at once. Not from two threads at once.
+  // Unregisters the callback, if there is one. It waits for a call that is running on another thread, but
+  // returns at once inside the callback itself. Do not call it from two threads at once.
   CONFMAN_DECL void cancel() noexcept;
 
  private:
@@ -52,7 +53,7 @@ class subscription {
 
 namespace detail {
 
-// Calls `follower` at once, then after each change. What the first call throws is passed on.
+// Calls `follower` now and after each change. An exception from the first call propagates.
 [[nodiscard]] CONFMAN_DECL subscription follow(setting_value& value,
                                                std::unique_ptr<setting_follower> follower);
 

@@ -1,4 +1,4 @@
-// The value of a setting for readers, and the rules for it.
+// This header defines the rules for a setting, and the typed storage from which threads read its value.
 #pragma once
 
 #include <atomic>
@@ -20,7 +20,7 @@ namespace confman {
 
 namespace detail {
 
-// Stands where a type has no order.
+// Replaces T as the type of `min` and `max` if T has no order.
 class no_limit {
   no_limit() = default;
 };
@@ -29,16 +29,17 @@ using limit_of = std::conditional_t<a_scalar<T> && !std::is_enum_v<T> && !std::s
 
 }  // namespace detail
 
-// What the values of a setting must keep to, and where else they come from.
+// Constrains the values of a setting, and says whether it is secret or has an environment variable.
 template <class T>
 struct setting_rules {
-  // The smallest and the largest one; for numbers, durations, bytes and text.
+  // The inclusive limits, which are available for numbers, durations, bytes and strings.
   std::optional<detail::limit_of<T>> min{}, max{};
-  // Returns what is wrong with a value, which is refused then; "": nothing. A function, or a lambda that
-  // captures nothing and returns std::string. Called on any thread, one call at a time; must not wait for
-  // other threads.
+  // A validator that returns the reason for rejecting a value, or "" to accept it. It may be a function, or a
+  // lambda without captures that returns std::string. It is called on any thread, one call at a time, and
+  // must not wait for other threads.
   std::string (*check)(const T&) = nullptr;
-  // The variable that wins over the map. It is read when the setting is made, unless one like it is there.
+  // The name of an environment variable that takes precedence over the map. It is read when the setting is
+  // constructed, unless an identical declaration is already in use.
   const char* environment = nullptr;
   // Hides the value, the default and refused texts in events, errors, explain() and problems(). The texts of
   // `check`, of parsers and of exceptions are hidden too, because they may quote the value. One secret
@@ -49,15 +50,15 @@ struct setting_rules {
 
 namespace detail {
 
-// A T that one of the layers holds.
+// Holds the value of one layer.
 template <class T>
 struct setting_content final : pinnable {
   explicit setting_content(T v) : value(std::move(v)) {}
   T value;
 };
 
-// Whether one atomic word can hold a T. Not as std::atomic<T>: for a struct clang 14 doesn't believe that it
-// is aligned, and calls a library.
+// Tells whether one atomic word can hold a T. std::atomic<T> is avoided, because clang 14 does not assume
+// that a struct in it is aligned, and emits a library call.
 template <class T>
 inline constexpr bool is_atomic = std::is_trivially_copyable_v<T>&& std::copy_constructible<T> &&
                                   (sizeof(T) == 1 || sizeof(T) == 2 || sizeof(T) == 4 || sizeof(T) == 8);
@@ -67,7 +68,7 @@ using word_for =
                        std::conditional_t<sizeof(T) == 4, std::uint32_t,
                                           std::conditional_t<sizeof(T) == 2, std::uint16_t, std::uint8_t>>>;
 
-// Small values are one atomic; the others stay where they are, and readers pin them.
+// Stores a small value in one atomic word. Other values stay in place, and reading threads pin them.
 template <class T>
 class typed_value final : public setting_value {
  public:
@@ -78,7 +79,7 @@ class typed_value final : public setting_value {
         rules_{rules.min, rules.max, rules.check} {
     typed_value::show(*initial_);
   }
-  // Readers may still look at what it shows.
+  // Other threads may still be reading the default.
   ~typed_value() override { give_up(std::move(initial_)); }
 
   [[nodiscard]] T load() const noexcept requires is_small {
@@ -93,7 +94,7 @@ class typed_value final : public setting_value {
     return static_cast<const setting_content<T>&>(value).value;
   }
 
-  // Whether a setting with that default and these rules can share it. The book compares the variables.
+  // Returns whether a declaration can share this value. The registry compares the environment variables.
   [[nodiscard]] bool is_declared(const T& initial, const setting_rules<T>& rules) const {
     if (rules.check != rules_.check) return false;
     if constexpr (!std::same_as<limit_of<T>, no_limit>)
@@ -149,10 +150,10 @@ class typed_value final : public setting_value {
  private:
   using place_type = std::conditional_t<is_small, std::atomic<word_for<T>>, pin_slot>;
 
-  // Of structs and vectors by their text: they may have no operator ==.
+  // Compares structs and vectors by their text, because they may lack operator==.
   [[nodiscard]] static bool same_value(const T& one, const T& other) {
     if constexpr (a_real<T>) {
-      using bits = word_for<T>;  // since a NaN isn't equal to itself
+      using bits = word_for<T>;  // A NaN is not equal to itself.
       return one == other || std::bit_cast<bits>(one) == std::bit_cast<bits>(other);
     } else if constexpr (a_scalar<T>) {
       return one == other;
@@ -169,12 +170,12 @@ class typed_value final : public setting_value {
     return one && other ? same_value(*one, *other) : one.has_value() == other.has_value();
   }
 
-  place_type now_{};  // the first one: what readers load
+  place_type now_{};  // Reading threads load this field, so it comes first.
   content initial_;
-  const setting_rules<T> rules_;  // without the variable: its name may be gone
+  const setting_rules<T> rules_;  // It omits `environment`, because that pointer may dangle.
 };
 
-// Its address says which T it is, in plugins, too.
+// The address of this variable identifies T, even across plugins.
 template <class T>
 [[CONFMAN_SHARED]] inline constexpr char type_mark = 0;
 

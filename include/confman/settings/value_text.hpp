@@ -1,4 +1,4 @@
-// Settings as text: what people write under a key, and what explain() shows.
+// Each setting type has a text format, in which it is stored under a key and shown by explain():
 //
 //   numbers               5, -0.25
 //   bool                  true, false
@@ -10,8 +10,8 @@
 //   a struct              a JSON object with the names that its serialize() gives to the fields
 //   others                as json_form<T> has it: settings/nlohmann.hpp
 //
-// What encode_value() writes is read, too, but only by a program that has the same fields, with the same
-// units. Of a duration alone it isn't: those bytes don't say the unit.
+// The binary form from encode_value() is also accepted, but only by a program that has the same fields with
+// the same units. It is rejected for a bare duration or size, or a vector of them, because it lacks the unit.
 #pragma once
 
 #include <compare>
@@ -30,7 +30,7 @@
 
 namespace confman {
 
-// A size, written with its unit: "100 B", "64 MiB", "10 GB".
+// Holds a size in bytes. Its text has a unit: "100 B", "64 MiB", "10 GB".
 struct bytes {
   std::uint64_t count = 0;
   friend constexpr auto operator<=>(const bytes&, const bytes&) = default;
@@ -38,7 +38,7 @@ struct bytes {
 
 namespace detail {
 
-// All of them: false, and `why` says what is wrong with the text; `value` is then as it was.
+// On failure, each read function returns false, puts the reason in `why`, and leaves `value` unchanged.
 [[nodiscard]] CONFMAN_DECL bool read_bool(std::string_view text, bool& value, std::string& why);
 [[nodiscard]] CONFMAN_DECL bool read_signed(std::string_view text, std::int64_t lowest, std::int64_t highest,
                                             std::int64_t& value, std::string& why);
@@ -46,15 +46,15 @@ namespace detail {
                                               std::uint64_t& value, std::string& why);
 [[nodiscard]] CONFMAN_DECL bool read_real(std::string_view text, double highest, double& value,
                                           std::string& why);
-// In units of `numerator` / `denominator` seconds. Only what is a whole number of them.
+// Parses a duration that is a whole number of ticks of `numerator` / `denominator` seconds.
 [[nodiscard]] CONFMAN_DECL bool read_duration(std::string_view text, std::int64_t numerator,
                                               std::int64_t denominator, std::int64_t& value,
                                               std::string& why);
 [[nodiscard]] CONFMAN_DECL bool read_bytes(std::string_view text, std::uint64_t& value, std::string& why);
-// As json_value::parse(), but refuses an object that has a name twice: one of its values would be ignored.
+// Parses JSON, and rejects an object with a duplicate name, because one of its values would be ignored.
 [[nodiscard]] CONFMAN_DECL bool read_document(std::string_view text, json_value& value, std::string& why);
 
-// Some editors of Windows begin each file with one.
+// Removes the byte order mark with which some Windows editors start each file.
 [[nodiscard]] constexpr std::string_view without_byte_order_mark(std::string_view text) noexcept {
   constexpr std::string_view mark = "\xEF\xBB\xBF";
   return text.starts_with(mark) ? text.substr(mark.size()) : text;
@@ -75,7 +75,7 @@ template <class T>
 concept an_integer = std::integral<T> && !std::same_as<T, bool> && !a_character<T> && sizeof(T) <= 8;
 template <class T>
 concept a_real = std::same_as<T, float> || std::same_as<T, double>;
-// std::chrono::duration, told by its shape: <chrono> takes long to compile.
+// Recognizes std::chrono::duration by its members, because <chrono> is slow to compile.
 template <class T>
 concept a_duration = std::is_class_v<T> && an_integer<typename T::rep> && requires(const T& t) {
   { t.count() } -> std::same_as<typename T::rep>;
@@ -86,7 +86,7 @@ template <class T>
 concept a_named_enum = std::is_enum_v<T> && requires(T e) {
   setting_names(e);
 };
-// What a key's text holds as it is; in a document these are a number, a boolean, or a text.
+// A scalar is stored as plain text under a key, and as a number, a boolean or a string in a JSON document.
 template <class T>
 concept a_scalar = std::same_as<T, bool> || an_integer<T> || a_real<T> || a_duration<T> ||
     std::same_as<T, bytes> || a_named_enum<T> || std::same_as<T, std::string>;
@@ -96,7 +96,7 @@ inline constexpr bool is_list = false;
 template <class T>
 inline constexpr bool is_list<std::vector<T>> = true;
 
-// Whether its binary form is a number without the unit.
+// Returns whether the binary form of T is a number without its unit.
 template <class T>
 constexpr bool needs_unit() {
   if constexpr (is_list<T>)
@@ -111,8 +111,8 @@ concept a_struct = std::is_class_v<T> && requires(T& t, field_reader& fields) {
   t.serialize(fields);
 };
 
-// What reads and writes a T that is none of these, as a JSON document. Both functions may throw, which
-// refuses the value. read() changes only what the document names.
+// Specializations convert any other T from and to JSON. read() changes only the fields that the document
+// names. An exception from read() or write() rejects the value.
 template <class T>
 struct json_form {};
 template <class T>
@@ -129,7 +129,7 @@ constexpr bool is_setting_type() {
     return a_scalar<T> || a_struct<T> || a_document<T>;
 }
 
-// Whether its text may name fields that another program knows and this one doesn't.
+// Returns whether the text of a T may have fields that only another program knows.
 template <class T>
 constexpr bool has_fields() {
   if constexpr (is_list<T>)
@@ -220,9 +220,8 @@ concept a_named_field = requires(const F& f) {
   f.value;
 };
 
-// What a struct's serialize() gets instead of an archive of cereal: takes CEREAL_NVP(field) and the like. A
-// field that the document doesn't name stays as it is; what the struct doesn't name, a later version of it
-// may.
+// A struct's serialize() gets this in place of a cereal archive, and passes it CEREAL_NVP(field) or similar.
+// Fields that the document omits stay unchanged. Unknown names are ignored: a later version may define them.
 class field_reader {
  public:
   field_reader(const json_value& from, std::string& why) : from_(from), why_(why) {}
@@ -247,7 +246,7 @@ class field_reader {
   }
 
   const json_value& from_;
-  std::string& why_;  // empty while all is well
+  std::string& why_;  // It is empty until an error occurs.
 };
 
 class field_writer {
@@ -331,13 +330,13 @@ void write_json(std::string& out, const T& value) {
   } else {
     out += '{';
     field_writer fields(out);
-    const_cast<T&>(value).serialize(fields);  // which only reads it, as it does for cereal
+    const_cast<T&>(value).serialize(fields);  // With an output archive it only reads.
     out += '}';
   }
 }
 
-// What the whole text of a key stands for. `value` is the default, for fields that the text doesn't name;
-// after false it may be changed in part.
+// Parses the whole text of a key. `value` must hold the default, which supplies omitted fields. After a
+// failure it may be partly changed.
 template <class T>
 [[nodiscard]] bool read_text(std::string_view text, T& value, std::string& why) {
   if constexpr (!std::same_as<T, std::string> && !std::is_arithmetic_v<T>) {
@@ -360,7 +359,7 @@ template <class T>
   }
   if constexpr (!std::same_as<T, std::string>) text = without_byte_order_mark(text);
   if constexpr (a_scalar<T>) {
-    if constexpr (!std::same_as<T, std::string>)  // echo and editors end the line
+    if constexpr (!std::same_as<T, std::string>)  // echo and editors append a newline.
       if (text.ends_with('\n')) text.remove_suffix(text.ends_with("\r\n") ? 2 : 1);
     return read_scalar(text, value, why);
   } else {

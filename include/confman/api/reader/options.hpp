@@ -1,4 +1,4 @@
-// Everything that can be set of a confman::reader. docs/develop/readers.md explains it.
+// This header defines the options of confman::reader. docs/develop/readers.md is the guide.
 #pragma once
 
 #include <chrono>
@@ -14,58 +14,60 @@
 
 namespace confman {
 
-class security;  // transport/security.hpp; confman/tls.hpp makes one
+class security;  // confman/tls.hpp creates objects of this class.
 
-// A reader's options. It keeps a copy: later changes have no effect. No time may be longer than a
-// day.
+// A reader copies its options, so later changes have no effect. Each duration must be from 1 ms to one day.
 struct reader_options {
-  // Of any members or relays, at least one: "host:port" or "[ipv6]:port". They name further sources, and
-  // the members to which writes go.
+  // The addresses of one or more members or relays, as "host:port" or "[ipv6]:port". From them the reader
+  // learns of further sources, and of the members that take its writes.
   std::vector<std::string> addresses{};
-  // Sources of another options.cluster are refused. If this is empty, the first of `addresses` to answer
-  // decides the cluster, and the sources that it names must belong to the same one.
+  // The cluster's name (options.cluster); sources with another name are rejected. If it is empty, the first
+  // of `addresses` to answer determines the cluster, and all other sources must belong to that one.
   std::string cluster{};
-  // The reader holds the keys that begin with this, and behaves as if there were no others. End it with '/'.
+  // The reader holds only the keys that start with this prefix, and treats others as absent. End it with '/'.
   std::string prefix = "/";
-  // Where the reader keeps its last good state, for a start at which nobody answers; created if missing. One
-  // reader at a time. Relative to the working directory at the time when the reader is made. Empty: nowhere.
+  // The directory that stores the last good state, for a start at which no source answers. It is created if
+  // it is missing, and only one reader may use it at a time. A relative path is resolved when the reader is
+  // constructed. If it is empty, nothing is saved.
   std::string directory{};
-  // A client's certificate, see confman/tls.hpp, whose role may read `prefix`. With one the reader never
-  // dials in plain text. A relay's must allow it to serve, too: make-certificates.sh --relay.
+  // A client certificate (see confman/tls.hpp) whose role may read `prefix`. With it the reader never
+  // connects in plain text. A relay's must also be valid for a server: make-certificates.sh --relay.
   std::shared_ptr<security> tls{};
 
-  // Makes this reader a relay, which feeds others at this address: "10.0.0.9:7402". Port 0: any free one.
+  // An address such as "10.0.0.9:7402" makes this reader a relay that feeds others. Port 0 picks a free port.
   std::string listen{};
-  // Where other readers reach the relay, if not at `listen`: that may be "0.0.0.0:7402". Port 0: the one at
-  // which it listens.
+  // The address at which other readers reach the relay, if it differs from `listen` (which may then be
+  // "0.0.0.0:7402"). Port 0 stands for the listening port.
   std::string advertise{};
-  // Whom a relay feeds, and with which keys: give it what the members have in options.clients. With TLS,
-  // any reader that has these roles also refuses a source whose role lacks `relay`.
+  // The access rules for a relay's readers; use the members' options.clients. With TLS, any reader that has
+  // these roles also rejects a source whose role lacks `relay`.
   client_access clients{};
 
-  // If the reader has found no fresh source so long after its start, it is ready with what it has or gets:
-  // the saved state, or that of a source which is cut off itself.
+  // If the reader finds no fresh source within this time after its start, it becomes ready with any state
+  // that it has or receives: the saved state, or that of a source that is itself disconnected.
   std::chrono::milliseconds start_timeout{1000};
-  // How long a write may take to reach the cluster, and again to come back; and a read that waits.
+  // The time limit for a waiting read, for a write to commit, and again for it to reach this reader.
   std::chrono::milliseconds request_timeout{10'000};
-  // The state is saved at most so often, when a key has changed, and at the end.
+  // The minimum interval between saves. The state is saved only if a key has changed, and also at the stop.
   std::chrono::milliseconds save_interval{5000};
 
-  // So many writes and waiting reads may be under way; then errc::busy.
+  // The maximum number of pending writes and waiting reads. Further requests fail with errc::busy.
   std::size_t max_pending_requests = 4096;
-  // The reader keeps its state rather than take one of more bytes: errc::state_full in its status.
+  // The reader rejects a larger state and keeps its current one. Its status then reports errc::state_full.
   std::size_t max_state_bytes = std::size_t{4} << 30;
-  // These five are as in confman::options. Readers of a relay go on from its watch history, too.
+  // The first two limits bound the history from which watches and a relay's readers resume. The next two
+  // bound what one watch may buffer before it lags. history_bytes bounds the old values for at(), diff() and
+  // history(); it is 0 (none are kept) or at least 16 KiB.
   std::size_t watch_history_changes = 1 << 16;
   std::size_t watch_history_bytes = 64 << 20;
   std::size_t watch_buffer_changes = 1 << 14;
   std::size_t watch_buffer_bytes = 64 << 20;
   std::size_t history_bytes = 0;
 
-  // Called with what goes wrong: a source that is lost or refuses, a start from disk, a save that fails, a
-  // setting's value that is refused. Runs as options.on_event does.
+  // Receives each failure: a source that is lost or rejects the reader, a start from disk, a failed save, or
+  // a rejected value of a setting. Calls are made one at a time, in order, where the reader's callbacks run.
   std::function<void(const failure&)> on_event{};
-  // Called with all that on_event gets, and with each new source. Runs as options.on_log does.
+  // Receives all that on_event does, and each change of source. The two never run concurrently.
   std::function<void(const event&)> on_log{};
 };
 

@@ -1,4 +1,4 @@
-// The status of a confman::reader.
+// This header defines the result of reader::status().
 #pragma once
 
 #include <chrono>
@@ -11,18 +11,18 @@
 
 namespace confman {
 
-// A moment of a reader's life, for people and health checks. Fields may be of slightly different moments.
+// Describes a reader for operators and health checks. The fields may be sampled at slightly different times.
 struct reader_status {
   bool running = false;
-  bool ready = false;      // reader::ready()
-  bool from_disk = false;  // the state is the saved one, and no source has confirmed it
+  bool ready = false;      // the result of reader::ready()
+  bool from_disk = false;  // The state was loaded from disk, and no source has confirmed it.
   std::uint64_t revision = 0;
-  std::optional<std::chrono::milliseconds> age{};  // reader::age()
-  std::string source{};                            // its address; empty: the reader has none
-  std::uint32_t depth = 0;                         // 1: a member feeds it; 2: a relay of depth 1; 0: nobody
-  failure problem{};                               // why it has no fresh source; nothing while it has one
-  std::string address{};                           // of a relay: where other readers reach it
-  std::size_t readers = 0;                         // that this relay feeds
+  std::optional<std::chrono::milliseconds> age{};  // the result of reader::age()
+  std::string source{};                            // the source's address, or empty if there is no source
+  std::uint32_t depth = 0;                         // the hops to a member, or 0 if there is no source
+  failure problem{};                               // the reason, if the reader has no fresh source
+  std::string address{};                           // the address at which other readers reach this relay
+  std::size_t readers = 0;                         // the number of readers that this relay feeds
 };
 
 }  // namespace confman
