@@ -1,4 +1,4 @@
-// Text in other encodings as UTF-8: by iconv, and on Windows by its code pages.
+// The converter turns text of other encodings into UTF-8, with iconv or with Windows code pages.
 #pragma once
 
 #include <cstddef>

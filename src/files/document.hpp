@@ -1,4 +1,4 @@
-// Documents with nested parts, as JSON, YAML and TOML have them, and what becomes of them: keys and values.
+// These types represent nested JSON, YAML and TOML documents, and flatten them into keys and values.
 #pragma once
 
 #include <cstddef>

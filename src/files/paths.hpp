@@ -1,4 +1,4 @@
-// Names of files and what they say; the text of a value that has a file of its own.
+// These functions convert paths, infer a format from a file's name, and read directories with a file per key.
 #pragma once
 
 #include <filesystem>

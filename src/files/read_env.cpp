@@ -1,7 +1,7 @@
-// .env: what shells, docker and the libraries of other languages read as the same text. The rest is refused.
-// They agree on values without quotes. Text with spaces needs them, though `docker run --env-file` takes them
-// for a part of the value; in double quotes, escapes such as \n mean what they do to docker compose and most
-// libraries, while shells keep the backslash of some.
+// This file reads the subset of .env on which shells, docker and other languages' libraries agree, and
+// rejects the rest. They agree on unquoted values. Text with spaces needs quotes, although `docker run
+// --env-file` keeps them in the value. In double quotes, escapes such as \n follow docker compose and most
+// libraries, whereas shells keep the backslash of some.
 #include <fmt/format.h>
 
 #include <algorithm>

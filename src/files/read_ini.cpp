@@ -1,5 +1,5 @@
-// INI: sections, and names with values. There is no standard: where common readers differ, the file is
-// refused. Quotes alone are read as most do, without them, though Python keeps them.
+// This file reads INI. The format has no standard, so input on which common parsers differ is rejected.
+// Quotes are the exception: they are stripped, as most parsers do, although Python keeps them.
 #include <fmt/format.h>
 
 #include <algorithm>

@@ -1,4 +1,4 @@
-// .properties as Java reads them, but for what people rarely mean: that is refused.
+// This file reads .properties as Java does, but rejects constructs that are usually mistakes.
 #include <fmt/format.h>
 
 #include <algorithm>

@@ -1,5 +1,4 @@
-// The text of a file: what it is in UTF-8, where something stands in it, and how to complain about that
-// place.
+// These helpers decode a file's text to UTF-8, locate positions in it, and report errors at those positions.
 #pragma once
 
 #include <cstddef>
@@ -52,7 +51,7 @@ using confman::detail::is_utf8;
 [[nodiscard]] constexpr bool is_letter(char c) noexcept {
   return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
 }
-// With small letters for those of ASCII.
+// Converts ASCII letters to lower case.
 [[nodiscard]] std::string lower(std::string_view text);
 // Without blanks at its ends.
 [[nodiscard]] std::string_view trimmed(std::string_view text) noexcept;

@@ -1,4 +1,4 @@
-// toml++, so that no file can end the process. For one .cpp file.
+// This header configures toml++ so that no input can abort the process. Only one .cpp file may include it.
 #pragma once
 
 #include <cstddef>
@@ -54,7 +54,7 @@ class toml_index {
 
 }  // namespace confman::files::detail
 
-// The host may have its own toml++, with other settings: this one gets another namespace.
+// The application may use toml++ with other settings, so this copy gets its own namespace.
 #define toml confman_toml
 #undef NDEBUG
 #define TOML_ASSERT(expression) ((expression) ? void() : ::confman::files::detail::refuse_assertion())

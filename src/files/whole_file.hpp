@@ -1,5 +1,5 @@
-// The disk, with bodies for POSIX and for Windows. Files and directories take their place when they are
-// complete, or leave nothing behind.
+// These file operations have POSIX and Windows implementations. A file or directory appears under its name
+// only when it is complete, and a failure leaves nothing behind.
 #pragma once
 
 #include <filesystem>

@@ -1,4 +1,4 @@
-// .env, .properties and INI: a line for each key.
+// This file writes .env, .properties and INI, which have one line for each key.
 #include <fmt/format.h>
 
 #include <algorithm>

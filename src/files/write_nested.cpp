@@ -1,5 +1,5 @@
-// JSON, YAML and TOML. Their libraries' writers choose how a text is spelled, and none of them for all its
-// readers; text in double quotes is the same in all three.
+// This file writes JSON, YAML and TOML. The libraries' writers choose spellings that not every parser reads
+// alike, whereas a string in double quotes means the same in all three formats.
 #include <algorithm>
 #include <array>
 #include <charconv>

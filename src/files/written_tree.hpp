@@ -1,4 +1,4 @@
-// A tree on its way into a file.
+// The writers of all formats take a tree in this form.
 #pragma once
 
 #include <string>

@@ -1,4 +1,4 @@
-// The messages of gossip, and their bytes. docs/format/gossip.md is the layout in words.
+// Relays and members exchange these gossip messages. docs/format/gossip.md specifies the encoding.
 #pragma once
 
 #include <cstddef>

@@ -1,5 +1,5 @@
-// The phi accrual failure detector (Hayashibara and others, 2004): how unusual a silence is, judged by the
-// silences before it.
+// The phi accrual failure detector (Hayashibara and others, 2004) rates how unusual a silence is, compared
+// with earlier ones.
 #pragma once
 
 #include <array>

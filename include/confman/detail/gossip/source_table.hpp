@@ -1,4 +1,4 @@
-// The relays that one process knows of, and which of that is still news to others.
+// source_table holds the relays that a process knows, and tracks which entries it still has to disseminate.
 #pragma once
 
 #include <cstddef>
@@ -18,22 +18,19 @@
 
 namespace confman::detail::gossip {
 
-// A map in which the last writer wins: copies that have seen the same writes are equal, in whatever order and
-// however often they saw them.
-
-// Each key holds the greatest cell that it was ever given. An erasure is a cell without a value, a tombstone,
-// so that a late copy of an older write can't bring the key back. Since "greatest" is a total order, merging
-// is commutative, associative and idempotent.
+// In this last-writer-wins map, each key holds the greatest cell that it was ever given. An erasure is a cell
+// without a value (a tombstone), so a late copy of an older write cannot bring the key back. Cells are
+// totally ordered, so merging is commutative, associative and idempotent, and all copies converge.
 //
-// Key, Value, Stamp: totally ordered. Not thread-safe.
+// Key, Value and Stamp must be totally ordered. The map is not thread-safe.
 template <class Key, class Value, class Stamp>
 class lww_map {
  public:
   struct cell {
     Stamp stamp{};
-    std::optional<Value> value;  // none: a tombstone
+    std::optional<Value> value;  // It is empty in a tombstone.
 
-    // The later stamp wins. Two writers may use one stamp: then the tombstone wins, or the greater value.
+    // The later stamp wins. For equal stamps, a tombstone wins, and otherwise the greater value.
     [[nodiscard]] bool beats(const cell& other) const {
       if (stamp != other.stamp) return other.stamp < stamp;
       if (!value || !other.value) return other.value.has_value();
@@ -43,7 +40,7 @@ class lww_map {
   };
   using cells_type = std::map<Key, cell, std::less<>>;
 
-  // These four return whether the map has changed.
+  // put(), erase() and merge() return whether the map has changed.
   bool put(const Key& key, Value value, Stamp stamp) { return merge(key, {stamp, std::move(value)}); }
   bool erase(const Key& key, Stamp stamp) { return merge(key, {stamp, std::nullopt}); }
   bool merge(const Key& key, cell other) {
@@ -58,16 +55,16 @@ class lww_map {
     return changed;
   }
 
-  // Drops all memory of the key, to bound the map. This is outside the laws: an older write is taken again.
+  // Removes the key without a tombstone, to limit the map's size. An older write can then bring it back.
   void forget(const Key& key) { cells_.erase(key); }
 
-  // The key's cell, a tombstone too; null if there is none. Valid until the key is forgotten.
+  // Returns the key's cell, which may be a tombstone, or null. It is valid until the key is forgotten.
   template <class Like>
   [[nodiscard]] const cell* find(const Like& key) const {
     const auto at = cells_.find(key);
     return at == cells_.end() ? nullptr : &at->second;
   }
-  // All cells, tombstones too, in the order of their keys.
+  // Returns all cells, including tombstones, in key order.
   [[nodiscard]] const cells_type& cells() const noexcept { return cells_; }
 
   friend bool operator==(const lww_map&, const lww_map&) = default;
@@ -76,9 +73,8 @@ class lww_map {
   cells_type cells_;
 };
 
-// A last-writer-wins map from addresses to offers, stamped with incarnation and health, in which the dead and
-// those that left are tombstones. It has a bound, and keeps beside each entry what only this process needs.
-// Not thread-safe.
+// The table maps addresses to offers, stamped with incarnation and health. Relays that died or left are
+// tombstones. Its size is limited, and it keeps local bookkeeping for each entry. It is not thread-safe.
 class source_table {
  public:
   explicit source_table(std::size_t max_entries) noexcept : max_entries_(max_entries) {}
@@ -87,44 +83,43 @@ class source_table {
 
   [[nodiscard]] CONFMAN_DECL std::optional<rumour> find(std::string_view address) const;
   [[nodiscard]] CONFMAN_DECL std::optional<health> health_of(std::string_view address) const;
-  // All entries, in the order of their addresses.
+  // Returns all entries, sorted by address.
   [[nodiscard]] CONFMAN_DECL std::vector<rumour> all() const;
   [[nodiscard]] std::size_t size() const noexcept { return notes_.size(); }
-  // The addresses of those that are alive or suspect, in no order.
+  // Returns the addresses of the relays that are alive or suspect, in no particular order.
   [[nodiscard]] const std::vector<std::string>& living() const noexcept { return living_; }
-  // See swim::sample().
+  // Draws up to `count` live relays that hold all of `prefix`, preferring those with room, then shallow ones.
   [[nodiscard]] CONFMAN_DECL std::vector<source> sample(std::string_view prefix, std::size_t count,
                                                         random_source& random) const;
 
-  // Whether `a` wins over `b`, a rumour about the same relay.
+  // Returns whether `a` wins over `b`, which is a rumour about the same relay.
   [[nodiscard]] CONFMAN_DECL static bool beats(const rumour& a, const rumour& b);
-  // Takes the rumour if it wins, and returns whether it did. In a full table a new relay takes the place of
-  // the oldest tombstone, or is left out. A tombstone of an unknown relay is left out too: else two tables
-  // that forget it at different times would hand it back and forth for ever.
+  // Stores the rumour if it wins, and returns whether it did. In a full table, a new relay replaces the
+  // oldest tombstone or is ignored. A tombstone of an unknown relay is also ignored; otherwise two tables
+  // that forget it at different times would pass it back and forth forever.
   CONFMAN_DECL bool merge(const rumour& heard, instant now);
-  // When the entry last changed or was renewed. Precondition: it exists.
+  // Returns when the entry last changed or was renewed. The entry must exist.
   [[nodiscard]] CONFMAN_DECL instant since(std::string_view address) const;
   CONFMAN_DECL void renew(std::string_view address, instant now);
-  // Forgets the tombstones, and if asked the living too, that have neither changed nor been renewed since
-  // then.
+  // Forgets tombstones, and with `living_too` all entries, that were last changed or renewed before `before`.
   CONFMAN_DECL void forget(instant before, bool living_too);
-  // The addresses of all in this state.
+  // Returns the addresses of all relays in `state`.
   [[nodiscard]] CONFMAN_DECL std::vector<std::string> those(health state) const;
 
-  // Makes the entry news. Precondition: it exists.
+  // Queues the entry for dissemination. The entry must exist.
   CONFMAN_DECL void spread(std::string_view address);
-  // Up to `count` entries that are news: those told least often, and among them the latest. An entry that was
-  // told `times` times is no news any more.
+  // Returns up to `count` queued entries: the least often sent first, and among those the newest. An entry
+  // leaves the queue when it has been sent `times` times.
   [[nodiscard]] CONFMAN_DECL std::vector<rumour> take_news(std::size_t count, std::uint32_t times);
 
  private:
-  using stamp = std::pair<std::uint64_t, health>;                       // incarnation first
+  using stamp = std::pair<std::uint64_t, health>;                       // the incarnation and the health
   using offer = std::tuple<std::string, std::uint32_t, std::uint32_t>;  // prefix, depth, room
   using map = lww_map<std::string, offer, stamp>;
-  using turn = std::pair<std::uint32_t, std::int64_t>;  // how often it was told; lower for later news
+  using turn = std::pair<std::uint32_t, std::int64_t>;  // the send count; then lower for newer entries
   struct note {
     instant since{0};
-    std::optional<std::size_t> place;  // in living_
+    std::optional<std::size_t> place;  // the index in living_
     std::optional<turn> news;
   };
 
@@ -138,7 +133,7 @@ class source_table {
   map entries_;
   std::map<std::string, note, std::less<>> notes_;  // one for each entry
   std::vector<std::string> living_;
-  std::vector<const map::cell*> living_cells_;  // in the same order: a member draws samples very often
+  std::vector<const map::cell*> living_cells_;  // It parallels living_, to make sampling fast.
   std::map<turn, std::string> news_;
   std::int64_t latest_ = 0;
 };

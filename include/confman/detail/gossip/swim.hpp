@@ -1,4 +1,4 @@
-// SWIM (Das, Gupta and Motivala, 2002) among relays, as a state machine without I/O.
+// This state machine runs SWIM (Das, Gupta and Motivala, 2002) among relays. It does no I/O.
 #pragma once
 
 #include <cstddef>

@@ -1,4 +1,4 @@
-// Records as the bytes of pages, for the feed and for a reader's file. docs/format/readers.md is the layout.
+// The feed and a reader's state file encode records in these pages, as docs/format/readers.md specifies.
 #pragma once
 
 #include <cstddef>

@@ -1,5 +1,5 @@
-// The messages between a reader and its source: the reader asks, and the source answers when there is a
-// change, or after a heartbeat. docs/format/readers.md is the layout in words.
+// A reader and its source exchange these messages in a long poll: the source answers a request at the next
+// change or heartbeat. docs/format/readers.md specifies the encoding.
 #pragma once
 
 #include <cstddef>

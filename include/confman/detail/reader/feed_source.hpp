@@ -1,5 +1,5 @@
-// Feeds readers from a map, a member's or a relay's. Each reader has at most one request here, and gets one
-// answer to it: so a slow reader makes no queue grow.
+// feed_source feeds readers from the map of a member or relay. Each reader has at most one pending request
+// and gets one answer to it, so a slow reader cannot make a queue grow.
 #pragma once
 
 #include <chrono>

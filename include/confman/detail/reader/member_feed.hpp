@@ -1,4 +1,4 @@
-// All that a member does for readers: it feeds them, proves how fresh its map is, and knows of relays.
+// On a member, member_feed feeds readers, proves how fresh the map is, and tracks the relays.
 #pragma once
 
 #include <cstddef>

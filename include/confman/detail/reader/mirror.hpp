@@ -1,4 +1,4 @@
-// A reader's copy of the map. It is a map_state, so reads, watches and settings are those of a member.
+// The mirror is a reader's copy of the map. It is a map_state, so reads and watches work as on a member.
 #pragma once
 
 #include <cstddef>

@@ -1,5 +1,5 @@
-// A whole reader without I/O: its mirror, the choice of a source, its age, and for a relay its own readers
-// and its part in the gossip.
+// reader_core is a reader's logic without I/O. It maintains the mirror and its age, and chooses a source. On
+// a relay it also feeds other readers and takes part in the gossip.
 #pragma once
 
 #include <chrono>
@@ -165,7 +165,7 @@ class reader_core {
     std::optional<gossip::swim> swim{};  // once the cluster is known
     cluster_id swim_of{};
     bool moved = false;    // the swim hasn't been told of the source
-    bool learnt = false;   // nor of the members in the book
+    bool learnt = false;   // nor of the members in known_sources_
     bool changed = false;  // the readers have not been told of the revision
     bool stale = false;
   };
@@ -202,7 +202,7 @@ class reader_core {
   [[nodiscard]] CONFMAN_DECL int slowness() const noexcept;
   [[nodiscard]] CONFMAN_DECL bool is_deep() const noexcept;
   [[nodiscard]] CONFMAN_DECL instant search_due(instant now) const noexcept;
-  // The rest, after each input.
+  // These functions run after each input.
   CONFMAN_DECL void settle(instant now);
   CONFMAN_DECL void start_from_disk(instant now);
   CONFMAN_DECL void collect_and_save(instant now);
@@ -236,7 +236,7 @@ class reader_core {
   source_news news_;
   bool silent_ = false;  // the source is suspect, and stays until another one answers
   bool ever_fed_ = false;
-  int timeout_factor_ = 1;  // the patience with candidates is so many times that of the options
+  int timeout_factor_ = 1;  // multiplies options_.timeout for candidates
   std::vector<link> candidates_;
   search search_;
   std::uint64_t last_number_ = 0;  // of links and requests

@@ -1,4 +1,4 @@
-// The sources that a reader knows of, and which of them to ask next.
+// source_list tracks the sources that a reader knows, and picks the one to ask next.
 #pragma once
 
 #include <cstddef>
@@ -13,39 +13,39 @@
 
 namespace confman::detail::readers {
 
-// Has a bound: the addresses that it was made with stay, and of the others the newest. Not thread-safe.
+// The list keeps all configured addresses, and a limited number of the newest others. It is not thread-safe.
 class source_list {
  public:
   static constexpr std::size_t max_relays = 24, max_members = 16;
 
   struct criteria {
-    bool for_relay = false;             // relays want the top of the tree, and count on others making room
-    bool members_first = false;         // otherwise they come after the relays
-    bool needs_room = false;            // only sources that are not known to be full
-    urgency need = urgency::if_room;    // only sources that aren't known to refuse this
-    std::uint32_t deepest = max_depth;  // relays up to this depth
-    std::vector<std::string_view> but;  // the source, and those that are being asked
+    bool for_relay = false;             // Relays prefer the top of the tree, where others make room.
+    bool members_first = false;         // If it is false, members rank after relays.
+    bool needs_room = false;            // Skips sources that are known to be full.
+    urgency need = urgency::if_room;    // Skips sources that are known to refuse this urgency.
+    std::uint32_t deepest = max_depth;  // the maximum depth of a relay
+    std::vector<std::string_view> but;  // the excluded addresses, which are already in use
   };
 
   CONFMAN_DECL source_list(const std::vector<std::string>& addresses, std::uint64_t seed);
 
-  // Depth 0 is a member.
+  // Adds or updates a source. Depth 0 denotes a member.
   CONFMAN_DECL void learn(const gossip::source& heard);
-  // The best one now; of equals, any.
+  // Returns the best available source, and breaks ties at random.
   [[nodiscard]] CONFMAN_DECL std::optional<std::string> pick(const criteria& wanted, instant now);
 
-  // The outcomes of asking a source.
+  // answered() and was_full() record the outcome of a request.
   CONFMAN_DECL void answered(std::string_view address, std::uint32_t depth);
   CONFMAN_DECL void was_full(std::string_view address, urgency asked, bool leads, instant now);
-  // The same, guessed without asking.
+  // Marks a source as full without having asked it.
   CONFMAN_DECL void is_full(std::string_view address, instant now);
-  // It isn't asked again until then.
+  // Keeps pick() from returning the source before `until`.
   CONFMAN_DECL void back_off(std::string_view address, instant until);
-  // It can't be reached, or won't ever do: it rests, and is the first to be dropped.
+  // Backs off from a source that is unreachable or unsuitable, and makes it the first to be evicted.
   CONFMAN_DECL void failed(std::string_view address, instant until);
 
-  // Those heard of last come first, so that replaced members are the ones to be cut off a list. Without given
-  // addresses of which nobody has said what they are.
+  // Returns the members, most recently heard of first, so that truncating the list drops replaced ones. It
+  // omits configured addresses that are not yet known to be members.
   [[nodiscard]] CONFMAN_DECL std::vector<std::string> members() const;
   [[nodiscard]] CONFMAN_DECL std::size_t relays() const noexcept;
 
@@ -54,11 +54,11 @@ class source_list {
     std::string address;
     std::uint32_t depth = 0;
     bool has_room = true;
-    bool given = false;  // by the options
+    bool given = false;  // The address comes from the options.
     bool failed = false;
-    std::uint64_t heard = 0;  // larger for newer ones
+    std::uint64_t heard = 0;  // a sequence number that is larger for more recent news
     instant backoff_until = instant::min();
-    urgency takes = urgency::if_room;  // the least that it accepts
+    urgency takes = urgency::if_room;  // the lowest urgency that the source accepts
     instant takes_until = instant::min();
   };
 

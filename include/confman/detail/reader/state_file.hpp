@@ -1,4 +1,4 @@
-// A reader's last good state as a file. docs/format/readers.md is the layout in words.
+// These functions save and load a reader's last good state. docs/format/readers.md specifies the file.
 #pragma once
 
 #include <cstddef>

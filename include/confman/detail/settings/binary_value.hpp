@@ -1,5 +1,5 @@
-// Values as encode_value() (wire/value_codec.hpp) writes them where they are neither text, number nor bool:
-// cereal's portable binary form, which begins with the byte 1. No text does.
+// binary_value reads what encode_value() writes for types other than text, numbers and bool: cereal's
+// portable binary form. That form starts with the byte 1, which no text does.
 #pragma once
 
 #include <bit>

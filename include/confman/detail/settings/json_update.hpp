@@ -1,4 +1,4 @@
-// Changes a JSON document that people wrote, and newer programs, without touching the rest of it.
+// update_json() edits a JSON document and preserves the other parts, which people or newer programs wrote.
 #pragma once
 
 #include <string>

@@ -1,5 +1,5 @@
-// Values that are replaced while other threads read them in place: each reader says which one it reads, and
-// whoever replaces a value frees it when nobody does (hazard pointers).
+// Hazard pointers let threads read a value in place while it is replaced. Each reading thread announces the
+// value that it uses, and the replacing thread frees the old value once no thread uses it.
 #pragma once
 
 #include <atomic>

@@ -1,4 +1,4 @@
-// A value of an unknown type, as the book of settings sees it.
+// settings_registry handles the values of all setting types through this interface.
 #pragma once
 
 #include <exception>
@@ -28,8 +28,8 @@ namespace detail {
   }
 }
 
-// What the settings of one key, type and default share. The book calls all functions under its lock. Those
-// that run the user's code pass on nothing that it throws.
+// Settings with the same key, type and default share this object. The registry calls all its functions under
+// the lock. Functions that run the user's code do not propagate its exceptions.
 class setting_value {
  public:
   using content = std::shared_ptr<const pinnable>;
@@ -52,7 +52,7 @@ class setting_value {
   // No layer holds it any more, and readers don't find it.
   virtual void give_up(content old) noexcept = 0;
 
-  // The book's part of it, which is there as long as this is.
+  // The registry's record of this value, which owns this object.
   struct kept_value* kept = nullptr;
 };
 

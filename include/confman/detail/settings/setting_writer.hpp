@@ -1,4 +1,4 @@
-// What a program writes under the key of a setting.
+// setting_writer produces the text that a program writes under the key of a setting.
 #pragma once
 
 #include <memory>

@@ -1,6 +1,5 @@
-// The side of `settings` to which a map is attached. A change takes this way: the watch of attached_settings,
-// settings_binding::take(), settings_registry::replicate(), and setting_value::show(), which publishes it to
-// readers.
+// These classes attach a map to `settings`. A change passes from the watch of attached_settings through
+// settings_binding::take() and settings_registry::replicate() to setting_value::show(), which publishes it.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// What the program and its plugins have in common.
+// CONFMAN_SHARED marks the symbols that a program shares with its plugins.
 #pragma once
 
 #include "confman/config.hpp"

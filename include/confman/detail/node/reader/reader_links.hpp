@@ -1,4 +1,4 @@
-// The connections that a reader makes: to sources, and a relay's for gossip.
+// reader_links owns a reader's outgoing connections: those to sources, and a relay's gossip connections.
 #pragma once
 
 #include <asio/io_context.hpp>
@@ -16,15 +16,15 @@
 
 namespace confman::detail {
 
-// Threads: the executor's. Lifetime: shared with its links until stop().
+// Only the executor's thread may use it. Its links share ownership of it until stop().
 class reader_links final : public member_link::listener, public std::enable_shared_from_this<reader_links> {
  public:
-  // Never called inside a function of the links, nor after stop().
+  // The receiver is never called from within a public function of reader_links, or after stop().
   class receiver {
    public:
     virtual void on_feed(readers::link_id source, const readers::feed_answer& answer) = 0;
     virtual void on_lost(readers::link_id source, const failure& why) = 0;
-    // Null: the peer had nothing to say, or is lost.
+    // `answer` is null if the peer had nothing to say or the connection was lost.
     virtual void on_gossip_answer(const gossip::message* answer) = 0;
 
    protected:
@@ -33,15 +33,15 @@ class reader_links final : public member_link::listener, public std::enable_shar
 
   CONFMAN_DECL reader_links(const asio::io_context::executor_type& on, const reader_options& o, receiver& to);
 
-  // As those of readers::reader_owner.
+  // These functions implement the network operations of readers::reader_owner.
   CONFMAN_DECL void dial(readers::link_id source, const std::string& address);
   CONFMAN_DECL void ask(readers::link_id source, const readers::feed_request& what);
   CONFMAN_DECL void close(readers::link_id source);
   CONFMAN_DECL void send_gossip(const gossip::envelope& what);
 
-  // Closes connections for gossip that are silent or unused. Call it about once a second.
+  // Closes gossip connections that are silent or unused. Call it about once a second.
   CONFMAN_DECL void close_idle();
-  // Whether gossip waits for an answer.
+  // Returns whether a gossip request is waiting for its answer.
   [[nodiscard]] CONFMAN_DECL bool gossip_pending() const noexcept;
   CONFMAN_DECL void stop();
 
@@ -49,14 +49,14 @@ class reader_links final : public member_link::listener, public std::enable_shar
   struct peer {
     known_member whom;
     std::shared_ptr<member_link> link{};
-    readers::link_id source = 0;  // 0: for gossip
+    readers::link_id source = 0;  // It is 0 for a gossip connection.
     client_time heard_at = std::chrono::steady_clock::now();
   };
   using peer_map = std::map<const member_link*, std::unique_ptr<peer>>;
 
   CONFMAN_DECL void on_answer(member_link& from, protocol::answer&& answer) override;
   CONFMAN_DECL void on_lost(member_link& which, failure why) override;
-  // Null: that is no address.
+  // Returns null if `address` is malformed.
   [[nodiscard]] CONFMAN_DECL peer* open(const std::string& address, readers::link_id source);
   [[nodiscard]] CONFMAN_DECL peer_map::iterator find(readers::link_id source);
   [[nodiscard]] CONFMAN_DECL failure check_role(const tls_identity* source) const;
@@ -67,7 +67,7 @@ class reader_links final : public member_link::listener, public std::enable_shar
   const decltype(client_access::roles) roles_;
   const std::shared_ptr<security> tls_;
   const std::shared_ptr<name_lookup> names_;
-  receiver* to_;  // null: stopped
+  receiver* to_;  // It is null after stop().
   peer_map peers_;
   std::size_t dials_ = 0;
 };

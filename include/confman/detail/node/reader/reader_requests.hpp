@@ -1,4 +1,4 @@
-// A reader's pending requests: writes, which go through its client, and a state that is fresh enough.
+// reader_requests holds a reader's pending writes, and the reads that wait for a state that is fresh enough.
 #pragma once
 
 #include <asio/io_context.hpp>
@@ -26,41 +26,40 @@ namespace confman::detail {
                                   "operations also work through reader::client()"};
 }
 
-// A write learns its revision from a member, and then waits until the feed has brought the reader's own map
-// there, as on a follower. A linearizable read waits until the map is known to be as fresh as the moment at
-// which it came. Threads: the reader's.
+// A write goes through the client, and then waits until the feed has brought the local map to its revision. A
+// linearizable read waits until the map is known to be fresh as of the read's arrival. Only the reader's
+// thread may use this class.
 class reader_requests {
  public:
   using instant = readers::instant;
 
-  // `answered`: complete_due() has work. `refused`: a sentence that the operation's code can't carry.
+  // `answered` is called when complete_due() has work, and `refused` with a failure to report as an event.
   CONFMAN_DECL reader_requests(const asio::io_context::executor_type& queue, client& members,
                                const map_reader& map, const reader_options& o, std::function<void()> answered,
                                std::function<void(const failure&)> refused);
 
-  // `cancelled`: that was asked for while the operation was on its way here. `problem`: of the status.
+  // `cancelled` says that the write was cancelled while queued. `problem` comes from the core's status.
   CONFMAN_DECL void accept(write_operation& write, bool cancelled, const failure& problem);
   CONFMAN_DECL void accept(read_operation& read);
   // Completes `read` when the age is at most `max_age`. It has no deadline.
   CONFMAN_DECL void accept(read_operation& read, readers::duration max_age);
   CONFMAN_DECL void cancel(std::uint64_t operation);
 
-  // Completes what the map now allows, and what is late. Returns when it has to be called again at the
-  // latest.
+  // Completes the requests that are satisfied or overdue. Returns the latest time for the next call.
   [[nodiscard]] CONFMAN_DECL instant complete_due(std::optional<instant> fresh_as_of, instant now);
-  // Completes all. The client's answers are ignored from now on.
+  // Fails all pending requests. The client's answers are ignored from now on.
   CONFMAN_DECL void end();
 
  private:
   struct waiter {
-    write_operation* write = nullptr;  // one of these two
+    write_operation* write = nullptr;  // Exactly one of `write` and `read` is set.
     read_operation* read = nullptr;
     instant deadline = instant::max();
-    std::error_code code{};  // what the cluster has answered to the write
+    std::error_code code{};  // the cluster's answer to the write
     apply_result outcome{};
-    bool held_here = true;  // the write may change a key of the prefix
+    bool held_here = true;  // The write may change a key within the prefix.
 
-    // With `instead`, if that is an error.
+    // Completes the operation with `instead` if that is an error, and otherwise with the stored outcome.
     CONFMAN_DECL void complete(std::error_code instead) const;
   };
   using waiters = std::multimap<std::int64_t, waiter>;
@@ -78,12 +77,12 @@ class reader_requests {
   const std::function<void()> answered_;
   const std::function<void(const failure&)> refused_;
 
-  std::map<std::uint64_t, std::string> uploads_;  // the pieces of large values, put together again
+  std::map<std::uint64_t, std::string> uploads_;  // the large values that are being reassembled
   std::int64_t last_number_ = 0;
-  waiters sent_;          // writes that the client has, by number; it ends them in time
-  waiters for_time_;      // linearizable reads, by the microsecond in which they came
-  waiters for_revision_;  // by the revision that they wait for
-  waiters for_age_;       // by the age in microseconds that will do
+  waiters sent_;          // the writes in flight, by number; the client enforces their deadlines
+  waiters for_time_;      // the linearizable reads, by arrival time in microseconds
+  waiters for_revision_;  // the reads and writes that wait for a revision, by that revision
+  waiters for_age_;       // the waits for freshness, by maximum age in microseconds
   instant sweep_at_{};
 };
 

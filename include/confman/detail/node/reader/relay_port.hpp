@@ -1,4 +1,4 @@
-// Where a relay accepts other readers.
+// A relay accepts the connections of other readers at this port.
 #pragma once
 
 #include <asio/io_context.hpp>
@@ -16,18 +16,18 @@
 
 namespace confman::detail {
 
-// Hands connections to the service that members have for clients, once they have sent a client's preamble.
-// Threads: the executor's. Lifetime: it must outlive the executor's last handler.
+// Passes each connection to the client service once it has sent a client's preamble. Only the executor's
+// thread may use it, and it must outlive the executor's last handler.
 class relay_port {
  public:
-  // `served` and `o` must outlive it.
+  // `served` and `o` must outlive the port.
   CONFMAN_DECL relay_port(const asio::io_context::executor_type& on, service::served_source& served,
                           std::shared_ptr<service::feed_server> feeds, const options& o);
 
-  // Blocks while a name is looked up. Errors: address_in_use, bad_address; the system's.
+  // Starts listening. It blocks during a name lookup. Errors: address_in_use, bad_address, system errors.
   [[nodiscard]] CONFMAN_DECL failure listen(const std::string& address);
   [[nodiscard]] std::uint16_t port() const noexcept { return port_; }
-  // The port is free, and all connections are closed.
+  // Frees the port and closes all connections.
   CONFMAN_DECL void close();
 
  private:

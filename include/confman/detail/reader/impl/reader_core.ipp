@@ -1,4 +1,4 @@
-// The reader with its source, and the relay. The search for another source is in source_search.ipp.
+// This file handles the current source and the relay. source_search.ipp searches for another source.
 #pragma once
 
 #include <algorithm>

@@ -40,12 +40,12 @@ CONFMAN_DECL void source_list::learn(const gossip::source& heard) {
   }
   e->depth = heard.depth;
   e->heard = ++heard_;
-  if (member) return;  // a member is named whether it runs or not, and nobody knows its room
+  if (member) return;  // A member is listed even if it is down, and its capacity is unknown.
   e->has_room = heard.room != 0;
   e->failed = false;
 }
 
-// The lower, the better.
+// Returns the source's rank, where lower is better, or nothing if the source is not eligible.
 CONFMAN_DECL std::optional<unsigned> source_list::rank(const entry& e, const criteria& wanted, instant now) {
   const bool member = e.depth == 0;
   if (now < e.backoff_until || (now < e.takes_until && wanted.need < e.takes) || e.depth > wanted.deepest)
@@ -55,8 +55,8 @@ CONFMAN_DECL std::optional<unsigned> source_list::rank(const entry& e, const cri
   constexpr unsigned step = 2 * max_depth + 2;
   const unsigned last = e.failed ? 4 * step : 0;
   if (wanted.for_relay) return last + 2 * e.depth + (member || e.has_room ? 0 : 1);
-  // Plain readers leave the members to the relays. To them the first two levels are alike: else all would
-  // rush to the few relays of the first.
+  // Plain readers leave the members to the relays. They rank the first two levels equally, because otherwise
+  // all of them would choose the few relays of the first level.
   if (member) return last + (wanted.members_first ? 0 : 2 * step);
   const unsigned depth = std::max<unsigned>(e.depth, 2);
   return last + depth + (e.has_room ? 0 : wanted.need == urgency::if_room ? 3 * step : step);
@@ -106,7 +106,7 @@ CONFMAN_DECL void source_list::failed(std::string_view address, instant until) {
   entry* const e = find(address);
   if (e == nullptr) return;
   e->failed = true;
-  // Others go on naming a dead relay until the gossip has buried it.
+  // Other sources keep advertising a dead relay until the gossip has declared it dead.
   back_off(address, e->given || e->depth == 0 ? until : until + std::chrono::seconds(5));
 }
 

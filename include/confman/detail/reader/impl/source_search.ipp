@@ -1,5 +1,5 @@
-// How a reader looks for a source: in rounds of a few requests, with growing pauses between them. It keeps
-// the source that it has until a better one has answered.
+// A reader searches for a source in rounds of a few requests, with growing pauses between them. It keeps its
+// current source until a better one has answered.
 #pragma once
 
 #include <algorithm>
@@ -67,8 +67,7 @@ CONFMAN_DECL void reader_core::age_candidates(instant now) {
     }
     note({errc::timed_out,
           "the source " + c->address + " doesn't answer: check that it runs and can be reached"});
-    // If its queue is longer than the patience, asking again would only keep it so: for all readers, for
-    // ever.
+    // If the source's queueing delay exceeds the timeout, the readers' retries would keep it so forever.
     timeout_factor_ = std::max(timeout_factor_, std::min(2 * c->timeout_factor, 4));
     known_sources_.failed(c->address, now);
     owner_.close(c->id);

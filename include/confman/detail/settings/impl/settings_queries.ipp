@@ -40,7 +40,7 @@ CONFMAN_DECL result<std::string> renew_text_of(const setting_value& value, std::
                                                std::string_view before, const std::string& fresh,
                                                bool whole) {
   updated_json next = update_json(now, before, fresh, whole);
-  setting_value::content read;  // a map that couldn't be read may have left keys behind
+  setting_value::content read;  // A merge into an unreadable map may leave old keys behind.
   const bool reads_back = !read_text_of(value, next.text, read) && value.text(*read) == fresh;
   const bool loses_fields = !next.ambiguous.empty() || (!reads_back && next.had_unknown_fields);
   if (whole || !loses_fields) return reads_back ? std::move(next.text) : std::string(fresh);
@@ -74,7 +74,7 @@ CONFMAN_DECL std::string settings_registry::undeclared(std::string_view key) con
   std::ptrdiff_t most_alike = -1;
   for (const std::shared_ptr<kept_value>& value : in_use()) {
     const std::string& known = value->key->key;
-    if (key.starts_with(known + "/"))  // a file makes a key of each field of a struct
+    if (key.starts_with(known + "/"))  // A file import makes a key of each field of a struct.
       return none + detail::quoted(known) +
              " is a single setting, so write all its fields as one value, such as " +
              value->key->masked(detail::quoted(value->value->text(*value->value->initial())));
@@ -92,7 +92,7 @@ CONFMAN_DECL failure settings_registry::check(std::string_view key, std::string_
   if (failure impossible = validate_key(key)) return impossible;
   const lock guard(mutex_);
   const auto known = records_.find(key);
-  // A copy, since the user's functions may add some.
+  // The loop uses a copy, because the user's functions may add values.
   const auto values = known != records_.end() ? known->second->values : decltype(key_record::values)();
   bool declared = false;
   for (const std::shared_ptr<kept_value>& value : values) {

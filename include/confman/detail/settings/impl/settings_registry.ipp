@@ -1,4 +1,4 @@
-// What `settings` knows: keys, their values, and who follows them.
+// settings_registry implements `settings`. It holds the keys, their values and their callbacks.
 #pragma once
 
 #include <condition_variable>
@@ -46,14 +46,14 @@ struct refused_text {
 // Says who reads a message. Events go to the log of every process, so they quote no value of any setting.
 enum class audience : unsigned char { log, caller };
 
-// A value with the layers that it comes from. The book's lock guards all of it.
+// Holds a setting's value and the layers that it comes from. registry_mutex() guards all fields.
 struct kept_value : std::enable_shared_from_this<kept_value> {
   using content = setting_value::content;
 
   kept_value() = default;
   kept_value(const kept_value&) = delete;
   kept_value& operator=(const kept_value&) = delete;
-  // A coroutine on another thread may still look at one of them.
+  // A coroutine on another thread may still be reading one of the layers.
   ~kept_value() {
     if (!value) return;
     value->give_up(std::move(environment));
@@ -64,17 +64,17 @@ struct kept_value : std::enable_shared_from_this<kept_value> {
   std::shared_ptr<settings_registry> registry;
   std::shared_ptr<key_record> key;
   const void* type = nullptr;
-  std::string place;                    // file and line of its first declaration
-  std::string variable;                 // of the environment; "" for none
-  std::optional<refused_text> ignored;  // that variable's text, if it isn't in force
-  std::size_t users = 0;                // settings, subscriptions and overrides
-  bool lasting = false;                 // stays for readers when nobody uses it any more
-  bool outdated = false;                // its key has changed while nobody used it
+  std::string place;                    // the file and line of the first declaration
+  std::string variable;                 // the name of the environment variable, or ""
+  std::optional<refused_text> ignored;  // the variable's text, if it was rejected
+  std::size_t users = 0;                // the number of settings, subscriptions and overrides
+  bool lasting = false;                 // The value stays readable after its last user is gone.
+  bool outdated = false;                // The key changed while the value had no user.
   content environment, replicated;
-  std::vector<std::pair<const void*, content>> overrides;  // the last one wins
+  std::vector<std::pair<const void*, content>> overrides;  // The last one wins.
   const pinnable* shown = nullptr;
-  std::uint64_t revision = 0;           // of `replicated`, or at which the key wasn't there
-  std::optional<refused_text> refused;  // the text of the key, if it isn't in force
+  std::uint64_t revision = 0;           // the revision of `replicated`, or one at which the key was absent
+  std::optional<refused_text> refused;  // the key's text, if it was rejected
   setting_calls followers;
 
   [[nodiscard]] setting_layer layer() const noexcept {
@@ -92,7 +92,7 @@ struct kept_value : std::enable_shared_from_this<kept_value> {
 struct key_record {
   std::string key;
   std::vector<std::shared_ptr<kept_value>> values;
-  std::optional<std::string> text;  // from settings::set()
+  std::optional<std::string> text;  // the text from settings::set()
   bool secret = false;              // It stays set once any declaration has asked for it.
 
   // Every value, and every text that may be derived from one, passes through one of these before it is shown.
@@ -109,55 +109,55 @@ struct key_record {
   }
 };
 
-// One call at a time: a change that comes meanwhile has the thread that calls do so once more. The first call
-// is that of the thread that makes this: changes wait for it.
+// Serializes the calls of one callback. A change during a call makes the calling thread call again. The
+// constructing thread makes the first call, and changes wait for it.
 class followed_call {
  public:
   followed_call(std::shared_ptr<kept_value> of, std::unique_ptr<setting_follower> follower)
       : of_(std::move(of)), follower_(std::move(follower)) {}
 
-  // Both throw what the function throws.
+  // run_first() and run() propagate the callback's exceptions.
   void run_first() { run_as(caller_); }
   void run() { run_as({}); }
-  // No call begins after this, and none runs on another thread.
+  // When this returns, no call is running on another thread, and none will start.
   CONFMAN_DECL void end() noexcept;
   [[nodiscard]] const std::shared_ptr<kept_value>& of() const noexcept { return of_; }
 
-  std::optional<std::string> fault;  // what the last change's call threw; the lock of the books guards it
+  std::optional<std::string> fault;  // what the last call threw; registry_mutex() guards it
 
  private:
-  // `now`: the thread that must be the caller for this one to call.
+  // Calls the callback if caller_ equals `now`. Otherwise the thread in caller_ repeats its call.
   CONFMAN_DECL void run_as(std::thread::id now);
-  // In a child process: the thread that was in the function isn't here.
+  // Returns whether this is a forked child that lacks the thread that was in the callback.
   [[nodiscard]] bool caller_stayed_behind() const noexcept {
     return process_.forked_since() && caller_ != std::this_thread::get_id();
   }
 
   const std::shared_ptr<kept_value> of_;
   const std::unique_ptr<setting_follower> follower_;
-  std::mutex mutex_;  // guards what follows; never held during a call
+  std::mutex mutex_;  // It guards the fields below, and is never held during a call.
   std::condition_variable returned_;
-  std::thread::id caller_ = std::this_thread::get_id();  // the thread that is in the function
-  fork_mark process_;                                    // the one of that thread
+  std::thread::id caller_ = std::this_thread::get_id();  // the thread that is in the callback
+  fork_mark process_;                                    // the process of that thread
   bool changed_ = false;
   bool ended_ = false;
 };
 
-// Of all books: one, so that a fork can wait for it, and the child finds their contents whole.
+// All registries share this mutex, so that fork() can take it and the child finds them consistent.
 [[nodiscard, CONFMAN_SHARED]] CONFMAN_DECL std::recursive_mutex& registry_mutex();
 
-// Thread safety: any thread. Followers are called without the lock. It may be taken again by the thread that
-// has it: the user's functions that read and check a value may make settings of their own.
+// Any thread may use a registry. Callbacks run without the lock. The lock is recursive, because the user's
+// functions that parse and validate a value may declare settings themselves.
 class settings_registry : public std::enable_shared_from_this<settings_registry> {
  public:
   using content = setting_value::content;
   using calls = setting_calls;
 
-  // `lasting`: values of literal keys stay when their settings are gone, for readers while the process ends.
+  // With `lasting`, values of literal keys outlive their settings, for reads while the process exits.
   explicit settings_registry(bool lasting) : lasting_(lasting) {}
 
   [[nodiscard]] CONFMAN_DECL setting_value& declare(const setting_key& key, const declaration& what);
-  // Static: `value` may be all that keeps its book.
+  // This function is static, because `value` may hold the last reference to its registry.
   CONFMAN_DECL static void release(const std::shared_ptr<kept_value>& value) noexcept;
   [[nodiscard]] CONFMAN_DECL std::shared_ptr<followed_call> follow(
       kept_value& value, std::unique_ptr<setting_follower> follower);
@@ -172,62 +172,61 @@ class settings_registry : public std::enable_shared_from_this<settings_registry>
   [[nodiscard]] CONFMAN_DECL std::vector<std::string> problems() const;
 
   [[nodiscard]] CONFMAN_DECL failure attach(const settings_source& source);
-  // Of another source than the one attached they do nothing.
+  // The take functions and detach() do nothing unless `source` is the attached one.
   [[nodiscard]] CONFMAN_DECL calls take_all(const settings_source* source);
   [[nodiscard]] CONFMAN_DECL calls take_newer(const settings_source* source);
   [[nodiscard]] CONFMAN_DECL calls take(const settings_source* source,
                                         const std::vector<std::string_view>& keys);
   CONFMAN_DECL void detach(const settings_source* source) noexcept;
-  // A setting that follows nothing, and what to do about it; "" if there is none.
+  // Returns a warning about a setting that is not attached to a map, or "" if there is none.
   [[nodiscard]] CONFMAN_DECL std::string left_alone() const;
-  // Without the lock.
+  // Runs the callbacks. The caller must not hold the lock.
   CONFMAN_DECL void run(const calls& to_call);
 
  private:
   using lock = std::lock_guard<std::recursive_mutex>;
   static constexpr std::size_t max_told = 1000;
-  static constexpr std::size_t max_unused = 8;  // of one key
+  static constexpr std::size_t max_unused = 8;  // the limit for each key
 
-  // All of them under the lock.
+  // The functions below require the lock.
   [[nodiscard]] CONFMAN_DECL std::shared_ptr<key_record> record_of(std::string_view key);
-  // The values that have users, sorted by key. A copy, since the user's functions may add some.
+  // Returns the values in use, sorted by key. It is a copy, because the user's functions may add values.
   [[nodiscard]] CONFMAN_DECL std::vector<std::shared_ptr<kept_value>> in_use() const;
-  // Says that no setting has `key`, and which one may be meant.
+  // Returns the message for an undeclared key, which suggests the most similar one.
   [[nodiscard]] CONFMAN_DECL std::string undeclared(std::string_view key) const;
-  // Its first user comes.
+  // Reads the environment variable. It is called when the value gets its first user.
   CONFMAN_DECL void read_environment(kept_value& value);
-  // Why `other` doesn't share the value of `one`.
+  // Explains why `other` does not share the value of `one`.
   [[nodiscard]] CONFMAN_DECL static std::string difference(const kept_value& one, const kept_value& other,
                                                            audience to);
-  // What is wrong with the program where it uses that value, a sentence each.
+  // Returns one message for each mistake in how the program declares or uses `value`.
   [[nodiscard]] CONFMAN_DECL std::vector<std::string> faults_of(const kept_value& value, audience to) const;
-  // Tells the source, once each.
+  // Reports each fault to the source once.
   CONFMAN_DECL void tell_faults(const kept_value& value);
   CONFMAN_DECL void tell_all_faults();
   [[nodiscard]] CONFMAN_DECL std::string refusal(const kept_value& value, audience to) const;
-  // The value that the key has now, from wherever this book has it.
+  // Loads the key's current text from settings::set() or from the source.
   CONFMAN_DECL void refresh(kept_value& value, calls& to_call);
   CONFMAN_DECL void replicate(kept_value& value, std::optional<std::string_view> text, std::uint64_t revision,
                               calls& to_call);
-  // Takes the last good value before revision `from`, where this book missed it: its member has just started,
-  // or several changes came at once.
+  // Takes the last valid value before revision `from` from the history. The registry misses that value if its
+  // member has just started, or if several changes arrived at once.
   CONFMAN_DECL void look_back(kept_value& value, std::uint64_t from, calls& to_call);
   CONFMAN_DECL void take_from(const settings_source::moment& now, kept_value& value, calls& to_call);
-  // Of all its values that are used.
+  // Updates all values of `record` that are in use.
   CONFMAN_DECL void take_from(const settings_source::moment& now, const key_record& record, calls& to_call);
   CONFMAN_DECL void take_from(const settings_source::moment& now, calls& to_call);
-  // Changes one layer, then shows what wins.
+  // Changes one layer, and then publishes the value of the highest layer.
   CONFMAN_DECL void put(kept_value& value, content& layer, content with, calls& to_call);
   CONFMAN_DECL void show(kept_value& value, calls& to_call);
 
   const bool lasting_;
-  std::recursive_mutex& mutex_ = registry_mutex();  // guards everything below
+  std::recursive_mutex& mutex_ = registry_mutex();  // It guards all fields below.
   std::unordered_map<std::string_view, std::shared_ptr<key_record>>
-      records_;                           // the keys stand in the records
-  std::unordered_set<std::string> told_;  // to the source
+      records_;                           // The keys point into the records.
+  std::unordered_set<std::string> told_;  // the faults already reported to the source
   const settings_source* source_ = nullptr;
-  // Whose values these are: their own until the source has some, then the newer of both, at last the
-  // source's.
+  // Says which values apply: the registry's own at first, then the newer of both, and finally the source's.
   enum class origin : unsigned char { own, newer, source } origin_ = origin::own;
 };
 

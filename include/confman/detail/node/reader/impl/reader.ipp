@@ -16,11 +16,11 @@ namespace confman {
 
 namespace detail {
 
-// The options that the shared code of the map, and a relay's service, look at.
+// Returns the options that the shared map code and a relay's service use.
 [[nodiscard]] inline options as_map_options(const reader_options& o) {
   options same;
   same.cluster = o.cluster;
-  // A blocking write must outwait the client, and then the feed.
+  // A blocking write must wait first for the client's timeout, and then for the feed's.
   same.request_timeout =
       2 * std::clamp<std::chrono::milliseconds>(o.request_timeout, {}, std::chrono::hours(24));
   same.max_pending_requests = o.max_pending_requests;
@@ -36,7 +36,7 @@ namespace detail {
   return same;
 }
 
-// The options that a reader shares with a member are judged by the member's rules.
+// Validates the options that a reader shares with a member, using the member's rules.
 [[nodiscard]] inline failure validate_as_member(const reader_options& o) {
   options as_member = as_map_options(o);
   as_member.self = 1;
@@ -84,7 +84,7 @@ namespace detail {
   return {};
 }
 
-// Why a wait for a reader's state has timed out.
+// Explains why a wait for a reader's state has timed out.
 [[nodiscard]] inline std::string what_reader_waits_for(const reader_status& now) {
   if (now.problem) return now.problem.what;
   if (now.source.empty())
@@ -138,8 +138,8 @@ CONFMAN_DECL reader::reader(reader_options o) : any_config_map(detail::as_map_op
 
 CONFMAN_DECL void reader::make_node(executor_type executor, reader_options&& o, bool own_callbacks) {
   failure invalid = validate(o);
-  if (invalid) o = {};  // nothing is built on what is wrong; the start fails
-  // The host may go elsewhere before the start, as daemon() does.
+  if (invalid) o = {};  // The node is built from defaults, and its start fails.
+  // The process may change its working directory before the start, as daemon() does.
   if (!o.directory.empty()) o.directory = detail::from_here(o.directory);
   const auto node = std::make_shared<detail::reader_node>(std::move(executor), own_callbacks, std::move(o),
                                                           given_options(), std::move(invalid));
@@ -164,7 +164,7 @@ CONFMAN_DECL failure reader::wait_until_fresh(std::chrono::milliseconds max_age,
   own_node_->when_fresh(*operation, max_age);
   const std::error_code code =
       operation->answer.wait_for(std::min(limit, detail::longest_wait), errc::timed_out);
-  if (!code) return wait_until_ready(limit);  // the settings have these values, too
+  if (!code) return wait_until_ready(limit);  // Readiness also covers the attached settings.
   if (code != errc::timed_out) return {code, code.message()};
   detail::cancel_wait{operation->id}(*own_node_);
   const reader_status now = status();

@@ -9,13 +9,13 @@
 
 namespace confman::detail {
 
-// Gossip beyond these bounds is dropped, as a network would.
+// Gossip beyond these limits is dropped, which the protocol tolerates like any message loss.
 inline constexpr std::size_t max_gossip_links = 32;
 inline constexpr std::size_t max_gossip_unanswered = 8;
 // A relay draws its peers at random, so it rarely needs a connection again.
 inline constexpr std::chrono::seconds gossip_link_lasts{2};
 
-// The same certificate, for connections at whose other end a relay may be.
+// Wraps the reader's certificate so that an outgoing connection also accepts a relay as its peer.
 class security_of_reader final : public security {
  public:
   explicit security_of_reader(std::shared_ptr<security> own) noexcept : own_(std::move(own)) {}
@@ -48,7 +48,7 @@ CONFMAN_DECL reader_links::peer* reader_links::open(const std::string& address, 
   if (!parse_address(address)) return nullptr;
   auto made = std::make_unique<peer>(
       peer{.whom = {address, known_member::origin::learned, circuit_breaker(1), 0}, .source = source});
-  made->whom.met = true;  // a source that closes without a word is no old confman: it is ending
+  made->whom.met = true;  // A source that closes silently is stopping, not an old release.
   made->link = std::make_shared<member_link>(executor_, shared_from_this(), made->whom);
   made->link->takes_relays = true;
   peer& there = *made;
@@ -97,9 +97,9 @@ CONFMAN_DECL void reader_links::send_gossip(const gossip::envelope& what) {
   to->link->flush();
 }
 
-// The handshake has checked that a client's certificate may serve. Some authorities grant that to every
-// certificate, so a reader that knows the roles checks the role too. Roles without any relay among them only
-// list this relay's own readers, and say nothing about other roles.
+// The TLS handshake has checked that a client's certificate is valid for a server. Some CAs grant that to
+// every certificate, so a reader that knows the roles checks the role too. If no listed role is a relay, the
+// list only describes this relay's own readers, and an unlisted role is accepted.
 CONFMAN_DECL failure reader_links::check_role(const tls_identity* source) const {
   if (!source || source->member) return {};
   const auto is_relay = [](const auto& role) { return role.second.relay; };

@@ -12,14 +12,14 @@
 
 namespace confman::detail {
 
-// Deadlines are looked at so often.
+// Deadlines are checked at this interval.
 inline constexpr std::chrono::milliseconds reader_sweep{50};
 
 [[nodiscard]] inline std::int64_t order_of(std::uint64_t revision) noexcept {
   return static_cast<std::int64_t>(std::min<std::uint64_t>(revision, INT64_MAX));
 }
 
-// The inverse of explain_commit().
+// Reverses explain_commit().
 [[nodiscard]] inline apply_result as_applied(const commit_result& done) {
   apply_result outcome;
   outcome.at = done.at;
@@ -65,7 +65,7 @@ CONFMAN_DECL void reader_requests::accept(write_operation& write, bool cancelled
   const auto large = uploads_.extract(command->upload);
   if (large) command->value = large.mapped();
   if (cancelled) return write.complete(asio::error::operation_aborted, {});
-  // Another cluster would take the write, and judge its compares by revisions that mean something else there.
+  // Another cluster would accept the write, and evaluate its conditions against unrelated revisions.
   if (problem.code == errc::wrong_cluster || problem.code == errc::history_lost) {
     write.why = "nothing was written, because " + problem.what;
     return write.complete(problem.code, {});
@@ -82,7 +82,7 @@ CONFMAN_DECL failure reader_requests::send(write_operation& write, const command
   if (command.session != 0 || (kind > command_kind::compare_erase && kind != command_kind::transaction))
     return only_for_members("explicit sessions (a reader's writes are already applied exactly once)");
   const bool held_here = kind == command_kind::transaction || command.key.starts_with(options_.prefix);
-  // update() would compare with a key that it can't see, again and again.
+  // update() would retry forever, because it cannot see the key that it compares.
   if ((kind == command_kind::compare_exchange || kind == command_kind::compare_erase) && !held_here)
     return {errc::bad_option, "this reader holds only the keys with the prefix " +
                                   detail::quoted(options_.prefix) +
@@ -119,7 +119,7 @@ CONFMAN_DECL void reader_requests::written(std::int64_t number, std::error_code 
   waiter& one = found.mapped();
   one.code = code;
   one.outcome = outcome;
-  // After compare_failed, too, the caller wants to read what was faster.
+  // A write that ends with compare_failed also waits, so that the caller can read the conflicting value.
   if (code && code != errc::compare_failed) {
     one.write->why = message_for(code);
     return one.complete({});
@@ -154,7 +154,7 @@ CONFMAN_DECL void reader_requests::accept(read_operation& read, readers::duratio
   for_age_.emplace(max_age.count(), waiter{.read = &read});
 }
 
-// --- time, and the end
+// --- deadlines, cancellation and shutdown
 
 CONFMAN_DECL readers::instant reader_requests::complete_due(std::optional<instant> fresh_as_of, instant now) {
   const auto complete = [](waiters& all, waiters::iterator from, waiters::iterator to) {

@@ -24,7 +24,7 @@ struct relay_port::handshake {
   asio::steady_timer deadline;
   service::connection_limiter::ticket ticket;
   std::array<char, client_preamble.size()> first{};
-  std::size_t size = 0;  // of `first` that have come
+  std::size_t size = 0;  // the number of bytes received in `first`
 };
 
 CONFMAN_DECL relay_port::relay_port(const asio::io_context::executor_type& on, service::served_source& served,
@@ -72,7 +72,7 @@ CONFMAN_DECL void relay_port::await() {
   acceptor_.async_wait(asio::socket_base::wait_read, [this](std::error_code) { accept(); });
 }
 
-// Asio's own accept would leave the descriptor to programs that the host starts.
+// Asio's own accept would leak the descriptor to programs that the application starts.
 CONFMAN_DECL void relay_port::accept() {
   if (!acceptor_.is_open()) return;
   const auto who = std::make_shared<handshake>(server_.executor);
@@ -83,7 +83,7 @@ CONFMAN_DECL void relay_port::accept() {
                    "this relay can't accept a connection: " + socket_error_text(error) +
                        ". The relay keeps retrying; check the limits of the process (" + remedy.files_tool +
                        ")");
-    pause_.expires_after(std::chrono::milliseconds(100));  // or this would spin
+    pause_.expires_after(std::chrono::milliseconds(100));  // The pause prevents a busy loop.
     return pause_.async_wait([this](std::error_code) { accept(); });
   }
   await();
@@ -104,7 +104,7 @@ CONFMAN_DECL void relay_port::expect_preamble(const std::shared_ptr<handshake>& 
 CONFMAN_DECL void relay_port::read_preamble(std::list<std::shared_ptr<handshake>>::iterator place) {
   // NOLINTNEXTLINE(performance-unnecessary-copy-initialization): the copy outlives the erase() below
   const std::shared_ptr<handshake> who = *place;
-  std::error_code error;  // also after drop()
+  std::error_code error;  // A read also fails after drop().
   while (!error && who->size < who->first.size())
     who->size += who->socket.read_some(asio::buffer(who->first) + who->size, error);
   if (error == asio::error::would_block)
