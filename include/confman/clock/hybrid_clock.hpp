@@ -1,5 +1,5 @@
-// A hybrid logical clock (Kulkarni and others, 2014): time stamps that are close to the time of day, and that
-// put causes before their effects however the clocks of the machines differ.
+// A hybrid logical clock (Kulkarni and others, 2014). Its timestamps are close to the time of day, and order
+// causes before their effects regardless of clock skew.
 #pragma once
 
 #include <algorithm>
@@ -16,17 +16,17 @@
 
 namespace confman {
 
-// A time stamp of a hybrid clock: microseconds since 1970, UTC. Two clocks may give the same one; where that
-// matters, order by stamp, then by the server's id. Threads and lifetime: as an integer.
+// A timestamp of a hybrid clock, in microseconds since 1970 (UTC). Two clocks may return equal timestamps;
+// break ties by server id. Threads and lifetime: it is a plain value, like an integer.
 class hybrid_time {
  public:
   constexpr hybrid_time() noexcept = default;
-  // Of what micros() or a timestamp() gave.
+  // Wraps a number that micros() or a timestamp() function returned.
   constexpr explicit hybrid_time(std::int64_t micros) noexcept : micros_(micros) {}
 
-  // Microseconds since 1970.
+  // Returns the microseconds since 1970.
   [[nodiscard]] constexpr std::int64_t micros() const noexcept { return micros_; }
-  // The nearest one that there is: with nanoseconds, a time_point ends in the year 2262.
+  // Returns the nearest representable time_point. With nanosecond resolution, the range ends in 2262.
   [[nodiscard]] constexpr std::chrono::system_clock::time_point time_point() const noexcept {
     using point = std::chrono::system_clock::time_point;
     constexpr auto micros_of = [](point p) {
@@ -47,33 +47,31 @@ class hybrid_time {
   std::int64_t micros_ = 0;
 };
 
-// "2026-12-23T06:10:24.000001Z"; outside of the years 0 to 9999 the number of microseconds.
+// Formats a timestamp as "2026-12-23T06:10:24.000001Z", or as microseconds outside the years 0 to 9999.
 [[nodiscard]] CONFMAN_DECL std::string to_text(hybrid_time stamp);
 
-// Stamps the events of one server. Call now() for each event, and send the stamp of the sending with a
-// message; the receiver calls observe() with it, then now() for its own events. Then what could know of an
-// event has a later stamp than the event.
+// Timestamps the events of one server. Call now() for each event, and attach the send event's timestamp to
+// each message. The receiver passes it to observe(). An event then has a later timestamp than all its causes.
 //
-// Stamps follow the machine's clock. They run ahead of it while a peer's clock is ahead, while the machine's
-// clock is put back, and while now() is called more than a million times a second.
+// Timestamps follow the machine's clock. They run ahead of it while a peer's clock is ahead, after the
+// machine's clock is set back, and while now() is called more than a million times a second.
 //
-// Thread safety: all functions may be called from any thread, and none takes a lock. Lifetime: stamps may
-// outlive it; what `machine` refers to must.
+// Thread safety: any thread may call any function, and none takes a lock. Lifetime: timestamps may outlive
+// the clock, and whatever `machine` refers to must outlive it.
 class hybrid_clock {
  public:
-  // The time since 1970. Called from any thread that uses the hybrid clock; must not throw.
+  // Returns the time since 1970. Every thread that uses the hybrid clock calls it. It must not throw.
   using machine_clock = std::function<std::chrono::microseconds()>;
 
-  // With a `max_ahead` of 500 ms.
+  // Uses the system clock and a `max_ahead` of 500 ms.
   hybrid_clock() : hybrid_clock(std::chrono::milliseconds(500)) {}
-  // `max_ahead`: how far a stamp that comes with a message may be ahead of this server's clock. Choose more
-  // than the servers' clocks are ever apart. A wrong clock elsewhere moves this one by that much at most.
-  // `machine`: empty for the system's clock.
+  // Creates a clock that accepts timestamps up to `max_ahead` ahead of this server's time, so a wrong clock
+  // elsewhere moves it by at most that much. Choose more than the largest clock skew between the servers. If
+  // `machine` is empty, the system clock is used.
   explicit hybrid_clock(std::chrono::microseconds max_ahead, machine_clock machine = {})
       : max_ahead_(std::clamp<std::int64_t>(max_ahead.count(), 0, limit)), machine_(std::move(machine)) {}
 
-  // Later than every stamp that this clock has given or observed, by a microsecond at least. As close to the
-  // time of day as that allows.
+  // Returns the timestamp closest to the time of day that is later than all returned or observed ones.
   [[nodiscard]] hybrid_time now() noexcept {
     const std::int64_t time = time_of_day();
     std::int64_t last = last_.load(std::memory_order_relaxed);
@@ -84,23 +82,23 @@ class hybrid_clock {
     return hybrid_time(next);
   }
 
-  // The stamp of a message that came: from here on now() is later. Fails with errc::clock_ahead, and changes
-  // nothing, if the stamp is more than `max_ahead` ahead of this server's clock. Whether the message is good
-  // without its stamp is for the caller to say.
+  // Records the timestamp of a received message, so that now() returns later ones. Errors: clock_ahead if
+  // `stamp` is more than `max_ahead` ahead of this server's time. The clock is then unchanged, and the caller
+  // decides whether to use the message.
   [[nodiscard]] CONFMAN_DECL failure observe(hybrid_time stamp);
 
-  // After a restart, before the first now(): `bound` is a stored stamp, and none that was given before is
-  // later. From here on now() is later, however far ahead that is: nothing is refused.
+  // Makes now() return timestamps after `bound`, however far ahead that is. Call it after a restart, before
+  // the first now(), with a stored upper bound of all timestamps that were returned before.
   void start_after(hybrid_time bound) noexcept { raise(std::min(bound.micros(), limit)); }
 
-  // What to add to the machine's clock from here on, instead of the correction before: the distance from it
-  // to the median of all machines' clocks, none of them corrected. Stamps don't go back when the time does.
+  // Sets the offset that is added to the machine's clock, replacing the previous one. Pass the distance from
+  // that clock to the median of all machines' uncorrected clocks. Timestamps never go back.
   void correct(std::chrono::microseconds correction) noexcept {
     correction_.store(std::clamp<std::int64_t>(correction.count(), -limit, limit), std::memory_order_relaxed);
   }
 
  private:
-  // 36,000 years: no number from elsewhere makes a sum overflow.
+  // The limit is about 36,000 years, so that no external number makes a sum overflow.
   static constexpr std::int64_t limit = std::int64_t{1} << 60;
 
   [[nodiscard]] std::int64_t time_of_day() const noexcept {
@@ -122,11 +120,10 @@ class hybrid_clock {
   std::atomic<std::int64_t> last_{0};  // the latest stamp given or observed
 };
 
-// The lower median of clocks that were read at one moment, as the time since any moment that they share. Of
-// the distances from a server's own machine's clock (0 for itself) it is what that server gives to correct().
-//
-// One clock: that one. Two: the one that is behind, so that a clock that runs ahead moves nothing. Three or
-// more: no single wrong clock gets it out of the range of the others. None: 0.
+// Returns the lower median of simultaneous clock readings that share an epoch, or 0 if there are none. Given
+// each clock's offset from this machine's clock, including 0 for itself, it returns the argument for
+// correct(). Of two clocks it picks the one that is behind, so a fast clock has no effect. With three or
+// more, no single wrong clock can move the result outside the range of the others.
 [[nodiscard]] CONFMAN_DECL std::chrono::microseconds lower_median(
     std::span<const std::chrono::microseconds> readings);
 

@@ -1,4 +1,4 @@
-// A Lamport clock (1978): numbers that put causes before their effects, and know no time of day.
+// A Lamport clock (1978): a counter that orders causes before their effects, without the time of day.
 #pragma once
 
 #include <atomic>
@@ -8,23 +8,22 @@
 
 namespace confman {
 
-// Numbers the events of one server. Call tick() for each event, and send the number of the sending with a
-// message; the receiver calls observe() with it, then tick() for its own events. Then what could know of an
-// event has a higher number than the event. The reverse doesn't hold, and two servers may give the same
-// number; for one order of all events, order by number, then by the server's id.
+// Numbers the events of one server. Call tick() for each event, and attach the send event's number to each
+// message. The receiver passes it to observe(). An event then has a higher number than all its causes. The
+// converse does not hold, and two servers may return equal numbers; break ties by server id.
 //
-// Thread safety: all functions may be called from any thread, and none takes a lock. Lifetime: keep one for
-// as long as the server runs; a new one counts from the start.
+// Thread safety: any thread may call any function, and none takes a lock. Lifetime: keep one clock for as
+// long as the server runs, because a new one counts from the start.
 class lamport_clock {
  public:
-  lamport_clock() noexcept = default;  // counts from 1
-  // After a restart: `last` is the highest number that was given before.
+  lamport_clock() noexcept = default;  // The first tick() returns 1.
+  // Resumes after a restart. `last` is the highest number that was returned before.
   explicit lamport_clock(std::uint64_t last) noexcept : last_(last) {}
 
-  // Higher than every number that this clock has given or observed.
+  // Returns a number that is higher than every number returned or observed so far.
   [[nodiscard]] std::uint64_t tick() noexcept { return last_.fetch_add(1, std::memory_order_relaxed) + 1; }
 
-  // The number of a message that came. It is believed, whatever it is.
+  // Records the number of a received message, without validating it.
   void observe(std::uint64_t number) noexcept {
     std::uint64_t last = last_.load(std::memory_order_relaxed);
     while (last < number && !last_.compare_exchange_weak(last, number, std::memory_order_relaxed)) {

@@ -1,4 +1,4 @@
-// Version vectors (Parker and others, 1983): which of two versions is newer, or that they were written apart.
+// Version vectors (Parker and others, 1983) tell whether one version is newer than another, or concurrent.
 #pragma once
 
 #include <cstdint>
@@ -9,22 +9,20 @@
 
 namespace confman {
 
-// How a version stands to another one.
+// The causal relation of one version to another.
 enum class causality : std::uint8_t {
   equal,
-  before,      // the other one has seen all of it, and more
-  after,       // it has seen all of the other one, and more
-  concurrent,  // each has seen something that the other one hasn't: merge the values, or ask somebody
+  before,      // The other version includes this one, and has more changes.
+  after,       // This version includes the other one, and has more changes.
+  concurrent,  // Each has changes that the other lacks, so the application must resolve the conflict.
 };
 
-// What a version of some data has seen: for each writer, how many of its changes. A writer calls increment()
-// with its own id when it changes the data, and merge() when it takes over what another version has.
-//
-// One entry for each writer that there ever was: use ids that outlive a restart. Threads and lifetime: as a
-// std::vector.
+// Counts, for each writer, the changes that a version of some data includes. A writer calls increment() with
+// its own id when it changes the data, and merge() when it incorporates another version. Entries are never
+// removed, so use ids that survive a restart. Threads and lifetime: the rules of std::vector apply.
 class version_vector {
  public:
-  // How many changes of one writer a version has seen.
+  // The number of one writer's changes that a version includes.
   struct entry {
     std::uint64_t writer = 0;
     std::uint64_t changes = 0;
@@ -37,28 +35,28 @@ class version_vector {
     }
   };
 
-  // Returns how many changes of `writer` there are with this one.
+  // Counts one more change by `writer`, and returns that writer's new count.
   CONFMAN_DECL std::uint64_t increment(std::uint64_t writer);
-  // From here on it has seen at least so many changes of `writer`.
+  // Raises the count of `writer` to at least `changes`.
   void raise(std::uint64_t writer, std::uint64_t changes) {
     if (changes > changes_of(writer)) place_of(writer) = changes;
   }
-  // From here on it has seen what either had.
+  // Raises each writer's count to at least its count in `other`.
   CONFMAN_DECL void merge(const version_vector& other);
 
-  // 0 for a writer that it doesn't know.
+  // Returns the count of `writer`, or 0 for an unknown writer.
   [[nodiscard]] CONFMAN_DECL std::uint64_t changes_of(std::uint64_t writer) const noexcept;
-  // Has seen all that `other` has.
+  // Returns whether this version includes every change of `other`.
   [[nodiscard]] CONFMAN_DECL bool includes(const version_vector& other) const noexcept;
-  // How this version stands to `other`.
+  // Returns the causal relation of this version to `other`.
   [[nodiscard]] CONFMAN_DECL causality compare(const version_vector& other) const noexcept;
   friend bool operator==(const version_vector&, const version_vector&) = default;
 
-  // Sorted by writer, each once, with one change at least.
+  // Returns one entry for each writer that has made a change, sorted by writer.
   [[nodiscard]] const std::vector<entry>& entries() const noexcept { return entries_; }
 
-  // Whatever was read, the result is a version vector: of a writer that comes twice, the higher number
-  // counts. How many entries are too many is for the reader to say.
+  // Writes or reads the entries. Any input yields a valid vector: if a writer appears twice, the higher count
+  // wins. The caller must limit the number of entries.
   template <class Archive>
   void serialize(Archive& archive) {
     archive(entries_);
@@ -72,7 +70,7 @@ class version_vector {
   std::vector<entry> entries_;
 };
 
-// "{1: 4, 7: 2}"
+// Formats a vector as "{1: 4, 7: 2}".
 [[nodiscard]] CONFMAN_DECL std::string to_text(const version_vector& versions);
 
 }  // namespace confman

@@ -1,5 +1,5 @@
-// What a node asks of its storage. What these functions must do, on which threads, and what a storage of your
-// own has to keep to is in docs/develop/custom-policies.md; conformance/storage.hpp checks it.
+// The contract of a storage policy, which holds one member's log, term and vote. See
+// docs/develop/custom-policies.md for a guide, and conformance/storage.hpp for tests of your class.
 #pragma once
 
 #include <concepts>
@@ -14,16 +14,26 @@
 
 namespace confman {
 
-// An ordered write stream: append() takes a batch into it, sync() makes all that was appended survive a
-// crash, and read(from, last, bytes) gives entries back.
+// A durable Raft log. Calls come one at a time, possibly from different threads, and may block. They return
+// errors instead of throwing. After append() or sync() has failed, both must always return storage_failed: a
+// retried sync can succeed although data was lost. The map also calls two optional functions: `result<bool>
+// maintain()` when the log is idle (true asks for another call soon), and `std::uint64_t stored_bytes()`.
 template <class S>
 concept storage = requires(S& s, const write_batch& batch, log_index index, std::size_t bytes) {
+  // Applies reset, truncate_from, entries, state and release_before, in that order. The batch may be
+  // destroyed when the call returns.
   { s.append(batch) } -> std::same_as<failure>;
+  // Makes all appended batches survive a power loss. Later ones may survive too, but only whole and in order.
   { s.sync() } -> std::same_as<failure>;
+  // read(from, last, max_bytes) returns the entries in that range, synced or not, whose total cost() fits
+  // max_bytes, but at least one if any exists. It fails with compacted if `from` was released. A failed read
+  // leaves the storage usable.
   { s.read(index, index, bytes) } -> std::same_as<result<std::vector<entry>>>;
 };
 
-// A storage that a map can open without a specialisation of storage_traits.
+// A storage that needs no specialization of storage_traits. open() creates or recovers the log, fills
+// `found`, durably increments its boot count, and locks the directory until the storage is destroyed. It may
+// discard only an incomplete last batch. Errors: directory_in_use, wrong_cluster, wrong_node, log_damaged.
 template <class S>
 concept openable_storage = storage<S> &&
     requires(const std::string& directory, const log_options& options, recovered_log& found) {

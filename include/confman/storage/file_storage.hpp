@@ -23,8 +23,8 @@ namespace detail {
 
 }  // namespace detail
 
-// Durable. A log<native_file_system>, of which files that include this compile nothing. What the functions
-// do: storage/log.hpp.
+// The default, durable storage. It wraps a log<native_file_system>, so that programs need not compile that
+// template. It follows the contract in storage/concepts.hpp; storage/log.hpp lists each function's errors.
 class file_storage {
  public:
   [[nodiscard]] static CONFMAN_DECL result<std::unique_ptr<file_storage>> open(const std::string& directory,

@@ -1,4 +1,4 @@
-// The one door between storage and a disk: a policy, so that the simulator can stand in for the kernel.
+// The file system policy, through which storage does all disk I/O, so that the simulator can replace it.
 #pragma once
 
 #include <atomic>
@@ -22,56 +22,52 @@ namespace confman {
 
 enum class open_mode {
   existing,  // fails when there is no such file
-  create,    // makes the file when it is missing; keeps what is in it otherwise
+  create,    // creates a missing file, and keeps the content of an existing one
 };
 
-// What storage asks of a disk. Every call is synchronous and returns when it is done. Offsets and sizes are
-// bytes. A failure carries errc::storage_failed (lock: errc::directory_in_use when another process holds it)
-// and names the operation, the path, the offset, the system's reason and what to do. `file` is movable only
-// and closes itself.
+// The operations that storage needs from a disk. Every call is synchronous. Offsets and sizes are in bytes. A
+// failure has the code storage_failed, and its message names the operation, the path, the offset, the
+// system's reason and a remedy. `file` is move-only and closes itself.
 //
-// What the caller may rely on after a crash: a write may survive as any subset of 512-byte sectors, in any
-// order, until sync(file) returned success; a file's size likewise; a name (created, renamed, removed) until
-// sync_directory() returned success. make_directory() is durable when it returns.
+// After a crash, any subset of a write's 512-byte sectors may survive, until sync(file) has succeeded. The
+// file's size is equally uncertain. A creation, rename or removal is durable only after sync_directory().
 template <class F>
 concept file_system =
     std::movable<typename F::file> && !std::copyable<typename F::file> &&
     requires(F & fs, typename F::file& file, const std::string& path, open_mode mode, std::uint64_t bytes,
              std::span<char> into, std::span<const std::string_view> pieces) {
-  // Makes the directory and its missing parents; an existing one is fine.
+  // Durably creates the directory and its missing parents. It succeeds if the directory exists.
   { fs.make_directory(path) } -> std::same_as<failure>;
-  // Names in the directory, without "." and "..", in no particular order.
+  // Returns the names in the directory, without "." and "..", in any order.
   { fs.list_directory(path) } -> std::same_as<result<std::vector<std::string>>>;
-  // Makes creations, renames and removals in the directory durable. After a failure while a lock is held in
-  // it every later call for it fails, too, whoever makes it, until that lock is taken anew: a second try may
-  // succeed although names are lost.
+  // Makes creations, renames and removals in the directory durable. If it fails in a locked directory, every
+  // later call fails until the lock is taken again, because a retry could succeed although names were lost.
   { fs.sync_directory(path) } -> std::same_as<failure>;
   { fs.open_file(path, mode) } -> std::same_as<result<typename F::file>>;
-  // Replaces `to` if it exists, atomically.
+  // rename(from, to) atomically replaces `to` if it exists.
   { fs.rename(path, path) } -> std::same_as<failure>;
   { fs.remove(path) } -> std::same_as<failure>;
-  // Creates the file if needed and holds it exclusively until the returned file is destroyed or the process
-  // ends.
+  // Creates the file if needed, and locks it until the result is destroyed or the process ends. It fails with
+  // directory_in_use if the lock is taken.
   { fs.lock(path) } -> std::same_as<result<typename F::file>>;
   { fs.size(file) } -> std::same_as<result<std::uint64_t>>;
-  // Returns how many bytes were read: fewer than asked only at the end of the file.
+  // Reads at an offset, and returns the byte count. It fills the buffer unless the file ends first.
   { fs.read(file, bytes, into) } -> std::same_as<result<std::size_t>>;
-  // Writes the pieces one after the other from the offset on, all of them or a failure.
+  // Writes all pieces consecutively at an offset, or fails.
   { fs.write(file, bytes, pieces) } -> std::same_as<failure>;
-  // Writes `bytes` zeros from the offset on (real blocks, not a hole: later writes then need no metadata).
+  // zero_fill(file, offset, bytes) writes real blocks, not a hole, so later writes change no metadata.
   { fs.zero_fill(file, bytes, bytes) } -> std::same_as<failure>;
   { fs.resize(file, bytes) } -> std::same_as<failure>;
-  // Makes the file's content and size durable. After a failure the content is undefined: never
-  // retry. If other files may have lost something, too, syncs fail for all files in a directory that is
-  // locked, until its lock is taken anew.
+  // Makes the file's content and size durable. After a failure the content is undefined, so never retry. If
+  // other files may have lost data too, all syncs in a locked directory fail until its lock is taken again.
   { fs.sync(file) } -> std::same_as<failure>;
 };
 
-// While one lives, opening a file on this thread waits for a free descriptor instead of failing for want of
-// one: a host that has none left for a moment has no bad disk.
+// While this guard lives, opening a file on this thread waits for a free descriptor instead of failing, so
+// that a temporary shortage does not count as a disk failure.
 class descriptor_timeout {
  public:
-  // wait(why) rests a moment and says whether to try again. Must outlive this.
+  // A callback that sleeps briefly and returns whether to retry. It must outlive the guard.
   using waiting = std::function<bool(const failure& why)>;
 
   explicit descriptor_timeout(const waiting& wait) noexcept : before_(std::exchange(current(), &wait)) {}
@@ -79,7 +75,7 @@ class descriptor_timeout {
   descriptor_timeout& operator=(const descriptor_timeout&) = delete;
   ~descriptor_timeout() { current() = before_; }
 
-  // Whether to try again; at once false on a thread without patience.
+  // Calls this thread's callback and returns whether to retry. Without a guard, it returns false at once.
   [[nodiscard]] static bool wait(const failure& why) { return current() != nullptr && (*current())(why); }
 
  private:
@@ -92,19 +88,19 @@ class descriptor_timeout {
 
 #if defined(_WIN32)
 
-// The disks of Windows. One instance may serve any number of logs and threads; what shares a directory has to
-// share the instance, too. Paths are UTF-8, of any length, with either kind of slash; others fail with
-// bad_option, as does a colon in a name. A call waits up to five seconds for a file that another program
-// holds, such as a virus scanner. Only NTFS promises that sync_directory() makes names durable.
+// The file_system of Windows. One instance may serve any number of logs and threads; all users of a directory
+// must share one instance. Paths are UTF-8, of any length, with either kind of slash. Other paths, and a
+// colon in a name, fail with bad_option. A call waits up to five seconds for a file that another program,
+// such as a virus scanner, holds. Only NTFS guarantees that sync_directory() makes names durable.
 //
-// New files are for the user of this process, the system and the administrators alone. lock() restricts the
-// library's files in its directory in the same way, where it can; their owners keep access.
+// Only this process's user, the system and the administrators can access new files. lock() restricts the
+// library's existing files in its directory likewise, where it can; their owners keep access.
 class windows_file_system {
  public:
-  // The system reads a page from the disk before it changes a part of it, unless its cache has it.
+  // The page size. A partial write of an uncached page first reads that page from the disk.
   static constexpr std::size_t block_bytes = 4096;
 
-  // A HANDLE and the path it was opened by (for messages). Closes in the destructor.
+  // Owns a HANDLE, and keeps its path for error messages.
   class file {
    public:
     file() noexcept = default;
@@ -126,20 +122,20 @@ class windows_file_system {
     friend windows_file_system;
     void* handle_ = nullptr;
     std::string path_;
-    std::shared_ptr<const file> directory_;  // of a lock
-    std::wstring place_;                     // of that directory: its path without links
+    std::shared_ptr<const file> directory_;  // the directory of a lock file
+    std::wstring place_;                     // that directory's path, with links resolved
   };
 
   [[nodiscard]] CONFMAN_DECL failure make_directory(const std::string& path);
   [[nodiscard]] CONFMAN_DECL result<std::vector<std::string>> list_directory(const std::string& path);
   [[nodiscard]] CONFMAN_DECL failure sync_directory(const std::string& path);
   [[nodiscard]] CONFMAN_DECL result<file> open_file(const std::string& path, open_mode mode);
-  // On FAT and on network shares it fails if `to` stays open.
+  // Renames a file. On FAT and on network shares it fails if `to` stays open.
   [[nodiscard]] CONFMAN_DECL failure rename(const std::string& from, const std::string& to);
   [[nodiscard]] CONFMAN_DECL failure remove(const std::string& path);
-  // Waits a second for a lock that is taken, since that of a process which has ended may linger. While it is
-  // held, nobody can rename or remove the file or its directory, and what is done to files there is done in
-  // that directory, wherever a link on its path leads by now.
+  // Takes the lock, waiting up to a second because an ended process's lock may linger. While it is held,
+  // nobody can rename or remove the file or its directory, and operations on the directory's files stay in
+  // that directory even if a link on its path changes.
   [[nodiscard]] CONFMAN_DECL result<file> lock(const std::string& path);
   [[nodiscard]] CONFMAN_DECL result<std::uint64_t> size(file& f);
   [[nodiscard]] CONFMAN_DECL result<std::size_t> read(file& f, std::uint64_t offset, std::span<char> into);
@@ -149,15 +145,17 @@ class windows_file_system {
   [[nodiscard]] CONFMAN_DECL failure resize(file& f, std::uint64_t bytes);
   [[nodiscard]] CONFMAN_DECL failure sync(file& f);
 
-  // These three do what those of posix_file_system do.
+  // Syncs a background file, then sleeps for as long as that took, up to 50 ms, to leave the disk to others.
   [[nodiscard]] CONFMAN_DECL failure sync_gently(file& f);
+  // Renames a file, but fails with bad_option if `to` exists.
   [[nodiscard]] CONFMAN_DECL failure rename_new(const std::string& from, const std::string& to);
+  // Fails with directory_lost unless the lock's directory is still at its path and contains `name`.
   [[nodiscard]] CONFMAN_DECL failure check_place(const file& lock, const std::string& name) const;
 
  private:
   [[nodiscard]] CONFMAN_DECL failure make_directory(const std::string& path, bool for_this_user);
   [[nodiscard]] CONFMAN_DECL failure rename(const std::string& from, const std::string& to, bool replace);
-  // The path as the calls of Win32 take it.
+  // Converts a path to the form that Win32 calls take.
   [[nodiscard]] CONFMAN_DECL result<std::wstring> place_of(const std::string& path) const;
 
   detail::locked_directories<file> locked_;
@@ -167,19 +165,18 @@ using native_file_system = windows_file_system;
 
 #else
 
-// The disks of Linux and macOS. One instance may serve any number of logs and threads; what shares a
-// directory has to share the instance, too. The directory of a lock stays open as long as the lock: syncing
-// its names needs no free descriptor, and what is done to files in it is done there, even if its path leads
-// to another directory by now, where another process may have its files.
+// The file_system of Linux and macOS. One instance may serve any number of logs and threads; all users of a
+// directory must share one instance. A locked directory stays open, so syncing it needs no free descriptor,
+// and operations on its files stay in it even if its path now leads to another process's directory.
 //
-// New files have the mode 0600. lock() takes the rights of group and others from the library's files in its
+// New files have mode 0600. lock() removes group and other permissions from the library's files in its
 // directory, where it can.
 class posix_file_system {
  public:
-  // The kernel reads a block from the disk before it changes a part of it, unless its page cache has it.
+  // The block size. A partial write of an uncached block first reads that block from the disk.
   static constexpr std::size_t block_bytes = 4096;
 
-  // A descriptor and the path it was opened by (for messages). Closes in the destructor.
+  // Owns a descriptor, and keeps its path for error messages.
   class file {
    public:
     file() noexcept = default;
@@ -207,9 +204,9 @@ class posix_file_system {
     friend posix_file_system;
     int descriptor_ = -1;
     std::string path_;
-    std::shared_ptr<const file> directory_;  // of a lock
-    std::shared_ptr<const file> root_;       // from which the path of a lock begins
-    int locked_by_ = 0;                      // the process that has the lock
+    std::shared_ptr<const file> directory_;  // the directory of a lock file
+    std::shared_ptr<const file> root_;       // the directory at which a lock file's path begins
+    int locked_by_ = 0;                      // the process that holds the lock
   };
 
   [[nodiscard]] CONFMAN_DECL failure make_directory(const std::string& path);
@@ -227,21 +224,19 @@ class posix_file_system {
   [[nodiscard]] CONFMAN_DECL failure resize(file& f, std::uint64_t bytes);
   [[nodiscard]] CONFMAN_DECL failure sync(file& f);
 
-  // The same for a part of a long file of which nothing waits: rests afterwards as long as that took, so that
-  // the syncs of others find the disk free half of the time.
+  // Syncs a background file, then sleeps for as long as that took, up to 50 ms, to leave the disk to others.
   [[nodiscard]] CONFMAN_DECL failure sync_gently(file& f);
 
-  // As rename(), but never replaces a file: bad_option. (Where there are no links, it may in a race.)
+  // Renames a file, but fails with bad_option if `to` exists. Without hard links, that check can race.
   [[nodiscard]] CONFMAN_DECL failure rename_new(const std::string& from, const std::string& to);
 
-  // Whether the directory of the file from lock() is still the one at its path, with `name` in it: somebody
-  // may have removed, renamed, replaced or emptied it meanwhile, and what is written there then is lost.
-  // Error: directory_lost. Any thread.
+  // Checks that the lock's directory is still at its path and contains `name`. Writes to a directory that was
+  // removed, renamed, replaced or emptied would be lost. Errors: directory_lost. Threads: any.
   [[nodiscard]] CONFMAN_DECL failure check_place(const file& lock, const std::string& name) const;
 
  private:
   [[nodiscard]] CONFMAN_DECL failure make_directory(const std::string& path, unsigned mode);
-  // What openat() and its like take.
+  // The arguments of openat() and related calls.
   struct place {
     std::shared_ptr<const file> directory;  // keeps `at` open
     int at;
@@ -252,8 +247,7 @@ class posix_file_system {
   detail::locked_directories<file> locked_;
 };
 
-// The file system of this platform, which the library uses wherever you name no other: windows_file_system on
-// Windows, posix_file_system elsewhere.
+// The default file system: windows_file_system on Windows, and posix_file_system elsewhere.
 using native_file_system = posix_file_system;
 
 #endif

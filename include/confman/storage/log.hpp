@@ -1,4 +1,4 @@
-// The write-ahead log of one node: segmented, preallocated, recycled, strictly synchronous.
+// A member's synchronous write-ahead log, whose segments are preallocated and recycled.
 #pragma once
 
 #include <algorithm>
@@ -20,22 +20,21 @@
 
 namespace confman {
 
-// A journal of write batches in a directory of its own. One thread at a time, but for what stands under "any
-// thread"; no thread of its own, no clock. Everything it does to the disk goes through FileSystem, which must
-// outlive it. Format: docs/format/log.md.
+// A journal of write batches in its own directory (docs/format/log.md). It has no thread and no clock. All
+// I/O goes through FileSystem, which must outlive the log. Threads: one at a time, except where noted.
 //
 // Invariants:
-//   1. A batch is found after a crash wholly or not at all; after sync() succeeded, wholly.
-//   2. The writes of a batch begin only after every batch before the last sync() is durable, so at most what
-//      was appended since the last sync() can be torn.
-//   3. After a failed write or sync nothing is written and nothing is synced any more.
+//   1. After a crash a batch is either complete or absent. After a successful sync() it is complete.
+//   2. A batch is written only after all batches before the last sync() are durable, so only what was
+//      appended since the last sync() can be torn.
+//   3. After a failed write or sync, the log never writes or syncs again.
 template <file_system FileSystem>
 class log {
  public:
-  // Opens or creates the log in `directory` and replays it into `out`. When it returns a log, everything in
-  // `out` is durable, including the boot counter, and the directory is locked until the log is destroyed.
-  // Errors: bad_option, directory_in_use, wrong_cluster, wrong_node, format_unsupported, log_damaged (with
-  // these nothing on disk has been changed), storage_failed (the disk refused something).
+  // Opens or creates the log in `directory` and replays it into `out`. On success, everything in `out` is
+  // durable, including the boot count, and the directory is locked until the log is destroyed. Errors:
+  // bad_option, directory_in_use, wrong_cluster, wrong_node, format_unsupported and log_damaged, which leave
+  // the disk unchanged; storage_failed.
   [[nodiscard]] static result<log> open(FileSystem& fs, std::string directory, const log_options& options,
                                         recovered_log& out) {
     log opened(fs, std::move(directory), options);
@@ -45,12 +44,10 @@ class log {
     return result<log>(std::move(opened));
   }
 
-  // Writes the batch, in one gather write, without syncing it. Payloads of less than 512 bytes are copied
-  // once, larger ones are not. A batch is never split: one that is larger than a segment gets a segment of
-  // its size. Errors: value_too_large (an entry above max_entry_bytes; nothing happened), storage_failed (the
-  // log has stopped).
-  // A reset begins a segment of its own; the segments before it are freed by the next sync(). A
-  // release_before in the batch takes effect after the next sync(), never before the batch is durable.
+  // Writes the batch in one gather write, without syncing. Only payloads below 512 bytes are copied. A batch
+  // is never split, so one that exceeds a segment gets a segment of its size. A reset starts a new segment.
+  // The next sync() frees the segments before a reset and applies the batch's release_before. Errors:
+  // value_too_large (an entry exceeds max_entry_bytes; no effect); storage_failed (the log stops).
   [[nodiscard]] failure append(const write_batch& batch) {
     if (failed_) return stopped();
     if (batch.empty()) return {};
@@ -76,9 +73,8 @@ class log {
     return {};
   }
 
-  // Makes every batch appended so far durable. At most one sync of one file.
-  // Errors: storage_failed; the log has stopped then, and what was appended since the last sync may or may
-  // not be found at the next open.
+  // Makes every appended batch durable, with at most one sync of one file. Errors: storage_failed; the log
+  // has then stopped, and the next open() may or may not find the batches since the last sync.
   [[nodiscard]] failure sync() {
     if (failed_) return stopped();
     if (failure f = sync_active()) return fail(std::move(f));
@@ -87,11 +83,10 @@ class log {
     return {};
   }
 
-  // The entries from `from` to `last` (or to the end of the log, if that is before), read from the disk and
-  // verified; at least one if there is any, and no more than `max_bytes` of cost() otherwise. Small payloads
-  // share blocks of 64 KiB, so that all take up to about twice `max_bytes`, and one block. What was appended
-  // need not be synced. The log goes on after an error.
-  // Errors: compacted (`from` was released), log_damaged (with file and offset), storage_failed.
+  // Reads and verifies the entries from `from` to `last` or the end of the log, whether or not they are
+  // synced. Returns as many as fit `max_bytes` of cost(), but at least one if any exists. Small payloads
+  // share 64 KiB blocks, so the result takes up to about twice `max_bytes` plus one block. Errors: compacted
+  // (`from` was released), log_damaged (with file and offset), storage_failed. None stops the log.
   [[nodiscard]] result<std::vector<entry>> read(log_index from, log_index last, std::size_t max_bytes) {
     if (failed_) return stopped();
     if (from <= start_.at.index)
@@ -102,7 +97,7 @@ class log {
     std::vector<entry> found;
     last = std::min(last, last_index());
     if (from > last) return found;
-    // A shorter list than asked for when max_bytes surely ends it: each entry costs sizeof(entry) at least.
+    // Each entry costs at least sizeof(entry), so max_bytes also limits the number of entries.
     last = std::min(last, from + max_bytes / sizeof(entry));
     std::vector<chain_hash> hashes;
     for (log_index i = from - 1; i <= last; ++i) hashes.push_back(hash_at(i));
@@ -115,10 +110,9 @@ class log {
     return found;
   }
 
-  // Work for when nothing is waiting: notes on disk that the last batch was synced (so that damage to it
-  // can't pass for a torn tail later), and prepares the next segment in small steps, one a call, unless
-  // another thread does. Calling it is optional. Returns true when there is more to do. Errors:
-  // storage_failed.
+  // Does optional idle work, and returns true if more remains. It records on disk that the last batch was
+  // synced, so that later damage cannot pass for a torn tail. It also takes one small step in preparing the
+  // next segment, unless another thread does that. Errors: storage_failed.
   [[nodiscard]] result<bool> maintain() {
     if (failed_) return stopped();
     if (vouched_ < content_frame_ && synced_ >= content_frame_ &&
@@ -129,27 +123,26 @@ class log {
     return !prepared_beside_ && directory_.spares().prepare() != detail::preparation::nothing_to_do;
   }
 
-  // ---- any thread, one at a time, also beside the log's own
+  // ---- Any one thread may call these functions concurrently with the log's thread.
 
-  // Fills a small part of the next segment; call it while it is behind what is written, and now and then
-  // while it is ahead. Without that the segment is made when it is needed, and the batch that needs it waits.
+  // Fills a small part of the next segment. Call it continually while it lags the writes, and occasionally
+  // while it is ahead. Otherwise the batch that needs the segment waits for its creation.
   detail::preparation prepare() { return directory_.spares().prepare(); }
-  // Why that has failed lately, if it did: an early sign of a full disk, or of rights that are gone.
+  // Returns and clears the last failure of prepare(), an early sign of a full disk or lost permissions.
   [[nodiscard]] failure take_trouble() { return directory_.spares().take_trouble(); }
   [[nodiscard]] bool wants_preparation() const noexcept { return directory_.spares().wanted(); }
-  // Whether the directory is still there: everything can be written to files whose directory was removed.
-  // Error: directory_lost.
+  // Fails with directory_lost if the directory is gone. Writes to its open files would still succeed.
   [[nodiscard]] failure check_place() const { return directory_.check_place(); }
 
-  // ---- the log's thread again
+  // ---- Only the log's thread may call these functions.
 
-  // From now on another thread calls prepare(), and maintain() leaves that to it.
+  // Declares that another thread calls prepare(), so that maintain() no longer does.
   void prepare_beside() noexcept { prepared_beside_ = true; }
 
-  // Entries before `index` are no longer needed (a durable snapshot holds them): frees the segments that hold
-  // nothing else. Entries from `index` on are kept, and so may be some before it. Syncs the identity file if
-  // it frees anything. While appended batches aren't synced it waits for the next sync(). Precondition: no
-  // later batch truncates at or before an entry that was released. Errors: storage_failed.
+  // Frees the segments that hold only entries before `index`, which a durable snapshot must cover. Some
+  // earlier entries may remain. If it frees anything, it syncs the identity file. If batches are unsynced,
+  // the next sync() does the work. Precondition: no later batch truncates at or before a released entry.
+  // Errors: storage_failed.
   [[nodiscard]] failure release_before(log_index index) {
     if (failed_) return stopped();
     if (unsynced_) {
@@ -169,12 +162,10 @@ class log {
     return {};
   }
 
-  [[nodiscard]] log_index first_index() const noexcept {
-    return start_.at.index + 1;
-  }  // the oldest entry kept
+  [[nodiscard]] log_index first_index() const noexcept { return start_.at.index + 1; }
   [[nodiscard]] log_index last_index() const noexcept { return start_.at.index + hashes_.size(); }
   [[nodiscard]] std::size_t segment_count() const noexcept { return segments_.size(); }
-  // Of the segments, as far as they are used: without the rest of the last one, and without spares.
+  // Returns the size of the segments, excluding the unused part of the last one and the spares.
   [[nodiscard]] std::uint64_t stored_bytes() const noexcept {
     std::uint64_t bytes = offset_;
     for (std::size_t i = 0; i + 1 < segments_.size(); ++i) bytes += segments_[i].capacity;
@@ -189,9 +180,8 @@ class log {
   struct segment_info {
     std::uint64_t sequence = 0;
     std::uint64_t capacity = 0;
-    log_place base;  // the last entry before it
-    bool can_be_first =
-        true;  // nothing in it or after it voids an entry before it, so that a replay can begin here
+    log_place base;            // the last entry before the segment
+    bool can_be_first = true;  // A replay can begin here: no record from here on voids an earlier entry.
   };
 
   log(FileSystem& fs, std::string directory, const log_options& options)
@@ -220,7 +210,7 @@ class log {
     return last == start_.at.index ? start_ : log_place{{terms_.at(last), last}, hash_at(last)};
   }
 
-  // A batch that doesn't continue the log could be written but never replayed: better to stop now.
+  // Rejects a batch that does not continue the log, because it could be written but never replayed.
   [[nodiscard]] failure check(const write_batch& batch) const {
     const auto misplaced = [this](const char* what, log_index index) {
       return failure(
@@ -298,7 +288,7 @@ class log {
     return bytes;
   }
 
-  // An empty frame in buffer_, with room for `room` bytes.
+  // Starts an empty frame in buffer_, with room for `room` bytes.
   void start_frame(std::size_t room = detail::log_format::frame_header_bytes) {
     if (buffer_.size() < room) buffer_.resize(room);
     pieces_.clear();
@@ -335,8 +325,8 @@ class log {
     return {};
   }
 
-  // A frame that begins a block writes all of it, so that no append waits for a read. The bytes behind the
-  // log's end are zeros or void anyway.
+  // Pads a frame that begins a block to the block's end, so that no append waits for a read. The bytes after
+  // the log's end are zero or void anyway.
   void fill_last_block() {
     static constexpr std::array<char, FileSystem::block_bytes> zeros{};
     const std::uint64_t end = offset_ + frame_bytes_, used = end % zeros.size();
@@ -344,7 +334,7 @@ class log {
     if (used != 0 && used <= frame_bytes_ && rest != 0) pieces_.emplace_back(zeros.data(), rest);
   }
 
-  // `frame`: where the batch was written in the active segment.
+  // Updates the in-memory indexes for a batch that was written at offset `frame` of the active segment.
   void remember(const write_batch& batch, std::uint64_t frame) {
     if (batch.reset) {
       hashes_.clear();
@@ -366,7 +356,7 @@ class log {
     if (batch.state) state_ = *batch.state;
   }
 
-  // A truncation in the last of the first `count` segments.
+  // Records a truncation that is stored in the last of the first `count` segments.
   void note_truncation(log_index from, std::size_t count) {
     for (std::size_t i = 0; i < count; ++i)
       if (from <= segments_[i].base.at.index) segments_[i].can_be_first = false;
@@ -381,9 +371,8 @@ class log {
     return {};
   }
 
-  // Goes on in a new segment that has room for a frame of `frame` bytes. The order matters: what is in the
-  // old segment is synced, then the new one is made, then the old one is sealed, and only then is anything
-  // written to the new.
+  // Continues in a new segment with room for a frame of `frame` bytes. The order matters: sync the old
+  // segment, create the new one, seal the old one, and only then write to the new one.
   [[nodiscard]] failure roll(std::uint64_t frame) {
     if (failure f = sync_active()) return f;
     detail::log_format::segment_header header = next_header(frame);
@@ -452,24 +441,24 @@ class log {
     return {};
   }
 
-  // ---- open: impl/log_recovery.hpp
+  // ---- open; detail/storage/log_recovery.hpp defines these functions
 
   [[nodiscard]] failure recover(recovered_log& out);
-  // No open has ever succeeded here: what an interrupted one left doesn't count.
+  // Creates the first segment, discarding whatever an interrupted first open() left.
   [[nodiscard]] failure create_first();
-  // Reads first, decides, and only then writes: the tail is settled when the log was found sound.
+  // Reads and verifies the whole log, and only then repairs its tail.
   [[nodiscard]] failure replay(const detail::log_format::identity& who, recovered_log& out);
   [[nodiscard]] failure read_headers(const detail::log_format::identity& who,
                                      std::vector<detail::log_format::segment_header>& headers);
   [[nodiscard]] failure read_header(const detail::log_format::identity& who, std::uint64_t sequence,
                                     detail::log_format::segment_header& header);
   [[nodiscard]] failure read_segment(const detail::log_format::segment_header& header, std::string& bytes);
-  // The segment before headers[last] has no seal. That is the trace of a crash in roll() if headers[last] is
-  // the last segment and nothing was ever written to it.
+  // Checks why the segment before headers[last] has no seal. A crash in roll() explains that only if
+  // headers[last] is the last segment and was never written to.
   [[nodiscard]] failure check_unused(const std::vector<detail::log_format::segment_header>& headers,
                                      std::size_t last, const detail::log_replay& replayed);
-  // Makes durable what was found, and nothing else. What no later write vouches for is written again, since
-  // after a failed sync in an earlier run it may be in the page cache only. Then whatever follows is zeroed.
+  // Makes exactly the recovered data durable. It rewrites frames that no later frame confirms, because after
+  // a failed sync in an earlier run they may be only in the page cache. Then it zeroes the rest.
   [[nodiscard]] failure settle(const std::vector<detail::log_format::segment_header>& headers,
                                const detail::log_replay& replayed, const std::string& bytes,
                                std::optional<std::uint64_t> seal, bool drop_last);
@@ -481,15 +470,15 @@ class log {
   log_options options_;
   detail::log_directory<FileSystem> directory_;
   detail::log_reader<FileSystem> reader_;
-  std::optional<file> file_;            // of the active segment
+  std::optional<file> file_;            // the active segment's file
   std::vector<segment_info> segments_;  // the last one is active
   std::uint64_t offset_ = 0;            // where the next frame goes
   std::uint64_t next_frame_ = 1;
   std::uint64_t synced_ = 0;         // frames up to this one are durable
-  std::uint64_t vouched_ = 0;        // ... and up to this one something on disk says so
+  std::uint64_t vouched_ = 0;        // the disk records that frames up to this one are durable
   std::uint64_t content_frame_ = 0;  // the last frame with records
   std::uint32_t link_ = 0;           // checksum of the frame (or segment header) before
-  std::uint64_t release_to_ = 0;     // segments before this one are void as soon as it is synced; 0: none are
+  std::uint64_t release_to_ = 0;     // segments before this one are freed by the next sync; 0: none
   log_index later_release_;          // entries before this one may go after the next sync
   bool unsynced_ = false;
   bool prepared_beside_ = false;
@@ -497,9 +486,9 @@ class log {
 
   hard_state state_;
   log_place start_;                 // just before the oldest entry kept
-  std::vector<chain_hash> hashes_;  // of the entries kept
-  detail::term_runs terms_;         // of the entries kept
-  detail::frame_index places_;      // of frames with entries
+  std::vector<chain_hash> hashes_;  // the hashes of the retained entries
+  detail::term_runs terms_;         // the terms of the retained entries
+  detail::frame_index places_;      // the positions of frames with entries
 
   std::string buffer_;  // frame header, record heads and small payloads of one batch
   std::vector<std::string_view> pieces_;

@@ -1,4 +1,4 @@
-// How a log is set up.
+// The options with which a storage opens its log.
 #pragma once
 
 #include <cstddef>
@@ -11,31 +11,26 @@
 namespace confman {
 
 struct log_options {
-  // The cluster, node and group that the log belongs to; none may be 0 except the group. An existing
-  // directory must agree with all three.
+  // The owner of the log. Only `group` may be 0. An existing directory must match all three ids.
   cluster_id cluster;
   node_id node;
   group_id group;
-  // The incarnation of a directory that doesn't exist yet: draw it at random. An existing one keeps its own.
+  // The incarnation of a new directory, drawn at random. An existing directory keeps its own.
   incarnation_id fresh_incarnation;
-  // A log that doesn't exist yet begins after this place; the snapshot that stands for what came before lies
-  // in the directory already (import_snapshot()). An existing log is not touched by it.
+  // The position after which a new log begins. The snapshot of the earlier entries must already be in the
+  // directory (import_snapshot()). An existing log ignores this field.
   std::optional<log_place> begin_at{};
-  // Bytes of a segment file, 1 KiB to 1 GiB. A batch that doesn't fit gets a segment of its own, as large as
-  // needed.
+  // The size of a segment file, from 1 KiB to 1 GiB. A larger batch gets a segment of its own size.
   std::uint64_t segment_bytes = std::uint64_t{16} << 20;
-  // The largest payload that append() takes, in bytes; at most 4 GiB - 1 KiB. What is already on disk is
-  // always read.
+  // The largest payload that append() accepts, at most 4 GiB - 1 KiB. It does not limit reads.
   std::uint64_t max_entry_bytes = std::uint64_t{128} << 20;
-  // How many freed segments are kept for reuse, so that the log goes on into blocks that are already
-  // allocated. With as many as a snapshot frees at a time, a log under steady load makes no new ones.
+  // The number of freed segments that are kept for reuse. If it covers what one snapshot frees, a log under
+  // steady load allocates no new segments.
   std::size_t recycled_segments = 6;
-  // Of the committed entries, open() gives only the newest, up to so many bytes of cost(), and leaves the
-  // others on the disk: see recovered_log::left. All of them may take more memory than the state that they
-  // made.
+  // The total cost() of the newest committed entries that open() loads. Older ones stay on disk (see
+  // recovered_log::left), because the whole log may need more memory than the state that it produces.
   std::size_t committed_bytes = ~std::size_t{0};
-  // Let log::prepare() and maintain() make the next segment while the current one is written, so that the
-  // change costs little.
+  // Whether log::prepare() and maintain() create the next segment in advance, so that switching is cheap.
   bool prepare_ahead = true;
 };
 

@@ -1,4 +1,4 @@
-// A file system in memory: gives what has no directory a place for its snapshots.
+// An in-memory file system, which holds the snapshots of a member without a data directory.
 #pragma once
 
 #include <algorithm>
@@ -16,8 +16,8 @@
 
 namespace confman {
 
-// NOT DURABLE: gone with the object. One thread at a time. Files that are removed or replaced stay readable
-// for whoever has them open.
+// A file_system that is NOT DURABLE: its files vanish with the object. A removed or replaced file stays
+// readable while it is open. Threads: one at a time.
 class memory_file_system {
  public:
   class file {

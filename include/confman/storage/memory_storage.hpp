@@ -1,4 +1,4 @@
-// Storage that keeps everything in memory: for tests and benchmarks.
+// An in-memory storage for tests and benchmarks.
 #pragma once
 
 #include <algorithm>
@@ -11,11 +11,10 @@
 
 namespace confman {
 
-// NOT DURABLE: what it holds is gone with the object. Same interface as log<FileSystem>; one thread at a
-// time.
+// A storage that is NOT DURABLE: its contents vanish with the object. Threads: one at a time.
 class memory_storage {
  public:
-  // Applies the batch in memory. Fails with errc::storage_failed when it doesn't continue the log.
+  // Applies the batch in memory. Errors: storage_failed if the batch does not continue the log.
   [[nodiscard]] failure append(const write_batch& batch) {
     if (batch.reset) {
       entries_.clear();
@@ -35,10 +34,10 @@ class memory_storage {
     return {};
   }
 
-  // Does nothing, successfully.
+  // Does nothing and succeeds.
   [[nodiscard]] failure sync() noexcept { return {}; }
 
-  // As log<FileSystem>::read(). Errors: compacted.
+  // Returns the entries from `from` to `last` that fit `max_bytes`, but at least one. Errors: compacted.
   [[nodiscard]] result<std::vector<entry>> read(log_index from, log_index last, std::size_t max_bytes) {
     if (from <= base_.at.index)
       return failure(errc::compacted, "memory storage: entry " + std::to_string(from.value()) +
@@ -54,7 +53,7 @@ class memory_storage {
     return found;
   }
 
-  // What a restart of the same object would find. `boot` counts the calls.
+  // Returns what a restart would recover from this object. Each call increments the boot count.
   [[nodiscard]] recovered_log recover(cluster_id cluster, incarnation_id incarnation) {
     recovered_log found;
     found.state = state_;
@@ -87,7 +86,7 @@ class memory_storage {
   }
 
   hard_state state_;
-  log_place base_;  // just before the first entry
+  log_place base_;  // the position just before the first entry
   std::vector<entry> entries_;
   std::uint64_t boot_ = 0;
 };

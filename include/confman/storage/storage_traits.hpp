@@ -1,4 +1,4 @@
-// How the node opens each kind of storage, and whether calling it blocks.
+// The traits that tell a map how to open a storage, and whether its calls block.
 #pragma once
 
 #include <memory>
@@ -13,17 +13,16 @@ namespace confman {
 class memory_file_system;
 class memory_storage;
 
-// For a log that is kept on a disk: it gets a thread of its own, and snapshots lie in the data directory.
+// The traits of a log on disk, which gets its own thread and keeps snapshots in the data directory.
 struct storage_on_disk {
   static constexpr bool blocks = true;
   using file_system = native_file_system;
-  // The log and the snapshots use the same file system, since they share a directory. It is never destroyed:
-  // a map may outlive every other static object.
+  // Returns the file system that the log and the snapshots share. It is never destroyed, because a map may
+  // outlive every other static object.
   static CONFMAN_DECL const std::shared_ptr<file_system>& make_file_system();
 };
 
-// A storage of your own needs no more than a static function Storage::open() with these parameters.
-// Specialise this where that doesn't fit:
+// By default, a storage blocks and has a static function open(). Otherwise specialize this template with:
 //   static constexpr bool blocks;   false: append and sync never wait for a device, and need no thread
 //   using file_system = ...;        where snapshots are kept
 //   static std::shared_ptr<file_system> make_file_system();
@@ -37,7 +36,7 @@ struct storage_traits : storage_on_disk {
   }
 };
 
-// Not durable: a member that restarts has forgotten everything and is refused by the others under its old id.
+// The traits of memory_storage. A restarted member has lost its state, so its peers refuse its old id.
 template <>
 struct storage_traits<memory_storage> {
   static constexpr bool blocks = false;
@@ -51,7 +50,7 @@ struct storage_traits<memory_storage> {
 
 }  // namespace confman
 
-#include "confman/storage/file_storage.hpp"  // whose body needs the above
+#include "confman/storage/file_storage.hpp"  // Its definitions need storage_on_disk.
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/storage/impl/storage_traits.ipp"

@@ -1,4 +1,4 @@
-// "host:port" as people write it.
+// Parsing and validation of "host:port" addresses.
 #pragma once
 
 #include <algorithm>
@@ -20,7 +20,7 @@ struct host_port {
   friend bool operator==(const host_port&, const host_port&) = default;
 };
 
-// As people write it.
+// Formats an address as "host:port", with brackets around an IPv6 address.
 [[nodiscard]] inline std::string to_string(const host_port& address) {
   const bool v6 = address.host.find(':') != std::string::npos;
   return (v6 ? "[" + address.host + "]" : address.host) + ":" + std::to_string(address.port);
@@ -32,12 +32,12 @@ namespace detail {
   return c > ' ' && c <= '~';
 }
 
-// In quotes, and harmless in a log or a terminal.
+// Quotes an address, so that it is safe to print to a log or a terminal.
 [[nodiscard]] inline std::string shown_address(std::string_view text) {
   return quoted(text, max_address_bytes);
 }
 
-// What people write in an address' stead; null if it is none of that.
+// Returns a hint if the text is a common mistake, such as a URL or a list, and null otherwise.
 [[nodiscard]] inline const char* slip_in_address(std::string_view text) noexcept {
   if (text.find('/') != std::string_view::npos)
     return "a URL is not accepted, so leave out the scheme and the path";
@@ -49,7 +49,7 @@ namespace detail {
 
 }  // namespace detail
 
-// Accepts "host:port", "1.2.3.4:port" and "[::1]:port". Looks no name up. Errors: bad_address.
+// Parses "host:port", "1.2.3.4:port" or "[::1]:port" without resolving names. Errors: bad_address.
 [[nodiscard]] inline result<host_port> parse_address(std::string_view text) {
   const auto bad = [text](const char* why) {
     const char* const slip = detail::slip_in_address(text);
@@ -74,9 +74,9 @@ namespace detail {
   return parsed;
 }
 
-// Whether others can reach a member at this address: "host:port" with a port from 1 to 65535, and of at most
-// max_address_bytes of visible ASCII. Stricter than parse_address(), which has to take what a cluster has
-// stored already. Errors: bad_address.
+// Checks that a member's address is "host:port" with a port from 1 to 65535, in at most max_address_bytes of
+// visible ASCII. parse_address() is more lenient, because it must accept what a cluster has already stored.
+// Errors: bad_address.
 [[nodiscard]] inline failure check_member_address(std::uint64_t id, std::string_view address) {
   const std::string who = "the address of node " + std::to_string(id);
   if (address.size() > max_address_bytes)

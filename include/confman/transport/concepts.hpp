@@ -1,5 +1,5 @@
-// What a node asks of its transport. What these functions must do, on which threads, and what a transport of
-// your own has to keep to is in docs/develop/custom-policies.md; conformance/transport.hpp checks it.
+// The contract of a transport policy, which carries messages between members. See
+// docs/develop/custom-policies.md for a guide, and conformance/transport.hpp for tests of your class.
 #pragma once
 
 #include <concepts>
@@ -16,14 +16,17 @@
 
 namespace confman {
 
-// Carries messages between members.
+// The map calls a transport on one executor, which runs one task at a time; invoke the handlers there too.
+// send() must not block or invoke a handler. It may drop messages, and must limit what it queues for a peer.
+// Deliver each message at most once and unchanged, including `reads`. Reordering within a lane is safe but
+// slow. Reconnect automatically, and also carry the messages of a joining node that is not a member yet.
 template <class T>
 concept transport = requires(T& t, message&& m) {
   { t.send(std::move(m)) } -> std::same_as<void>;
 };
 
-// A transport that gathers what was sent since the last flush() into one write. Calling flush() is never
-// needed, only quicker: without it the transport flushes when the executor comes to its next handler.
+// A transport that batches the messages since the last flush() into one write. flush() only reduces latency:
+// without the call, the transport flushes when the executor runs its next handler.
 template <class T>
 concept flushable_transport = transport<T> && requires(T& t) {
   { t.flush() } -> std::same_as<void>;
@@ -51,27 +54,29 @@ template <transport T>
     return std::numeric_limits<std::size_t>::max();
 }
 
-// What a transport calls. A map sets all of them; confman's own transports also take empty ones.
+// The callbacks that a transport invokes. A map sets all of them; confman's transports accept empty ones.
 struct transport_handlers {
-  // A message for this node, from the peer it says it is from.
+  // Delivers a message for this node. The message must come from the peer that it names as its sender.
   std::function<void(message&&)> on_message;
-  // What was queued or sent lately for this peer may be lost.
+  // Reports that messages to this peer may be lost. It is required for every loss except of snapshot pieces.
   std::function<void(node_id)> on_unreachable;
-  // The calls that came together are over: drain now, once for all of them.
+  // Ends a group of calls that arrived together. The member waits for it before it replies or writes to disk.
   std::function<void()> on_batch_end;
-  // Something a person may have to know. The same sentence at most every ten seconds.
+  // Reports a problem to the operator. Report the same message at most once every ten seconds.
   std::function<void(const failure&)> on_event;
-  // A member answers at this address, which isn't the one that add_peer() was given for it.
+  // Reports that a member answers at another address than the one given to add_peer().
   std::function<void(node_id, const std::string&)> on_address;
-  // This peer refuses the node, which isn't in its list of members.
+  // Reports that this peer refuses the node because its member list does not include it.
   std::function<void(node_id)> on_unknown_here;
-  // For the log alone, since nothing has failed: a certificate was renewed, say.
+  // Reports an event that is not a failure, such as a renewed certificate, for the log only.
   std::function<void(const event&)> on_news{};
-  // A member of another cluster answers at this peer's address.
+  // Reports that a member of another cluster answers at this peer's address.
   std::function<void(node_id)> on_other_cluster{};
 };
 
-// A transport that has addresses to listen at, and makes sure that only members of one cluster meet.
+// A transport that listens at an address and admits only members of one cluster. The map calls listen(), then
+// start(). stop() may be called from a handler, before start(), or twice. After it returns, the transport
+// must not invoke handlers or use the executor.
 template <class T>
 concept listening_transport = transport<T> &&
     requires(T& t, cluster_id cluster, incarnation_id self, transport_handlers handlers) {
@@ -80,14 +85,14 @@ concept listening_transport = transport<T> &&
   t.stop();
 };
 
-// A transport that needs nothing to start.
+// A transport whose start() needs only the handlers. Its stop() follows the rules of listening_transport.
 template <class T>
 concept plain_transport = transport<T> && requires(T& t, transport_handlers handlers) {
   t.start(std::move(handlers));
   t.stop();
 };
 
-// What basic_config_map takes.
+// The transports that basic_config_map accepts. tcp_transport documents the optional functions.
 template <class T>
 concept map_transport = listening_transport<T> || plain_transport<T>;
 

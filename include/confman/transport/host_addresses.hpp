@@ -1,4 +1,4 @@
-// What a look-up of a host's name gives.
+// The result of resolving a host name.
 #pragma once
 
 #include <asio/ip/address.hpp>
@@ -17,8 +17,8 @@ class host_addresses : public std::vector<asio::ip::address> {
 
 namespace detail {
 
-// Nothing: the host is a name. The parsers of Windows and macOS also take 10.1 and 10.0.0.010, each in its
-// own way, and all members must read an address alike.
+// Parses a numeric address, or returns nothing for a name. It rejects forms such as 10.1 and 10.0.0.010,
+// which Windows and macOS parse differently, because all members must read an address alike.
 [[nodiscard]] inline std::optional<asio::ip::address> numeric_address(const std::string& host) {
   std::error_code is_a_name;
   asio::ip::address ip = asio::ip::make_address(host, is_a_name);

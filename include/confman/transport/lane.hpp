@@ -1,4 +1,4 @@
-// Which messages may pass which others on their way to one peer.
+// The priority lanes of the messages to one peer.
 #pragma once
 
 #include <array>
@@ -10,11 +10,11 @@
 
 namespace confman {
 
-// Between two nodes messages of one lane keep their order; a message of a lane above passes those below.
+// Messages in one lane keep their order between two nodes. A lane with a lower number overtakes the others.
 enum class lane : std::uint8_t {
-  urgent = 0,    // small, and elections, reads or writers wait for it
-  ordinary = 1,  // the log and what is bound for it
-  bulk = 2,  // pieces of snapshots: they take what the others leave, and a small share when that's nothing
+  urgent = 0,    // small messages that elections, reads or writers wait for
+  ordinary = 1,  // log entries and forwarded writes
+  bulk = 2,      // snapshot pieces, which get the spare bandwidth and at least a small share
 };
 inline constexpr std::size_t lane_count = 3;
 
@@ -25,12 +25,12 @@ using per_lane = std::array<T, lane_count>;
   return static_cast<std::size_t>(l);
 }
 
-// What a sender may have queued in the bulk lane to one peer unless an option says otherwise, in bytes.
+// The default limit of the bytes that are queued for one peer in the bulk lane.
 inline constexpr std::size_t default_max_bulk_bytes = std::size_t{8} << 20;
 
-// Raft stands any order (paper, 5.5), so this is about waiting only. Appends of any size are one lane: a
-// small one that passed a large one would be rejected and sent again. A commit notice says nothing before
-// the entries it speaks of are there. An answer to a forwarded write is urgent unless it is large itself.
+// Returns a message's lane. Raft tolerates any order (paper, 5.5), so lanes affect only latency. All appends
+// share a lane, because one that overtook another would be rejected and resent. A commit notice is useless
+// before its entries arrive. The response to a forwarded write is urgent unless it is large.
 [[nodiscard]] inline lane lane_of(const message_body& body) noexcept {
   constexpr std::size_t large_answer = 16 * 1024;
   if (std::holds_alternative<snapshot_piece>(body)) return lane::bulk;

@@ -1,4 +1,4 @@
-// Messages between nodes of one process, without sockets: for tests and examples.
+// An in-process transport without sockets, for tests and examples.
 #pragma once
 
 #include <asio/any_io_executor.hpp>
@@ -19,9 +19,8 @@ namespace confman {
 
 namespace detail {
 
-// One node's side of the network. Shared by its transport, by the network for as long as the transport lives,
-// and by deliveries on their way. Thread safety: post() from any thread; what the handlers touch only on
-// `executor`.
+// One node's end of the network, shared by its transport, the network and pending deliveries. Thread safety:
+// any thread may call post(); the handlers are used only on `executor`.
 class loopback_endpoint : public std::enable_shared_from_this<loopback_endpoint> {
  public:
   static constexpr std::size_t max_queued_messages = 16384;
@@ -30,8 +29,7 @@ class loopback_endpoint : public std::enable_shared_from_this<loopback_endpoint>
 
   CONFMAN_DECL void start(transport_handlers handlers);
   CONFMAN_DECL void stop();
-  // Queues a message for this node. False: the queue is full. A bulk message without room is dropped, and
-  // nothing said.
+  // Queues a message, or returns false if the queue is full. Excess bulk messages drop silently.
   CONFMAN_DECL bool post(message&& m);
   // Returns how many bytes of bulk messages this node would still accept from `sender`.
   [[nodiscard]] CONFMAN_DECL std::size_t bulk_room(node_id sender);
@@ -46,7 +44,7 @@ class loopback_endpoint : public std::enable_shared_from_this<loopback_endpoint>
   std::shared_ptr<const transport_handlers> handlers_;  // touched on the executor only; empty when stopped
   std::mutex mutex_;
   std::vector<message> queue_;                 // guarded by mutex_
-  std::map<node_id, std::size_t> bulk_bytes_;  // guarded by mutex_: in queue_, per sender
+  std::map<node_id, std::size_t> bulk_bytes_;  // guarded by mutex_: the bytes in queue_, per sender
   std::set<node_id> unreachable_;              // guarded by mutex_
   bool scheduled_ = false;                     // guarded by mutex_: a delivery is on its way
   bool open_ = false;                          // guarded by mutex_
@@ -54,14 +52,14 @@ class loopback_endpoint : public std::enable_shared_from_this<loopback_endpoint>
 
 }  // namespace detail
 
-// Connects loopback_transports. Threads: any. Lifetime: it must outlive them.
+// Connects loopback_transport objects. Threads: any. Lifetime: it must outlive its transports.
 class loopback_network {
  public:
-  // Loses everything `from` sends to `to`, until heal().
+  // Drops every message from `from` to `to`, until heal().
   CONFMAN_DECL void cut(node_id from, node_id to);
-  // Loses everything between `node` and all others, both ways, until heal().
+  // Drops every message to and from `node`, until heal().
   CONFMAN_DECL void isolate(node_id node);
-  // Every link works again.
+  // Restores every link.
   CONFMAN_DECL void heal();
 
  private:
@@ -76,23 +74,21 @@ class loopback_network {
   std::set<node_id> isolated_;
 };
 
-// A transport over a loopback_network. All methods must be called on `executor`, on which the handlers run
-// too; it must run one handler at a time (a strand, or the only thread of a context). Its context must
-// outlive this object.
+// A transport over a loopback_network. Threads: call every function on `executor`, which also runs the
+// handlers and must run one at a time. Lifetime: the executor's context must outlive this object.
 class loopback_transport {
  public:
   CONFMAN_DECL loopback_transport(loopback_network& network, node_id self, asio::any_io_executor executor);
   loopback_transport(loopback_transport&&) = delete;
-  CONFMAN_DECL ~loopback_transport();  // stops
+  CONFMAN_DECL ~loopback_transport();  // Calls stop().
 
-  // Receives from now on.
+  // Starts delivering messages to the handlers.
   CONFMAN_DECL void start(transport_handlers handlers);
-  // No handler is called any more once this has returned. May be called from a handler. What was not
-  // delivered is dropped.
+  // Drops undelivered messages. No handler runs after it returns. A handler may call it.
   CONFMAN_DECL void stop();
 
-  // Never blocks, never calls a handler. Drops the message, and has on_unreachable called, if the link is
-  // cut, the receiver hasn't started, or its queue is full.
+  // Queues a message without blocking or invoking a handler. If the link is cut, or the receiver has not
+  // started or has a full queue, it drops the message and schedules on_unreachable.
   CONFMAN_DECL void send(message&& m);
 
   // Returns how many bytes of bulk messages send() would accept for `peer` now; see paced_transport.

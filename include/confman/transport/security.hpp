@@ -1,4 +1,4 @@
-// What the transport asks of TLS, without I/O and without OpenSSL. confman/tls.hpp makes one.
+// The TLS interface that the transport uses, free of I/O and OpenSSL. load_tls() returns an implementation.
 #pragma once
 
 #include <cstddef>
@@ -15,18 +15,18 @@
 
 namespace confman {
 
-// Whom a certificate names: confman://CLUSTER/member/ID, or confman://CLUSTER/client/ROLE[/NAME]. Each text
-// has at most 128 bytes, and no control characters.
+// The identity in a certificate: confman://CLUSTER/member/ID or confman://CLUSTER/client/ROLE[/NAME]. Each
+// string has at most 128 bytes and no control characters.
 struct tls_identity {
   std::string cluster{};
-  node_id member{};    // 0: a client
-  std::string role{};  // of a client
-  std::string name{};  // of a client, for "who changed what"; may be empty
+  node_id member{};    // the member's id, or 0 for a client
+  std::string role{};  // a client's role
+  std::string name{};  // a client's name for audit metadata; it may be empty
 
   friend bool operator==(const tls_identity&, const tls_identity&) = default;
 };
 
-// For messages: "node 2 of cluster 'shop'", "client 'ann' with role 'admin' of cluster 'shop'".
+// Formats an identity as "node 2 of cluster 'shop'" or "client 'ann' with role 'admin' of cluster 'shop'".
 [[nodiscard]] inline std::string to_string(const tls_identity& who) {
   const std::string of = " of cluster '" + who.cluster + "'";
   if (who.member) return detail::one_line("node " + std::to_string(who.member.value()) + of);
@@ -34,81 +34,79 @@ struct tls_identity {
                           who.role + "'" + of);
 }
 
-// The steps by which a running cluster changes from plain text to TLS. All members take one step before any
-// takes the next. No member ever tries plain text after TLS has failed.
+// The stages in which a running cluster migrates from plain text to TLS. All members must reach one stage
+// before any enters the next. A member never falls back to plain text after TLS has failed.
 enum class tls_stage : std::uint8_t {
-  accept,  // accepts both, and dials in plain text
-  dial,    // accepts both, and dials with TLS
-  only,    // refuses plain text, of members and of clients
+  accept,  // The member accepts plain text and TLS, and dials in plain text.
+  dial,    // The member accepts plain text and TLS, and dials with TLS.
+  only,    // The member refuses plain text from members and clients.
 };
 
-// One end of one TLS connection. It takes bytes from the front of `received`, and appends what the other end
-// has to get to `to_send`, after a failure too: that tells the other end why. Not thread-safe.
+// One end of a TLS connection. Each call consumes bytes from the front of `received` and appends output to
+// `to_send`. Send that output even after a failure, because it tells the peer why. It is not thread-safe.
 //
-// Errors: bad_certificate (either side's; also later, when the peer's has expired or its authority was
-// withdrawn); tls_mismatch (the other end speaks no TLS 1.3); bad_frame (damaged bytes). Their texts call the
-// other end "it". After a failure every call fails in the same way.
+// Errors: bad_certificate (for either side, and also later if the peer's certificate expires or its CA is
+// withdrawn); tls_mismatch (the peer does not speak TLS 1.3); bad_frame (damaged bytes). The messages call
+// the peer "it". After a failure, every call fails in the same way.
 class secure_channel {
  public:
   virtual ~secure_channel() = default;
 
-  // True: the handshake is over, and the peer has a valid certificate of this cluster. False: it needs more
-  // bytes. The side that dials learns that it was refused only from its first read().
+  // Returns true once the handshake is complete and the peer has a valid certificate of this cluster, or
+  // false if it needs more bytes. The dialing side learns of a refusal only from its first read().
   [[nodiscard]] virtual result<bool> handshake(std::string_view& received, std::string& to_send) = 0;
-  // Precondition of all that follow: the handshake is over.
+  // Returns the peer's identity. This function and all following ones require a complete handshake.
   [[nodiscard]] virtual const tls_identity& peer() const noexcept = 0;
 
-  // Decrypts into `plain`, and returns how many bytes. Fewer than fit: `received` is used up, or ended().
-  // With an empty `plain` it only looks whether a failure comes next.
+  // Decrypts into `plain` and returns the byte count. A short count means that `received` is used up or
+  // ended() is true. With an empty `plain`, it only checks whether a failure comes next.
   [[nodiscard]] virtual result<std::size_t> read(std::string_view& received, std::span<char> plain,
                                                  std::string& to_send) = 0;
-  // read() has something without further bytes.
+  // Returns whether read() has data without further input.
   [[nodiscard]] virtual bool pending() const noexcept = 0;
-  // The other end has said that nothing follows.
+  // Returns whether the peer has announced the end of its data.
   [[nodiscard]] virtual bool ended() const noexcept = 0;
 
   // Encrypts all of `plain`.
   [[nodiscard]] virtual failure write(std::string_view plain, std::string& to_send) = 0;
-  // Says that nothing follows, unless it has said so.
+  // Announces the end of this side's data, unless it has already done so.
   virtual void end(std::string& to_send) noexcept = 0;
 };
 
-// A certificate, its key, and the authorities that are trusted. Thread safety: any thread, at any time.
-// Lifetime: each map or client that has it in its options shares it.
+// A certificate, its key and the trusted CAs. Thread safety: any thread may call any function at any time.
+// Lifetime: each map or client that has it in its options shares ownership.
 class security {
  public:
   enum class side : std::uint8_t {
     dials,    // the peer must be a member
     accepts,  // the peer may be a member or a client
-    // As dials, for a reader: the peer may also be a relay, a client whose certificate allows it to serve.
+    // A reader dials. The peer may also be a relay: a client whose certificate allows it to serve.
     dials_source,
   };
-  // In seconds since 1970.
+  // The expiry times, in seconds since 1970.
   struct expiry_times {
     std::int64_t certificate = 0;
-    std::int64_t authority = 0;  // the first to expire of those that vouch for the certificate
+    std::int64_t authority = 0;  // the earliest expiry among the CAs in the certificate's chain
   };
 
   virtual ~security() = default;
 
-  // For a new connection, with the certificate of this moment. May outlive this object. Throws
-  // std::bad_alloc.
+  // Creates a channel with the current certificate. It may outlive this object. Throws std::bad_alloc.
   [[nodiscard]] virtual std::unique_ptr<secure_channel> make_channel(side which) = 0;
 
-  // Whom the own certificate names. Of a member that never changes, nor does a client's cluster.
+  // Returns the identity in this side's certificate. A member's identity and a client's cluster never change.
   [[nodiscard]] virtual tls_identity self() const = 0;
-  // What tls_options::stage said.
+  // Returns tls_options::stage.
   [[nodiscard]] virtual tls_stage stage() const noexcept = 0;
-  // When the certificates that are in use now end.
+  // Returns when the certificates that are now in use expire.
   [[nodiscard]] virtual expiry_times expiry() const = 0;
 
-  // Reads the files again, on the calling thread; new connections use what they hold. Errors:
-  // bad_certificate, and then nothing has changed.
+  // Rereads the files on the calling thread, for new connections. Errors: bad_certificate (nothing changes).
   virtual failure reload() = 0;
 
-  // Tells `observer` of renewals, of files that can't be used, and of a certificate that expires soon, until
-  // the returned pointer is dropped; that waits for a call under way. The observer runs on any thread, must
-  // not block, and may call nothing of this object but self(), stage() and expiry().
+  // Reports renewals, unusable files and an approaching expiry to `observer`, until the returned pointer is
+  // destroyed. Its destruction waits for a running call. The observer runs on any thread, must not block, and
+  // may call only self(), stage() and expiry() on this object.
   [[nodiscard]] virtual std::shared_ptr<void> observe(std::function<void(const event&)> observer) = 0;
 };
 

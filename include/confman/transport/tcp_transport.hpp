@@ -1,4 +1,4 @@
-// Messages over TCP.
+// The default transport, which carries messages over TCP.
 #pragma once
 
 #include <asio/any_io_executor.hpp>
@@ -23,75 +23,71 @@ class tcp_engine;
 
 }  // namespace detail
 
-// One outgoing connection per peer to send on; what peers send arrives on connections they made.
+// Sends on one outgoing connection per peer, and receives on the connections that the peers open.
 //
-// Thread safety: all methods must be called on `executor`, which must run one handler at a time (a strand, or
-// a context with one thread); the handlers run there too. Each look-up of a host's name has a thread, which
-// neither stop() nor the destructor nor the end of the process waits for. With options.tls or
-// options.on_client one more thread accepts connections, until stop(). These threads block signals. Lifetime:
-// the executor's context must outlive this object. It may be destroyed, and so may its context, with
-// operations pending. Memory: the transport's own threads lose a connection when there is none, and go on. On
-// the executor std::bad_alloc comes out of run(): then stop the transport, as a map does. A strand of Asio's
-// may stand still for good once a post to it has got no memory, so a map uses none.
+// Thread safety: call every function on `executor`, which also runs the handlers and must run one at a time.
+// Each name lookup has a thread, which stop(), the destructor and process exit do not wait for. With
+// options.tls or options.on_client, another thread accepts connections until stop(). These threads block
+// signals. Lifetime: the executor's context must outlive this object. Both may be destroyed mid-operation.
+//
+// Out of memory, the transport's own threads drop a connection and continue. On the executor, std::bad_alloc
+// propagates from run(); then stop the transport. An Asio strand can then stall, so a map uses none.
 class tcp_transport {
  public:
   CONFMAN_DECL tcp_transport(asio::any_io_executor executor, tcp_options options);
   tcp_transport(tcp_transport&&) = delete;
-  CONFMAN_DECL ~tcp_transport();  // stops
+  CONFMAN_DECL ~tcp_transport();  // Calls stop().
 
-  // Takes the listen address, before anything else starts; nothing is accepted yet. Once. Where it is a name
-  // whose look-up takes longer than 200 ms, or this node's own name and not known yet, the address is taken
-  // later, and events say what is missing meanwhile. Errors: address_in_use; bad_address (here or of a peer);
-  // bad_option (also: it listens already); bad_certificate (options.tls names another node or cluster);
-  // stopped (after stop()).
+  // Binds the listen address without accepting yet. Call it once, before start(). If the address is a name
+  // that takes over 200 ms to resolve, or is this node's own name and does not resolve yet, it is bound later
+  // and events report the delay. Errors: address_in_use; bad_address (also for a peer's address); bad_option
+  // (also for a second call); bad_certificate (options.tls names another node or cluster); stopped.
   [[nodiscard]] CONFMAN_DECL failure listen();
 
-  // For a newcomer that has no data directory yet: which cluster the peers belong to. Blocks the calling
-  // thread, which may be any, for at most a second where options.named says what to assume without an answer,
-  // else 10 s. Sends `incarnation` along. Errors: stopped (soon after `cancelled` was set); wrong_cluster
-  // (they are of one that has a name, and this node knows none); bad_certificate, tls_mismatch; timed_out
-  // (none answered).
+  // Asks the peers for their cluster's id on behalf of a joining node without a data directory, and sends
+  // `incarnation` along. Any thread may call it. It blocks for at most 10 s, or 1 s if options.named supplies
+  // a fallback. Errors: stopped (soon after `cancelled` is set); wrong_cluster (the peers' cluster has a
+  // name, but this node has none); bad_certificate; tls_mismatch; timed_out (no peer answered).
   [[nodiscard]] CONFMAN_DECL result<cluster_id> ask_cluster(incarnation_id incarnation,
                                                             const std::atomic<bool>& cancelled) const;
 
-  // Accepts and connects from now on, as this incarnation in this cluster. Precondition: listen() succeeded.
-  // Once. After stop() it does nothing.
+  // Starts accepting and connecting as this incarnation of a member of `cluster`. Call it once, after
+  // listen() has succeeded. After stop() it does nothing.
   CONFMAN_DECL void start(cluster_id cluster, incarnation_id incarnation, transport_handlers handlers);
 
-  // Writes what the kernel takes at once, closes every connection, and drops the rest. No handler is called
-  // any more once this has returned; pending operations end by themselves on the executor. May be called from
-  // a handler, and twice.
+  // Writes what the kernel accepts at once, drops the rest, and closes every connection. No handler runs
+  // after it returns; pending operations finish on the executor. It may be called from a handler, and twice.
   CONFMAN_DECL void stop();
 
-  // Never blocks, never calls a handler, never sends a message twice. Drops the message if the peer is
-  // unknown or can't be reached now, if its queue is full, or if it exceeds max_frame_bytes; then
-  // on_unreachable(to) follows from the executor (once for a full queue, until it is half empty; not for a
-  // full bulk lane). Two messages go where others can't: a join_request to a peer that
-  // doesn't know this node makes it come there as a guest from its next connection on, and a join_response
-  // answers a guest.
+  // Queues a message without blocking or invoking a handler, and never sends it twice. It drops the message
+  // if the peer is unknown or unreachable, the queue is full, or the message exceeds max_frame_bytes. It then
+  // schedules on_unreachable: for a full queue only once until that is half empty, and never for the bulk
+  // lane. A join_request to a peer that does not know this node makes the next connection a guest connection,
+  // which carries only join requests and their join_response.
   CONFMAN_DECL void send(message&& m);
 
-  // Writes what was sent since the last flush: see flushable_transport.
+  // Writes the messages that were sent since the last flush; see flushable_transport.
   CONFMAN_DECL void flush();
 
-  // Connects to a peer, and accepts its connections, at any time. If a known peer gets another address, what
-  // was queued is dropped, and on_unreachable follows. Where nobody answers as this peer, the transport tries
-  // the address in its options and those that the peer itself comes from and names; on_address tells. A guest
-  // of that id is disconnected, to come back as a member. Errors: bad_address.
+  // Connects to a peer and accepts its connections. Call it at any time. If a known peer's address changes,
+  // its queue is dropped and on_unreachable follows. If the peer does not answer, the transport also tries
+  // the address in the options and those that the peer advertises or connects from, and reports success
+  // through on_address. A guest with this id is disconnected, so that it returns as a member. Errors:
+  // bad_address.
   CONFMAN_DECL failure add_peer(node_id peer, const std::string& address);
-  // The cluster has bound this peer's id to that data directory: while it is connected, no other process can
-  // come in its name, and no other is believed where the peer is.
+  // Binds a peer's id to the incarnation of its data directory. While that process is connected, no other
+  // process can connect under the id or change the peer's address.
   CONFMAN_DECL void bind_peer(node_id peer, incarnation_id directory);
-  // Closes its connections, drops what is queued, and refuses it from now on.
+  // Closes the peer's connections, drops its queue, and refuses it from now on.
   CONFMAN_DECL void remove_peer(node_id peer);
 
-  // The cluster writes this format from now on: peers that read only older ones are refused when they
-  // connect, and parted from if they are connected. Never goes back. Before start(), too.
+  // Declares that the cluster writes `format`. Peers that read only older formats are disconnected and
+  // refused. The required format never decreases. It may be called before start().
   CONFMAN_DECL void require_format(format_number format);
 
-  // The port listened at, 0 before listen().
+  // Returns the listening port, or 0 before listen().
   [[nodiscard]] CONFMAN_DECL std::uint16_t port() const noexcept;
-  // Whether messages to `peer` can leave now; as a guest only a join_request could, which doesn't count.
+  // Returns whether messages to `peer` can be sent now. A guest connection does not count.
   [[nodiscard]] CONFMAN_DECL bool connected(node_id peer) const noexcept;
   // Returns how many bytes of bulk messages send() would accept for `peer` now; see paced_transport.
   [[nodiscard]] CONFMAN_DECL std::size_t bulk_room(node_id peer) const noexcept;

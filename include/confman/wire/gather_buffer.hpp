@@ -1,4 +1,4 @@
-// Encoded bytes for one gather-write: small fields in one contiguous buffer, large payloads by reference.
+// A buffer for one gather write, which copies small fields and references large payloads.
 #pragma once
 
 #include <algorithm>
@@ -18,20 +18,20 @@
 
 namespace confman {
 
-// Holds one or many frames. A sink for basic_writer. clear() keeps the memory, so that a reused buffer
-// doesn't allocate. Not thread-safe.
+// Holds the encoded bytes of one or more frames. clear() keeps the memory, so a reused buffer does not
+// allocate. It is not thread-safe.
 class gather_buffer {
  public:
-  // From this size on a payload is referenced: below it a copy is cheaper than one more element of the iovec.
+  // Payloads of at least this size are referenced. For smaller ones, a copy is cheaper than another iovec.
   static constexpr std::size_t reference_from = 1024;
 
   gather_buffer() = default;
-  gather_buffer(gather_buffer&&) = delete;  // writes under way point into it
+  gather_buffer(gather_buffer&&) = delete;  // Pending writes point into the buffer.
 
-  // A place in the buffer, to come back to.
+  // A position in the buffer.
   struct mark {
-    std::size_t small = 0;   // offset in the contiguous part
-    std::size_t slices = 0;  // payloads referenced before it
+    std::size_t small = 0;   // the offset in the contiguous part
+    std::size_t slices = 0;  // the number of referenced payloads before the position
   };
 
   void append(const char* bytes, std::size_t size) {
@@ -54,8 +54,7 @@ class gather_buffer {
   }
   void overwrite(mark at, std::string_view bytes) noexcept { overwrite(at.small, bytes); }
 
-  // Calls f(std::string_view) for each piece from `from` on, in order. Views die with the next append or
-  // clear.
+  // Calls f(std::string_view) for each piece from `from` on. Appends and clear() invalidate them.
   template <class F>
   void for_each_piece(mark from, F f) const {
     std::size_t at = from.small;
@@ -69,10 +68,10 @@ class gather_buffer {
 
   [[nodiscard]] std::size_t size() const noexcept { return size_; }
   [[nodiscard]] bool empty() const noexcept { return size_ == 0; }
-  // At most this many pieces.
+  // Returns an upper bound of the number of pieces.
   [[nodiscard]] std::size_t pieces() const noexcept { return 2 * slices_.size() + 1; }
 
-  // All bytes, copied together: for tests and small frames.
+  // Returns a copy of all bytes, for tests and small frames.
   [[nodiscard]] std::string str() const {
     std::string all;
     all.reserve(size_);
@@ -88,7 +87,7 @@ class gather_buffer {
 
  private:
   struct slice {
-    std::size_t at;  // stands before this offset of small_
+    std::size_t at;  // the offset in small_ that this slice precedes
     shared_bytes bytes;
   };
 
@@ -100,7 +99,7 @@ class gather_buffer {
     capacity_ = wanted;
   }
 
-  // No std::string: its append is a call for each field, and this one a few instructions.
+  // This is not a std::string, whose append() would cost a function call for each field.
   std::unique_ptr<char[]> small_;
   std::size_t capacity_ = 0;
   std::size_t filled_ = 0;

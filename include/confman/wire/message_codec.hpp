@@ -1,4 +1,4 @@
-// Messages as bytes. docs/format/protocol.md is the layout in words.
+// The serialization of messages. docs/format/protocol.md specifies the layout.
 #pragma once
 
 #include <cstddef>
@@ -13,12 +13,10 @@
 
 namespace confman {
 
-// What decode_message() accepts at most: bytes of a snapshot piece (an address in a join message has at most
-// max_address_bytes, as in a configuration). The slack leaves later versions room for a head of their own.
+// The largest snapshot piece that decode_message() accepts. The slack leaves room for a future header.
 inline constexpr std::size_t max_snapshot_piece_bytes = (std::size_t{256} << 10) + 4096;
 
-// Decoded entries up to this size share a block with their neighbours when they are copied: see
-// decode_message().
+// The size of the block that small decoded entries share when decode_message() copies them.
 inline constexpr std::size_t shared_block_bytes = 4096;
 
 namespace detail {
@@ -41,30 +39,29 @@ inline constexpr std::uint64_t announcement_bits = std::uint64_t{0x7f} << announ
 // message::reads to the format that the bytes show. If they are valid in several formats, it chooses the one
 // closest to 2. A transport that knows the sender's newest format overwrites the field.
 
-// The format that this type of message belongs to: whoever reads only older ones can't be sent it.
+// Returns the format that introduced this type of message. A peer that reads only older ones cannot get it.
 [[nodiscard]] CONFMAN_DECL format_number format_of(const message& m) noexcept;
 
-// How many bytes encode_message() would append. O(entries).
+// Returns how many bytes encode_message() would append, in time linear in the number of entries.
 [[nodiscard]] CONFMAN_DECL std::size_t encoded_message_size(const message& m,
                                                             format_number format = detail::format_not_given);
 
-// Appends the body of a message frame. Payloads from gather_buffer::reference_from on are referenced, not
-// copied. Entries must be consecutive from previous.index + 1: their index doesn't travel, nor does any hash
-// but the last. Fields of later formats are left out. Precondition: format_of(m) <= format.
+// Appends the body of a message frame, omitting fields of later formats. Payloads of at least
+// gather_buffer::reference_from bytes are referenced, not copied. Entries must be consecutive from
+// previous.index + 1, because no index and only the last hash is sent. Precondition: format_of(m) <= format.
 CONFMAN_DECL void encode_message(const message& m, gather_buffer& out,
                                  format_number format = detail::format_not_given);
 
-// Decodes a frame's body. Payloads are slices of `body`'s block where that wastes little: a payload that
-// lives on keeps its whole block, so what is smaller than a quarter of it is copied, and small neighbours
-// together into a block of at most shared_block_bytes. So a payload that is kept alone keeps at most four
-// times its size, or shared_block_bytes. A command or a piece of a snapshot fills its frame and is never
-// copied. Entry indices and chain hashes are computed here, from previous_hash on; the last must equal the
-// one sent, so that a payload damaged anywhere between the two logs is found. Fields of later formats are
-// zero or empty. Errors: bad_frame, if encode_message() can't have written the bytes in an accepted format.
+// Decodes a frame's body. Payloads are slices that keep `body`'s block alive. Those below a quarter of the
+// block are copied instead, small neighbours into one shared block, so a retained payload holds at most four
+// times its size or shared_block_bytes. A command or a snapshot piece fills its frame and is never copied.
+// Entry indices and chain hashes are recomputed from previous_hash, and the last hash must match the one
+// sent, which detects damage anywhere between the two logs. Fields of later formats are zero or empty.
+// Errors: bad_frame if encode_message() cannot have written the bytes in an accepted format.
 [[nodiscard]] CONFMAN_DECL result<message> decode_message(const shared_bytes& body,
                                                           format_number format = detail::format_not_given);
 
-// The same for bytes in a buffer that will be reused: payloads are copied.
+// Decodes a frame's body and copies all payloads, so that the caller may reuse the buffer. Errors: bad_frame.
 [[nodiscard]] CONFMAN_DECL result<message> decode_message(std::string_view body,
                                                           format_number format = detail::format_not_given);
 

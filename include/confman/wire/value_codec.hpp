@@ -1,5 +1,4 @@
-// Typed values as bytes: what cell<T> and the typed forms of put and get store. The only file that knows
-// cereal.
+// The encoding of typed values, which cell<T> and the typed forms of put and get store.
 //
 //   std::string          its bytes
 //   bool                 true, false
@@ -27,7 +26,7 @@
 
 namespace confman {
 
-// Larger inputs are refused before anything is decoded.
+// The default size limit of decode_value(), which refuses larger inputs before it decodes anything.
 inline constexpr std::size_t default_max_typed_value_bytes = std::size_t{64} << 20;
 
 namespace detail {
@@ -66,10 +65,9 @@ class value_writer : public cereal::OutputArchive<value_writer, cereal::AllowEmp
   std::string& out_;
 };
 
-// Reads it back from bytes that nobody vouches for. cereal's own archive believes a length and takes the
-// memory before it finds the bytes missing; here a length must fit the bytes that are left, and nesting is
-// bounded. Reports errors by throwing cereal::Exception, as cereal's containers expect; decode_value()
-// catches.
+// Reads untrusted bytes. cereal's own archive allocates for a length before it finds the bytes missing; this
+// one requires each length to fit the remaining bytes, and limits nesting. It throws cereal::Exception, as
+// cereal's containers expect, and decode_value() catches that.
 class value_reader : public cereal::InputArchive<value_reader, cereal::AllowEmptyClassElision> {
  public:
   static constexpr int max_depth = 1000;
@@ -188,7 +186,7 @@ template <class T>
 
 }  // namespace detail
 
-// The bytes that stand for `value`. Throws only what T's own serialize() throws, and std::bad_alloc.
+// Returns the encoding of `value`. Throws only std::bad_alloc and what T's own serialize() throws.
 template <class T>
 [[nodiscard]] std::string encode_value(const T& value) {
   if constexpr (std::is_convertible_v<const T&, std::string_view>) {
@@ -208,8 +206,8 @@ template <class T>
   }
 }
 
-// The value that `bytes` stand for. Takes no memory beyond a small multiple of bytes.size(), and never throws
-// on bad input. Errors: value_too_large if there are more than `max_bytes`; bad_value if they aren't a T.
+// Decodes a T from `bytes`. It allocates at most a small multiple of bytes.size(), and never throws on bad
+// input. Errors: value_too_large if the input exceeds `max_bytes`; bad_value if it does not encode a T.
 template <class T>
 [[nodiscard]] result<T> decode_value(std::string_view bytes,
                                      std::size_t max_bytes = default_max_typed_value_bytes) {

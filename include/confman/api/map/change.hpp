@@ -1,4 +1,4 @@
-// A change of a key, and what a watch delivers of them.
+// A change to a key, and the batches of changes that a watch delivers.
 #pragma once
 
 #include <cstddef>
@@ -14,86 +14,84 @@ namespace confman {
 
 enum class change_kind : std::uint8_t { put = 1, erase = 2 };
 
-// A key was written or erased. Threads and lifetime: as map_entry.
+// A write or erasure of one key. Threads and lifetime: the rules of map_entry apply.
 struct change {
   change_kind kind = change_kind::put;
-  version at;       // the entry that made it
-  map_entry entry;  // put: what was written; erase: what was there before
-  // Erase: what is known of that, as an entry without key and value.
+  version at;       // the log entry that made the change
+  map_entry entry;  // the new record of a put, or the previous record of an erase
+  // The metadata of an erase, as an entry without a key or a value.
   map_entry erasure{};
 
-  // Valid as long as `entry`.
+  // Returns the key. The view is valid as long as `entry`.
   [[nodiscard]] std::string_view key() const noexcept { return entry.key(); }
-  // The revision that made the change.
+  // Returns the revision that made the change.
   [[nodiscard]] std::uint64_t revision() const noexcept { return at.index.value(); }
 
-  // These tell who made the change, and why, as transaction::note() was told; "" if nobody said.
+  // Returns who made the change, as given to transaction::note(), or "" if the change had no note.
   [[nodiscard]] std::string_view actor() const noexcept {
     return made() ? made().actor() : std::string_view();
   }
+  // Returns why the change was made, as given to transaction::note(), or "" if the change had no note.
   [[nodiscard]] std::string_view comment() const noexcept {
     return made() ? made().comment() : std::string_view();
   }
-  // When: microseconds since the epoch, the same on every member. It is the clock of the member that was
-  // asked, so that only revisions tell which of two changes came first. 0: not known, of an erase that only a
-  // snapshot tells of.
+  // Returns the time of the change in microseconds since 1970; see record::timestamp(). It is equal on every
+  // member, but use revisions to order changes. It is 0 for an erase that is known only from a snapshot.
   [[nodiscard]] std::int64_t timestamp() const noexcept { return made() ? made().timestamp() : 0; }
 
  private:
   [[nodiscard]] const map_entry& made() const noexcept { return kind == change_kind::put ? entry : erasure; }
 };
 
-// The changes that a consumer takes from its watch in one go.
+// The changes that a consumer takes from its watch at one time.
 struct change_batch {
-  std::vector<change> changes;  // in order of revision
-  std::uint64_t first = 0;      // revision of the first change; 0 without changes
-  std::uint64_t last = 0;       // revision of the last change; 0 without changes
-  // No change of the prefix up to this revision is missing: where a later watch may go on (`after`).
+  std::vector<change> changes;  // the changes, in order of revision
+  std::uint64_t first = 0;      // the revision of the first change, or 0 if there is none
+  std::uint64_t last = 0;       // the revision of the last change, or 0 if there is none
+  // All watched changes up to this revision have been delivered. Pass it as `after` to resume.
   std::uint64_t through = 0;
-  bool more = false;  // there is more to take right now
-  // Only for a watch that goes on across snapshots: these changes are the difference that an installed
-  // snapshot made, or a part of it. They are in the order of keys, each key once; values in between, and keys
-  // that came and went, are missing. first and last are the snapshot's revision, and so are the revisions of
-  // erases.
+  bool more = false;  // whether another batch is ready now
+  // Whether the changes are all or part of the diff that an installed snapshot made, for a watch that
+  // continues across snapshots. Each key then appears once, in key order; intermediate values and short-lived
+  // keys are missing. `first`, `last` and the revisions of erases are the snapshot's revision.
   bool from_snapshot = false;
-  // Only for a watch of watch_options: forget what you know of its keys, since what was erased after the
-  // revision `after` can't be told. This batch and those that follow, until `through` isn't 0 any more, have
-  // all keys that there are; perhaps there are none.
+  // Whether a full resync begins, for a watch created with watch_options. Discard what you know of its keys,
+  // because the erasures since `after` are unknown. This batch and the following ones, up to the first whose
+  // `through` is not 0, contain all existing keys, which may be none.
   bool anew = false;
-  // Set once everything was taken of a watch that ended: compacted (the history doesn't reach back that far,
-  // or the state was replaced by a later one, and what lies between isn't known change by change),
-  // revision_in_future (refused when it began: this member isn't that far yet; of watch_options: the cluster
-  // has never had it), watch_lagged (the buffer overflowed: go on after `through`), stopped.
+  // Why the watch ended, set once all its changes have been taken. Errors: compacted (the history does not
+  // reach back far enough, or a snapshot replaced the state); revision_in_future (this member has not reached
+  // the starting revision or, with watch_options, the cluster never has); watch_lagged (the buffer
+  // overflowed; resume after `through`); stopped.
   failure error;
-  // compacted: read the prefix at this revision or a later one, then watch after that. 0 otherwise.
+  // After compacted, read the prefix at this revision or later, and watch from there. Otherwise it is 0.
   std::uint64_t restart_at = 0;
 };
 
-// What a watch of watch_options delivers: a change_batch, and what was there before.
+// The batch of a watch created with watch_options: a change_batch with the previous values.
 struct watch_batch : change_batch {
-  // What the key of changes[i] held before it. Nothing: there was no such key (then its create_revision() is
-  // that of the change); or a put has replaced a value of more than 255 KiB, or did so before this member's
-  // first watch of this kind: that isn't kept.
+  // The record that the key of changes[i] held before. It is empty if the change created the key (its
+  // create_revision() is then the change's revision). It is also empty if a put replaced a value of more than
+  // 255 KiB, or happened before this member's first watch with watch_options.
   std::vector<map_entry> before;
 };
 
 namespace detail {
 
-// The bounds of one watch's buffer. What is replayed from the history on add() doesn't count: it's shared
-// with it. A value of more than max_piece_bytes is taken in whatever
-// the bytes, if nothing else is there.
+// The limits of one watch's buffer. Changes replayed from the history are shared with it and do not count. An
+// empty buffer accepts a value of more than max_piece_bytes regardless of max_bytes.
 struct watch_limits {
   std::size_t max_changes = 4096;
   std::size_t max_bytes = std::size_t{4} << 20;
 };
 
-// What a map keeps of its past.
+// The limits of a map's history.
 struct history_limits {
-  // The bounds of the history that all watches share. A value of more than max_piece_bytes may stay beyond
-  // them until the next change.
+  // These limit the changes that all watches share. A value of more than max_piece_bytes may exceed them
+  // until the next change.
   std::size_t max_changes = 8192;
   std::size_t max_bytes = std::size_t{16} << 20;
-  // The bound of the replaced records, for map_state::at(); 0: none are kept.
+  // The limit of the replaced records that map_state::at() uses. With 0, none are kept.
   std::size_t replaced_bytes = 0;
 };
 

@@ -1,4 +1,4 @@
-// What differs between two versions of the map: walks both trees at once and skips what they share.
+// The diff of two versions of the map, computed by walking both tries and skipping shared subtrees.
 #pragma once
 
 #include <cstddef>
@@ -14,23 +14,24 @@
 
 namespace confman {
 
-// A key that isn't the same in two versions. Threads and lifetime: as map_entry.
+// A key that differs between two versions. Threads and lifetime: the rules of map_entry apply.
 struct difference {
-  map_entry before;  // holds nothing if the key wasn't there
-  map_entry after;   // holds nothing if the key isn't there any more
-  // Who erased it, when and why, as an entry without key and value. Only config_map::diff() knows: from two
-  // versions alone it can't be told.
+  map_entry before;  // the earlier record; empty if the key did not exist
+  map_entry after;   // the later record; empty if the key was erased
+  // The metadata of an erase, as an entry without a key or a value. Only config_map::diff() sets it.
   map_entry erasure{};
 
-  // Valid as long as the entries.
+  // Returns the key. The view is valid as long as the entries.
   [[nodiscard]] std::string_view key() const noexcept { return before ? before.key() : after.key(); }
-  // These tell of the last change what those of `change` do.
+  // Returns who made the last change, as given to transaction::note(), or "" if that is unknown.
   [[nodiscard]] std::string_view actor() const noexcept {
     return made() ? made().actor() : std::string_view();
   }
+  // Returns why the last change was made, as given to transaction::note(), or "" if that is unknown.
   [[nodiscard]] std::string_view comment() const noexcept {
     return made() ? made().comment() : std::string_view();
   }
+  // Returns the time of the last change in microseconds since 1970, or 0 if that is unknown.
   [[nodiscard]] std::int64_t timestamp() const noexcept { return made() ? made().timestamp() : 0; }
 
  private:
@@ -39,8 +40,8 @@ struct difference {
 
 namespace detail {
 
-// Gives the differences one by one, in the order of the keys. Both trees must stay readable meanwhile. Works
-// without recursion, since a path may have 513 nodes; its stack holds what is left of the nodes on the way.
+// Yields the differences one by one, in key order. Both tries must stay readable meanwhile. It keeps an
+// explicit stack instead of recursing, because a path may have 513 nodes.
 class difference_walk {
  public:
   struct found {
@@ -49,27 +50,27 @@ class difference_walk {
     explicit operator bool() const noexcept { return before != nullptr || after != nullptr; }
   };
 
-  // Of the keys that start with `prefix`.
+  // Compares the keys that start with `prefix`.
   CONFMAN_DECL difference_walk(trie_ref before, trie_ref after, std::string_view prefix);
 
-  // The next one; false at the end. Throws std::bad_alloc.
+  // Returns the next difference, which converts to false at the end. Throws std::bad_alloc.
   CONFMAN_DECL found next();
 
-  // Pairs of nodes or records looked at so far.
+  // Returns how many pairs of nodes or records have been compared.
   [[nodiscard]] std::uint64_t steps() const noexcept { return steps_; }
 
  private:
-  // What stands at one place of both trees, or of one of them.
+  // The subtrees at one position of both tries. Either may be empty.
   struct place {
     trie_ref before;
     trie_ref after;
-    std::size_t agreed;  // the keys of both sides are known to agree in so many bytes
+    std::size_t agreed;  // the length of the prefix that both sides' keys are known to share
   };
 
   void push(trie_ref before, trie_ref after, std::size_t agreed) {
     if (before != after) left_.push_back({before, after, agreed});
   }
-  // The same with the sides named by where they come from.
+  // Pushes a pair in which either side may be the earlier version.
   void push_sides(bool first_is_before, trie_ref first, trie_ref second, std::size_t agreed) {
     push(first_is_before ? first : second, first_is_before ? second : first, agreed);
   }
@@ -77,17 +78,17 @@ class difference_walk {
   CONFMAN_DECL void push_children(trie_ref before, trie_ref after);
   CONFMAN_DECL void push_into(trie_ref shallow, trie_ref deep, bool shallow_is_before);
 
-  std::vector<place> left_;  // the next one last
+  std::vector<place> left_;  // the stack of pairs that remain to be compared
   std::uint64_t steps_ = 0;
 };
 
 }  // namespace detail
 
 // Calls `visit(const record* before, const record* after) -> bool` for each key that differs and starts with
-// `prefix` ("": all), in byte order, until it returns false; nullptr: the key isn't in that version. A key
-// that was written differs, even if its value is the same. Both versions must be of one cluster, and the
-// records are valid as long as these versions are held. Costs time in proportion to what was written between
-// them. Throws std::bad_alloc. Any thread.
+// `prefix` ("" matches all), in byte order, until it returns false. A pointer is null if that version lacks
+// the key, and valid as long as the version. A key that was rewritten differs even if its value is equal.
+// Both versions must come from one cluster. The time is proportional to the writes between them. Throws
+// std::bad_alloc. Threads: any.
 template <class Visitor>
 void for_each_difference(const map_view& before, const map_view& after, key_prefix prefix, Visitor&& visit) {
   detail::difference_walk walk(root_of(before), root_of(after), prefix);
@@ -95,8 +96,8 @@ void for_each_difference(const map_view& before, const map_view& after, key_pref
     if (!visit(next.before, next.after)) return;
 }
 
-// The same as a list that outlives both versions. Compares revisions, not values: two maps of different
-// clusters, such as one and its restored copy, may seem equal.
+// Returns the differing keys that start with `prefix`, as a list that may outlive both versions. It compares
+// revisions, not values, so maps of different clusters, such as a map and its restored copy, may seem equal.
 [[nodiscard]] CONFMAN_DECL std::vector<difference> diff(const map_view& before, const map_view& after,
                                                         key_prefix prefix = {});
 

@@ -1,4 +1,4 @@
-// How keys begin, as an argument.
+// The type of an argument that is a key prefix.
 #pragma once
 
 #include <concepts>
@@ -8,13 +8,13 @@
 
 namespace confman {
 
-// One text, of any type that converts to std::string_view, and refers to it as that does. But two texts in
-// braces, as in `map.watch({"/a", "/b"}, f)`, don't compile: a std::string_view takes them for the addresses
-// where one text begins and ends. Threads and lifetime: as std::string_view.
+// A view of one string of any type that converts to std::string_view. It rejects two strings in braces, as in
+// `map.watch({"/a", "/b"}, f)`, at compile time; std::string_view would take them for a pair of iterators.
+// Threads and lifetime: the rules of std::string_view apply.
 class key_prefix {
  public:
   constexpr key_prefix() noexcept = default;
-  // Refers to the text, and copies nothing.
+  // Refers to the text without copying it.
   template <std::convertible_to<std::string_view> Text>
   // NOLINTNEXTLINE(google-explicit-constructor, bugprone-forwarding-reference-overload): an argument
   constexpr key_prefix(Text&& text) : text_(view(std::forward<Text>(text))) {}

@@ -1,4 +1,4 @@
-// What a key and a value may be. Checked before a command is proposed, so that a refusal changes nothing.
+// The map's limits. Keys and values are validated before they are proposed, so a refusal changes nothing.
 #pragma once
 
 #include <cstddef>
@@ -11,58 +11,54 @@
 
 namespace confman {
 
-// Fixed, not an option: a chain of keys that are prefixes of each other makes a trie as deep as the key is
-// long, and every walk keeps its path in an array of this many places.
+// The maximum key size. It is fixed because it limits the trie's depth, which sizes each traversal's stack.
 inline constexpr std::size_t max_key_bytes = 512;
 
-// The largest value there is, whatever the options say.
+// The maximum value size, regardless of the options.
 inline constexpr std::size_t max_large_value_bytes = std::size_t{128} << 20;
 
-// What options.max_value_bytes starts with.
+// The default of options.max_value_bytes.
 inline constexpr std::size_t default_max_value_bytes = max_large_value_bytes;
 
-// The most that one piece of a large value carries: its log entry then stays below 256 KiB, so that
-// heartbeats and small writes go between the pieces.
+// The maximum size of one piece of a large value. Its log entry stays below 256 KiB, so heartbeats and small
+// writes can pass between the pieces.
 inline constexpr std::size_t max_piece_bytes = (std::size_t{256} << 10) - 1024;
 
-// Uploads in progress: how many there may be and how large they may be together. A new one takes the place of
-// those that were touched longest ago.
+// The maximum number and total size of concurrent uploads. A new upload evicts the longest-idle ones.
 inline constexpr std::size_t max_uploads = 64;
 inline constexpr std::uint64_t max_upload_bytes = std::uint64_t{1} << 30;
-// An upload that no piece touched for longer than this is dropped: entries of the log, microseconds of its
-// time.
+// An upload is dropped when it gets no piece for this many log entries, or microseconds of log time.
 inline constexpr std::uint64_t max_upload_idle_entries = 1'000'000;
 inline constexpr std::int64_t max_upload_idle_time = 60'000'000;
 
-// Opening one more closes the session that was used longest ago. A constant, since members that disagree
-// about it would answer differently: only tests make maps with another one.
+// The maximum number of client sessions. Opening another closes the least recently used one. The limit is
+// fixed because members with different limits would return different results.
 inline constexpr std::size_t max_sessions = 65'536;
-// Answers that a session's client hasn't acknowledged; with that many, the session's next write gets
-// errc::busy.
+// The maximum number of unacknowledged results in a session. At the limit, a write fails with errc::busy.
 inline constexpr std::size_t max_kept_answers = 1024;
 inline constexpr std::uint64_t max_session_ttl_ms = 7ull * 24 * 60 * 60 * 1000;
 
-// Live sessions: one more is refused as busy, none is closed for it. What one owns goes with it in one entry,
-// so its keys are no more than a transaction changes.
+// The maximum number of leases (live sessions); opening another fails with errc::busy. One log entry erases
+// all keys of a lease, so a lease owns at most as many keys as a transaction can change.
 inline constexpr std::size_t max_live_sessions = 65'536;
 inline constexpr std::size_t max_owned_keys = 4096;
 inline constexpr std::uint64_t max_live_ttl_ms = 10ull * 60 * 1000;
 
-// A key is a path: it starts with '/', has 1 to max_key_bytes bytes and no NUL. Any other byte is allowed.
-// Returns key_empty, key_not_a_path, key_too_long or key_has_nul, naming the key (shortened and made
-// printable).
+// Checks that `key` starts with '/', has at most max_key_bytes bytes and has no NUL. All other bytes are
+// allowed. Errors: key_empty, key_not_a_path, key_too_long, key_has_nul. The message quotes the key,
+// shortened and made printable.
 [[nodiscard]] CONFMAN_DECL failure validate_key(std::string_view key);
 
-// Returns value_too_large, naming the key, if `value_bytes` exceeds `limit_bytes`.
+// Checks that `value_bytes` is at most `limit_bytes`. Errors: value_too_large; the message names the key.
 [[nodiscard]] CONFMAN_DECL failure validate_value(std::string_view key, std::size_t value_bytes,
                                                   std::size_t limit_bytes = default_max_value_bytes);
 
 namespace detail {
 
-// The same rule without the message: what the trie relies on.
+// Returns whether validate_key() accepts the key, without building a message.
 [[nodiscard]] CONFMAN_DECL bool is_valid_key(std::string_view key) noexcept;
 
-// Why a watch of this prefix would wait in vain; nothing if it is a usual one.
+// Returns a warning if a watch of this prefix is unlikely ever to see a change.
 [[nodiscard]] CONFMAN_DECL failure doubt_prefix(std::string_view prefix);
 
 }  // namespace detail

@@ -1,4 +1,4 @@
-// Reading one version of the map: under a guard (short), or from a snapshot (as long as you like).
+// Reads of one version of the map, through a short-lived guard or a long-lived snapshot.
 #pragma once
 
 #include <cstdint>
@@ -30,29 +30,28 @@ class past_version;
 
 }  // namespace detail
 
-// The lookups that guards and snapshots share. Every call sees the same version of the whole map.
-// Complexity of a lookup: a guard finds most keys by their hash. Otherwise it takes one step per byte
-// position in which keys on the way differ. Nothing is allocated. Threads and lifetime: those of the
-// read_guard or map_snapshot that it is.
+// The lookups that guards and snapshots share. Every call sees the same version of the whole map, and none
+// allocates. A guard finds most keys by hash; other lookups take one step per branch on the key's path in the
+// trie. Threads and lifetime: the rules of the derived read_guard or map_snapshot apply.
 class map_view {
  public:
-  // The record of exactly this key, or nullptr. Valid as long as the guard or snapshot, so not of a temporary
-  // one: `const auto guard = map.read(); guard.find(key)`.
+  // Returns the record of `key`, or nullptr. The pointer is valid as long as the guard or snapshot, so a call
+  // on a temporary does not compile. Write `const auto guard = map.read(); guard.find(key)`.
   [[nodiscard]] const record* find(std::string_view key) const& noexcept {
     if (guarded_ && state_->index)
       if (const record* const found = state_->index.find(key, revision())) return found;
     return detail::find_record(state_->root, key);
   }
   const record* find(std::string_view key) const&& = delete;
-  // The same as a handle that outlives guard, snapshot and map.
+  // Returns the entry of `key`, if the key exists. The entry may outlive the guard, the snapshot and the map.
   [[nodiscard]] std::optional<map_entry> get(std::string_view key) const noexcept {
     const record* const found = find(key);
     return found ? std::optional<map_entry>(map_entry(*found)) : std::nullopt;
   }
 
-  // Calls `visit(const record&) -> bool` for each key that starts with `prefix` ("": all), in byte order,
-  // until it returns false. With `start_after`, only for greater keys: page by passing the last key of the
-  // page before, which needs not exist any more.
+  // Calls `visit(const record&) -> bool` for each key that starts with `prefix` ("" matches all), in byte
+  // order, until it returns false. With `start_after`, it visits only greater keys. To paginate, pass the
+  // last key of the previous page, which need not exist any more.
   template <class Visitor>
   void for_each_prefix(key_prefix prefix, std::string_view start_after, Visitor&& visit) const {
     detail::scan(state_->root, prefix, start_after, visit);
@@ -62,18 +61,18 @@ class map_view {
     detail::scan(state_->root, prefix, {}, visit);
   }
 
-  // The index of the last entry applied, of whatever kind.
+  // Returns the index of the last applied log entry of any kind.
   [[nodiscard]] std::uint64_t revision() const noexcept { return state_->revision(); }
-  // The same with its term.
+  // Returns the term and index of the last applied log entry.
   [[nodiscard]] version at() const noexcept { return state_->at; }
-  // How many keys there are.
+  // Returns the number of keys.
   [[nodiscard]] std::uint64_t size() const noexcept { return state_->count; }
-  // The sum of the content hashes of all keys: depends on what they hold now, not on how it came about.
+  // Returns the sum of all records' content hashes. It depends only on the current records.
   [[nodiscard]] std::uint64_t state_hash() const noexcept { return state_->state_hash; }
-  // Of everything replicated: keys, sessions with their answers, uploads in progress, log time. Equal on all
-  // replicas at the same revision.
+  // Returns a hash of all replicated state: keys, sessions with their results, uploads and the log's time. It
+  // is equal on all replicas at the same revision.
   [[nodiscard]] std::uint64_t replica_hash() const noexcept { return state_->replica_hash; }
-  // Memory of this version: records, nodes, sessions and uploads as allocated, without the allocator's
+  // Returns the bytes of this version's records, trie nodes, sessions and uploads, without allocator
   // overhead.
   [[nodiscard]] std::uint64_t approximate_bytes() const noexcept { return state_->bytes; }
 
@@ -85,15 +84,15 @@ class map_view {
   const detail::published_state* state_;
 
  private:
-  // For what walks the tree itself.
+  // Returns the root, for code that walks the trie itself.
   [[nodiscard]] friend detail::trie_ref root_of(const map_view& view) noexcept { return view.state_->root; }
 
   bool guarded_;  // whether this view may use the record_index
 };
 
-// The current version, held for the time of a few lookups: while a guard lives, nothing that is replaced can
-// be freed. Costs two stores to a cache line of the thread's own. Threads: it belongs to the one that made it
-// (don't keep one over a co_await), and may be nested. Lifetime: it must not outlive the map.
+// A view of the current version, meant for a few lookups: while a guard lives, the map cannot free replaced
+// data. A guard costs two stores to a cache line of its thread. Guards may be nested. Threads: only the
+// creating thread may use it, so do not keep it across a co_await. Lifetime: it must not outlive the map.
 class read_guard : public map_view {
  public:
   read_guard(const read_guard&) = delete;
@@ -109,9 +108,9 @@ class read_guard : public map_view {
   detail::reader_slot* slot_;
 };
 
-// One version of the map. Lifetime: as long as you like, also after the map is gone; it costs at most one
-// extra copy of the state. Copying costs two atomic increments. Thread safety: any number of threads may read
-// one; as shared_ptr otherwise.
+// One version of the map. Keeping it costs at most one extra copy of the state, and copying it costs two
+// atomic increments. Lifetime: it may outlive the map. Thread safety: any number of threads may read one
+// snapshot; otherwise it follows the rules of std::shared_ptr.
 class map_snapshot : public map_view {
  public:
   map_snapshot(const map_snapshot& other) noexcept : map_view(other.state_), core_(other.core_) { pin(); }
@@ -122,7 +121,7 @@ class map_snapshot : public map_view {
     std::swap(core_, other.core_);
     return *this;
   }
-  // The memory is freed by the map's writer, at one of its next collects.
+  // Releases the version. The map's writer frees the memory later.
   ~map_snapshot() {
     if (state_) state_->pins.fetch_sub(1, std::memory_order_release);
   }

@@ -1,4 +1,4 @@
-// One key with its value and where they come from, in one allocation; and the handle that keeps one alive.
+// A key with its value and metadata in one allocation, and the handle that keeps it alive.
 #pragma once
 
 #include <atomic>
@@ -20,86 +20,83 @@ class record_builder;
 
 }  // namespace detail
 
-// One key with its value, immutable once made. The header is 40 bytes, because there is one per key: terms,
-// authors and counters are kept in as few bits as nearly all have, and a record for which that's too few
-// (`wide`) carries them in full behind its bytes. So does one with a note, and refers to that there: a record
-// whose key is the actor, and whose value is the comment. The index part of `at` is the modify revision. The
-// hash of the value is kept only where computing it is slow. Thread safety: any thread may read a record it
-// reached under a guard, a snapshot or a map_entry. Lifetime: as long as that lives.
+// An immutable key with its value and metadata. Thread safety: any thread may read a record that it reached
+// through a guard, a snapshot or a map_entry. Lifetime: the record is valid as long as that object lives.
 class record {
  public:
-  // Everything of a record but its bytes.
+  // The metadata of a record.
   struct origin {
-    std::uint64_t create_revision = 0;  // the revision that brought the key into being
+    std::uint64_t create_revision = 0;  // the revision that created the key
     version at;                         // the entry that wrote this value
-    std::uint64_t key_version = 1;      // how many times the key was written since then; 1 at creation
+    std::uint64_t key_version = 1;      // the number of writes to the key; 1 at creation
     std::int64_t timestamp = 0;         // microseconds since 1970, see record::timestamp()
-    node_id author;                     // who proposed it
-    const record* note = nullptr;       // the new record keeps it
-    std::uint64_t owner = 0;            // the live session that the key goes with; 0: none
+    node_id author;                     // the member that proposed the write
+    const record* note = nullptr;       // the audit metadata; the new record takes a reference
+    std::uint64_t owner = 0;            // the lease that owns the key, or 0
   };
 
   record(const record&) = delete;
   record& operator=(const record&) = delete;
 
-  // These views are valid as long as the record is kept readable.
+  // Returns the key. The view is valid as long as the record.
   [[nodiscard]] std::string_view key() const noexcept { return {bytes(), key_bytes()}; }
+  // Returns the value. The view is valid as long as the record.
   [[nodiscard]] std::string_view value() const noexcept { return {bytes() + key_bytes(), value_bytes_}; }
-  // The revision that brought the key into being.
+  // Returns the revision that created the key.
   [[nodiscard]] std::uint64_t create_revision() const noexcept {
     return wide() ? extra(0) : modify_revision_ - (counters_ >> 32);
   }
-  // The revision that wrote this value: what compare-exchange compares.
+  // Returns the revision that wrote this value. Compare-exchange compares this number.
   [[nodiscard]] std::uint64_t modify_revision() const noexcept { return modify_revision_; }
-  // How many times the key was written since then; 1 at creation.
+  // Returns how many times the key has been written, counting its creation as 1.
   [[nodiscard]] std::uint64_t key_version() const noexcept {
     return wide() ? extra(1) : counters_ >> 11 & max_key_version;
   }
-  // The entry of the log that wrote this value.
+  // Returns the term and index of the log entry that wrote this value. The index is the modify revision.
   [[nodiscard]] version at() const noexcept {
     return {term_t(wide() ? extra(2) : origin_ >> 32), log_index(modify_revision_)};
   }
-  // When it was written, in microseconds since 1970: by the cluster's time, which grows along the log, or, in
-  // a cluster that has used nothing newer than confman 0.1, by the clock of the author.
+  // Returns the time of the write in microseconds since 1970. This is the cluster's time, which increases
+  // along the log, or the author's clock in a cluster that has used no feature newer than confman 0.1.
   [[nodiscard]] std::int64_t timestamp() const noexcept { return timestamp_; }
-  // The member that proposed it.
+  // Returns the member that proposed the write.
   [[nodiscard]] node_id author() const noexcept { return node_id(wide() ? extra(3) : origin_ & 0xffffffff); }
-  // The live session that it goes with; 0: the key stays until somebody erases it.
+  // Returns the id of the lease (live session) that owns the key, or 0 if the key stays until it is erased.
   [[nodiscard]] std::uint64_t owner() const noexcept { return wide() ? extra(4) : 0; }
-  // These tell who wrote this value, and why, as transaction::note() was told; "" if nobody said.
+  // Returns who wrote this value, as given to transaction::note(), or "" if the write had no note.
   [[nodiscard]] std::string_view actor() const noexcept {
     return note() ? note()->key() : std::string_view();
   }
+  // Returns why this value was written, as given to transaction::note(), or "" if the write had no note.
   [[nodiscard]] std::string_view comment() const noexcept {
     return note() ? note()->value() : std::string_view();
   }
 
-  // A hash of key, value and everything else above. Replicas compare sums of these.
+  // Returns a hash of the key, the value and all metadata. Replicas compare sums of these hashes.
   [[nodiscard]] CONFMAN_DECL std::uint64_t content_hash() const noexcept;
 
-  // What the record takes, without the allocator's own overhead.
+  // Returns the record's size without the allocator's overhead.
   [[nodiscard]] std::size_t allocated_bytes() const noexcept {
     return allocation_size(key_bytes(), value_bytes_, wide());
   }
 
-  // With that overhead, as glibc has it: 8 bytes before each block, and sizes in steps of 16. A note counts
-  // for each record that keeps it.
+  // Returns the size with glibc's overhead (an 8-byte header, 16-byte steps), including any shared note.
   [[nodiscard]] std::size_t heap_bytes() const noexcept {
     return heap_bytes(allocated_bytes()) + (note() ? note()->heap_bytes() : 0);
   }
   [[nodiscard]] static constexpr std::size_t heap_bytes(std::size_t allocated) noexcept {
     return (allocated + 8 + 15) / 16 * 16;
   }
-  // What a note adds to that, at most.
+  // Returns the most that a note adds to heap_bytes().
   [[nodiscard]] static std::size_t note_bytes(std::string_view actor, std::string_view comment) noexcept {
     return heap_bytes(allocation_size(actor.size(), comment.size(), false)) + heap_bytes(extra_bytes);
   }
 
-  // A record owned by `references` holders. Precondition: the key is valid, the value smaller than 4 GiB.
-  // Throws std::bad_alloc.
+  // Creates a record with `references` owners. Throws std::bad_alloc. Precondition: the key is valid, and the
+  // value is smaller than 4 GiB.
   [[nodiscard]] CONFMAN_DECL static record* create(std::string_view key, std::string_view value,
                                                    const origin& from, std::uint32_t references);
-  // The same in memory from ::operator new of at least `allocation_size(key, value, from)` bytes.
+  // Creates a record in `memory`: at least allocation_size(key, value, from) bytes from ::operator new.
   [[nodiscard]] static record* create_in(void* memory, std::string_view key, std::string_view value,
                                          const origin& from, std::uint32_t references) noexcept {
     return ::new (memory) record(key, value, from, references);
@@ -109,12 +106,11 @@ class record {
     return allocation_size(key.size(), value.size(), needs_wide(from));
   }
   void acquire() const noexcept { references_.fetch_add(1, std::memory_order_relaxed); }
-  // The last release frees the record, on whichever thread it happens.
+  // Drops a reference. The thread that drops the last one frees the record.
   void release() const noexcept {
     if (release_only()) destroy(this);
   }
-  // Gives up a reference and says whether it was the last: then the caller destroys the record and frees its
-  // memory.
+  // Drops a reference. Returns true if it was the last; the caller must then destroy and free the record.
   [[nodiscard]] bool release_only() const noexcept {
     // The only holder needs no locked instruction: nobody else can reach the record to acquire it.
     return references_.load(std::memory_order_acquire) == 1 ||
@@ -128,22 +124,25 @@ class record {
   }
 
  private:
-  // Longer values keep their hash behind the bytes, so that replacing one doesn't read all of it again.
+  // The header has only 40 bytes, so the term, author and counters get as few bits as most records need. A
+  // `wide` record stores them in full after its bytes, with its owner and a pointer to its note: a record
+  // whose key is the actor and whose value is the comment. A value of at least hash_kept_from bytes also
+  // stores its hash there, so that replacing the value does not read it again.
   static constexpr std::size_t hash_kept_from = 256;
   static constexpr std::size_t extra_numbers = 5;
   static constexpr std::size_t note_pointer_bytes = sizeof(std::uintptr_t);
   static constexpr std::size_t extra_bytes = extra_numbers * sizeof(std::uint64_t) + note_pointer_bytes;
   static constexpr std::uint64_t wide_mark = 1024;
   static constexpr std::uint64_t max_key_version = (std::uint64_t{1} << 21) - 1;
-  static constexpr std::uint64_t max_short = 0xffffffff;  // of term, author and modify minus create revision
+  static constexpr std::uint64_t max_short = 0xffffffff;  // the largest term, author and revision distance
 
   friend class detail::record_builder;
 
   CONFMAN_DECL record(std::string_view key, std::string_view value, const origin& from,
                       std::uint32_t references) noexcept;
-  // With one reference and the key; value and origin are still to come.
+  // Creates a record with one reference and its key. The value and the origin are added later.
   CONFMAN_DECL record(std::string_view key, std::size_t value_bytes) noexcept;
-  // Key and value are there: adds the rest. `value_hash` is kept if the value is long enough.
+  // Adds the metadata once the key and value are in place. Stores `value_hash` if the value is long enough.
   CONFMAN_DECL void complete(const origin& from, std::uint64_t value_hash) noexcept;
 
   [[nodiscard]] static bool needs_wide(const origin& from) noexcept {
@@ -162,7 +161,7 @@ class record {
   [[nodiscard]] bool wide() const noexcept { return (counters_ & wide_mark) != 0; }
   [[nodiscard]] char* bytes() noexcept { return reinterpret_cast<char*>(this + 1); }
   [[nodiscard]] const char* bytes() const noexcept { return reinterpret_cast<const char*>(this + 1); }
-  // Of a wide record: create revision, key version, term, author, owner.
+  // Returns a field of a wide record. Their order is create revision, key version, term, author, owner.
   [[nodiscard]] std::uint64_t extra(std::size_t which) const noexcept {
     std::uint64_t value;
     std::memcpy(&value, bytes() + key_bytes() + value_bytes_ + which * sizeof value, sizeof value);
@@ -187,12 +186,12 @@ class record {
 
 static_assert(sizeof(record) == 40);
 
-// A key with its value: keeps one record readable. Lifetime: as long as you like, independent of guards,
-// snapshots and the map itself. Copying costs one atomic increment. Thread safety: as shared_ptr.
+// A handle that keeps one record alive. Copying it costs one atomic increment. Lifetime: it may outlive
+// guards, snapshots and the map. Thread safety: it follows the rules of std::shared_ptr.
 class map_entry {
  public:
   map_entry() noexcept = default;
-  // Keeps a record that a guard or a snapshot has found.
+  // Takes a reference to a record that was found through a guard or a snapshot.
   explicit map_entry(const record& r) noexcept : record_(&r) { r.acquire(); }
   map_entry(const map_entry& other) noexcept : record_(other.record_) {
     if (record_) record_->acquire();
@@ -214,14 +213,14 @@ class map_entry {
     return entry;
   }
 
-  // Whether there is a record; everything below needs one.
+  // Returns whether the handle holds a record. All accessors require one.
   [[nodiscard]] explicit operator bool() const noexcept { return record_ != nullptr; }
   // Hands the reference over to the caller.
   [[nodiscard]] const record* detach() noexcept { return std::exchange(record_, nullptr); }
   [[nodiscard]] const record& operator*() const noexcept { return *record_; }
   [[nodiscard]] const record* operator->() const noexcept { return record_; }
 
-  // These tell what those of confman::record do; the views are valid as long as this or a copy of it lives.
+  // These accessors return the record's fields; see confman::record. A view is valid as long as any handle.
   [[nodiscard]] std::string_view key() const noexcept { return record_->key(); }
   [[nodiscard]] std::string_view value() const noexcept { return record_->value(); }
   [[nodiscard]] std::uint64_t create_revision() const noexcept { return record_->create_revision(); }

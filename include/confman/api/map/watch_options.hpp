@@ -1,4 +1,4 @@
-// Which keys a watch tells of, and from when on, as a program says it.
+// The options that select a watch's keys and its starting revision.
 #pragma once
 
 #include <cstdint>
@@ -8,16 +8,16 @@
 
 namespace confman {
 
-// What a watch is to tell of: at least one key or prefix.
+// What a watch reports. Give at least one key or prefix.
 struct watch_options {
-  std::vector<std::string> keys{};      // exactly these
-  std::vector<std::string> prefixes{};  // every key that begins with one of them; "/": every key
-  // Where to go on: the `through` of the last batch that you have dealt with, also of another member or
-  // before a restart. Nothing: from now on. On a map or a reader, a watch that has `after` and not
-  // every_change also resumes by itself when its buffer overflows, so it never ends with watch_lagged.
+  std::vector<std::string> keys{};      // the keys to match exactly
+  std::vector<std::string> prefixes{};  // the key prefixes to match; "/" matches every key
+  // The revision to resume after: the `through` of the last batch that you processed, also on another member
+  // or before a restart. If empty, the watch starts now. On a map or a reader, a watch with `after` and
+  // without every_change resumes when its buffer overflows, so it never fails with watch_lagged.
   std::optional<std::uint64_t> after{};
-  // For those who need each single change, such as an audit: where these aren't known any more, the watch
-  // ends with compacted. Otherwise it tells the difference and goes on.
+  // Whether the watch needs every single change, as an audit does. If the history no longer has the changes,
+  // such a watch fails with compacted, whereas other watches receive a diff and continue.
   bool every_change = false;
 };
 
