@@ -19,7 +19,7 @@ constexpr const char* wanted_names =
     "URI:confman://CLUSTER/member/ID or URI:confman://CLUSTER/client/ROLE[/NAME] as its subject alternative "
     "name";
 
-// In small letters or capitals.
+// The comparison ignores case.
 bool has_scheme(std::string_view uri) {
   const auto same = [](char ours, char c) { return ours == (c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c); };
   return uri.size() >= scheme.size() && std::equal(scheme.begin(), scheme.end(), uri.begin(), same);

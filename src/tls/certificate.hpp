@@ -1,4 +1,4 @@
-// What a certificate says, and whether to believe it.
+// Parses and verifies certificates.
 #pragma once
 
 #include <cstdint>

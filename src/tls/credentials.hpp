@@ -1,4 +1,4 @@
-// The three files, read and checked.
+// The certificate, key and CAs, read from their files and verified.
 #pragma once
 
 #include <atomic>

@@ -1,4 +1,4 @@
-// OpenSSL's objects with owners.
+// Owning pointers for OpenSSL's objects.
 #pragma once
 
 #include <openssl/err.h>
@@ -30,7 +30,7 @@ template <class T>
   return owned<T>(object);
 }
 
-// The cause of this thread's last failure. Empties its queue of errors, which the host may look at.
+// Returns the cause of this thread's last failure. Clears the error queue, which the application may use.
 [[nodiscard]] inline std::string take_error() {
   const char* reason = ERR_reason_error_string(ERR_peek_error());
   ERR_clear_error();

@@ -1,4 +1,4 @@
-// The security that load_tls() makes: renews its credentials, and tells of them.
+// The security object that load_tls() returns. It reloads its credentials and reports on them.
 #include "confman/tls.hpp"
 
 #include <algorithm>

@@ -1,4 +1,4 @@
-// Emptying a list that the writer fills anew for each batch.
+// Clears a vector that the writer refills for each batch.
 #pragma once
 
 #include <cstddef>

@@ -1,4 +1,4 @@
-// When may memory that readers might still see be used again? Epochs, with the cost on the writer's side.
+// Epoch-based memory reclamation, with the cost on the writer's side.
 #pragma once
 
 #include <atomic>

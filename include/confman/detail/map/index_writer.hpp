@@ -25,12 +25,12 @@ class index_writer {
 
   [[nodiscard]] const record_index& current() const noexcept { return index_; }
 
-  // In the tree, `key` had the record `before` and now has `after`. Either may be nullptr.
+  // Records that `key` had the record `before` and now has `after`. Either may be nullptr.
   void replace(std::string_view key, const record* before, const record* after) noexcept {
     if (index_) record_index::replace(index_.position_of(key), before, after);
   }
 
-  // Whether the table has a good size for so many keys.
+  // Returns whether the table's size suits this number of keys.
   [[nodiscard]] bool suits(std::uint64_t keys) const noexcept {
     if (!index_) return keys < indexed_from_;
     return keys >= index_.buckets() * lowest_load && keys <= index_.buckets() * highest_load;
@@ -39,13 +39,13 @@ class index_writer {
   // std::bad_alloc.
   CONFMAN_DECL void restart(std::uint64_t keys, std::uint64_t epoch);
 
-  // Goes on filling the table from the writer's tree. Returns how many records it has visited, at most
-  // `most`. Throws std::bad_alloc.
+  // Continues filling the table from the writer's trie. Returns how many records it visited, at most `most`.
+  // Throws std::bad_alloc.
   CONFMAN_DECL std::size_t fill(trie_ref root, std::size_t most);
 
   // Frees the tables that were replaced up to `safe_epoch`. Large ones go to discarded() instead.
   CONFMAN_DECL void collect(std::uint64_t safe_epoch);
-  // Memory that takes long to give back, to be destroyed on any thread.
+  // Returns the tables that are slow to free. Any thread may destroy them.
   [[nodiscard]] std::vector<std::shared_ptr<const void>>& discarded() noexcept { return discarded_; }
   [[nodiscard]] const std::vector<std::shared_ptr<const void>>& discarded() const noexcept {
     return discarded_;
@@ -59,10 +59,10 @@ class index_writer {
   struct old_table {
     std::shared_ptr<const void> memory;
     std::size_t bytes;
-    std::uint64_t epoch;  // of the first version that doesn't use it
+    std::uint64_t epoch;  // the epoch of the first version that does not use the table
   };
 
-  std::uint64_t indexed_from_;  // keys
+  std::uint64_t indexed_from_;  // the number of keys from which the map has a table
   record_index index_;
   std::shared_ptr<const void> memory_;
   bool filling_ = false;

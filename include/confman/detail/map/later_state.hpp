@@ -10,20 +10,18 @@
 
 namespace confman::detail {
 
-// The stamps of a hybrid clock for the entries of the log.
-
-// The log has the cluster's time now and then; each entry behind it is a microsecond later than the one
-// before. So stamps grow along the log, and are as close to the time of day as the last time in it, without a
-// byte more in each entry. Every replica computes the same.
+// Assigns hybrid clock timestamps to log entries. The log occasionally records the cluster's time, and each
+// later entry is one microsecond after its predecessor. Timestamps therefore increase along the log and stay
+// near the time of day without taking space in each entry. Every replica computes the same ones.
 class entry_stamps {
  public:
-  // The log has had no time yet: there are no stamps.
+  // Returns whether the log has recorded a time. Until then there are no timestamps.
   [[nodiscard]] bool started() const noexcept { return time_ != 0; }
-  // Microseconds since 1970. Precondition: started(), and `index` isn't before the last time in the log.
+  // Returns microseconds since 1970. Precondition: started(), and `index` is not before index().
   [[nodiscard]] std::int64_t at(std::uint64_t index) const noexcept {
     return time_ + static_cast<std::int64_t>(index - index_);
   }
-  // The entry `index` says what time it is. A time that is behind the stamps doesn't take them back.
+  // Records the time that entry `index` carries. An earlier time does not move the timestamps back.
   void set(std::uint64_t index, std::int64_t time) noexcept {
     time_ = std::clamp<std::int64_t>(time, started() ? at(index) : 1, limit);
     index_ = index;
@@ -43,15 +41,15 @@ class entry_stamps {
 };
 
 struct later_state {
-  format_number format = oldest_format;  // that the cluster writes: see command_kind::raise_format
-  // Fencing tokens are this and a log index. A restored backup takes the index back, but never the tokens:
-  // the first live session of another cluster raises the base.
+  format_number format = oldest_format;  // the format that the cluster writes; raise_format changes it
+  // A fencing token is this base plus a log index. A restore moves the index back, so the first lease of
+  // another cluster raises the base.
   std::uint64_t fence_base = 0;
-  cluster_id fenced_in;  // the cluster of the last live session; 0: there was none
+  cluster_id fenced_in;  // the cluster of the last lease, or 0
   entry_stamps stamps;
   CONFMAN_NEXT(std::uint64_t counter = 0;)
 
-  // Its part of the replica hash; 0 for a state of format 1.
+  // Returns this state's part of the replica hash, which is 0 in format 1.
   [[nodiscard]] std::uint64_t hash() const noexcept {
     std::uint64_t sum = format == oldest_format ? 0 : hash_numbers(6, format);
     sum += stamps.hash();

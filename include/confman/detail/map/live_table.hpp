@@ -1,4 +1,4 @@
-// Live sessions: which processes are there, and which keys go when they do.
+// The leases (live sessions) and the keys that each one owns.
 #pragma once
 
 #include <cstddef>

@@ -1,4 +1,4 @@
-// The time of the log: what the time stamps of its commands say about how much time has passed.
+// The log's clock, which derives the elapsed time from the timestamps of commands.
 #pragma once
 
 #include <array>

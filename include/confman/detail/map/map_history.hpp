@@ -1,4 +1,4 @@
-// How the map was: the records that were replaced, and earlier versions made from them.
+// The map's history: replaced records, and the earlier versions that are rebuilt from them.
 #pragma once
 
 #include <array>

@@ -1,4 +1,4 @@
-// A map as any thread may read it: never waits for the writer, and knows nothing of how it writes.
+// The read side of a map. Any thread may use it, and it never waits for the writer.
 #pragma once
 
 #include <cstdint>

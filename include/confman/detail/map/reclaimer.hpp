@@ -1,4 +1,4 @@
-// What the current version of the map no longer uses, until nobody can see it.
+// Holds the memory that the current version of the map no longer uses, until no reader can see it.
 #pragma once
 
 #include <cstddef>

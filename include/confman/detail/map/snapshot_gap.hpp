@@ -1,4 +1,4 @@
-// What a watch gets in place of changes that aren't known one by one.
+// The diff that a watch receives when the individual changes are unknown.
 #pragma once
 
 #include <cstddef>

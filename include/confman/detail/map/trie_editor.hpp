@@ -1,4 +1,4 @@
-// Changing the trie: copies a node the first time a batch touches it, edits it in place after that.
+// Edits the trie. A batch copies a node when it first touches it, and changes it in place after that.
 #pragma once
 
 #include <array>

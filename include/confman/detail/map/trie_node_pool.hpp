@@ -1,4 +1,4 @@
-// Memory for the nodes of one trie: only its writer allocates and frees, so no lock and no header per node.
+// The allocator of one trie's nodes. Only the writer uses it, so it needs no lock and no header per node.
 #pragma once
 
 #include <array>
@@ -20,9 +20,9 @@
 
 namespace confman::detail {
 
-// Free lists by exact size over chunks of an eighth of what is there, 2 KiB to 1 MiB; memory goes back to the
-// system when the pool dies. Under the sanitizers every node is an allocation of its own, so that they see a
-// use after free.
+// Keeps one free list per size. Each new chunk is an eighth of the pool, between 2 KiB and 1 MiB, and only
+// the destructor frees chunks. Under a sanitizer each node is a separate allocation, to expose a use after
+// free.
 class trie_node_pool {
  public:
   static constexpr std::size_t largest = 2104;
@@ -32,7 +32,7 @@ class trie_node_pool {
   trie_node_pool& operator=(const trie_node_pool&) = delete;
   CONFMAN_DECL ~trie_node_pool();
 
-  // `bytes`: a multiple of 8, at most `largest`. Throws std::bad_alloc.
+  // Allocates `bytes`, which must be a multiple of 8 and at most `largest`. Throws std::bad_alloc.
   [[nodiscard]] void* allocate(std::size_t bytes) {
     bytes_in_use_ += bytes;
     ++blocks_in_use_;

@@ -1,4 +1,4 @@
-// Large values on their way into the map, piece by piece.
+// The large values that are being uploaded in pieces.
 #pragma once
 
 #include <cstddef>

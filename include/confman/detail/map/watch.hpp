@@ -151,10 +151,10 @@ class watch_hub {
   // how(keys) says how; a watch from `spared` on, that hasn't joined yet, goes on.
   CONFMAN_DECL void end_all(const std::function<detail::watch_ending(const selection&)>& how,
                             std::uint64_t spared, std::vector<watch_list>& to_notify);
-  // Takes the watches that go on out of their feeds.
+  // Removes the watches that continue across a snapshot from their buffers.
   CONFMAN_DECL watch_list bridge(const map_snapshot& before, const map_snapshot& after,
                                  watch_list& to_notify);
-  // Calls visit(feeds): those that the index has for one prefix or key each.
+  // Calls `visit` with the buffers of each indexed prefix or key.
   template <class Visitor>
   void for_each_group(Visitor&& visit);
   CONFMAN_DECL std::vector<buffer_pointer>& group_of(const selection::part& part);
@@ -180,11 +180,11 @@ class watch_hub {
   std::unordered_map<watch_id, watch_pointer> watches_;
   // Watches of a revision that is announced, but not dispatched: they join when it is.
   watch_list early_;
-  // The feeds of watches that haven't ended, by prefix, by its length: a change costs one look per length in
-  // use. A feed of several prefixes and keys stands at each.
+  // The buffers of active watches, indexed by prefix length and then by prefix, so a change costs one lookup
+  // per length in use. A buffer with several prefixes and keys is listed under each.
   std::map<std::size_t, buffer_index> by_length_;
   buffer_index by_key_;
-  std::vector<buffer_pointer> over_;  // feeds that a change has left without a watch
+  std::vector<buffer_pointer> over_;  // the buffers that a change has left without a watch
   runner elsewhere_;
 };
 

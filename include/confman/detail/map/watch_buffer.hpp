@@ -1,4 +1,4 @@
-// What the watches of the same keys share: the changes that one of them hasn't taken yet.
+// The buffer that watches of the same keys share. It holds the changes that some watch has not taken yet.
 #pragma once
 
 #include <algorithm>
@@ -14,17 +14,17 @@
 
 namespace confman::detail {
 
-// A change as it waits for watches.
+// A change that waits for its watches.
 struct kept_change : change {
-  map_entry before;  // of a put: what the key held; of an erase that is `entry`
+  map_entry before;  // the previous record of a put; an erase has it in `entry`
 };
 
-// Changes in their order, numbered from 0 on, in pieces that several runs may share.
+// A sequence of changes, numbered from 0 and stored in pieces that several runs may share.
 class change_run {
  public:
   [[nodiscard]] std::uint64_t end() const noexcept { return end_; }
   [[nodiscard]] const kept_change& at(std::uint64_t number) const { return item_at(number).what; }
-  // Bytes that the changes from this number on hold together.
+  // Returns the total bytes of the changes from `number` on.
   [[nodiscard]] std::size_t cost_from(std::uint64_t number) const {
     return number == end_ ? 0 : cost_ - item_at(number).cost_before;
   }
@@ -35,7 +35,7 @@ class change_run {
     cost_ += cost;
     ++end_;
   }
-  // No watch asks for changes before this number any more.
+  // Frees the changes before `number`, which no watch needs any more.
   void drop_before(std::uint64_t number) {
     if (number == end_) {
       pieces_.clear();
@@ -51,7 +51,7 @@ class change_run {
     }
     emptied_ = std::max(emptied_, number);
   }
-  // The changes from `first` to before `last`, numbered as here. It holds on to none that come later.
+  // Returns the changes in [first, last) with the same numbers. The result retains no later changes.
   [[nodiscard]] change_run part(std::uint64_t first, std::uint64_t last) const {
     change_run copy = *this;
     copy.end_ = last;
@@ -69,7 +69,7 @@ class change_run {
   static constexpr std::size_t piece_size = 64;
   struct item {
     kept_change what;
-    std::size_t cost_before;  // of all changes before this one
+    std::size_t cost_before;  // the total cost of all earlier changes
   };
   using piece = std::vector<item>;
 
@@ -81,33 +81,32 @@ class change_run {
   std::deque<std::shared_ptr<piece>> pieces_;
   std::uint64_t offset_ = 0;   // the number of the first change in pieces_
   std::uint64_t emptied_ = 0;  // changes before this number have given up their entry
-  std::uint64_t end_ = 0;      // the number of the next one
+  std::uint64_t end_ = 0;      // the number of the next change
   std::size_t cost_ = 0;
 };
 
-// How watches ended that had taken equally much: what is left for them, then why there is no more.
+// The remaining changes and the error of watches that ended at the same position.
 struct watch_ending {
   change_run rest;
   failure why;
   std::uint64_t through = 0;
   std::uint64_t restart_at = 0;
-  std::size_t unaware = 0;  // watches that haven't looked since
+  std::size_t unaware = 0;  // the number of watches that have not seen the end yet
 };
 
 struct watch_entry;
 
-// A change costs a feed the same for one watch as for ten thousand: each is only a number, that of the change
-// it goes on with, and those that have taken everything stand in a list that is handed over as a whole when
-// they are to be told.
+// A change costs a buffer the same for one watch as for ten thousand. Each watch is only the number of its
+// next change, and the watches that have taken everything are in one list, which is notified as a whole.
 struct watch_buffer {
   std::shared_ptr<const watch_selection> what;
-  bool full = false;  // its watches get what the keys held before
+  bool full = false;  // whether the watches receive the previous values
   watch_limits limits;
   change_run changes;
-  std::map<std::uint64_t, std::size_t> positions;                  // how many watches go on with which change
+  std::map<std::uint64_t, std::size_t> positions;                  // the number of watches at each position
   std::map<std::uint64_t, std::shared_ptr<watch_ending>> endings;  // by the position of those that ended
-  std::vector<std::shared_ptr<watch_entry>> armed;                 // to be told of the next change
-  std::uint64_t arming = 1;                                        // which list that is
+  std::vector<std::shared_ptr<watch_entry>> armed;                 // the watches to notify of the next change
+  std::uint64_t arming = 1;                                        // the generation of `armed`
 };
 
 }  // namespace confman::detail

@@ -1,4 +1,4 @@
-// Which keys a watch tells of.
+// The keys and prefixes that a watch selects.
 #pragma once
 
 #include <algorithm>

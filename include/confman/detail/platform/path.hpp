@@ -57,8 +57,8 @@ namespace confman::detail {
 // to_path() and from_path() stand for std::filesystem::path(text) and path.string(). Error of to_path(), on
 // Windows only: bad_option, for text that is not UTF-8 or has a NUL. Elsewhere the bytes stay as they are.
 //
-// absolute_path() leads to the same place after the host has changed its working directory. If that can't be
-// told, the text comes back as it is, and fails where it is used.
+// absolute_path() leads to the same place after the working directory has changed. If that can't be told, the
+// text comes back as it is, and fails where it is used.
 //
 // drive_bytes() is the length of the "C:" that a path may begin with.
 #if defined(_WIN32)

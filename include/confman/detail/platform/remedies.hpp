@@ -1,4 +1,4 @@
-// The words of error texts that name a system's own tools and files.
+// The parts of error messages that name a system's own tools and files.
 #pragma once
 
 namespace confman::detail {

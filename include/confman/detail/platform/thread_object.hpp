@@ -1,4 +1,4 @@
-// An object of each thread's own that has a destructor.
+// A thread-local object with a destructor.
 #pragma once
 
 #if defined(__MINGW32__) && !defined(__clang__)

@@ -1,4 +1,4 @@
-// A clock that nobody sets, and that goes on while the machine sleeps.
+// A monotonic clock that keeps running while the machine sleeps.
 #pragma once
 
 #include <chrono>

@@ -1,4 +1,4 @@
-// How coarse the system's timers are.
+// The resolution of the system's timers.
 #pragma once
 
 #include <chrono>

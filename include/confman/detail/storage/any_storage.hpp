@@ -1,4 +1,4 @@
-// A storage of any type, for a node that is compiled before that type is known.
+// Type-erased storage and file system, so that the node is compiled only once.
 #pragma once
 
 #include <cstddef>
@@ -21,9 +21,7 @@ namespace confman {
 
 namespace detail {
 
-// A file system of any type, for snapshots of a node that is compiled before that type is known.
-
-// What the functions do: see the concept file_system.
+// A type-erased file system for snapshots. The concept file_system specifies its functions.
 class any_file_system {
  public:
   class open_file_base {
@@ -122,7 +120,7 @@ class file_system_behind final : public any_file_system {
   const std::shared_ptr<FileSystem> own_;
 };
 
-// `Blocks`: see storage_traits. What the functions do: docs/develop/custom-policies.md.
+// A type-erased storage, as the concept `storage` specifies it. `Blocks` is storage_traits::blocks.
 template <bool Blocks>
 class any_storage {
  public:
@@ -135,15 +133,15 @@ class any_storage {
   [[nodiscard]] virtual failure sync() = 0;
   [[nodiscard]] virtual result<std::vector<entry>> read(log_index from, log_index last,
                                                         std::size_t max_bytes) = 0;
-  // A storage without this function has nothing to do.
+  // Does idle work. Returns false if the wrapped storage lacks this function.
   [[nodiscard]] virtual result<bool> maintain() = 0;
-  // For the metrics; 0 of a storage without this function.
+  // Returns the log's size for the metrics, or 0 if the wrapped storage lacks this function.
   [[nodiscard]] virtual std::uint64_t stored_bytes() = 0;
 };
 
 }  // namespace detail
 
-// Each node has its own: these are the functions of the type behind it.
+// Each node has its own instance of these traits, which holds the functions of the wrapped type.
 template <bool Blocks>
 struct storage_traits<detail::any_storage<Blocks>> {
   static constexpr bool blocks = Blocks;
@@ -185,7 +183,7 @@ class storage_behind final : public any_storage<Blocks> {
   std::unique_ptr<Storage> own_;
 };
 
-// The same functions as storage_traits<Storage>, behind one type.
+// Wraps the functions of storage_traits<Storage> in type-erased traits.
 template <class Storage, bool Blocks>
 [[nodiscard]] storage_traits<any_storage<Blocks>> make_any_traits() {
   using traits = storage_traits<Storage>;

@@ -1,4 +1,4 @@
-// The library's questions about paths of this machine, beside the policy `file_system`. Paths are UTF-8.
+// Queries about local paths that bypass the file_system policy. Paths are UTF-8.
 #pragma once
 
 #include <algorithm>

@@ -1,4 +1,4 @@
-// Where the entries of a log are on disk, roughly: a place to start reading from, for each index.
+// A sparse index from log entries to the disk positions at which to start reading.
 #pragma once
 
 #include <algorithm>

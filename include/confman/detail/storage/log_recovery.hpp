@@ -1,4 +1,4 @@
-// How log<FileSystem> is found again at open.
+// The recovery code of log<FileSystem>::open().
 #pragma once
 
 #include <algorithm>
@@ -55,7 +55,7 @@ failure log<FileSystem>::replay(const detail::log_format::identity& who, recover
   if (failure f = read_headers(who, headers)) return f;
   detail::log_replay replayed(who, headers.front());
   std::string bytes;
-  std::optional<std::uint64_t> seal;  // where the last segment but one was sealed
+  std::optional<std::uint64_t> seal;  // the offset of the seal in the second-to-last segment
   bool drop_last = false;
   for (std::size_t i = 0; i < headers.size() && !drop_last; ++i) {
     const detail::log_format::segment_header* next = i + 1 < headers.size() ? &headers[i + 1] : nullptr;

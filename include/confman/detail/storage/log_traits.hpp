@@ -1,4 +1,4 @@
-// How the library's own nodes open their log on disk, which they use without file_storage in between.
+// The traits with which the library's own nodes open their log directly, without file_storage.
 #pragma once
 
 #include <memory>

@@ -12,9 +12,8 @@
 
 namespace confman::detail {
 
-// Whether the library keeps values in the file of this name in a data directory: a segment of the log, a
-// spare one, a snapshot (also a partition's, or a partial one), or a reader's state. Other files may be the
-// host's.
+// Returns whether a file of this name in a data directory holds values: a log segment, a spare segment, a
+// snapshot (also a partition's or a partial one), or a reader's state. Other files may be the application's.
 inline bool holds_values(std::string_view name) noexcept {
   for (const std::string_view prefix : {"log-", "spare-", "group-"})
     if (name.starts_with(prefix) && name.find_first_of("0123456789") == prefix.size()) return true;

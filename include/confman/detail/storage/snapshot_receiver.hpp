@@ -1,4 +1,4 @@
-// Receives one snapshot in pieces, and goes on after a broken connection or a restart.
+// Receives one snapshot in pieces, and resumes after a broken connection or a restart.
 #pragma once
 
 #include <algorithm>

@@ -118,7 +118,7 @@ class snapshot_store {
   }
 
   // Removes what is older than the newest `keep`, but not the snapshot at `made`. A file that can't be
-  // removed now is left to the next time; it does no harm. Durable: a host that loses power after each
+  // removed now is left to the next time; it does no harm. Durable: a machine that loses power after each
   // snapshot must not find one more of them each time. Errors: sync_failed.
   [[nodiscard]] failure remove_older(version made) {
     const std::size_t before = kept_.size() + damaged_.size();

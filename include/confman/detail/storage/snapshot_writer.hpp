@@ -1,4 +1,4 @@
-// Writes one snapshot: aside, synced as it grows, then renamed.
+// Writes one snapshot to a temporary file, syncs it as it grows, and then renames it.
 #pragma once
 
 #include <cstdint>

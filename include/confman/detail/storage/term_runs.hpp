@@ -1,4 +1,4 @@
-// Which term each entry of a log has, in little memory.
+// The terms of a log's entries, run-length encoded.
 #pragma once
 
 #include <algorithm>

@@ -1,4 +1,4 @@
-// A transport of any type, for a node that is compiled before that type is known.
+// A type-erased transport, so that the node is compiled only once.
 #pragma once
 
 #include <atomic>
@@ -36,7 +36,7 @@ class any_transport {
   virtual void remove_peer(node_id peer) = 0;
   virtual void bind_peer(node_id peer, incarnation_id directory) = 0;
   virtual void require_format(format_number format) = 0;
-  // Nothing: it can't ask.
+  // Returns nothing if the wrapped transport lacks this function.
   [[nodiscard]] virtual std::optional<result<cluster_id>> ask_cluster(
       incarnation_id incarnation, const std::atomic<bool>& cancelled) const = 0;
 };

@@ -1,4 +1,4 @@
-// How a newcomer learns which cluster it is about to join.
+// Asks the peers of a joining node for their cluster's id.
 #pragma once
 
 #include <atomic>

@@ -1,4 +1,4 @@
-// Names of hosts become addresses here, without anybody waiting for a name server.
+// Resolves host names without blocking the caller.
 #pragma once
 
 #include <asio/any_io_executor.hpp>

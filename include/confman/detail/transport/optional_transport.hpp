@@ -1,4 +1,4 @@
-// What a node asks of its transport, although a transport of the host's may lack it: then nothing is done.
+// Calls the optional functions of a transport, and does nothing if the transport lacks them.
 #pragma once
 
 #include <atomic>
@@ -45,7 +45,7 @@ void bind_peer(Transport& t, node_id peer, incarnation_id directory) {
   if constexpr (requires { t.bind_peer(peer, directory); }) t.bind_peer(peer, directory);
 }
 
-// Which cluster the peers belong to. Nothing: this transport can't ask.
+// Asks which cluster the peers belong to. Returns nothing if the transport lacks this function.
 template <class Transport>
 [[nodiscard]] std::optional<result<cluster_id>> ask_cluster(const Transport& t, incarnation_id incarnation,
                                                             const std::atomic<bool>& cancelled) {

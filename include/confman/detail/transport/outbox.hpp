@@ -1,4 +1,4 @@
-// What waits to be sent to one peer, in lanes.
+// The send queue of one peer, divided into lanes.
 #pragma once
 
 #include <algorithm>

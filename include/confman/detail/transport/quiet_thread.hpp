@@ -1,4 +1,4 @@
-// Threads that the host's signal handlers never run on.
+// Threads on which the application's signal handlers never run.
 #pragma once
 
 #include <thread>
@@ -14,9 +14,9 @@
 
 namespace confman::detail {
 
-// Starts a thread on which the signals that the kernel gives to any thread are blocked: the host's handlers
-// expect one of the host's. What a thread does to itself (a bad access, abort()) still reaches its handler,
-// and so does the clock of profilers. Throws std::system_error if there can be no more threads.
+// Starts a thread that blocks process-directed signals, because the application's handlers expect its own
+// threads. Signals that the thread causes (a bad access, abort()) and profiler timers still reach their
+// handlers. Throws std::system_error if no thread can be created.
 template <class F>
 [[nodiscard]] std::thread start_quiet_thread(F&& run) {
 #if defined(__unix__) || defined(__APPLE__)

@@ -1,4 +1,4 @@
-// Keeps the same sentence from filling a log.
+// Keeps a repeated message from flooding the log.
 #pragma once
 
 #include <chrono>

@@ -1,4 +1,4 @@
-// Whether the other end of an idle connection is still there, by what the kernel knows.
+// Uses the kernel's TCP state to tell whether the peer of an idle connection is alive.
 #pragma once
 
 #include "confman/detail/transport/socket_calls.hpp"

@@ -1,8 +1,8 @@
 // The transport's system calls beside Asio: one function for one job, with bodies for POSIX and Windows.
 //
-// Asio opens and accepts sockets so that a program which the host starts inherits them, and forbidding that
-// afterwards is too late for what another thread starts in between (open(2), O_CLOEXEC). So the transport
-// makes its descriptors itself. macOS has no way to do that in one call.
+// Child processes inherit the sockets that Asio opens and accepts, and forbidding that afterwards races with
+// other threads (open(2), O_CLOEXEC). The transport therefore creates its own descriptors. macOS cannot do
+// that in one call.
 #pragma once
 
 #include "confman/config.hpp"
@@ -71,7 +71,7 @@ template <class Socket>
 // same address. asio::error::address_in_use: the port is not to be had.
 [[nodiscard]] CONFMAN_DECL std::error_code take_address(asio::ip::tcp::acceptor& place,
                                                         const asio::ip::tcp::endpoint& where);
-// For an open socket that is about to connect there. Failures are of no consequence.
+// Sets an open socket's options before connect(). Failures are harmless.
 CONFMAN_DECL void prepare_call(tcp_socket& socket, const asio::ip::tcp::endpoint& to);
 // Options every connection gets; failures are of no consequence. The kernel's send queue is kept short: what
 // is in it can't be passed by anything more urgent.

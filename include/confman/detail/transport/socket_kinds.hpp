@@ -38,7 +38,7 @@ class moving_socket : public tcp_socket {
     if (error) return error;
     tcp_socket::operator=(std::move(there));
     error = give_descriptor(*this, protocol_of(descriptor), descriptor);
-    destination_ = {};  // last: after a bad_alloc above, the entrance calls this again
+    destination_ = {};  // last, because the tcp_acceptor calls this again after a bad_alloc above
     return error;
   }
 

@@ -61,7 +61,7 @@ class stream {
   // Owns the descriptor of an accepted connection from now on, and closes it if this fails. `first`: what was
   // read from it already, and belongs to the stream.
   [[nodiscard]] CONFMAN_DECL std::error_code adopt(native_socket descriptor, std::string_view first = {});
-  // Goes on at its destination. Once. Precondition: nothing is pending.
+  // Moves the socket to its destination executor. Call it at most once, with no operation pending.
   [[nodiscard]] std::error_code move_on() { return socket_.move_on(); }
 
   // The side that has connected: sends `preamble`, and shakes hands unless `tls` is null. That the other side

@@ -1,4 +1,4 @@
-// Accepts connections, and sorts them by their first bytes.
+// Accepts connections and classifies them by their first bytes.
 #pragma once
 
 #include <array>
@@ -21,46 +21,43 @@
 
 namespace confman::detail {
 
-// A client goes to options.on_client at once. What may be a member waits for its turn, shakes hands if it
-// speaks TLS, and goes to the transport's executor. All else is refused here. So that executor gets a bounded
-// number of connections in a second, and at tls_stage::only none without a valid certificate.
+// A client goes to options.on_client at once. A possible member waits for its turn, completes any TLS
+// handshake, and moves to the transport's executor. Everything else is refused here. That executor therefore
+// gets a limited rate of connections, and at tls_stage::only none without a valid certificate.
 //
-// Each kind of waiting has a bound of its own, and a newcomer takes the place of an older connection. Turns
-// go to the address that has the fewest waiting, and room is made at the cost of the one that has the most: a
-// broken peer competes with itself.
+// Each waiting state has its own limit, at which a new connection evicts an older one. Turns go to the
+// address with the fewest waiting connections, and evictions hit the one with the most, so a broken peer
+// competes only with itself.
 //
 // Invariants:
-//   1. each open connection that is still here is in all_, oldest first, and has hello_timeout from its
-//   arrival.
-//   2. those in waiting_ and shaking_ are in all_, too. The others of all_ are silent or refused.
-// Threads: its own executor, which may be the transport's. Of the context it uses only what is constant or
-// atomic.
-// Memory: a handler that throws std::bad_alloc costs the connection at hand, and may have been the one to
-// wait for the next connection, turn or deadline. resume() makes up for that.
+//   1. all_ holds every open connection, oldest first. Each has hello_timeout from its arrival.
+//   2. waiting_ and shaking_ are subsets of all_. The remaining connections are silent or refused.
+// Threads: it runs on its own executor or the transport's, and uses only the context's constants and atomics.
+// A handler that throws std::bad_alloc loses its connection and may leave a wait unarmed; resume() rearms it.
 class tcp_acceptor : public std::enable_shared_from_this<tcp_acceptor> {
  public:
-  // Called on the transport's executor, maybe after stop().
+  // The transport's executor calls this handler, possibly after stop().
   using member_handler = std::function<void(std::unique_ptr<stream>)>;
-  // A socket that listens, until this is destroyed.
+  // A socket that listens until it is destroyed.
   struct gate {
     gate(listening_socket listening, const asio::ip::tcp& its_protocol)
         : acceptor(std::move(listening)), protocol(its_protocol) {}
     ~gate() { close(); }
     CONFMAN_DECL void close() noexcept;
 
-    listening_socket acceptor;  // doesn't block
+    listening_socket acceptor;  // non-blocking
     asio::ip::tcp protocol;
-    bool armed = false;  // a handler will come for it
+    bool armed = false;  // whether a wait is pending
   };
 
   CONFMAN_DECL tcp_acceptor(asio::any_io_executor executor, std::shared_ptr<tcp_context> context);
 
   [[nodiscard]] const asio::any_io_executor& executor() const noexcept { return executor_; }
-  // Once, before accept_at().
+  // Sets the handler for members' connections. Call it once, before accept_at().
   void hand_members_to(member_handler handler) { on_member_ = std::move(handler); }
-  // The acceptors have executor(). A list, so that keeping them needs no memory.
+  // Starts accepting on sockets that use executor(). They come as a list, so keeping them allocates nothing.
   CONFMAN_DECL void accept_at(std::list<gate> gates);
-  // Waits for all that it should be waiting for, and isn't.
+  // Rearms every wait that should be pending and is not.
   CONFMAN_DECL void resume();
   CONFMAN_DECL void stop();
 
@@ -72,8 +69,8 @@ class tcp_acceptor : public std::enable_shared_from_this<tcp_acceptor> {
     explicit arrival(loose_socket accepted) : socket(std::move(accepted)) {}
     [[nodiscard]] std::string_view first() const noexcept { return {bytes.data(), size}; }
 
-    loose_socket socket;           // until the first bytes are there
-    std::unique_ptr<stream> wire;  // from then on
+    loose_socket socket;           // the connection until its first bytes arrive
+    std::unique_ptr<stream> wire;  // the connection after that
     std::array<char, client_preamble.size()> bytes{};
     std::size_t size = 0;
     asio::ip::address from;
@@ -109,19 +106,19 @@ class tcp_acceptor : public std::enable_shared_from_this<tcp_acceptor> {
   std::shared_ptr<tcp_context> context_;
   member_handler on_member_;
   std::size_t max_silent_;
-  std::list<gate> gates_;  // whose addresses stay
+  std::list<gate> gates_;  // a list, for stable addresses
   std::list<arrival_ptr> all_;
-  std::vector<arrival_ptr> waiting_;    // for their turn, oldest first
-  std::vector<arrival_ptr> shaking_;    // hands, oldest first
-  clock::time_point paid_until_{};      // the turns so far, at their steady rate, would have taken until then
-  clock::time_point accepted_until_{};  // the same of all connections
+  std::vector<arrival_ptr> waiting_;    // waiting for their turn, oldest first
+  std::vector<arrival_ptr> shaking_;    // in the TLS handshake, oldest first
+  clock::time_point paid_until_{};      // the rate limiter's virtual time for turns
+  clock::time_point accepted_until_{};  // the rate limiter's virtual time for all accepts
   asio::steady_timer turn_timer_;
   asio::steady_timer deadline_timer_;
   asio::steady_timer pause_timer_;  // between two accepts
   bool turn_armed_ = false;
   bool deadline_armed_ = false;
   bool stopped_ = false;
-  repeat_filter told_{32};  // fewer than the context's: strangers must not silence what concerns members
+  repeat_filter told_{32};  // separate from the context's, so strangers cannot suppress members' events
 };
 
 }  // namespace confman::detail

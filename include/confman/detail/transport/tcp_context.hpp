@@ -39,8 +39,8 @@ class tcp_context : public std::enable_shared_from_this<tcp_context> {
   const tcp_options options;
   const std::shared_ptr<name_lookup> names;
   const std::shared_ptr<connection_counters> counters;  // never null
-  std::atomic<std::size_t> handed_over{0};              // connections on their way from the entrance
-  std::atomic<std::size_t> peer_count{0};               // known.size(), for the entrance
+  std::atomic<std::size_t> handed_over{0};              // connections in transit from the tcp_acceptor
+  std::atomic<std::size_t> peer_count{0};               // known.size(), for the tcp_acceptor
   cluster_id cluster;
   incarnation_id incarnation;
   std::string advertised;

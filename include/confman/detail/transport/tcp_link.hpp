@@ -25,37 +25,35 @@
 
 namespace confman::detail {
 
-// Where one peer may be.
-
-// Several sources say where a peer is, and any of them may be out of date: the members' list of the cluster,
-// the options, the peer itself, and where its connections come from. All are tried; a peer proves who it is.
-// Free of I/O. Not thread-safe.
+// The candidate addresses of one peer. They come from the member list, the options, the peer's hello and its
+// connections' source. Any may be stale, so all are tried, and the peer proves its identity. This class has
+// no I/O and is not thread-safe.
 class peer_addresses {
  public:
   peer_addresses() = default;
   explicit peer_addresses(host_port configured) : configured_(std::move(configured)) {}
 
-  // Takes the address from add_peer(). False: it is the same as before.
+  // Records the address from add_peer(). Returns false if it is unchanged.
   bool told(host_port address) {
     if (told_ == address) return false;
     left_ = std::exchange(told_, std::move(address));
     return true;
   }
-  // Takes the address from the peer's hello, on a connection from `from`. False: that adds nothing new.
+  // Records the address from the peer's hello on a connection from `from`. Returns false if nothing is new.
   bool heard(const host_port& advertised, const asio::ip::address& from) {
     const std::optional<asio::ip::address> ip = numeric_address(advertised.host);
     if (advertised.port == 0) return false;
     const bool nowhere = ip && ip->is_unspecified();
     const host_port seen{from.to_string(), advertised.port};
     const std::vector<host_port> before = all();
-    // It was where the list has it, and has moved on: maybe back to where it was before.
+    // The peer has left its listed address, so it may be returning to its previous one.
     if (!nowhere && advertised_ == told_ && advertised != advertised_) left_.reset();
     if (!nowhere) advertised_ = advertised;
     seen_ = seen;
     return all() != before;
   }
 
-  // Each once, the most trustworthy first.
+  // Returns the distinct addresses, the most trustworthy first.
   [[nodiscard]] std::vector<host_port> all() const {
     std::vector<host_port> list;
     for (const auto* source : {&told_, &configured_, &advertised_, &seen_})
@@ -63,16 +61,16 @@ class peer_addresses {
     return list;
   }
 
-  // An address that nobody wrote anywhere: that nobody is there is no news.
+  // Returns the address that is only inferred from a connection's source. A failure there is not reported.
   [[nodiscard]] std::optional<host_port> guess() const {
     return seen_ == told_ || seen_ == configured_ || seen_ == advertised_ ? std::nullopt : seen_;
   }
 
-  // Whether the members' list should have this address, at which the peer has just answered. `silent`: where
-  // the list has it, nobody answered.
+  // Returns whether the member list should get the address at which the peer has just answered. `silent`
+  // means that nobody answered at the listed address.
   [[nodiscard]] bool is_news(const host_port& reached, bool silent) const {
     if (!told_ || reached == *told_) return false;
-    // The list was changed ahead of a move that hasn't come yet.
+    // The list was changed ahead of a move that has not happened yet.
     if (left_ == reached) return false;
     return advertised_ == reached || (silent && configured_ == reached);
   }
@@ -80,23 +78,21 @@ class peer_addresses {
 
  private:
   std::optional<host_port> told_;
-  std::optional<host_port> left_;  // what told_ was before, until the peer has been there and goes on
+  // The previous told_, until the peer has reached the new one and moves again.
+  std::optional<host_port> left_;
   std::optional<host_port> configured_;
   std::optional<host_port> advertised_;
   std::optional<host_port> seen_;
 };
 
-// Keeps a connection to one peer: dials, sends, and starts over when the connection dies.
-//
-// A connection that was idle may be dead without a sign: firewalls forget those. If what is written then
-// isn't acknowledged soon, a second connection is tried beside it, and takes its place.
+// Keeps a connection to one peer: dials, sends, and reconnects when the connection fails. Firewalls silently
+// drop idle connections, so if a write after an idle period is not acknowledged soon, a second connection is
+// dialled concurrently and replaces the first.
 //
 // Invariants:
-//   1. while waiting for the next try there is neither a connection nor a dial, and the queue is empty.
-//   2. a portion leaves the queue for exactly one write on one connection, and is dropped with it: no frame
-//   is
-//      ever sent twice.
-//   3. where this node comes as a guest nothing is queued but join requests, until the peer says it knows it.
+//   1. between attempts there is neither a connection nor a dial, and the queue is empty.
+//   2. a portion leaves the queue for exactly one write on one connection, so no frame is sent twice.
+//   3. as a guest, this node queues only join requests, until the peer confirms that it knows the node.
 class tcp_link : public std::enable_shared_from_this<tcp_link> {
  public:
   CONFMAN_DECL tcp_link(std::shared_ptr<tcp_context> context, node_id peer, peer_addresses addresses);
@@ -105,22 +101,22 @@ class tcp_link : public std::enable_shared_from_this<tcp_link> {
   CONFMAN_DECL void stop();
   CONFMAN_DECL void send(const message& m);
   CONFMAN_DECL void flush();
-  // The cluster has agreed on a later format: ends the connection to a peer that can't read it.
+  // Disconnects the peer if it cannot read the format that the cluster now requires.
   CONFMAN_DECL void check_format();
-  // The members' list has this address now. What is connected elsewhere is given up.
+  // Sets the address from the member list, and drops a connection to any other address.
   CONFMAN_DECL void told(const host_port& address);
-  // The peer has connected to this node and said where it is. `again`: see tcp_context::on_peer. `bound`: it
-  // has the data directory that the id belongs to, as far as is known; it takes the place of any other.
+  // Records the address that the peer advertised when it connected. For `again`, see tcp_context::on_peer.
+  // `bound` means that the peer has its id's data directory, as far as is known, and so replaces any other.
   CONFMAN_DECL void heard(const host_port& advertised, const asio::ip::address& from, bool again, bool bound);
 
   [[nodiscard]] bool up() const noexcept { return connection_ != nullptr; }
-  // Up, and not merely as a guest.
+  // Returns whether the link is up, and not only as a guest.
   [[nodiscard]] bool member() const noexcept { return up() && !guest_; }
   [[nodiscard]] std::size_t bulk_room() const noexcept { return member() ? queue_.bulk_room() : 0; }
-  // This node's address on the way to the peer. Precondition: up().
+  // Returns the local address of the connection. Precondition: up().
   [[nodiscard]] CONFMAN_DECL asio::ip::address local_address() const;
-  // The address from which this machine would call the peer, where this node, which listens at `here`, could
-  // listen, too; nothing if no such way is known. Sends nothing.
+  // Returns the local address of the route to the peer, if one is known at which this node, now listening at
+  // `here`, could also listen. It sends nothing.
   [[nodiscard]] CONFMAN_DECL std::optional<asio::ip::address> way_out(
       const asio::ip::tcp::endpoint& here) const;
 
@@ -154,18 +150,18 @@ class tcp_link : public std::enable_shared_from_this<tcp_link> {
   node_id peer_;
   std::shared_ptr<connection_counters::link> figures_;
   peer_addresses addresses_;
-  std::optional<host_port> answered_;                      // where it last did, as it is written ...
-  std::optional<asio::ip::tcp::endpoint> answered_there_;  // ... and in numbers
+  std::optional<host_port> answered_;                      // the address at which the peer last answered
+  std::optional<asio::ip::tcp::endpoint> answered_there_;  // that address, resolved
   asio::steady_timer timer_;                               // until the next try
-  std::uint64_t timer_turn_ = 0;  // tells a timer that was armed anew from one that had already fired
+  std::uint64_t timer_turn_ = 0;  // distinguishes a rearmed timer from one that has already fired
   asio::steady_timer watch_timer_;
   std::shared_ptr<tcp_dial> dial_;
   connection_ptr connection_;
-  bool guest_ = false;       // comes as one, or is one
-  bool names_late_ = false;  // nothing is queued: nobody knows when the dial gets to try anything
+  bool guest_ = false;       // whether this node connects as a guest
+  bool names_late_ = false;  // name resolution is overdue, so nothing is queued
   outbox queue_;
-  format_number speaks_ = newest_format;  // with this peer, as last agreed: what is queued is encoded for it
-  std::chrono::steady_clock::time_point joining_until_{};  // says "guest" in its hello until then
+  format_number speaks_ = newest_format;  // the last negotiated format, in which the queue is encoded
+  std::chrono::steady_clock::time_point joining_until_{};  // the hello says "guest" until this time
   std::chrono::steady_clock::time_point last_write_{};
   bool stopped_ = false;
   std::chrono::milliseconds backoff_;

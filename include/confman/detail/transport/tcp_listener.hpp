@@ -27,9 +27,8 @@ namespace confman::detail {
 // The listen address may be a name: then it is looked up, which nobody waits for longer than a moment, and
 // the port is taken as soon as the name is known.
 //
-// With clients or TLS the entrance has a thread of its own: however many connect, neither accepting them nor
-// their handshakes take the time of the transport's executor, and no member waits behind them for its turn
-// there.
+// With clients or TLS, the tcp_acceptor has its own thread. Accepts and handshakes then take no time from the
+// transport's executor, and no member's message waits behind them.
 class tcp_listener : public std::enable_shared_from_this<tcp_listener> {
  public:
   CONFMAN_DECL explicit tcp_listener(std::shared_ptr<tcp_context> context);
@@ -73,11 +72,11 @@ class tcp_listener : public std::enable_shared_from_this<tcp_listener> {
   std::shared_ptr<tcp_context> context_;
   host_port wanted_;
   asio::steady_timer timer_;
-  std::unique_ptr<own_loop> loop_;  // null where the entrance runs on the transport's executor
+  std::unique_ptr<own_loop> loop_;  // null if the tcp_acceptor runs on the transport's executor
   std::shared_ptr<tcp_acceptor> port_acceptor_;
   // As a pending accept would, this keeps the context of the transport's executor from running out of work.
   std::optional<asio::any_io_executor> expecting_;
-  std::list<tcp_acceptor::gate> unopened_;  // listen, and the entrance doesn't have them yet
+  std::list<tcp_acceptor::gate> unopened_;  // listening sockets that the tcp_acceptor does not have yet
   std::vector<asio::ip::tcp::endpoint> places_;
   bool started_ = false;
   bool listening_ = false;

@@ -20,9 +20,8 @@ namespace confman::detail {
 // connection does.
 //
 // A node that isn't known may be let in as a guest. Invariants of that:
-//   1. nothing from a guest is delivered but join requests in its own name, and nothing is said to it but
-//   join
-//      responses, on this very connection: no address that it claims is ever dialled.
+//   1. only a guest's join requests in its own name are delivered. It gets only join responses, on this
+//      connection; no address that it advertises is ever dialled.
 //   2. a guest takes a bounded amount of memory: frames of at most max_greeting_bytes, and one answer at a
 //      time.
 class tcp_session : public std::enable_shared_from_this<tcp_session> {

@@ -1,4 +1,4 @@
-// What map_state does with live sessions.
+// How map_state applies the commands of leases (live sessions).
 #pragma once
 
 #include <algorithm>
@@ -40,7 +40,7 @@ CONFMAN_DECL void map_state::open_live(const command_view& command, apply_result
   const cluster_id here(detail::packed_number(command.value, 1));
   if (extra_.fenced_in != here) {
     constexpr std::uint64_t beyond_all_indices = std::uint64_t{1} << 40;
-    // The log's own time may be that of the backup still.
+    // After a restore the log's timestamp may be old, so use the command's if that is later.
     const std::int64_t stamp = extra_.stamps.started() ? extra_.stamps.at(answer.revision) : 0;
     const auto now = static_cast<std::uint64_t>(std::max({stamp, command.timestamp, std::int64_t{0}}));
     const std::uint64_t known = extra_.fence_base + answer.revision;

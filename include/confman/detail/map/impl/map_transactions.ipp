@@ -1,4 +1,4 @@
-// What map_state does with transactions.
+// How map_state applies transactions.
 #pragma once
 
 #include <algorithm>

@@ -25,7 +25,7 @@ struct watch_entry {
   std::shared_ptr<watch_buffer> from;  // null: it hasn't joined one yet
   std::uint64_t next = 0;              // the number of the change to go on with
   std::shared_ptr<watch_ending> ended;
-  std::uint64_t arming = 0;  // the list of its feed in which it stands, if that is still there
+  std::uint64_t arming = 0;  // the generation of its buffer's `armed` list that it joined
   std::size_t place = 0;     // where in that list
   std::atomic<bool> removed{false};
 };
@@ -160,7 +160,7 @@ void watch_hub::for_each_group(Visitor&& visit) {
   for (auto& [key, group] : by_key_) visit(key, group);
 }
 
-// Armed watches and their feed own each other.
+// Armed watches and their buffer own each other.
 CONFMAN_DECL watch_hub::~watch_hub() {
   for_each_group([](std::string_view, const std::vector<buffer_pointer>& group) {
     for (const buffer_pointer& f : group) f->armed.clear();
@@ -267,7 +267,7 @@ CONFMAN_DECL void watch_hub::join(const watch_pointer& w) {
   if (w->replayed.empty() && !w->gap) detail::arm(w);
 }
 
-// Lets watches that know less than revision `before` join their feed.
+// Attaches the watches that know less than revision `before` to their buffers.
 CONFMAN_DECL void watch_hub::join_early(std::uint64_t before) {
   const auto joins = std::stable_partition(early_.begin(), early_.end(),
                                            [before](const watch_pointer& w) { return w->after >= before; });
@@ -464,7 +464,7 @@ CONFMAN_DECL watch_hub::watch_list watch_hub::bridge(const map_snapshot& before,
     }
     leave(w);
     w->from.reset();
-    w->arming = 0;  // that number was of a list of the old feed
+    w->arming = 0;  // that generation belonged to the old buffer
     all.push_back(w);
   }
   return all;

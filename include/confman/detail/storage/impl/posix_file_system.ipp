@@ -103,8 +103,8 @@ inline bool no_descriptor(int error) noexcept {
   return error == EMFILE || error == ENFILE;
 }
 
-// Opens `name`, which begins at the directory `at` unless it is absolute, or sets errno. Waits for a free
-// descriptor where this thread has the patience.
+// Opens `name`, relative to the directory `at` unless it is absolute, or sets errno. Waits for a free
+// descriptor if this thread has a descriptor_timeout.
 inline int open_patiently(const char* operation, const std::string& path, int at, const std::string& name,
                           int flags) {
   for (;;) {
@@ -271,15 +271,15 @@ CONFMAN_DECL result<posix_file_system::file> posix_file_system::lock(const std::
   file opened(descriptor, path);
   if (::flock(descriptor, LOCK_EX | LOCK_NB) != 0)
     return errno == EWOULDBLOCK ? detail::directory_in_use(path) : detail::disk_failure("lock", path, errno);
-  // The directory itself, too: somebody may have removed the file as a leftover, and its process still runs.
-  // Not every file system can do that; and on an empty directory the lock is the host's own.
+  // Lock the directory too, because somebody may have removed the lock file of a running process. Not every
+  // file system supports that, and a lock on an empty directory is the application's own.
   if (::flock(held, LOCK_EX | LOCK_NB) == 0) {
     directory->locked_by_ = ::getpid();
   } else if (errno == EWOULDBLOCK && made && detail::holds_more_than(parent, name)) {
     (void)::unlinkat(held, name.c_str(), 0);
     return detail::directory_in_use(parent);
   }
-  // The host may change its working directory.
+  // The application may change its working directory.
   opened.path_ = detail::absolute_path(path);
   // Or get another root (chroot(2)): the path goes on from this one.
   if (const int root = detail::open_patiently("open directory", "/", AT_FDCWD, "/", O_RDONLY | O_DIRECTORY);

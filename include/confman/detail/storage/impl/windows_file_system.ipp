@@ -84,7 +84,7 @@ inline failure failed(const char* operation, const std::string& path, DWORD erro
           std::string(operation) + " " + path + ": " + reason(error) + "; " + advice(error)};
 }
 
-// Waits for a free handle where this thread has the patience.
+// Waits for a free handle if this thread has a descriptor_timeout.
 template <class Open>
 failure open_patiently(const char* operation, const std::string& path, Open&& attempt) {
   for (;;) {
@@ -277,7 +277,7 @@ CONFMAN_DECL result<windows_file_system::file> windows_file_system::lock(const s
                        GENERIC_READ | GENERIC_WRITE, calls::keep_name, OPEN_ALWAYS, FILE_ATTRIBUTE_NORMAL);
   };
   if (failure f = calls::open_patiently("open", path, open)) return f;
-  file taken(opened.release(), detail::absolute_path(path));  // the host may change its working directory
+  file taken(opened.release(), detail::absolute_path(path));  // the working directory may change
   const auto take = [&taken] {
     OVERLAPPED at = calls::byte_of_a_lock();
     return calls::error_unless(

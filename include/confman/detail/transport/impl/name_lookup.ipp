@@ -53,7 +53,7 @@ CONFMAN_DECL void name_lookup::stop() {
   names_.clear();
 }
 
-// The function may be the host's: whatever it does, there are addresses then, or a reason.
+// Calls `look_up`, which the application may supply, and always returns either addresses or an error.
 inline result<host_addresses> look_up_by(const host_lookup& look_up, const std::string& host) {
   const std::string failed = "the host name '" + host + "' can't be looked up: ";
   try {

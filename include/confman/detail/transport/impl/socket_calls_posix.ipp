@@ -36,7 +36,7 @@ inline constexpr int without_signal = 0;
 inline constexpr int idle_time_option = TCP_KEEPALIVE;
 inline constexpr int machine_is_offline = ENETDOWN;
 
-// Asio sends without a flag against SIGPIPE here, so a socket without the option could end the host.
+// Asio sends without a flag against SIGPIPE here, so a socket without the option could end the process.
 [[nodiscard]] inline int made_private(int descriptor) noexcept {
   const int on = 1;
   if (descriptor < 0 || (::fcntl(descriptor, F_SETFD, FD_CLOEXEC) == 0 &&

@@ -12,14 +12,14 @@
 namespace confman::detail {
 
 inline constexpr std::size_t max_waiting_for_turn = 64;
-// So many connections in plain text cost as much as one handshake.
+// This many plain-text connections cost as much as one TLS handshake.
 inline constexpr int plain_turns_per_handshake = 10;
 
 inline std::chrono::steady_clock::duration share_of_second(std::size_t parts) {
   return std::chrono::steady_clock::duration(std::chrono::seconds(1)) / static_cast<std::int64_t>(parts);
 }
 
-// Whatever connects must leave the member descriptors for its log.
+// Limits silent connections, so that the member always has descriptors left for its log.
 inline std::size_t room_for_silent(const tcp_options& options) {
   std::size_t room = options.on_client ? options.max_silent : options.max_incoming;
   if (const auto files = descriptor_limit())
@@ -77,7 +77,7 @@ CONFMAN_DECL void tcp_acceptor::accept(gate& at) {
   const std::error_code error = accept_into(socket, at.acceptor, at.protocol);
   if (error == asio::error::would_block) return await_connection(at);
   if (error) {
-    accept_after(at, std::chrono::milliseconds(100));  // out of descriptors, say: this would spin
+    accept_after(at, std::chrono::milliseconds(100));  // retrying at once would spin without descriptors
     return report(
         {error, "can't accept a connection: " + with_advice(error) + ". The member keeps retrying"});
   }
@@ -88,8 +88,8 @@ CONFMAN_DECL void tcp_acceptor::accept(gate& at) {
   arrive(std::move(socket));
 }
 
-// A storm of connections would take a whole core from the member. But whoever waits in the kernel's queue
-// can't be told from it, so nobody waits there while a member is missing.
+// Limits the accept rate, because a connection storm would take a whole core. A peer in the kernel's queue
+// cannot be told from the storm, so the limit is lifted while a member is disconnected.
 CONFMAN_DECL bool tcp_acceptor::may_go_on_accepting() {
   const tcp_options& options = context_->options;
   const clock::time_point now = clock::now();
@@ -179,7 +179,7 @@ CONFMAN_DECL std::map<asio::ip::address, std::size_t> tcp_acceptor::crowds(
   return count;
 }
 
-// Of the address that has the fewest, the newest: under a flood the older ones have been given up.
+// Returns the newest connection of the address with the fewest. In a flood, older ones have been abandoned.
 CONFMAN_DECL tcp_acceptor::arrival_ptr tcp_acceptor::most_modest(const std::vector<arrival_ptr>& among) {
   auto count = crowds(among);
   return *std::min_element(among.rbegin(), among.rend(), [&](const arrival_ptr& a, const arrival_ptr& b) {
@@ -187,7 +187,7 @@ CONFMAN_DECL tcp_acceptor::arrival_ptr tcp_acceptor::most_modest(const std::vect
   });
 }
 
-// Of the address that has the most, the oldest.
+// Returns the oldest connection of the address with the most.
 CONFMAN_DECL tcp_acceptor::arrival_ptr tcp_acceptor::most_pressing(const std::vector<arrival_ptr>& among) {
   auto count = crowds(among);
   return *std::max_element(among.begin(), among.end(), [&](const arrival_ptr& a, const arrival_ptr& b) {
@@ -241,7 +241,7 @@ CONFMAN_DECL void tcp_acceptor::open(const arrival_ptr& a) {
   a->wire->async_accept(context_->options.tls, [self = shared_from_this(), a](const failure& why) {
     if (a->gone) return;
     if (!why) return self->hand_over(a);
-    if (why.code.category() != confman_category()) return self->drop(a);  // it has left
+    if (why.code.category() != confman_category()) return self->drop(a);  // the peer has disconnected
     self->refuse(a, why);
   });
 }
@@ -273,7 +273,7 @@ CONFMAN_DECL void tcp_acceptor::refuse(const arrival_ptr& a, const failure& why)
                                    " refused a connection from " + a->from.to_string() + ": " + why.what);
   report(told);
   a->refused = true;
-  if (a->wire->writable()) {  // or TLS has said why
+  if (a->wire->writable()) {  // otherwise TLS has already sent the reason
     gather_buffer frame;
     append_refusal_frame(why, frame);
     a->wire->set_last_words(frame.str());

@@ -18,7 +18,7 @@
 
 namespace confman::detail {
 
-// The host's loop is held up for at most that: /etc/hosts and a name server nearby answer sooner.
+// The longest that listen() blocks its caller. /etc/hosts and a nearby name server answer sooner.
 inline constexpr std::chrono::milliseconds own_name_timeout{200};
 
 CONFMAN_DECL std::optional<event> plain_text_warning(const asio::ip::tcp::endpoint& port,
