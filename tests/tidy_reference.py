@@ -28,7 +28,7 @@ STRUCTS = [
     ('files/write_file.hpp', 'write_options', 'Writing files'),
 ]
 # The headers whose constants a default or a limit may use.
-CONSTANTS = ['api/map/limits.hpp', 'detail/map/transaction_items.hpp']
+CONSTANTS = ['api/map/limits.hpp']
 
 # Sizes are compared in bytes, and durations in milliseconds.
 UNITS = {

@@ -44,6 +44,19 @@ inline constexpr std::size_t max_live_sessions = 65'536;
 inline constexpr std::size_t max_owned_keys = 4096;
 inline constexpr std::uint64_t max_live_ttl_ms = 10ull * 60 * 1000;
 
+// The maximum number of expectations and changes in a transaction, over all its branches. The transaction
+// limits keep its time on the Raft thread below about 20 ms. They are fixed because replicas must agree.
+inline constexpr std::size_t max_transaction_items = 4096;
+inline constexpr std::size_t max_transaction_bytes = std::size_t{16} << 20;  // keys, values, 8 for each item
+inline constexpr std::size_t max_transaction_branches = 16;
+// The maximum number of keys that a transaction changes, including those that erase_below() finds.
+inline constexpr std::size_t max_transaction_keys = 4096;
+// The maximum number of keys that its erase_below() calls examine, in the map and among earlier changes.
+inline constexpr std::size_t max_transaction_lookups = 16384;
+// The maximum sizes of a note's actor and comment.
+inline constexpr std::size_t max_actor_bytes = 256;
+inline constexpr std::size_t max_comment_bytes = 512;
+
 // Checks that `key` starts with '/', has at most max_key_bytes bytes and has no NUL. All other bytes are
 // allowed. Errors: key_empty, key_not_a_path, key_too_long, key_has_nul. The message quotes the key,
 // shortened and made printable.

@@ -9,23 +9,7 @@
 #include "confman/api/map/limits.hpp"
 #include "confman/config.hpp"
 
-namespace confman {
-
-// Everything that a transaction says, its other branches included. It is applied in one go, on the thread
-// that also keeps the member's place in the cluster: these bounds keep that below some 20 ms. They are rules
-// of the replicated state: members with other ones would hold other maps.
-inline constexpr std::size_t max_transaction_items = 4096;                   // expectations and changes
-inline constexpr std::size_t max_transaction_bytes = std::size_t{16} << 20;  // keys, values, 8 for each item
-inline constexpr std::size_t max_transaction_branches = 16;
-// Keys that it may change: what erase_below() finds counts, too.
-inline constexpr std::size_t max_transaction_keys = 4096;
-// Keys that all its erase_below() may look at: each at those in the map, and at those changed before it.
-inline constexpr std::size_t max_transaction_lookups = 16384;
-// Of a note: who makes the changes, and why.
-inline constexpr std::size_t max_actor_bytes = 256;
-inline constexpr std::size_t max_comment_bytes = 512;
-
-namespace detail {
+namespace confman::detail {
 
 enum class item_kind : std::uint8_t {
   expect_revision = 1,  // 0: there is no such key
@@ -88,9 +72,7 @@ class transaction_reader {
   return is_valid_key(key) && key.back() == '/';
 }
 
-}  // namespace detail
-
-}  // namespace confman
+}  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/map/impl/transaction_items.ipp"
