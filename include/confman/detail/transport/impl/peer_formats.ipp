@@ -55,17 +55,17 @@ CONFMAN_DECL format_number peer_formats::vote_format(peer& p, term_t term) const
 }
 
 CONFMAN_DECL bool peer_formats::sending(message& m) {
-  const auto known = peers_.find(m.to);
-  const peer to = known != peers_.end() ? known->second : peer{};
-  m.reads = usual_format(to);
   if (auto* beat = std::get_if<heartbeat>(&m.body)) {
     m.reads = heartbeat_format(peers_[m.to], *beat);
-  } else if (auto* answer = std::get_if<heartbeat_response>(&m.body)) {
-    // An old leader would take the announcement for a round.
-    if (to.announced_in == m.term)
-      answer->round |= announced_by_follower | std::uint64_t{reads_} << announcement_shift;
   } else if (std::holds_alternative<vote_response>(m.body)) {
     m.reads = vote_format(peers_[m.to], m.term);
+  } else {
+    const auto known = peers_.find(m.to);
+    const peer to = known != peers_.end() ? known->second : peer{};
+    m.reads = usual_format(to);
+    // An old leader would take the announcement for a round.
+    if (auto* answer = std::get_if<heartbeat_response>(&m.body); answer && to.announced_in == m.term)
+      answer->round |= announced_by_follower | std::uint64_t{reads_} << announcement_shift;
   }
   return format_of(m) <= m.reads;
 }
