@@ -20,14 +20,9 @@ namespace confman {
 namespace detail {
 class map_reader;
 class state_encoder;
-}  // namespace detail
-
-namespace detail {
-
 struct map_core;
 class map_history;
 class past_version;
-
 }  // namespace detail
 
 // The lookups that guards and snapshots share. Every call sees the same version of the whole map, and none
