@@ -68,7 +68,7 @@ class transaction_reader {
 [[nodiscard]] CONFMAN_DECL const char* wrong_transaction(std::string_view bytes) noexcept;
 
 // A directory is a key that ends in '/': "/billing" would mean "/billing2/x" as well.
-[[nodiscard]] inline bool is_directory(std::string_view key) noexcept {
+[[nodiscard]] inline bool is_folder_key(std::string_view key) noexcept {
   return is_valid_key(key) && key.back() == '/';
 }
 

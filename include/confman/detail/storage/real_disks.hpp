@@ -40,7 +40,7 @@ inline failure directory_lost(const std::string& directory) {
 }
 
 template <class FileSystem>
-failure sync_and_rest(FileSystem& fs, typename FileSystem::file& f) {
+failure sync_and_pause(FileSystem& fs, typename FileSystem::file& f) {
   using clock = std::chrono::steady_clock;
   const clock::time_point began = clock::now();
   if (failure error = fs.sync(f)) return error;

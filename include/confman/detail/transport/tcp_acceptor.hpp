@@ -31,7 +31,7 @@ namespace confman::detail {
 //
 // Invariants:
 //   1. all_ holds every open connection, oldest first. Each has hello_timeout from its arrival.
-//   2. waiting_ and shaking_ are subsets of all_. The remaining connections are silent or refused.
+//   2. waiting_ and handshaking_ are subsets of all_. The remaining connections are silent or refused.
 // Threads: it runs on its own executor or the transport's, and uses only the context's constants and atomics.
 // A handler that throws std::bad_alloc loses its connection and may leave a wait unarmed; resume() rearms it.
 class tcp_acceptor : public std::enable_shared_from_this<tcp_acceptor> {
@@ -93,14 +93,15 @@ class tcp_acceptor : public std::enable_shared_from_this<tcp_acceptor> {
   void open(const arrival_ptr& a);
   void hand_over(const arrival_ptr& a);
   void refuse(const arrival_ptr& a, const failure& why);
-  void crowd_out(const arrival_ptr& a, const std::string& because);
+  void evict(const arrival_ptr& a, const std::string& because);
   void forget(const arrival_ptr& a);
   void drop(const arrival_ptr& a);
   void watch_deadlines();
   void report(failure event);
-  [[nodiscard]] static std::map<asio::ip::address, std::size_t> crowds(const std::vector<arrival_ptr>& all);
-  [[nodiscard]] static arrival_ptr most_modest(const std::vector<arrival_ptr>& among);
-  [[nodiscard]] static arrival_ptr most_pressing(const std::vector<arrival_ptr>& among);
+  [[nodiscard]] static std::map<asio::ip::address, std::size_t> count_by_address(
+      const std::vector<arrival_ptr>& all);
+  [[nodiscard]] static arrival_ptr next_to_admit(const std::vector<arrival_ptr>& among);
+  [[nodiscard]] static arrival_ptr next_to_evict(const std::vector<arrival_ptr>& among);
 
   asio::any_io_executor executor_;
   std::shared_ptr<tcp_context> context_;
@@ -108,10 +109,10 @@ class tcp_acceptor : public std::enable_shared_from_this<tcp_acceptor> {
   std::size_t max_silent_;
   std::list<gate> gates_;  // a list, for stable addresses
   std::list<arrival_ptr> all_;
-  std::vector<arrival_ptr> waiting_;    // waiting for their turn, oldest first
-  std::vector<arrival_ptr> shaking_;    // in the TLS handshake, oldest first
-  clock::time_point paid_until_{};      // the rate limiter's virtual time for turns
-  clock::time_point accepted_until_{};  // the rate limiter's virtual time for all accepts
+  std::vector<arrival_ptr> waiting_;      // waiting for their turn, oldest first
+  std::vector<arrival_ptr> handshaking_;  // in the TLS handshake, oldest first
+  clock::time_point paid_until_{};        // the rate limiter's virtual time for turns
+  clock::time_point accepted_until_{};    // the rate limiter's virtual time for all accepts
   asio::steady_timer turn_timer_;
   asio::steady_timer deadline_timer_;
   asio::steady_timer pause_timer_;  // between two accepts

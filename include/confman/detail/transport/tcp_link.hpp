@@ -148,7 +148,7 @@ class tcp_link : public std::enable_shared_from_this<tcp_link> {
 
   std::shared_ptr<tcp_context> context_;
   node_id peer_;
-  std::shared_ptr<connection_counters::link> figures_;
+  std::shared_ptr<connection_counters::link> metrics_;
   peer_addresses addresses_;
   std::optional<host_port> answered_;                      // the address at which the peer last answered
   std::optional<asio::ip::tcp::endpoint> answered_there_;  // that address, resolved

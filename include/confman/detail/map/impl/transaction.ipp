@@ -64,7 +64,7 @@ CONFMAN_DECL transaction& transaction::erase(std::string_view key) & {
 }
 
 CONFMAN_DECL transaction& transaction::erase_below(key_prefix directory) & {
-  if (!validate_key(directory) && !detail::is_directory(directory))
+  if (!validate_key(directory) && !detail::is_folder_key(directory))
     refuse({errc::bad_option, "erase_below(" + detail::quoted(directory) +
                                   "): pass a prefix that ends in '/'. Without the slash, a prefix such as "
                                   "/app would also match /apple"});
@@ -181,7 +181,7 @@ namespace detail {
 CONFMAN_DECL result<transaction> make_revert(const map_view& then, const map_view& now,
                                              std::string_view what) {
   if (failure wrong = validate_key(what)) return wrong;
-  const bool one_key = !is_directory(what);
+  const bool one_key = !is_folder_key(what);
   if (one_key && !then.find(what) && !now.find(what))
     return failure(errc::bad_option, "revert(" + quoted(what) +
                                          "): there is no such key, neither now nor at the requested "

@@ -88,7 +88,7 @@ CONFMAN_DECL const char* wrong_transaction(std::string_view bytes) noexcept {
       continue;
     }
     if (++items > max_transaction_items) return "the transaction has too many items";
-    if (item.kind == item_kind::erase_below ? !is_directory(item.key) : !is_valid_key(item.key))
+    if (item.kind == item_kind::erase_below ? !is_folder_key(item.key) : !is_valid_key(item.key))
       return "the transaction has an invalid key";
   }
   return reader.damaged() ? "a transaction item is truncated or of an unknown kind" : nullptr;

@@ -105,8 +105,8 @@ inline bool no_descriptor(int error) noexcept {
 
 // Opens `name`, relative to the directory `at` unless it is absolute, or sets errno. Waits for a free
 // descriptor if this thread has a descriptor_timeout.
-inline int open_patiently(const char* operation, const std::string& path, int at, const std::string& name,
-                          int flags) {
+inline int open_with_retry(const char* operation, const std::string& path, int at, const std::string& name,
+                           int flags) {
   for (;;) {
     int descriptor = ::openat(at, name.c_str(), flags | O_CLOEXEC, 0600);
     // A server that has closed its standard streams may go on writing to them: never into a file of ours.
@@ -175,8 +175,8 @@ CONFMAN_DECL failure posix_file_system::make_directory(const std::string& path, 
 CONFMAN_DECL result<std::vector<std::string>> posix_file_system::list_directory(const std::string& path) {
   const std::shared_ptr<const file> locked = locked_.find(detail::without_slashes(path));
   const int descriptor =
-      detail::open_patiently("list directory", path, locked ? locked->descriptor() : AT_FDCWD,
-                             locked ? "." : path, O_RDONLY | O_DIRECTORY);
+      detail::open_with_retry("list directory", path, locked ? locked->descriptor() : AT_FDCWD,
+                              locked ? "." : path, O_RDONLY | O_DIRECTORY);
   if (descriptor < 0) return detail::disk_failure("list directory", path, errno);
   DIR* directory = ::fdopendir(descriptor);
   if (directory == nullptr) {
@@ -202,7 +202,7 @@ CONFMAN_DECL failure posix_file_system::sync_directory(const std::string& path) 
     file opened;
     if (held == nullptr) {
       const int descriptor =
-          detail::open_patiently("open directory", path, AT_FDCWD, path, O_RDONLY | O_DIRECTORY);
+          detail::open_with_retry("open directory", path, AT_FDCWD, path, O_RDONLY | O_DIRECTORY);
       if (descriptor < 0) return {detail::disk_failure("open directory", path, errno)};
       opened = file(descriptor, path);
     }
@@ -224,7 +224,7 @@ CONFMAN_DECL result<posix_file_system::file> posix_file_system::open_file(const 
                                                                           open_mode mode) {
   const place where = place_of(path);
   const auto open = [&](int flags) {
-    return detail::open_patiently("open", path, where.at, where.name, flags);
+    return detail::open_with_retry("open", path, where.at, where.name, flags);
   };
   int descriptor = open(O_RDWR | (mode == open_mode::create ? O_CREAT : 0));
   // Outside of a locked directory the library only reads the files that exist, and a backup may be read-only.
@@ -260,13 +260,14 @@ CONFMAN_DECL failure posix_file_system::remove(const std::string& path) {
 
 CONFMAN_DECL result<posix_file_system::file> posix_file_system::lock(const std::string& path) {
   const std::string parent = detail::parent_directory(path), name = detail::split_path(path).second;
-  const int held = detail::open_patiently("open directory", parent, AT_FDCWD, parent, O_RDONLY | O_DIRECTORY);
+  const int held =
+      detail::open_with_retry("open directory", parent, AT_FDCWD, parent, O_RDONLY | O_DIRECTORY);
   if (held < 0) return detail::disk_failure("open directory", parent, errno);
   const auto directory = std::make_shared<file>(held, parent);
   // In that directory, whatever the path leads to by now.
-  int descriptor = detail::open_patiently("open", path, held, name, O_RDWR);
+  int descriptor = detail::open_with_retry("open", path, held, name, O_RDWR);
   const bool made = descriptor < 0 && errno == ENOENT;
-  if (made) descriptor = detail::open_patiently("open", path, held, name, O_RDWR | O_CREAT);
+  if (made) descriptor = detail::open_with_retry("open", path, held, name, O_RDWR | O_CREAT);
   if (descriptor < 0) return detail::disk_failure("open", path, errno);
   file opened(descriptor, path);
   if (::flock(descriptor, LOCK_EX | LOCK_NB) != 0)
@@ -282,7 +283,7 @@ CONFMAN_DECL result<posix_file_system::file> posix_file_system::lock(const std::
   // The application may change its working directory.
   opened.path_ = detail::absolute_path(path);
   // Or get another root (chroot(2)): the path goes on from this one.
-  if (const int root = detail::open_patiently("open directory", "/", AT_FDCWD, "/", O_RDONLY | O_DIRECTORY);
+  if (const int root = detail::open_with_retry("open directory", "/", AT_FDCWD, "/", O_RDONLY | O_DIRECTORY);
       root >= 0)
     opened.root_ = std::make_shared<file>(root, "/");
   locked_.hold(parent, directory);
@@ -377,7 +378,7 @@ CONFMAN_DECL failure posix_file_system::sync(file& f) {
 }
 
 CONFMAN_DECL failure posix_file_system::sync_gently(file& f) {
-  return detail::sync_and_rest(*this, f);
+  return detail::sync_and_pause(*this, f);
 }
 
 }  // namespace confman

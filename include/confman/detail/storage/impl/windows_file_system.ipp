@@ -86,7 +86,7 @@ inline failure failed(const char* operation, const std::string& path, DWORD erro
 
 // Waits for a free handle if this thread has a descriptor_timeout.
 template <class Open>
-failure open_patiently(const char* operation, const std::string& path, Open&& attempt) {
+failure open_with_retry(const char* operation, const std::string& path, Open&& attempt) {
   for (;;) {
     const DWORD error = attempt();
     if (error == 0) return {};
@@ -186,7 +186,7 @@ CONFMAN_DECL result<std::vector<std::string>> windows_file_system::list_director
   if (!place) return place.error();
   std::vector<std::wstring> found;
   const auto list = [&] { return found.clear(), calls::list(*place, found); };
-  if (failure f = calls::open_patiently("list directory", path, list)) return f;
+  if (failure f = calls::open_with_retry("list directory", path, list)) return f;
   std::vector<std::string> names;
   for (const std::wstring& name : found)
     if (!name.starts_with(calls::removed_prefix)) names.push_back(detail::from_utf16(name));
@@ -202,7 +202,7 @@ CONFMAN_DECL failure windows_file_system::sync_directory(const std::string& path
       if (!place) return {place.error()};
       // A flush needs the right to write.
       const auto open = [&] { return calls::open_directory(opened, *place, FILE_ADD_FILE); };
-      if (failure f = calls::open_patiently("open directory", path, open)) return {f};
+      if (failure f = calls::open_with_retry("open directory", path, open)) return {f};
     }
     const DWORD error = calls::error_unless(::FlushFileBuffers(held ? held->handle_ : opened.get()));
     if (error == 0) return {};
@@ -229,7 +229,7 @@ CONFMAN_DECL result<windows_file_system::file> windows_file_system::open_file(co
     const DWORD error = attempt();
     return mode == open_mode::existing && calls::no_writing(error) ? attempt(GENERIC_READ) : error;
   };
-  if (failure f = calls::open_patiently("open", path, open)) return f;
+  if (failure f = calls::open_with_retry("open", path, open)) return f;
   return file(opened.release(), path);
 }
 
@@ -269,14 +269,14 @@ CONFMAN_DECL result<windows_file_system::file> windows_file_system::lock(const s
   const auto open_directory = [&] {
     return calls::open_directory(opened, above, FILE_ADD_FILE | FILE_READ_ATTRIBUTES, calls::keep_name);
   };
-  if (failure f = calls::open_patiently("open directory", parent, open_directory)) return f;
+  if (failure f = calls::open_with_retry("open directory", parent, open_directory)) return f;
   const auto directory = std::make_shared<file>(opened.release(), parent);
   directory->place_ = calls::final_path(directory->handle_, above);
   const auto open = [&] {
     return calls::open(opened, calls::inside(directory->place_, whole->substr(slash + 1)),
                        GENERIC_READ | GENERIC_WRITE, calls::keep_name, OPEN_ALWAYS, FILE_ATTRIBUTE_NORMAL);
   };
-  if (failure f = calls::open_patiently("open", path, open)) return f;
+  if (failure f = calls::open_with_retry("open", path, open)) return f;
   file taken(opened.release(), detail::absolute_path(path));  // the working directory may change
   const auto take = [&taken] {
     OVERLAPPED at = calls::byte_of_a_lock();
@@ -398,7 +398,7 @@ CONFMAN_DECL failure windows_file_system::sync(file& f) {
 }
 
 CONFMAN_DECL failure windows_file_system::sync_gently(file& f) {
-  return detail::sync_and_rest(*this, f);
+  return detail::sync_and_pause(*this, f);
 }
 
 }  // namespace confman

@@ -117,13 +117,13 @@ CONFMAN_DECL void tcp_acceptor::arrive(loose_socket socket) {
   a->from = remote_address(a->socket);
   a->place = all_.insert(all_.end(), a);
   read_first(a);
-  if (all_.size() - waiting_.size() - shaking_.size() > max_silent_) {
+  if (all_.size() - waiting_.size() - handshaking_.size() > max_silent_) {
     const arrival_ptr oldest = *std::find_if(all_.begin(), all_.end(), [this](const arrival_ptr& one) {
       return std::count(waiting_.begin(), waiting_.end(), one) +
-                 std::count(shaking_.begin(), shaking_.end(), one) ==
+                 std::count(handshaking_.begin(), handshaking_.end(), one) ==
              0;
     });
-    crowd_out(oldest, std::to_string(max_silent_) + " open connections have not identified themselves");
+    evict(oldest, std::to_string(max_silent_) + " open connections have not identified themselves");
   }
   watch_deadlines();
 }
@@ -172,7 +172,7 @@ CONFMAN_DECL void tcp_acceptor::sort(const arrival_ptr& a) {
 
 // --- turns ---
 
-CONFMAN_DECL std::map<asio::ip::address, std::size_t> tcp_acceptor::crowds(
+CONFMAN_DECL std::map<asio::ip::address, std::size_t> tcp_acceptor::count_by_address(
     const std::vector<arrival_ptr>& all) {
   std::map<asio::ip::address, std::size_t> count;
   for (const arrival_ptr& a : all) ++count[a->from];
@@ -180,16 +180,16 @@ CONFMAN_DECL std::map<asio::ip::address, std::size_t> tcp_acceptor::crowds(
 }
 
 // Returns the newest connection of the address with the fewest. In a flood, older ones have been abandoned.
-CONFMAN_DECL tcp_acceptor::arrival_ptr tcp_acceptor::most_modest(const std::vector<arrival_ptr>& among) {
-  auto count = crowds(among);
+CONFMAN_DECL tcp_acceptor::arrival_ptr tcp_acceptor::next_to_admit(const std::vector<arrival_ptr>& among) {
+  auto count = count_by_address(among);
   return *std::min_element(among.rbegin(), among.rend(), [&](const arrival_ptr& a, const arrival_ptr& b) {
     return count[a->from] < count[b->from];
   });
 }
 
 // Returns the oldest connection of the address with the most.
-CONFMAN_DECL tcp_acceptor::arrival_ptr tcp_acceptor::most_pressing(const std::vector<arrival_ptr>& among) {
-  auto count = crowds(among);
+CONFMAN_DECL tcp_acceptor::arrival_ptr tcp_acceptor::next_to_evict(const std::vector<arrival_ptr>& among) {
+  auto count = count_by_address(among);
   return *std::max_element(among.begin(), among.end(), [&](const arrival_ptr& a, const arrival_ptr& b) {
     return count[a->from] < count[b->from];
   });
@@ -198,7 +198,7 @@ CONFMAN_DECL tcp_acceptor::arrival_ptr tcp_acceptor::most_pressing(const std::ve
 CONFMAN_DECL void tcp_acceptor::wait_for_turn(const arrival_ptr& a) {
   waiting_.push_back(a);
   if (waiting_.size() > max_waiting_for_turn)
-    crowd_out(most_pressing(waiting_), "new connections are arriving too fast");
+    evict(next_to_evict(waiting_), "new connections are arriving too fast");
   if (!turn_armed_) give_turns();
 }
 
@@ -209,12 +209,12 @@ CONFMAN_DECL void tcp_acceptor::give_turns() {
   while (!waiting_.empty()) {
     const clock::time_point now = clock::now();
     if (paid_until_ > now + burst) return give_turns_at(paid_until_ - burst);
-    const arrival_ptr next = most_modest(waiting_);
+    const arrival_ptr next = next_to_admit(waiting_);
     const bool tls = begins_tls(next->first());
-    if (tls && shaking_.size() >= options.max_handshakes) {
-      const arrival_ptr slow = most_pressing(shaking_);
+    if (tls && handshaking_.size() >= options.max_handshakes) {
+      const arrival_ptr slow = next_to_evict(handshaking_);
       if (now - slow->since < options.hello_timeout / 4) return give_turns_at(now + pause);
-      crowd_out(slow, std::to_string(shaking_.size()) + " TLS handshakes are under way, which is the limit");
+      evict(slow, std::to_string(handshaking_.size()) + " TLS handshakes are under way, which is the limit");
     }
     paid_until_ = std::max(paid_until_, now) + (tls ? pause : pause / plain_turns_per_handshake);
     if (!tls) {
@@ -222,7 +222,7 @@ CONFMAN_DECL void tcp_acceptor::give_turns() {
       continue;
     }
     std::erase(waiting_, next);
-    shaking_.push_back(next);
+    handshaking_.push_back(next);
     open(next);
   }
 }
@@ -250,7 +250,7 @@ CONFMAN_DECL void tcp_acceptor::open(const arrival_ptr& a) {
 
 CONFMAN_DECL void tcp_acceptor::hand_over(const arrival_ptr& a) {
   if (context_->handed_over >= context_->options.max_incoming)
-    return crowd_out(a, "too many earlier connections are still waiting to be handled");
+    return evict(a, "too many earlier connections are still waiting to be handled");
   if (a->wire->move_on()) return drop(a);
   forget(a);
   ++context_->handed_over;
@@ -267,7 +267,7 @@ CONFMAN_DECL void tcp_acceptor::hand_over(const arrival_ptr& a) {
 }
 
 CONFMAN_DECL void tcp_acceptor::refuse(const arrival_ptr& a, const failure& why) {
-  std::erase(shaking_, a);
+  std::erase(handshaking_, a);
   context_->count_refusal(why.code);
   const failure told(why.code, "node " + std::to_string(context_->options.self.value()) +
                                    " refused a connection from " + a->from.to_string() + ": " + why.what);
@@ -281,7 +281,7 @@ CONFMAN_DECL void tcp_acceptor::refuse(const arrival_ptr& a, const failure& why)
   a->wire->async_finish([self = shared_from_this(), a](std::error_code) { self->drop(a); });
 }
 
-CONFMAN_DECL void tcp_acceptor::crowd_out(const arrival_ptr& a, const std::string& because) {
+CONFMAN_DECL void tcp_acceptor::evict(const arrival_ptr& a, const std::string& because) {
   context_->count_refusal(errc::busy);
   report({errc::busy, "closed a connection from " + a->from.to_string() + ": " + because +
                           "; is something other than a member or a client connecting?"});
@@ -291,7 +291,7 @@ CONFMAN_DECL void tcp_acceptor::crowd_out(const arrival_ptr& a, const std::strin
 CONFMAN_DECL void tcp_acceptor::forget(const arrival_ptr& a) {
   a->gone = true;
   std::erase(waiting_, a);
-  std::erase(shaking_, a);
+  std::erase(handshaking_, a);
   all_.erase(a->place);
 }
 

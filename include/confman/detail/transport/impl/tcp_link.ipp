@@ -25,7 +25,7 @@ inline constexpr std::chrono::milliseconds watch_pause{50};
 CONFMAN_DECL tcp_link::tcp_link(std::shared_ptr<tcp_context> context, node_id peer, peer_addresses addresses)
     : context_(std::move(context)),
       peer_(peer),
-      figures_(context_->counters->add_peer(peer)),
+      metrics_(context_->counters->add_peer(peer)),
       addresses_(std::move(addresses)),
       timer_(context_->executor),
       watch_timer_(context_->executor),
@@ -196,7 +196,7 @@ CONFMAN_DECL void tcp_link::on_up(const connection_ptr& c) {
   connection_ = c;
   guest_ = c->welcome.guest;
   ++context_->counters->members;
-  figures_->connected = !guest_;
+  metrics_->connected = !guest_;
   answered_ = c->address;
   answered_there_ = c->endpoint;
   last_write_ = c->up_since;
@@ -311,7 +311,7 @@ CONFMAN_DECL void tcp_link::on_written(const connection_ptr& c, std::error_code 
   if (error) return fail({error, "can't send to " + name() + ": " + c->wire.explain(error).what});
   c->writing = false;
   for (const auto& batch : c->in_flight)
-    if (batch) figures_->sent_bytes.fetch_add(batch->bytes.size(), std::memory_order_relaxed);
+    if (batch) metrics_->sent_bytes.fetch_add(batch->bytes.size(), std::memory_order_relaxed);
   queue_.give_back(std::move(c->in_flight));
   flush();
 }
@@ -344,7 +344,7 @@ CONFMAN_DECL void tcp_link::drop_connection() {
   if (const connection_ptr c = std::exchange(connection_, nullptr)) {
     c->close();
     --context_->counters->members;
-    figures_->connected = false;
+    metrics_->connected = false;
   }
   queue_.clear();
 }
