@@ -67,7 +67,7 @@ class transaction_reader {
 // Why these bytes are no transaction that can be applied; nullptr if they are one.
 [[nodiscard]] CONFMAN_DECL const char* wrong_transaction(std::string_view bytes) noexcept;
 
-// A directory is a key that ends in '/': "/billing" would mean "/billing2/x" as well.
+// A folder key ends in '/', because "/billing" would match "/billing2/x" as well.
 [[nodiscard]] inline bool is_folder_key(std::string_view key) noexcept {
   return is_valid_key(key) && key.back() == '/';
 }
