@@ -6,10 +6,8 @@
 #include "confman/detail/core/random.hpp"
 
 namespace confman::sim::detail {
-using namespace confman::detail;
-}
 
-namespace confman::sim::detail {
+using namespace confman::detail;
 
 // A seeded source of decisions. Two dice with the same seed decide alike, for ever and on every machine.
 // Draw at most once among the arguments of a call or the operands of a sum: each compiler evaluates those in

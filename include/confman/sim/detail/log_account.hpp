@@ -12,10 +12,8 @@
 #include "confman/detail/storage/log_format.hpp"
 
 namespace confman::sim::detail {
-using namespace confman::detail;
-}
 
-namespace confman::sim::detail {
+using namespace confman::detail;
 
 // Knows the log's format and rules (docs/format/log.md), but nothing of what the log does: it sees the
 // batches that the log is given and when they were synced. O(1) amortised.

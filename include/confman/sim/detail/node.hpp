@@ -172,8 +172,6 @@ class node final : private group_owner {
   [[nodiscard]] bool forgetful() const noexcept { return forgetful_; }
   // ... and was told so by a leader: it stops as often as it is started, until somebody replaces its disk.
   [[nodiscard]] bool stopped_for_loss() const noexcept { return forgetful_ && loss_noticed_; }
-  // How often its disk was replaced.
-  [[nodiscard]] std::uint32_t wipes() const noexcept { return wipes_; }
   // Why it has given up since some disks were put back, if it did.
   [[nodiscard]] std::error_code said() const noexcept { return said_; }
 

@@ -15,10 +15,8 @@
 #include "confman/sim/statistics.hpp"
 
 namespace confman::sim::detail {
-using namespace confman::detail;
-}
 
-namespace confman::sim::detail {
+using namespace confman::detail;
 
 // Knows what no node knows: what is on every platter, who voted for whom, what was ever committed. Every
 // check is O(1) per event or per entry. A broken promise throws sim::violation, which names the invariant (1

@@ -10,10 +10,8 @@
 #include "confman/api/map/limits.hpp"
 
 namespace confman::sim::detail {
-using namespace confman::detail;
-}
 
-namespace confman::sim::detail {
+using namespace confman::detail;
 
 // The map keeps tables that are fast, small and part of its snapshots; this keeps two maps. It is fed with
 // the commands in the order of the log.

@@ -11,10 +11,8 @@
 #include "confman/sim/detail/trace.hpp"
 
 namespace confman::sim::detail {
-using namespace confman::detail;
-}
 
-namespace confman::sim::detail {
+using namespace confman::detail;
 
 // One process's account of the pieces that it reads for others. A limit that is broken throws sim::violation.
 class transfer_check {

@@ -12,10 +12,8 @@
 #include "confman/api/map/limits.hpp"
 
 namespace confman::sim::detail {
-using namespace confman::detail;
-}
 
-namespace confman::sim::detail {
+using namespace confman::detail;
 
 // Fed with the commands in the order of the log; `now` is log time.
 class upload_model {
