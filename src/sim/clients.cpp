@@ -177,7 +177,7 @@ void world::issue_write(std::uint32_t who, node& at, call_kind kind, std::uint32
   client& c = clients_[who];
   const bool in_session = clients_[who].own.chance(shared_.plan.sessions);
   if (in_session && c.session == 0) kind = call_kind::open_session;
-  if (in_session && c.session != 0 && c.own.chance(60)) kind = call_kind::upkeep;
+  if (in_session && c.session != 0 && c.own.chance(60)) kind = call_kind::session_control;
   const history::call_id id = calls.begin(at.id(), kind, key);
   if (kind == call_kind::open_session) {
     command_view open;
@@ -187,16 +187,16 @@ void world::issue_write(std::uint32_t who, node& at, call_kind kind, std::uint32
     open.author = at.id();
     return submit_write(who, at, kind, id, {id, 0, 0, encode(open), 0});
   }
-  if (kind == call_kind::upkeep) {
-    command_view upkeep;
+  if (kind == call_kind::session_control) {
+    command_view session_control;
     // In half of the worlds none is closed: some must live until they are full.
     const bool closes = id % 4 == 0 && shared_.plan.seed % 2 == 0;
-    upkeep.kind = closes ? command_kind::session_close : command_kind::session_keep_alive;
-    upkeep.session = c.session;
-    upkeep.acknowledged = c.waiting.empty() ? c.sequence + 1 : c.waiting.front();
-    upkeep.timestamp = calls.stamp(id, at.id());
-    upkeep.author = at.id();
-    return submit_write(who, at, kind, id, {id, 0, 0, encode(upkeep), 0});
+    session_control.kind = closes ? command_kind::session_close : command_kind::session_keep_alive;
+    session_control.session = c.session;
+    session_control.acknowledged = c.waiting.empty() ? c.sequence + 1 : c.waiting.front();
+    session_control.timestamp = calls.stamp(id, at.id());
+    session_control.author = at.id();
+    return submit_write(who, at, kind, id, {id, 0, 0, encode(session_control), 0});
   }
   const std::string name = history::key_name(key);
   const bool erases = kind == call_kind::erase || kind == call_kind::compare_erase;

@@ -105,8 +105,8 @@ void history::replay(node_id node, const entry& e, const apply_result& result) {
       sessions_.pass(command->author.value(), command->timestamp);
       uploads_.expire(index, sessions_.now());
     }
-    const bool upkeep = c.kind == call_kind::upkeep;
-    if (command->session != 0 && !upkeep && replay_session(*command, c, done, result))
+    const bool session_control = c.kind == call_kind::session_control;
+    if (command->session != 0 && !session_control && replay_session(*command, c, done, result))
       return applied_.push_back(done);
     if (c.applied != 0)
       trace_.fail(invariant::exactly_once, "write " + std::to_string(id) + " is applied at " +
@@ -123,7 +123,7 @@ void history::replay(node_id node, const entry& e, const apply_result& result) {
     c.applied = index;
     done.by = id;
     replay_command(*command, c, done);
-    if (command->session != 0 && !upkeep && done.code != errc::upload_expired)
+    if (command->session != 0 && !session_control && done.code != errc::upload_expired)
       sessions_.remember(command->session, command->sequence);
   } else if (e.type == entry_type::command) {
     done.code = errc::bad_command;
@@ -142,7 +142,7 @@ void history::replay(node_id node, const entry& e, const apply_result& result) {
 void history::replay_command(const command_view& command, call& c, effect& done) {
   const std::uint64_t index = done.at.index.value();
   if (c.kind == call_kind::application) return replay_application(command, done);
-  if (c.kind == call_kind::upkeep) {
+  if (c.kind == call_kind::session_control) {
     const bool closes = command.kind == command_kind::session_close;
     counts_.add(closes ? counted::sessions_closed : counted::sessions_kept_alive);
     const bool alive = closes ? sessions_.close(command.session)
@@ -312,7 +312,8 @@ void history::on_write(node_id node, call_id id, std::error_code code, const app
   if (!told && (code == errc::outcome_unknown || code == errc::timed_out || code == errc::storage_failed ||
                 code == errc::log_diverged || code == errc::session_expired || code == errc::upload_expired ||
                 c.sent_again != 0)) {
-    if (code == errc::session_expired && c.applied != 0 && c.sent_again == 0 && c.kind != call_kind::upkeep)
+    if (code == errc::session_expired && c.applied != 0 && c.sent_again == 0 &&
+        c.kind != call_kind::session_control)
       trace_.fail(invariant::exactly_once, "write " + std::to_string(id) + " was applied at " +
                                                std::to_string(c.applied) +
                                                " and is answered that its session had expired");

@@ -72,7 +72,7 @@ struct lock_users::user {
   const unsigned number;
   dice own{0};
   node* at = nullptr;                  // null: no process
-  std::shared_ptr<lease_state> claim;  // null: no session
+  std::shared_ptr<lease_state> lease;  // null: no session
   lease_holder holder = lease_holder::application;
   std::unique_ptr<request> asked;
   std::uint64_t places = 0;  // that it has asked for
@@ -85,11 +85,11 @@ struct lock_users::user {
 
   // All that ends with its session.
   void forget() {
-    claim.reset();
+    lease.reset();
     place.clear();
     fence = 0;
   }
-  [[nodiscard]] bool believes() const { return at && claim && claim->until() > at->boot_time(); }
+  [[nodiscard]] bool believes() const { return at && lease && lease->until() > at->boot_time(); }
 };
 
 // One at a time for each user.
@@ -175,7 +175,7 @@ node* lock_users::pick(user& u) const {
   return nullptr;
 }
 
-node* lock_users::turn(std::uint32_t who, bool rests) {
+node* lock_users::turn(std::uint32_t who, bool hold_only) {
   user& u = *all_[who];
   const micros shortest = world_.plan.tick * world_.plan.election_ticks;
   world_.time.schedule(1 + u.own.below(shortest), {event_kind::locker, 0, 0, who});
@@ -184,7 +184,7 @@ node* lock_users::turn(std::uint32_t who, bool rests) {
     account_.on_write(late_[which].lock, late_[which].fence, false);
     late_.erase(late_.begin() + static_cast<std::ptrdiff_t>(which));
   }
-  if (world_.judge.retired() || u.done || (rests && !last_round_)) return nullptr;
+  if (world_.judge.retired() || u.done || (hold_only && !last_round_)) return nullptr;
   if (!u.at) u.at = pick(u);
   if (!u.at || u.at->paused() || u.at->dead() || u.asked->waits()) return nullptr;
   node& at = *u.at;
@@ -193,17 +193,17 @@ node* lock_users::turn(std::uint32_t who, bool rests) {
 }
 
 void lock_users::act(user& u) {
-  if (last_round_ && !std::exchange(u.anew, true) && u.claim) return close(u);
-  if (!u.claim) return open(u);
-  if (!u.claim->holds(u.at->boot_time())) {
+  if (last_round_ && !std::exchange(u.anew, true) && u.lease) return close(u);
+  if (!u.lease) return open(u);
+  if (!u.lease->holds(u.at->boot_time())) {
     if (std::exchange(u.fence, 0) != 0) world_.counts.add(counted::locks_lost);
     // Who doesn't look at the clock is refused by the cluster, at the latest when the session has ended.
-    return u.own.chance(300) ? stand_in_line(u) : close(u);
+    return u.own.chance(300) ? enqueue(u) : close(u);
   }
   const queue line = look(u);
   if (!line.stray.empty()) return change(u, line.stray, false);
   if (u.fence != 0) return work(u);
-  if (u.place.empty()) return stand_in_line(u);
+  if (u.place.empty()) return enqueue(u);
   wait(u, line);
 }
 
@@ -211,21 +211,21 @@ void lock_users::open(user& u) {
   const micros shortest = world_.plan.tick * world_.plan.election_ticks;
   const std::uint64_t time_to_live = shortest * u.own.skewed(least_timeouts, most_timeouts) / 1000;
   u.holder = u.own.chance(500) ? lease_holder::client : lease_holder::application;
-  u.claim = std::make_shared<lease_state>(std::chrono::milliseconds(time_to_live), u.holder);
-  u.asked->live = u.claim;
+  u.lease = std::make_shared<lease_state>(std::chrono::milliseconds(time_to_live), u.holder);
+  u.asked->live = u.lease;
   const std::string who = confman::detail::pack_numbers(
       {u.at->core().options().incarnation.value(), detail::simulated_cluster.value()});
   command_view command;
   command.kind = command_kind::live_open;
   command.value = who;
-  command.time_to_live_ms = u.claim->marked_ms();
+  command.time_to_live_ms = u.lease->marked_ms();
   submit(u, world_.clients.begin(u.at->id(), call_kind::live, 0), command);
 }
 
-void lock_users::stand_in_line(user& u) {
+void lock_users::enqueue(user& u) {
   u.lock =
       last_round_ ? u.number % lock_account::locks : static_cast<unsigned>(u.own.below(lock_account::locks));
-  u.place = std::string(all_locks) + std::to_string(u.lock) + "/" + std::to_string(u.claim->id()) + "-" +
+  u.place = std::string(all_locks) + std::to_string(u.lock) + "/" + std::to_string(u.lease->id()) + "-" +
             std::to_string(++u.places);
   u.turns = u.own.skewed(5, 100);
   change(u, u.place, true);
@@ -241,7 +241,7 @@ lock_users::queue lock_users::look(const user& u) const {
   if (const record* const place = map.find(u.place)) line.mine = place->create_revision();
   map.for_each_prefix(all_locks, [&](const record& r) {
     account_.on_owned(u.at->id(), r.key(), u.at->map().live().find(r.owner()) != nullptr);
-    if (r.owner() == u.claim->id() && r.key() != u.place) line.stray = r.key();
+    if (r.owner() == u.lease->id() && r.key() != u.place) line.stray = r.key();
     if (r.key().starts_with(of_lock) && r.create_revision() < std::min(first, line.mine)) {
       first = r.create_revision();
       line.before = r.owner();
@@ -258,7 +258,7 @@ void lock_users::wait(user& u, const queue& line) {
     return;
   }
   if (line.before == 0) {
-    u.fence = u.claim->fence_base() + line.mine;
+    u.fence = u.lease->fence_base() + line.mine;
     u.turns = u.own.skewed(1, 60);
     return account_.on_granted(u.at->id(), u.lock, u.fence);
   }
@@ -292,7 +292,7 @@ void lock_users::work(user& u) {
 // As the last handle does when it goes.
 void lock_users::close(user& u) const {
   node& at = *u.at;
-  u.claim->give_up();
+  u.lease->give_up();
   if (last_round_ || u.own.chance(300)) u.at = nullptr;  // it goes on elsewhere
   u.forget();
   at.look_up();
@@ -303,7 +303,7 @@ void lock_users::change(user& u, const std::string& key, bool puts) {
   const history::call_id number = world_.clients.begin(u.at->id(), call_kind::live, 0);
   const std::string value = world_.clients.value_of(number);
   std::string items;
-  confman::detail::append_item(items, {item_kind::owner, {}, {}, u.claim->id()});
+  confman::detail::append_item(items, {item_kind::owner, {}, {}, u.lease->id()});
   if (puts)
     confman::detail::append_item(items, {item_kind::put, key, value, 0});
   else
@@ -337,11 +337,11 @@ void lock_users::crashed(const node& n) {
     if (u->at != &n) continue;
     if (u->holder == lease_holder::client && u->fence != 0 && u->believes()) {
       // The client's clock is as slow as it may be.
-      const confman::detail::boot_time lease =
-          live_options{.drift = world_.plan.drift}.shortest(u->claim->until() - n.boot_time());
+      const confman::detail::boot_time remaining =
+          live_options{.drift = world_.plan.drift}.shortest(u->lease->until() - n.boot_time());
       leases_.push_back(
-          {n.id(), u->claim->id(), u->lock, u->fence,
-           world_.time.now() + static_cast<micros>(lease.count()) / (1000 - world_.plan.drift)});
+          {n.id(), u->lease->id(), u->lock, u->fence,
+           world_.time.now() + static_cast<micros>(remaining.count()) / (1000 - world_.plan.drift)});
     }
     u->asked->lose();
     u->at = nullptr;
@@ -359,7 +359,7 @@ void lock_users::check() {
   }
   for (const auto& u : all_) {
     if (!u->believes()) continue;
-    account_.on_belief(u->at->id(), u->claim->id(), world_.clients.is_live(u->claim->id()));
+    account_.on_belief(u->at->id(), u->lease->id(), world_.clients.is_live(u->lease->id()));
     if (u->fence != 0) account_.on_holder(u->at->id(), u->lock, u->fence);
   }
 }
@@ -371,7 +371,7 @@ bool lock_users::is_over() const {
 }
 
 // A leader waits for the longest time to live, stretched by what clocks may be off, and its own are slow.
-micros lock_users::patience() const {
+micros lock_users::last_round_timeout() const {
   const micros longest = most_timeouts * world_.plan.tick * world_.plan.election_ticks;
   const micros fast = 1000 + world_.plan.drift, slow = 1000 - world_.plan.drift;
   return longest * fast / slow * fast / 1000 + (20 + 5 * all_.size()) * world_.plan.election_timeout();
@@ -382,9 +382,9 @@ void lock_users::fail_last_round() const {
     if (!u->done)
       world_.log.fail(invariant::locks, "lock " + std::to_string(u->number % lock_account::locks) +
                                             " can't be had again within " +
-                                            std::to_string(patience() / 1000) + " ms");
+                                            std::to_string(last_round_timeout() / 1000) + " ms");
   world_.log.fail(invariant::live_sessions, "live sessions that nobody wants are there after " +
-                                                std::to_string(patience() / 1000) + " ms");
+                                                std::to_string(last_round_timeout() / 1000) + " ms");
 }
 
 }  // namespace confman::sim::detail

@@ -185,14 +185,14 @@ void world::check_priorities() {
                     priority(*l, n->id()) > priority(*l, l->id());
            });
   };
-  const micros patience =
+  const micros timeout =
       2 * shared_.plan.tick * shared_.plan.priority_check_ticks + 10 * shared_.plan.election_timeout();
-  if (!run_until(shared_.time.now() + 2 * patience, best_leads))
+  if (!run_until(shared_.time.now() + 2 * timeout, best_leads))
     shared_.log.fail(invariant::liveness, "no voter of the highest priority comes to lead within " +
-                                              std::to_string(2 * patience / 1000) + " ms" + describe_nodes());
+                                              std::to_string(2 * timeout / 1000) + " ms" + describe_nodes());
   const node_id before = leader()->id();
   const log_index members_at = leader()->core().members_at();
-  run_until(shared_.time.now() + patience, [] { return false; });
+  run_until(shared_.time.now() + timeout, [] { return false; });
   const node* now = leader();
   if (now && (now->id() == before || now->core().members_at() != members_at ||
               priority(*now, now->id()) > priority(*now, before)))

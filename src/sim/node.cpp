@@ -415,12 +415,12 @@ void node::send(message&& m) {
 
 // Every node that speaks to this one says at which address it is.
 void node::hear(node_id from) {
-  address_book& book = world_.addresses;
-  if (!book.used()) return;
-  book.hear(id_, from);
+  address_table& addresses = world_.addresses;
+  if (!addresses.used()) return;
+  addresses.hear(id_, from);
   const member* known = core().members().find_member(from);
-  if (!known || known->address == book.of(from)) return;
-  group_->heard_at(from, book.of(from));
+  if (!known || known->address == addresses.of(from)) return;
+  group_->heard_at(from, addresses.of(from));
 }
 
 void node::write(write_batch&& batch) {

@@ -4,7 +4,7 @@
 
 namespace confman::sim::detail::partitions {
 
-static std::string directory_of(const std::string& key) {
+static std::string prefix_of(const std::string& key) {
   return key.substr(0, key.rfind('/') + 1);
 }
 
@@ -46,7 +46,7 @@ host_clients::operation::operation(host_clients& all, client& by, machine& on, c
   } else if (what.kind == route_kind::get_many) {
     request.keys = what.keys;
   } else if (what.kind != route_kind::barrier) {
-    key_ = what.kind == route_kind::list ? directory_of(what.keys[0]) : what.keys[0];
+    key_ = what.kind == route_kind::list ? prefix_of(what.keys[0]) : what.keys[0];
   }
   request.key = key_;
   request.value = value_;
@@ -55,8 +55,8 @@ host_clients::operation::operation(host_clients& all, client& by, machine& on, c
 host_clients::host_clients(stage& on, machines& hosts, std::function<bool(const machine&)> usable)
     : stage_(on), hosts_(hosts), usable_(std::move(usable)), dice_(dice(on.p.seed).fork(3)) {
   for (std::uint64_t id = 1; id <= on.p.clients; ++id) clients_.emplace_back().id = id;
-  for (const std::string directory : {"/a/", "/b/", "/c/", "/{together}/"})
-    families_.push_back({directory + "x", directory + "y", directory + "z"});
+  for (const std::string prefix : {"/a/", "/b/", "/c/", "/{together}/"})
+    families_.push_back({prefix + "x", prefix + "y", prefix + "z"});
   for (std::uint64_t i = dice_.between(3, 8); i != 0; --i)
     accounts_.insert(accounts_.begin(), std::string(bank_prefix) + std::to_string(i));
 }
@@ -176,7 +176,7 @@ call host_clients::draw_transaction(client& c, std::size_t family) {
   const std::vector<std::string>& keys = families_[family];
   for (std::size_t b = 0, branches = dice_.pick<std::size_t>(1, 1, 2); b < branches; ++b) {
     call_branch& branch = commit.branches.emplace_back();
-    if (dice_.chance(100)) branch.edits.push_back({directory_of(keys[0])});
+    if (dice_.chance(100)) branch.edits.push_back({prefix_of(keys[0])});
     for (const std::string& key : keys) {
       if (dice_.chance(250)) branch.expected.push_back(c.known.try_emplace(key, seen_key{key}).first->second);
       if (dice_.chance(600))

@@ -76,7 +76,7 @@ class host_world {
       balanced_ = true;
       settle();
     }
-    strike_resting_cluster();
+    strike_quiesced_cluster();
     clients_.use_all_keys();
     settle();
     stay_quiesced();
@@ -185,14 +185,14 @@ class host_world {
     for (int waited = 0, good = 0; good < 3; ++waited) {
       stage_.pass(p_.timeout());
       const std::optional<invariant_violation> wrong = look(down);
-      if (wrong && waited >= patience) throw invariant_violation(*wrong);
+      if (wrong && waited >= max_settle_timeouts) throw invariant_violation(*wrong);
       good = wrong ? 0 : good + 1;
     }
     stage_.say("all is settled");
   }
 
   // All groups rest when a host ends. The others go on without it, and it catches up without being asked to.
-  void strike_resting_cluster() {
+  void strike_quiesced_cluster() {
     machine& victim = hosts_[dice_.below(hosts_.size())];
     if (!operator_.stays(victim)) return;
     const auto replicas = victim.portray().replicas;
@@ -238,7 +238,7 @@ class host_world {
     throw invariant_violation(promise::rest, "idle hosts go on working for their groups");
   }
 
-  static constexpr int patience = 100;  // election timeouts
+  static constexpr int max_settle_timeouts = 100;  // election timeouts
 
   stage stage_;
   const plan& p_;

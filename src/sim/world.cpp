@@ -445,7 +445,7 @@ void world::wait_for_convergence() {
 void world::check_locks() {
   if (shared_.plan.lockers == 0 || applications_.used()) return;
   lock_users_.begin_last_round();
-  const micros end = shared_.time.now() + lock_users_.patience();
+  const micros end = shared_.time.now() + lock_users_.last_round_timeout();
   if (!run_until(end, [this] { return lock_users_.is_over(); })) lock_users_.fail_last_round();
 }
 

@@ -1,5 +1,5 @@
 // Who reaches whom when members move, and what becomes of a cluster in which some do.
-#include "confman/sim/detail/address_book.hpp"
+#include "confman/sim/detail/address_table.hpp"
 
 #include <doctest/doctest.h>
 
@@ -24,39 +24,39 @@ scenario moving() {
 }  // namespace
 
 TEST_CASE("who has moved is reached by who heard of it: by options, by itself, or by the log") {
-  address_book book(moving());
-  CHECK(book.reaches(one, two));
-  book.move(two);
-  book.move(one);
-  CHECK_FALSE(book.reaches(one, two));
-  CHECK_FALSE(book.reaches(two, one));
-  CHECK(book.reaches(one, three));  // which has not moved
+  address_table addresses(moving());
+  CHECK(addresses.reaches(one, two));
+  addresses.move(two);
+  addresses.move(one);
+  CHECK_FALSE(addresses.reaches(one, two));
+  CHECK_FALSE(addresses.reaches(two, one));
+  CHECK(addresses.reaches(one, three));  // which has not moved
   SUBCASE("options that are as they were don't help") {
-    book.configure(one, false);
-    CHECK_FALSE(book.reaches(one, two));
+    addresses.configure(one, false);
+    CHECK_FALSE(addresses.reaches(one, two));
     return;
   }
   SUBCASE("options that are right do, in both directions") {
-    book.configure(one, true);
+    addresses.configure(one, true);
   }
   SUBCASE("it has spoken") {
-    book.hear(two, one);
+    addresses.hear(two, one);
   }
   SUBCASE("the log says so") {
     confman::configuration members;
-    members.incoming = {{one, {}, book.of(one)}, {two, {}, book.of(two)}};
-    book.follow_log(two, members);
+    members.incoming = {{one, {}, addresses.of(one)}, {two, {}, addresses.of(two)}};
+    addresses.follow_log(two, members);
   }
-  CHECK(book.reaches(one, two));
-  CHECK(book.reaches(two, one));
+  CHECK(addresses.reaches(one, two));
+  CHECK(addresses.reaches(two, one));
 }
 
 TEST_CASE("a world in which nobody moves has no addresses") {
-  address_book book{scenario()};
-  book.move(two);
-  CHECK(book.reaches(one, two));
-  CHECK(book.of(two).empty());
-  CHECK(book.mistyped(two).empty());
+  address_table addresses{scenario()};
+  addresses.move(two);
+  CHECK(addresses.reaches(one, two));
+  CHECK(addresses.of(two).empty());
+  CHECK(addresses.mistyped(two).empty());
 }
 
 TEST_CASE("all members come back at other addresses, and go on") {

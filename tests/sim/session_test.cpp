@@ -234,7 +234,7 @@ TEST_CASE("a session that lives on after it was closed is found (11)") {
   close.kind = confman::detail::command_kind::session_close;
   close.session = s.session;
   close.author = one;
-  close.timestamp = s.calls.stamp(s.calls.begin(one, call_kind::upkeep, 0), one);
+  close.timestamp = s.calls.stamp(s.calls.begin(one, call_kind::session_control, 0), one);
   const confman::entry closing = s.entry_of(close);
   REQUIRE_FALSE(s.refuses(closing, s.map.apply(closing)));
   const confman::entry e = s.write(0);

@@ -80,9 +80,9 @@ class transport_witness {
 
   // Waits until ready(*this), at most for `patience`. Returns whether it is.
   template <class Ready>
-  [[nodiscard]] bool wait(std::chrono::milliseconds patience, Ready ready) {
+  [[nodiscard]] bool wait(std::chrono::milliseconds timeout, Ready ready) {
     std::unique_lock lock(mutex_);
-    return changed_.wait_for(lock, patience, [&] { return ready(*this); });
+    return changed_.wait_for(lock, timeout, [&] { return ready(*this); });
   }
 
   // What look(*this) returns, while nothing changes.

@@ -34,8 +34,8 @@ enum class call_kind : std::uint8_t {
   exchange,
   compare_erase,
   open_session,
-  piece,   // of a large value
-  upkeep,  // a session is kept alive, or closed
+  piece,            // of a large value
+  session_control,  // a session is kept alive, or closed
   transaction,
   application,
   read_linearizable,

@@ -62,7 +62,7 @@ class lock_users {
   void start();
   // event_kind::locker: one of them does something. `rests`: they only keep what they have. Returns the node
   // that was asked for something; null: none.
-  node* turn(std::uint32_t who, bool rests);
+  node* turn(std::uint32_t who, bool hold_only);
   // A process of the node is about to end.
   void crashed(const node& n);
   // After each event: who believes in what?
@@ -72,7 +72,7 @@ class lock_users {
   void begin_last_round() noexcept { last_round_ = true; }
   [[nodiscard]] bool is_over() const;
   // How long that may take.
-  [[nodiscard]] micros patience() const;
+  [[nodiscard]] micros last_round_timeout() const;
   // Why it has taken longer. Throws violation.
   [[noreturn]] void fail_last_round() const;
 
@@ -84,7 +84,7 @@ class lock_users {
   [[nodiscard]] node* pick(user& u) const;
   void act(user& u);
   void open(user& u);
-  void stand_in_line(user& u);
+  void enqueue(user& u);
   void wait(user& u, const queue& line);
   void work(user& u);
   void close(user& u) const;
@@ -98,11 +98,11 @@ class lock_users {
   lock_account account_{world_.log, world_.counts};
   std::vector<std::unique_ptr<user>> all_;
   // Writes to a resource that are still on their way, long after they were sent.
-  struct letter {
+  struct late_write {
     unsigned lock;
     std::uint64_t fence;
   };
-  std::vector<letter> late_;
+  std::vector<late_write> late_;
   // Clients that continue to hold a lock after the member that took it for them has ended.
   struct client_lease {
     node_id at;

@@ -15,7 +15,7 @@
 #include "confman/detail/disk/snapshot_worker.hpp"
 #include "confman/detail/group/group.hpp"
 #include "confman/detail/map/map_state.hpp"
-#include "confman/sim/detail/address_book.hpp"
+#include "confman/sim/detail/address_table.hpp"
 #include "confman/sim/detail/event.hpp"
 #include "confman/sim/detail/history.hpp"
 #include "confman/sim/detail/memory_check.hpp"
@@ -49,7 +49,7 @@ struct environment {
   network net;
   oracle judge;
   history clients;
-  address_book addresses;
+  address_table addresses;
 };
 
 // A process with its disk. The disk lives as long as the world; group, log and map live from start() to

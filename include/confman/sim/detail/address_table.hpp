@@ -14,9 +14,9 @@ namespace confman::sim::detail {
 // A member is reached where the log says that it is, where the options of the asking process say so, or where
 // it was heard from; and a member that can reach another one is reached by it as well, over the same
 // connection. In a world where nobody moves there are no addresses.
-class address_book {
+class address_table {
  public:
-  explicit address_book(const scenario& plan) : used_((plan.faults & fault::move) != 0) {}
+  explicit address_table(const scenario& plan) : used_((plan.faults & fault::move) != 0) {}
 
   [[nodiscard]] bool used() const noexcept { return used_; }
   // Where it is. Empty: there are no addresses.
