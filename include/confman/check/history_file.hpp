@@ -1,5 +1,5 @@
-// Reads and writes histories as JSON lines (docs/format/history.md). Needs RapidJSON: a confman::check built
-// without it has none of these functions, and with headers alone this one doesn't compile.
+// Reads and writes histories as JSON lines (docs/format/history.md). These functions need RapidJSON. Without
+// it, the confman::check library omits them, and this header does not compile in header-only mode.
 #pragma once
 
 #include <iosfwd>
@@ -12,15 +12,15 @@
 
 namespace confman::check {
 
-// One line, without its end. A failure (std::errc::bad_message) says what is wrong with it and what to do;
-// members that the format doesn't know are ignored.
+// Parses one line, given without its newline, and ignores unknown JSON members. Fails with
+// std::errc::bad_message and a message that explains how to correct the line.
 [[nodiscard]] CONFMAN_DECL result<operation> read_operation(std::string_view line);
 
-// Every line of a stream; empty lines are skipped. The operations carry their line numbers plus `first_line`,
-// a failure names that of its line. Errors: as read_operation(); std::errc::io_error.
+// Parses every line of `in` that is not blank. Lines are numbered from `first_line` + 1, in operation::line
+// and in error messages. Fails with std::errc::bad_message for an invalid line, or std::errc::io_error.
 [[nodiscard]] CONFMAN_DECL result<history> read_history(std::istream& in, std::size_t first_line = 0);
 
-// The line of an operation, without its end. Reads back as the same operation, but for `line`.
+// Returns `op` as one line without a newline. read_operation() restores every field except `line`.
 [[nodiscard]] CONFMAN_DECL std::string write_operation(const operation& op);
 
 }  // namespace confman::check

@@ -1,4 +1,4 @@
-// The search: is there any order of the operations on each key that a map could have answered so?
+// Checks linearizability by searching for an order of the operations that explains their results.
 #pragma once
 
 #include <cstddef>
@@ -10,30 +10,29 @@
 namespace confman::check {
 
 enum class register_model : std::uint8_t {
-  // A key has a value or is missing. Revisions count only as zero or not, so that this doesn't trust them: a
-  // cas that expects a revision counts as a write of a key that exists.
+  // A key has a value or is missing. This model does not trust revisions and only tells zero from non-zero,
+  // so a cas that expects a revision counts as a write to an existing key.
   value,
-  // A key has a revision and a value; revisions and the places of answers only grow.
+  // A key has a revision and a value. Revisions and the log positions of results never decrease.
   revision
 };
 
-// Where check_linearizability() gives up, with verdict::undecided.
+// The limits at which check_linearizability() stops with verdict::undecided.
 struct search_limits {
-  std::uint64_t max_steps = 50'000'000;          // for all keys
-  std::size_t max_bytes = std::size_t{1} << 30;  // of the memo of one key, or of those searched together
+  std::uint64_t max_steps = 50'000'000;          // the total over all keys
+  std::size_t max_bytes = std::size_t{1} << 30;  // the memo size for one group of connected keys
 };
 
-// The algorithm of Wing and Gong (1993) with the improvements of Lowe (2017): a linked list of calls and
-// returns, from which an operation is lifted when it is put into the order, and a memo of what was ordered
-// and the state that it led to; each key is searched alone (Herlihy and Wing's locality), but for keys that
-// transactions connect, which are searched together. Judges put, erase, cas, transaction and linearizable
-// get; writes of unknown outcome have no end and needn't take effect. Lists, watches and older reads are left
-// to check_witness(). A violation names the operations of the shortest prefix of the history that can't be
-// ordered, without those that don't matter. Undecided if a bound was reached and no key was wrong.
+// Checks the puts, erases, cas operations, transactions and linearizable gets of a history. Use
+// check_witness() for lists, watches and other reads. A write of unknown outcome may take effect at any time
+// after its call, or never. A violation names the relevant operations in the shortest prefix of the history
+// that has no valid order. The verdict is undecided if a limit is reached and no violation is found.
 //
-// The search first tries the order that the answers' places suggest, so a right history takes time in
-// proportion to its size. With an answer that is wrong, or many unknown outcomes, it may reach a bound where
-// many keys are connected: docs/format/history.md has figures.
+// The algorithm is that of Wing and Gong (1993), with the memoization of Lowe (2017). Each key is searched
+// separately (Herlihy and Wing's locality), except that keys connected by transactions are searched together.
+// The search first tries the order of the reported log positions, so a correct history takes linear time.
+// With a wrong result or many unknown outcomes it may reach a limit if many keys are connected.
+// docs/format/history.md has measurements.
 [[nodiscard]] CONFMAN_DECL report check_linearizability(const history& all, register_model model,
                                                         const search_limits& limits = {});
 

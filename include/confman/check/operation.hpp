@@ -1,4 +1,4 @@
-// A history: what clients asked of a map and were answered, as values (docs/format/history.md).
+// Defines a history: the requests that clients made to a map, and their results (docs/format/history.md).
 #pragma once
 
 #include <cstddef>
@@ -16,18 +16,18 @@ enum class operation_kind : std::uint8_t { put, erase, cas, get, list, watch, tr
 enum class read_mode : std::uint8_t { linearizable, at_least, local };
 enum class outcome : std::uint8_t {
   answered,
-  refused,  // certainly not executed
-  unknown   // it may have been executed, or be executed at any time after its call
+  refused,  // The operation was definitely not executed.
+  unknown   // The operation may take effect at any time after its call, or never.
 };
 
-// A place in the log, as answers carry it.
+// A log position, as reported in a result.
 struct place {
   std::uint64_t term = 0;
   std::uint64_t index = 0;
   friend bool operator==(const place&, const place&) = default;
 };
 
-// A key in the answer to a list.
+// A key in the result of a list.
 struct listed {
   std::string key;
   std::uint64_t revision = 0;
@@ -39,31 +39,31 @@ struct watched {
   bool erased = false;
   std::string key;
   std::uint64_t revision = 0;
-  std::string value;  // empty if erased
+  std::string value;  // the new value, or empty if the key was erased
 };
 
-// What a transaction expects of a key before it.
+// A condition that a transaction checks on a key before it changes anything.
 struct expectation {
   enum class kind : std::uint8_t { revision, present, value };
 
   kind what = kind::revision;
   std::string key;
-  std::uint64_t revision = 0;  // 0: no key
+  std::uint64_t revision = 0;  // the expected revision, or 0 for a missing key
   std::string value;
   friend bool operator==(const expectation&, const expectation&) = default;
 };
 
-// A transaction's change to a key.
+// A change that a transaction makes to a key.
 struct edit {
   enum class kind : std::uint8_t { put, erase, erase_below };
 
   kind what = kind::put;
-  std::string key;  // erase_below: of all keys that begin with it
+  std::string key;  // the key, or for erase_below the prefix
   std::string value;
   friend bool operator==(const edit&, const edit&) = default;
 };
 
-// The first branch whose expectations all hold is applied, its edits in their order.
+// A branch of a transaction. The first branch whose expectations all hold applies its edits in order.
 struct transaction_branch {
   std::vector<expectation> expected;
   std::vector<edit> edits;
@@ -72,42 +72,42 @@ struct transaction_branch {
 
 inline constexpr std::int64_t never = std::numeric_limits<std::int64_t>::max();
 
-// One line of a history. Fields that the kind of operation or its outcome doesn't have are as they are here.
-// Threads and lifetime: as std::string.
+// One operation of a history. Fields that do not apply to its kind or outcome keep their defaults. It is a
+// value type, with the thread safety of std::string.
 struct operation {
-  std::size_t line = 0;  // of the file it was read from, from 1; or any number that a reader can find it by
+  std::size_t line = 0;  // the line in the file, from 1, or any number that identifies it in a report
   std::uint64_t client = 0;
   operation_kind kind = operation_kind::get;
-  std::string key;  // of list and watch: the prefix; of a transaction: nothing
+  std::string key;  // the key; the prefix of a list or watch; empty for a transaction
   std::uint64_t session = 0;
   std::uint64_t sequence = 0;
-  // What was asked.
-  std::string value;         // put, cas
-  std::uint64_t expect = 0;  // cas: a revision, 0: no key
+  // These fields describe the request.
+  std::string value;         // the value of a put or cas
+  std::uint64_t expect = 0;  // the revision that a cas expects, or 0 for a missing key
   read_mode mode = read_mode::linearizable;
-  std::uint64_t at_least = 0;  // an index, for that mode
-  std::uint64_t after = 0;     // watch
-  // What was answered.
+  std::uint64_t at_least = 0;  // the minimum log index for read_mode::at_least
+  std::uint64_t after = 0;     // the revision after which a watch starts
+  // These fields describe the result.
   outcome end = outcome::unknown;
-  bool failed = false;         // cas: the key's revision was another; transaction: no branch was applied
-  std::uint64_t revision = 0;  // cas that failed: the key's current one; get: 0 if there is no key
+  bool failed = false;         // whether a cas found another revision, or a transaction applied no branch
+  std::uint64_t revision = 0;  // the new revision; for a get or failed cas, the current one or 0
   std::uint64_t previous_revision = 0;
-  std::string found;  // get: the value, if revision isn't 0
+  std::string found;  // the value that a get found, if `revision` is not 0
   place version;
-  std::vector<listed> entries;  // list
-  std::vector<watched> events;  // watch, as delivered
-  std::uint64_t until = 0;      // watch: no change up to here is missing, unless compacted
+  std::vector<listed> entries;  // the result of a list
+  std::vector<watched> events;  // the changes that a watch delivered, in order
+  std::uint64_t until = 0;      // the revision up to which a watch is complete, unless `compacted`
   bool compacted = false;
-  // Nanoseconds of one monotonic clock.
+  // Both times are in nanoseconds, on one monotonic clock for the whole history.
   std::int64_t called = 0;
-  std::int64_t returned = never;  // never: outcome unknown
-  // A transaction: what was asked, and answered.
-  std::vector<transaction_branch> branches;  // at least one
-  std::size_t applied = 0;                   // unless it failed: which branch, from 0 on
-  std::size_t unmet =
-      0;  // the first expectation of the first branch that didn't hold, from 1 on; 0: not told
+  std::int64_t returned = never;  // `never` if the outcome is unknown
+  // These fields describe a transaction and its result.
+  std::vector<transaction_branch> branches;  // the branches, at least one
+  std::size_t applied = 0;                   // the index of the applied branch, unless `failed`
+  // The first unmet expectation of the first branch, counted from 1, or 0 if it was not reported.
+  std::size_t unmet = 0;
 
-  // Whether it is a put, an erase, a cas or a transaction.
+  // Returns whether the operation is a put, an erase, a cas or a transaction.
   [[nodiscard]] bool is_write() const noexcept {
     return kind <= operation_kind::cas || kind == operation_kind::transaction;
   }
@@ -115,15 +115,15 @@ struct operation {
 
 using history = std::vector<operation>;
 
-// One line for a person: where, who, what, when, and what came back.
+// Returns a readable one-line summary of `op`: its line, client, request, times and result.
 [[nodiscard]] CONFMAN_DECL std::string describe(const operation& op);
-// The value's name, as in the source.
+// Returns the name of the enumerator.
 [[nodiscard]] CONFMAN_DECL const char* name_of(operation_kind kind) noexcept;
 
 enum class verdict : std::uint8_t { good, violation, undecided };
 
-// Why a history is wrong: a name of the rule, what it says of this case, and the operations that break it
-// (indices in the history), as few as the checker can tell.
+// A violation: the name of the rule, an explanation, and the history indices of the operations that break the
+// rule. The checker names as few operations as it can.
 struct finding {
   std::string rule;
   std::string text;
@@ -133,9 +133,9 @@ struct finding {
 // The result of a check.
 struct report {
   verdict end = verdict::good;
-  std::vector<finding> findings;  // of a violation: at least one
-  std::string why;                // undecided: which bound was reached
-  std::size_t checked = 0;        // operations that were judged
+  std::vector<finding> findings;  // the violations; not empty if `end` is verdict::violation
+  std::string why;                // the limit that was reached, if `end` is verdict::undecided
+  std::size_t checked = 0;        // the number of operations that were checked
   std::uint64_t steps = 0;
 };
 

@@ -1,5 +1,4 @@
-// The witness: every answer names its place in the log, so the order of operations is known and needs no
-// search.
+// Checks a history without a search, by ordering its operations by the log positions in their results.
 #pragma once
 
 #include <cstddef>
@@ -9,42 +8,40 @@
 
 namespace confman::check {
 
-// What check_witness() asks beyond linearizability, and when it stops.
+// The options of check_witness().
 struct witness_options {
-  // No answer of a client comes from an older state than one that it had before it asked. confman promises
-  // that to a client that reads from one process only, or asks with at_least for the newest version it has
-  // seen: a member may acknowledge a write that it forwarded before it has applied it.
+  // Requires that no client gets a result from an older state than one that it saw before the call. confman
+  // guarantees this only to a client that reads from a single process, or that passes its newest version as
+  // at_least, because a member may acknowledge a forwarded write before it has applied it.
   bool monotonic_clients = false;
-  std::size_t max_findings = 10;  // it stops looking after so many
+  std::size_t max_findings = 10;  // the number of findings at which the check stops
 };
 
-// Replays the writes in the order of their revisions and compares every answer with the replay at its place;
-// then checks that this order agrees with real time, which makes it a witness of linearizability (Herlihy and
-// Wing, 1990). The rules, by the names that findings carry:
+// Replays the writes in revision order and compares every result with the replayed state at its log position.
+// It then checks that this order agrees with real time, which makes the order a witness of linearizability
+// (Herlihy and Wing, 1990). Each finding names one of these rules:
 //
-//   session       lines of one session and sequence ask the same and are answered the same
-//   log           a place in the log has one term, and terms don't go back
-//   revision      a revision is one write, of one key or one transaction; what is answered, listed or watched
-//                 of it agrees
-//   nowhere       what is seen was written by an operation that may have done so, and only once
-//   before_call   nothing takes effect, or is seen, before it was asked for
-//   real_time     a write comes after everything that was answered before it was called
-//   stale_read    a linearizable read too; one with at_least isn't older than asked for
-//   state         an answer is what the replay has at its place: revision, value, previous revision
-//   cas           it succeeds exactly if the key is at the expected revision
-//   expectation   a transaction applies the first branch whose expectations all hold just before it, or fails
-//   list          each key once, all of the prefix
-//   watch         events are of the prefix, after `after`, in order of revision, each once
-//   watch_gap     none is missing up to `until`, unless the watch says compacted
-//   monotonic     see witness_options
-//   lost_write    `final_state` holds every acknowledged write, or a later one of its key
+//   session       Operations with the same session and sequence have the same request and result.
+//   log           A log index has one term, and terms never decrease.
+//   revision      A revision is one write or one transaction, and all results, lists and watches agree on it.
+//   nowhere       Every observed change comes from an operation that could have made it, and only once.
+//   before_call   No write takes effect or is observed before its call.
+//   real_time     A write is ordered after every operation that returned before its call.
+//   stale_read    A linearizable read obeys real_time, and an at_least read is as recent as requested.
+//   state         The revision, value and previous revision of a result match the replay.
+//   cas           A cas succeeds if and only if the key has the expected revision.
+//   expectation   A transaction applies the first branch whose expectations all hold, or fails.
+//   list          A list contains every key under its prefix exactly once.
+//   watch         Events are under the prefix, later than `after`, in revision order and not repeated.
+//   watch_gap     No event up to `until` is missing, unless the watch reports `compacted`.
+//   monotonic     A client never sees an older state than before (witness_options::monotonic_clients).
+//   lost_write    `final_state` contains every acknowledged write, or a later write to its key.
 //
-// A write of unknown outcome may have taken effect, once and not before its call, or never; its revision
-// shows only in what others are answered. Such a write that nobody saw makes a few answers possible that a
-// search would rule out: the witness refuses nothing that is right, and with unknown outcomes may accept a
-// little that is wrong. `final_state` are reads (get, list) from after everything else; their times don't
-// count. In findings their indices follow those of `all`. Time: O(n log n), and for each list and watch the
-// keys under its prefix.
+// A write of unknown outcome takes effect at most once, after its call. The check never rejects a correct
+// history, but if nobody observed such a write it may accept a few results that a search would reject.
+// `final_state` holds gets and lists made after all other operations. Their times are ignored, and in
+// findings their indices follow those of `all`. The check takes O(n log n) time, plus the keys under the
+// prefix of each list and watch.
 [[nodiscard]] CONFMAN_DECL report check_witness(const history& all, const history& final_state = {},
                                                 const witness_options& options = {});
 

@@ -1,4 +1,4 @@
-// The writes of a history, each once, however often its client sent it.
+// Merges the retries in a history, so that each write appears once.
 #pragma once
 
 #include <cstddef>
@@ -10,18 +10,18 @@
 
 namespace confman::check {
 
-// A write without a session is one line. In a session all lines of one sequence are one write: it can take
-// effect from the first call on that wasn't refused, and has done so when the first answer is there.
+// A write and its retries, which are the operations with the same session and sequence. It can take effect
+// from the first call that was not refused, and has taken effect when the first result arrives.
 struct logical_write {
-  std::size_t operation = 0;       // the first line of the write that was answered, else the first
-  std::vector<std::size_t> lines;  // all of them
+  std::size_t operation = 0;       // the first answered attempt, else the first that was not refused, if any
+  std::vector<std::size_t> lines;  // the history indices of all attempts
   outcome end = outcome::unknown;
   std::int64_t called = 0;
   std::int64_t returned = never;
 };
 
-// Appends to `findings` where the lines of one sequence ask, or are answered, different things (rule
-// "session"; thesis, 6.3). Indices are those of `all`.
+// Returns the writes of `all`, with indices into `all`. Appends a finding for the rule "session" wherever two
+// attempts of one write differ in request or result (Raft thesis, section 6.3).
 [[nodiscard]] CONFMAN_DECL std::vector<logical_write> writes_of(const history& all,
                                                                 std::vector<finding>& findings);
 

@@ -1,4 +1,4 @@
-// A conformance suite reports one finding for each thing that a policy doesn't do as confman needs it.
+// A conformance suite reports one finding for each requirement that a policy does not meet.
 #pragma once
 
 #include <exception>
@@ -10,14 +10,14 @@
 
 namespace confman::conformance {
 
-// Threads and lifetime: as std::string.
+// A requirement that a policy failed. It is a value type, with the thread safety of std::string.
 struct finding {
-  std::string rule;      // what was checked: a few words, the same in every run
-  std::string expected;  // what the policy should have done
-  std::string happened;  // what it did
-  std::string why;       // what would go wrong in a cluster
+  std::string rule;      // the name of the check, which is the same in every run
+  std::string expected;  // the required behaviour
+  std::string happened;  // the observed behaviour
+  std::string why;       // the consequence for a cluster
 
-  // All of it, on four lines.
+  // Returns the four fields, one per line.
   [[nodiscard]] std::string text() const {
     return rule + "\n  expected: " + expected + "\n  happened: " + happened + "\n  why: " + why + "\n";
   }
@@ -25,7 +25,7 @@ struct finding {
 
 namespace detail {
 
-// Thrown by a check at the first thing that is wrong; it never leaves the suite.
+// A check throws this at its first error. It never leaves the suite.
 struct deviation {
   std::string expected;
   std::string happened;
@@ -43,12 +43,12 @@ inline void require(bool good, const char* expected, const std::string& happened
   return "the error '" + f.code.message() + "' with the message '" + f.what + "'";
 }
 
-// A call that should succeed.
+// Fails the check if `call` has failed.
 inline void require_success(const failure& f, const char* call) {
   if (f) deviate(std::string(call) + " succeeds", "it returned " + describe(f));
 }
 
-// Runs checks one after the other; each ends at its first deviation, and the next one begins anew.
+// Runs checks in sequence. A deviation ends only the check that threw it.
 class check_list {
  public:
   template <class Check>

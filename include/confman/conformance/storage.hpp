@@ -1,4 +1,4 @@
-// Tells whether a storage does what confman needs of one: docs/develop/custom-policies.md.
+// Checks that a storage policy meets confman's requirements (docs/develop/custom-policies.md).
 #pragma once
 
 #include <filesystem>
@@ -18,9 +18,9 @@
 
 namespace confman::conformance {
 
-// What a killed process leaves: copies the files of `directory`, as the system has them now, to a new one
-// beside it, and returns that one's path. Empty: there is no such directory. Throws what std::filesystem
-// does, and on Windows failure_exception for a path that is not UTF-8.
+// Simulates a killed process: copies `directory` to a new sibling directory and returns the copy's path, or
+// an empty string if there is no such directory. Throws std::filesystem::filesystem_error, and on Windows
+// failure_exception if the path is not UTF-8.
 [[nodiscard]] inline std::string copy_files(const std::string& directory) {
   const std::filesystem::path from = *confman::detail::to_path(directory);
   if (!std::filesystem::is_directory(from)) return {};
@@ -30,8 +30,8 @@ namespace confman::conformance {
   return copy;
 }
 
-// A bad disk: changes a byte of `text`, wherever it stands in a file of `directory`. Returns whether it does.
-// Throws as copy_files() does.
+// Flips a bit in every occurrence of `text` in the files under `directory`, and returns whether it found one.
+// Throws std::filesystem::filesystem_error, and on Windows failure_exception if the path is not UTF-8.
 [[nodiscard]] inline bool damage_files(const std::string& directory, const std::string& text) {
   const std::filesystem::path top = *confman::detail::to_path(directory);
   if (!std::filesystem::is_directory(top)) return false;
@@ -50,34 +50,34 @@ namespace confman::conformance {
   return found;
 }
 
-// The storage, and what the suite may do to it. The functions are called on the thread that called
-// check_storage(), or while that thread waits.
+// Describes the storage under test and the faults that the suite may inject. The functions run on the thread
+// that called check_storage(), or while that thread waits. The checks of an empty fault function are skipped.
 template <storage Storage>
 struct storage_under_test {
-  // The suite makes data directories in this folder, an empty one that exists, and leaves them there. A
-  // storage that keeps nothing in files may take their paths for names.
+  // An existing empty directory, in which the suite creates data directories and leaves them. A storage that
+  // uses no files may treat their paths as names.
   std::string folder;
-  // Opens the storage as a map would.
+  // Opens the storage as a map does.
   std::function<result<std::unique_ptr<Storage>>(const std::string& directory, const log_options& options,
                                                  recovered_log& found)>
       open = detail::usual_open<Storage>();
-  // False for what forgets everything when it is closed, such as memory_storage: what concerns a second start
-  // is left out then.
+  // Whether data survives closing the storage. If it is false, as for memory_storage, restarts are not
+  // checked.
   bool durable = true;
 
-  // Faults. What is empty isn't checked.
-  // The power goes off now, while the storage in `directory` is open: returns another directory with what the
-  // disk holds then, which is all that was synced and anything of the rest. The open one is destroyed next.
+  // Simulates a power loss while the storage in `directory` is open. Returns another directory that holds all
+  // synced data and any part of the rest. The suite then destroys the open storage.
   std::function<std::string(const std::string& directory)> lose_power = copy_files;
-  // Changes a payload that contains `text` on the disk of a closed storage. False: it isn't found there.
+  // Corrupts a payload that contains `text` in a closed storage. Returns false if there is none.
   std::function<bool(const std::string& directory, const std::string& text)> damage = damage_files;
-  // From now on this object can't write (a full disk), or its syncs fail (a broken one).
+  // Makes all further writes fail, as on a full disk.
   std::function<void(Storage&)> break_writes;
+  // Makes all further syncs fail, as on a broken disk.
   std::function<void(Storage&)> break_syncs;
 };
 
-// Runs every check, which takes a few hundred syncs, and returns what is wrong; empty is good. The checks are
-// the same in every run. What the storage throws is a finding, too. Blocks.
+// Runs all checks and returns the findings, or an empty vector if the storage conforms. It blocks for a few
+// hundred syncs. The checks are deterministic. An exception from the storage becomes a finding.
 template <storage Storage>
 [[nodiscard]] std::vector<finding> check_storage(const storage_under_test<Storage>& subject) {
   return detail::storage_checks<Storage, storage_under_test<Storage>>(subject).run();

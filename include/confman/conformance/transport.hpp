@@ -1,7 +1,7 @@
-// Tells whether a transport does what confman needs of one: docs/develop/custom-policies.md.
+// Checks that a transport policy meets confman's requirements (docs/develop/custom-policies.md).
 #pragma once
 
-// Before Asio: see config_map.hpp.
+// This header must precede Asio's headers.
 #include "confman/config.hpp"
 
 #include <asio/any_io_executor.hpp>
@@ -18,26 +18,26 @@
 
 namespace confman::conformance {
 
-// The transport, and what the suite may do to it.
+// Describes the transport under test and the faults that the suite may inject.
 template <map_transport Transport>
 struct transport_under_test {
-  // Makes the transport of member 1, 2 or 3, which knows the other two. Called on the thread of `executor`,
-  // each member's own, as a map does; again for the same member when that starts anew.
+  // Creates the transport of member 1, 2 or 3, which must know the other two. It is called on the member's
+  // own thread, which runs `executor`, each time that the member starts.
   std::function<std::unique_ptr<Transport>(node_id self, asio::any_io_executor executor)> make;
 
-  // Faults. Empty: they aren't checked. Called on the thread that called check_transport().
-  // All connections of this member break, and no new one comes about until heal().
+  // Breaks all connections of `member` and prevents new ones until heal() is called. Both functions run on
+  // the thread that called check_transport(). If they are empty, the checks that need them are skipped.
   std::function<void(node_id member)> isolate;
   std::function<void()> heal;
 
-  // How long one thing may take, such as to find a peer again: only what fails takes so long.
+  // The timeout for one step, such as reconnecting to a peer. Only a failing check waits this long.
   std::chrono::milliseconds patience{10'000};
-  // So many messages, of a kilobyte on average, are more than the transport queues for one peer.
+  // A number of messages, of 1 kB on average, that overflows the transport's queue for one peer.
   std::size_t too_many = 100'000;
 };
 
-// Runs every check, and returns what is wrong; empty is good. Blocks, for seconds where connections take
-// time. If a call of the transport never returns, the thread that waits for it stays behind.
+// Runs all checks and returns the findings, or an empty vector if the transport conforms. It can block for
+// seconds. If a call into the transport never returns, the thread that made the call is detached.
 template <map_transport Transport>
 [[nodiscard]] std::vector<finding> check_transport(const transport_under_test<Transport>& subject) {
   return detail::transport_checks<Transport, transport_under_test<Transport>>(subject).run();

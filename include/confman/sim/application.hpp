@@ -1,4 +1,4 @@
-// An application that runs in members of a cluster, written once for the real and for a simulated one.
+// Defines an application that runs unchanged in the members of a real or a simulated cluster.
 #pragma once
 
 #include <chrono>
@@ -22,21 +22,21 @@ using namespace confman::detail;
 
 namespace confman::sim {
 
-// What an application can use of the member that it runs in. The simulated world implements it, and a few
-// lines over config_map do so for a real process (examples/simulation/config_map_host.hpp).
+// The interface from an application to the member in which it runs. The simulator implements it, and
+// examples/simulation/config_map_host.hpp implements it over config_map. It outlives the application.
 //
-// Threads: everything is called, and calls back, on the member's own thread or queue. Nothing calls back
-// before the function that asked for it has returned, and nothing does once the application is destroyed.
-// Keys and values are copied before a call returns. An exception out of the application's code leaves
-// world::run(), and run_seeds() names its seed; in a real process it is the host's own. Lifetime: it outlives
-// the application.
+// All calls and callbacks run on the member's thread or event loop. No callback runs inside the call that
+// requested it, or after the application is destroyed. Calls copy their keys and values. In a simulation, an
+// exception from the application propagates out of world::run(), and run_seeds() reports the seed. In a real
+// process, the implementation decides what happens to it.
 class application_host {
  public:
-  // No code: the write's revision. compare_failed: the key's current revision, 0 if there is no such key. Any
-  // other code as config_map gives it; outcome_unknown and timed_out mean that the write may still happen.
+  // Receives the result of a write. On success the write is durable on a majority, and `revision` is its
+  // revision. With compare_failed, `revision` is the key's current revision, or 0 if the key is missing.
+  // Other errors are those of config_map. After outcome_unknown or timed_out the write may still take effect.
   using write_handler = std::function<void(std::error_code code, std::uint64_t revision)>;
   using read_handler = std::function<void(std::error_code code)>;
-  // A batch with an error is the last one of its watch.
+  // Receives the changes of a watch. A batch with an error ends the watch.
   using watch_handler = std::function<void(const change_batch& batch)>;
 
   application_host() = default;
@@ -44,41 +44,41 @@ class application_host {
   application_host& operator=(const application_host&) = delete;
   virtual ~application_host() = default;
 
-  // The member's id.
+  // Returns the member's id.
   [[nodiscard]] virtual node_id self() const = 0;
 
-  // These read the member's own copy of the map, which may be behind.
+  // Returns the entry for `key`, if any, from the local replica, which may be stale.
   [[nodiscard]] virtual std::optional<map_entry> get(std::string_view key) const = 0;
+  // Returns the entries under `prefix` from the local replica, which may be stale.
   [[nodiscard]] virtual std::vector<map_entry> list(std::string_view prefix) const = 0;
-  // Without an error the copy now has everything that was acknowledged anywhere before the call. Errors:
-  // timed_out (in a simulation after 1 to 6 election timeouts' ticks, as for writes), busy, stopped; ask
-  // again.
+  // Calls `done` once the local replica has every write that was acknowledged anywhere before this call.
+  // Retry after timed_out, busy or stopped. A simulated read or write times out after 1 to 6 times
+  // election_ticks.
   virtual void read_barrier(read_handler done) = 0;
 
-  // These write: durable on a majority when `done` is called without a code; see write_handler for the
-  // others.
+  // Sets `key` to `value`.
   virtual void put(std::string_view key, std::string_view value, write_handler done) = 0;
+  // Erases `key`.
   virtual void erase(std::string_view key, write_handler done) = 0;
-  // These write as put() does, if the key's revision is the expected one; 0: if there is no such key.
+  // Sets `key` to `value` if its revision is `expected_revision`, where 0 stands for a missing key.
   virtual void compare_exchange(std::string_view key, std::uint64_t expected_revision, std::string_view value,
                                 write_handler done) = 0;
+  // Erases `key` if its revision is `expected_revision`, where 0 stands for a missing key.
   virtual void compare_erase(std::string_view key, std::uint64_t expected_revision, write_handler done) = 0;
 
-  // The changes under a prefix, from now on, in order, without gap, until the application is destroyed. If it
-  // can't be (too many watches), or not any more (watch_lagged), the one batch with an error comes last: read
-  // the prefix and watch again.
+  // Delivers all later changes under `prefix`, in order, until the application is destroyed. If there are too
+  // many watches or this one lags (watch_lagged), it ends with an error: read the prefix and watch again.
   virtual void watch(std::string_view prefix, watch_handler on_change) = 0;
 
-  // Calls once, after this time of the member's clock.
+  // Calls `what` once, after `delay` on the member's clock.
   virtual void after(std::chrono::microseconds delay, std::function<void()> what) = 0;
-  // For decisions that should differ between members; in a simulation they follow from the seed.
+  // Returns a random number that differs between members. In a simulation it is determined by the seed.
   [[nodiscard]] virtual std::uint64_t random() = 0;
 };
 
-// The user's code in one process. It begins its work in its constructor and has no other end than to be
-// destroyed: a crash, or a loss of power, leaves what is in the map and nothing else. Its destructor must
-// call nothing of the host but self(). Threads: the member's alone. Lifetime: from the start of its process
-// to that end.
+// The user's code in one process. It runs on the member's thread, starts its work in its constructor and is
+// destroyed when the process ends. Only the data in the map survives a crash or power loss. The destructor
+// must not call any function of the application_host except self().
 class application {
  public:
   application() = default;
@@ -87,18 +87,16 @@ class application {
   virtual ~application() = default;
 };
 
-// What a simulated world runs in each of its members, and what must hold. Keys that begin with "/k" belong to
-// the world's own clients.
+// The application that a simulation runs in each member, and its invariants. Keys that begin with "/k" are
+// reserved for the simulator's own clients.
 struct application_suite {
-  // A process of a member begins. The host outlives the application.
+  // Creates the application when a member's process starts. `host` outlives the application.
   std::function<std::unique_ptr<application>(application_host& host)> start;
-  // After everything that an application was called for, and after each end of one: returns what is wrong, or
-  // nothing. For what must be true at any time, such as that no two members hold the same thing. May be
-  // empty.
+  // Checks an invariant that must always hold, such as mutual exclusion, after every callback into an
+  // application and after every crash. Returns an error message, or an empty string. It is optional.
   std::function<std::string()> always;
-  // Once, when trouble is over and all members agree: the same, knowing the final map. Before that, when the
-  // cluster is healed, all applications stand still: no timer fires and no answer arrives any more. May be
-  // empty.
+  // Checks the final map once, after the faults have ended and all members agree. Returns an error message,
+  // or an empty string. It is optional. Applications get no timers or results once the cluster is healed.
   std::function<std::string(const map_view& final_state)> at_end;
 };
 

@@ -1,4 +1,4 @@
-// A disk that forgets what was not synced: the storage layer's `file_system`, in memory, with faults.
+// An in-memory `file_system` that loses unsynced data and injects faults.
 #pragma once
 
 #include <cstdint>
@@ -15,29 +15,26 @@
 
 namespace confman::sim {
 
-// What the end of a process, or a loss of power, leaves of the writes that were not synced.
+// Selects which unsynced writes survive a power loss or the end of a process.
 enum class survival : std::uint8_t {
-  none,    // nothing: the disk holds what was synced
-  all,     // everything
-  some,    // any subset of the 512-byte sectors, one of them possibly torn; of names likewise
-  cached,  // the process was killed and the machine goes on: all is to be seen, and no more durable than
-           // before
+  none,    // Only synced data survives.
+  all,     // All data survives.
+  some,    // A random subset of the sectors and names survives, and one sector may be torn.
+  cached,  // The process was killed: unsynced data stays visible, but does not become durable.
 };
 
-// Each file and each directory has two images: the one that the running process sees, and the one that is on
-// the platter. A write changes the first; sync() brings a file's content and size to the second,
-// sync_directory() the names in a directory. power_off() draws what remains. The second image is kept as a
-// difference to the first, so that a write or sync costs what it touches and not the size of the file.
+// A simulated disk. Each file and directory has a volatile image, which the process sees, and a durable one.
+// A write changes the volatile image. sync() makes a file's content and size durable, and sync_directory()
+// the names in a directory. Both cost time in proportion to the change, not to the size of the file.
 //
-// Crashes inside of calls: each call burns the fuse once (see effect_fuse); a blown fuse fails this call and
-// every later one with errc::storage_failed until power_off().
-//
-// Files must not outlive the disk. Single-threaded. Deterministic.
+// Each call counts as one effect of the effect_fuse. Once the fuse has blown, all calls fail with
+// errc::storage_failed until power_off(). The disk is deterministic, is not thread-safe, and must outlive its
+// files.
 class disk {
  public:
   static constexpr std::size_t sector_bytes = 512;
-  static constexpr std::size_t block_bytes =
-      2 * sector_bytes;  // so that a log pads its frames, as on a real disk
+  // A block is larger than a sector, so that the log pads its frames as on a real disk.
+  static constexpr std::size_t block_bytes = 2 * sector_bytes;
 
   class file {
    public:
@@ -66,30 +63,30 @@ class disk {
     friend class disk;
     disk* disk_ = nullptr;
     std::uint32_t inode_ = 0;
-    std::uint32_t powered_ = 0;  // in which life of the disk it was opened
+    std::uint32_t powered_ = 0;  // the power cycle in which the file was opened
     bool locked_ = false;
     std::string path_;
   };
 
-  // What happened to this disk since it was made.
+  // Counts the events since the disk was created.
   struct counters {
     std::uint64_t calls = 0;
     std::uint64_t syncs = 0;
-    std::uint64_t losses = 0;        // power_off() that lost something
-    std::uint64_t sectors_lost = 0;  // of files whose writes were not synced
+    std::uint64_t losses = 0;        // the calls of power_off() that lost data
+    std::uint64_t sectors_lost = 0;  // the unsynced sectors that were lost
     std::uint64_t sectors_torn = 0;
     std::uint64_t names_lost = 0;
-    std::uint64_t errors = 0;  // calls failed on purpose, those below included
+    std::uint64_t errors = 0;  // the injected errors, including those that are counted below
     std::uint64_t failed_reads = 0;
     std::uint64_t failed_writes = 0;
-    std::uint64_t failed_syncs = 0;       // of files
-    std::uint64_t failed_name_syncs = 0;  // of directories
-    std::uint64_t lasting = 0;            // ... by fail_calls()
-    std::uint64_t no_space = 0;           // ... by fill_up()
+    std::uint64_t failed_syncs = 0;       // the failed syncs of files
+    std::uint64_t failed_name_syncs = 0;  // the failed syncs of directories
+    std::uint64_t lasting = 0;            // the errors caused by fail_calls()
+    std::uint64_t no_space = 0;           // the errors caused by fill_up()
     std::uint64_t misdirected = 0;
-    std::uint64_t damages = 0;        // bytes that were changed by rot
-    std::uint64_t damaged_reads = 0;  // that gave bytes which were damaged
-    std::uint64_t lost_writes = 0;    // sectors that were left as they were before their last write
+    std::uint64_t damages = 0;        // the bytes that were corrupted
+    std::uint64_t damaged_reads = 0;  // the reads that returned corrupted bytes
+    std::uint64_t lost_writes = 0;    // the sectors that were reverted to their previous content
   };
 
   // `fuse` must outlive the disk.
@@ -97,7 +94,7 @@ class disk {
   disk(const disk&) = delete;
   disk& operator=(const disk&) = delete;
 
-  // --- the file_system concept; see storage/file_system.hpp ---
+  // These functions implement the file_system concept of storage/file_system.hpp.
   [[nodiscard]] failure make_directory(const std::string& path);
   [[nodiscard]] result<std::vector<std::string>> list_directory(const std::string& path);
   [[nodiscard]] failure sync_directory(const std::string& path);
@@ -114,68 +111,65 @@ class disk {
 
   // --- faults ---
 
-  // Power is lost and comes back, or the process is killed (survival::cached): draws what survives, closes
-  // every file (calls on them fail from now on), frees every lock. Resets neither the fuse nor the counters.
+  // Simulates a power loss, or with survival::cached a killed process. Draws the surviving data, invalidates
+  // all open files and releases all locks. It resets neither the fuse nor the counters.
   void power_off(survival mode) { power_off(mode, dice_.next()); }
-  // What remains is drawn from this seed alone.
+  // Simulates a power loss or a killed process, and draws the surviving data from `seed` alone.
   void power_off(survival mode, std::uint64_t seed);
 
-  // The call after `calls` more fails with errc::storage_failed, as a bad disk does, and the disk goes on. A
-  // failed sync loses what it should have made durable: a later, successful sync doesn't bring it back, as on
-  // Linux. What is lost of a file is still read from it, even by the next process; names that are lost are
-  // gone when the process ends, as on a file system that has to be mounted anew then.
+  // Lets `calls` calls pass, and fails the next one with errc::storage_failed. As on Linux, the data of a
+  // failed sync never becomes durable, even if a later sync succeeds. Such file data stays readable, even for
+  // the next process. Such names disappear when the process ends, as if the file system were remounted.
   void fail_after(std::uint64_t calls) noexcept {
     error_left_ = calls;
     error_armed_ = true;
   }
-  // The next `calls` calls of this kind fail in the same way, also after a loss of power.
   enum class call : std::uint8_t { other, read, write, sync };
+  // Fails the next `calls` calls of this kind with errc::storage_failed, even across a power loss.
   void fail_calls(call kind, std::uint64_t calls) noexcept {
     bad_kind_ = kind;
     bad_left_ = calls;
   }
-  // The disk is full: writes that make a file longer, and new files, are refused, until `refusals` calls were
-  // refused and somebody has made room. What is in a file already can be overwritten.
+  // Simulates a full disk: the next `refusals` calls that create a file or write past its end fail. Existing
+  // data can still be overwritten.
   void fill_up(std::uint64_t refusals) noexcept { full_left_ = refusals; }
   void stop_failing() noexcept {
     error_armed_ = false;
     bad_left_ = full_left_ = 0;
   }
 
-  // Damages synced data in a place after which the same file got later writes, synced as well: the writer of
-  // those can know that this place was good. A bit turns, or a sector gets what was meant for another one,
-  // which may have kept what it held before. False if there is no such place, if the disk is damaged already,
-  // or was not without power. Call it before it is used again.
+  // Corrupts synced data that later synced writes to its file follow, so recovery can tell that it was once
+  // valid. It flips a bit or misdirects a write, whose intended sector may keep its old content. Call it
+  // right after a power loss. Returns false without one, if there is no such data, or if the disk is already
+  // corrupt.
   bool rot() { return rot(dice_.next()); }
   bool rot(std::uint64_t seed);
-  // Turns a bit in every sector, as far as rot() may strike there, of one file: the last, in the order of
-  // names, of those that begin with `prefix`. False as above.
+  // Flips a bit in every sector that rot() could corrupt, in the last file by name that begins with `prefix`.
+  // Returns false without a power loss, if there is no such file, or if the disk is already corrupt.
   bool rot_throughout(std::string_view prefix, std::uint64_t seed);
-  // As rot() under a running process, which finds it when it reads there; never in what it has written and
-  // not synced. False if the place that was drawn is none, or if the disk is damaged already.
+  // Corrupts synced data as rot() does, but while the process runs. Returns false if the drawn position holds
+  // no such data, or if the disk is already corrupt.
   bool rot_in_use(std::uint64_t seed);
-  // Turns one bit of what the very last sync has brought to the platter, which nothing followed: nobody can
-  // tell it from a write that the loss of power has torn. False as above. Precondition: survival::none in the
-  // last power_off(), or nothing un-synced.
+  // Flips a bit in the data of the last sync, which recovery cannot tell from a torn write. Returns false
+  // without a power loss, if there is no such data, or if the disk is already corrupt. The last power_off()
+  // must have used survival::none, or have found no unsynced data.
   bool rot_tail(std::uint64_t seed);
-  // Takes the damage back, as far as it wasn't overwritten: the directory was restored from a copy.
+  // Repairs the corrupted bytes that have not been overwritten, as a restore from a copy would.
   void restore();
-  // The node has gone on without the data that was hit: there is nothing to restore any more.
+  // Forgets the corruption, because the member has continued without the affected data.
   void accept_damage() noexcept { hurt_.clear(); }
-  // Replaces the disk by an empty one: everything is gone for ever. Precondition: power_off() was called
-  // since the last use.
+  // Erases the whole disk. The disk must not have been used since the last power_off().
   void wipe();
-  // Gives this disk what `image` holds, as a loss of power with survival::none would leave it; precondition
-  // as above.
+  // Replaces the content with the durable data of `image`. This disk must be unused since power_off().
   void put_back(const disk& image);
-  // Whether the disk is damaged; not if the file that was hit is gone.
+  // Returns whether a file that still exists is corrupt.
   [[nodiscard]] bool rotten() const noexcept;
 
-  // A disk of the same content, as a loss of power at this moment with survival::none would leave it.
+  // Copies the durable data to `other`, as a power loss with survival::none would leave it.
   void copy_durable_to(disk& other) const;
 
   [[nodiscard]] const counters& counted() const noexcept { return counted_; }
-  // Names in all directories, as the running process sees them.
+  // Returns the number of names in all directories, as the running process sees them.
   [[nodiscard]] std::size_t files() const noexcept { return names_.size(); }
 
  private:

@@ -1,21 +1,21 @@
-// Cuts a node's power at an exact effect: the k-th write, sync, rename, send or apply from now.
+// Cuts a member's power at an exact effect: the k-th write, sync, rename, send or apply from now.
 #pragma once
 
 #include <cstdint>
 
 namespace confman::sim {
 
-// Every effect of a node burns the fuse once. Armed, it blows at a chosen effect; from then on nothing that
-// the node does reaches the world any more, until the world has taken it down and fits a new fuse.
+// A countdown of a member's effects, each of which calls burn(). Once the armed fuse has blown, nothing that
+// the member does takes effect until the simulator has crashed the member and reset the fuse.
 class effect_fuse {
  public:
   enum class spark : std::uint8_t {
-    none,    // go on
-    before,  // power is gone: this effect doesn't happen
-    after,   // this effect happens, and then the power goes
+    none,    // The effect happens.
+    before,  // The power is lost, and the effect does not happen.
+    after,   // The effect happens, and then the power is lost.
   };
 
-  // Blows at the effect after `effects` more; with `performed` that effect still happens.
+  // Lets `effects` effects pass, and blows at the next one. If `performed` is set, that effect still happens.
   void arm(std::uint64_t effects, bool performed) noexcept {
     left_ = effects;
     performed_ = performed;

@@ -1,4 +1,4 @@
-// What one client asked and was answered, as a value, for whoever writes or judges the history of a run.
+// Records one request of a simulated client and its result, for exporting or checking the history of a run.
 #pragma once
 
 #include <cstdint>
@@ -18,30 +18,30 @@ namespace confman::sim {
 struct recorded_call {
   enum class ending : std::uint8_t { open, answered, refused, unknown };
 
-  node_id at;  // through which member it was asked
+  node_id at;  // the member that received the request
   micros called = 0;
-  micros returned = 0;  // if it was answered or refused
+  micros returned = 0;  // the completion time, if the call was answered or refused
 
-  // A write: `command`, or nothing if it wasn't sent at all. Of a large value in pieces this is the put that
-  // ends it, with the whole value.
+  // These fields describe a write, and `command` is valid only if it was sent. A large value that is sent in
+  // pieces is recorded as its final put, with the whole value.
   bool write = false;
   bool sent = false;
   detail::command_kind command = detail::command_kind::put;
   std::string key;
-  std::string value;  // of a transaction: its items, as a log entry has them
+  std::string value;  // the value, or a transaction's items as encoded in a log entry
   std::uint64_t expected_revision = 0;
   std::uint64_t session = 0;
   std::uint64_t sequence = 0;
-  // A read of the key.
+  // These fields describe a read of `key`.
   enum class freshness : std::uint8_t { linearizable, at_least, local };
   freshness fresh = freshness::linearizable;
-  std::uint64_t at_least = 0;  // a revision
+  std::uint64_t at_least = 0;  // the minimum revision for freshness::at_least
 
   ending end = ending::open;
-  std::error_code code;                 // of an answered write: nothing or compare_failed
-  version place;                        // the write's own; the state that a read saw
-  std::uint64_t revision = 0;           // a read's: of what it found, 0: no such key
-  std::uint64_t previous_revision = 0;  // of a transaction: see apply_result
+  std::error_code code;                 // the result of an answered write: success or compare_failed
+  version place;                        // the log position of a write, or of the state that a read saw
+  std::uint64_t revision = 0;           // the revision that a read found, or 0 for a missing key
+  std::uint64_t previous_revision = 0;  // the key's previous revision, or a transaction's encoded outcome
   std::string found;
 };
 

@@ -1,4 +1,5 @@
-// What a seed stands for: the size of a world, its speeds and limits, and which faults strike it how often.
+// Defines the parameters of a simulation run: cluster size, speeds, limits, and the kinds and rates of
+// faults.
 #pragma once
 
 #include <cstdint>
@@ -9,53 +10,52 @@
 
 namespace confman::sim {
 
-// Kinds of trouble that a scenario may allow; a set of bits.
+// The kinds of fault that a scenario can enable, as bits of a set.
 struct fault {
   using set = std::uint32_t;
-  static constexpr set crash = 1 << 0;  // a node loses power at some moment
-  static constexpr set effect_crash = 1
-                                      << 1;  // a node loses power in the middle of an effect, see effect_fuse
-  static constexpr set recovery_crash = 1 << 2;  // ... while it recovers
-  static constexpr set power_loss = 1 << 3;      // all nodes at once
-  static constexpr set pause = 1 << 4;           // a process stops for a while, and its messages wait
-  static constexpr set stall = 1 << 5;           // a disk takes very long
-  static constexpr set disk_error = 1 << 6;      // a call to a disk fails
-  static constexpr set partition =
-      1 << 7;  // links are cut: in two parts, one way, one node, a bridge, a ring
-  static constexpr set leader_cut = 1 << 8;     // a leader reaches only some followers, and then crashes
-  static constexpr set leader_crash = 1 << 9;   // leaders crash within a few effects after their election
-  static constexpr set stop = 1 << 10;          // a process stops in an orderly way, and is started again
-  static constexpr set clock_jump = 1 << 11;    // a node's clock jumps ahead
-  static constexpr set rot = 1 << 12;           // a crashed node's disk turns a bit of what it holds
-  static constexpr set wipe = 1 << 13;          // a crashed member comes back under its id with an empty disk
-  static constexpr set bad_disk = 1 << 14;      // reads, writes or syncs of a disk fail for a while
-  static constexpr set full_disk = 1 << 15;     // a disk has no room for a while
-  static constexpr set frozen_clock = 1 << 16;  // a node's clock stands still, or jumps back
-  static constexpr set rot_tail = 1 << 17;      // a crashed node's disk turns a bit of the last it has synced
-  static constexpr set latent_rot = 1 << 18;    // the disk of a node that runs turns a bit of what it holds
-  static constexpr set split_change = 1 << 19;  // only the new voters and the leader know of a change
-  static constexpr set go_between = 1 << 20;    // a follower hears of others only by a leader of before
-  static constexpr set late_snapshot = 1 << 21;  // one is asked for while a newer one arrives
-  static constexpr set absent_member = 1 << 22;  // somebody is added who never answers
-  static constexpr set move = 1 << 23;           // a crashed node comes back at another address
-  static constexpr set put_back = 1 << 24;       // in the end some disks are put back to an earlier image
+  static constexpr set crash = 1 << 0;           // A member loses power at a random time.
+  static constexpr set effect_crash = 1 << 1;    // A member loses power during an effect.
+  static constexpr set recovery_crash = 1 << 2;  // A member loses power during recovery.
+  static constexpr set power_loss = 1 << 3;      // All members lose power at once.
+  static constexpr set pause = 1 << 4;           // A process pauses, and its messages wait.
+  static constexpr set stall = 1 << 5;           // A disk stalls for a long time.
+  static constexpr set disk_error = 1 << 6;      // One disk call fails.
+  // The network is partitioned: into two sides, in one direction, around one member, or as a bridge or ring.
+  static constexpr set partition = 1 << 7;
+  static constexpr set leader_cut = 1 << 8;      // A leader reaches only some followers, then crashes.
+  static constexpr set leader_crash = 1 << 9;    // A leader crashes right after its election.
+  static constexpr set stop = 1 << 10;           // A process shuts down cleanly and restarts.
+  static constexpr set clock_jump = 1 << 11;     // A member's clock jumps ahead.
+  static constexpr set rot = 1 << 12;            // A bit flips on a crashed member's disk.
+  static constexpr set wipe = 1 << 13;           // A member restarts with its id and an empty disk.
+  static constexpr set bad_disk = 1 << 14;       // Reads, writes or syncs fail for a while.
+  static constexpr set full_disk = 1 << 15;      // A disk is full for a while.
+  static constexpr set frozen_clock = 1 << 16;   // A member's clock stops or jumps back.
+  static constexpr set rot_tail = 1 << 17;       // A bit flips in a crashed member's last synced data.
+  static constexpr set latent_rot = 1 << 18;     // A bit flips on a running member's disk.
+  static constexpr set split_change = 1 << 19;   // Only the leader and new voters see a membership change.
+  static constexpr set go_between = 1 << 20;     // A follower can reach only a former leader.
+  static constexpr set late_snapshot = 1 << 21;  // A snapshot is requested while a newer one arrives.
+  static constexpr set absent_member = 1 << 22;  // A member that never answers is added.
+  static constexpr set move = 1 << 23;           // A crashed member restarts at another address.
+  static constexpr set put_back = 1 << 24;       // Some disks are rolled back at the end of the run.
   static constexpr unsigned kinds = 25;
 };
 
 inline constexpr unsigned most_nodes = 15;
 
-// A world before it runs. All times are virtual microseconds; rates are per thousand. A plain value: change
-// it to look at one thing alone. Threads and lifetime: as std::string.
+// The parameters of one run. Times are in virtual microseconds, and rates are per 1,000. It is a value type,
+// with the thread safety of std::string: change its fields to study one behaviour in isolation.
 struct scenario {
   std::uint64_t seed = 1;
 
   // the cluster
-  unsigned nodes = 3;  // founders; 1 to most_nodes with the spares
+  unsigned nodes = 3;  // the initial members; with the spares, from 1 to most_nodes
   micros tick = 10'000;
   std::uint32_t heartbeat_ticks = 3;
   std::uint32_t election_ticks = 15;
-  unsigned drift = 0;     // a node's ticks are up to this much faster or slower
-  micros pump_delay = 0;  // inputs that come within this time share one drain of the queue
+  unsigned drift = 0;     // the maximum rate by which a member's clock is fast or slow
+  micros pump_delay = 0;  // the time during which inputs are batched for the event loop
   std::size_t max_append_entries = 4096;
   std::size_t max_append_bytes = 1 << 20;
   std::size_t max_window_appends = 256;
@@ -64,23 +64,23 @@ struct scenario {
   std::size_t max_window_bytes = 16 << 20;
   std::size_t max_uncommitted_bytes = 256 << 20;
 
-  bool mixed = false;       // each node draws limits of its own, see draw_settings()
-  unsigned slow_nodes = 0;  // of 1,000 nodes, how many are ten times slower
-  std::uint64_t skew_ms =
-      0;  // the clocks of authors, as their commands' time stamps say, are up to so far off
+  bool mixed = false;       // whether each member draws its own limits
+  unsigned slow_nodes = 0;  // the rate of members that are ten times slower
+  // The maximum error, in milliseconds, of the wall clocks that timestamp commands.
+  std::uint64_t skew_ms = 0;
 
   // the network
   micros latency = 500;
   micros jitter = 500;
-  bool in_order = true;  // per link, as one TCP connection delivers
-  bool encode = true;    // messages travel as bytes, through the real codec
+  bool in_order = true;  // whether each link delivers in order, as TCP does
+  bool encode = true;    // whether messages pass through the real codec
   unsigned loss = 0;
   unsigned duplication = 0;
-  unsigned replay = 0;      // an old message is delivered again, up to many election timeouts later
-  unsigned flips = 0;       // with encode: a bit of a frame turns, which its reader must notice
-  unsigned cut_frames = 0;  // ... the connection breaks in the middle of a frame
-  unsigned storms = 0;      // of 1,000 messages of a link, how many are followed by a storm of reconnects
-  unsigned spikes = 0;      // ... by a time in which nothing arrives
+  unsigned replay = 0;      // the rate of messages that are redelivered up to many election timeouts later
+  unsigned flips = 0;       // the rate of frames with a bit flip, if `encode` is set
+  unsigned cut_frames = 0;  // the rate of frames cut off by a broken connection, if `encode` is set
+  unsigned storms = 0;      // the rate of messages that start a reconnect storm on their link
+  unsigned spikes = 0;      // the rate of messages that start a delay spike on their link
 
   // the disks
   micros append_time = 50;
@@ -88,81 +88,81 @@ struct scenario {
   std::uint64_t segment_bytes = 64 << 10;
   std::size_t recycled_segments = 2;
   bool prepare_ahead = true;
-  bool maintain = true;  // log::maintain() is called while a log is idle
-  // The queue of a follower, or of a leader with one writer, waits for its disk, at most twice as long, see
-  // detail::stand_in. 0: it doesn't.
+  bool maintain = true;  // whether an idle log runs its maintenance
+  // How long the event loop of a follower, or of a leader with one writer, blocks on a disk write before a
+  // standby thread takes over: between this time and twice this time. With 0 the loop never blocks.
   micros disk_wait = 0;
 
   // the snapshots
-  std::uint64_t snapshot_entries = 0;  // one is taken each time so many entries were applied; 0: never
-  std::uint64_t tail_entries = 1000;   // kept in the log behind it
-  std::size_t cached_bytes = std::size_t{64} << 20;  // of entries kept in memory
+  std::uint64_t snapshot_entries = 0;  // the applied entries between snapshots, or 0 for no snapshots
+  std::uint64_t tail_entries = 1000;   // the entries that stay in the log after a snapshot
+  std::size_t cached_bytes = std::size_t{64} << 20;  // the size of the entry cache
   std::size_t piece_bytes = std::size_t{256} << 10;
   std::size_t piece_window = 4;
   std::size_t transfer_bytes_per_tick = 0;
   std::uint64_t snapshot_sync_bytes = 4 << 20;
-  unsigned round_trips = 50;  // of 1,000 snapshots, how many are loaded and saved again at once
+  unsigned round_trips = 50;  // the rate of snapshots that are checked by loading and saving them
 
   // the members
-  bool founded_by_majority = false;  // raft_options::first_election_by_majority
-  unsigned spares = 0;               // nodes that aren't founders
-  micros churn_interval = 0;         // between two acts of the administrator, on average; 0: there is none
+  bool founded_by_majority = false;  // whether a majority of the initial members can bootstrap
+  unsigned spares = 0;               // the nodes that can join later
+  micros churn_interval = 0;         // the mean time between administrative actions, or 0 for none
   std::uint64_t promotion_lag = 256;
   std::uint32_t priority_check_ticks = 0;
 
   // the clients
   unsigned clients = 3;
   unsigned keys = 4;
-  micros think_time = 50'000;  // between two operations of a client, on average
-  unsigned burst = 1;          // operations that a client may start at once
+  micros think_time = 50'000;  // the mean time between the turns of a client
+  unsigned burst = 1;          // the most operations that a client starts in one turn
   std::size_t max_value_bytes = 64;
-  unsigned reads = 400;                 // of 1,000 operations
-  unsigned sessions = 0;                // of 1,000 writes, how many belong to a session
-  unsigned uploads = 0;                 // ... and how many are large values in pieces
-  unsigned transactions = 0;            // ... and how many change several keys
-  unsigned expectations = 0;            // of 1,000 of their expectations, how many are of values or presence
-  unsigned notes = 0;                   // of 1,000 of their branches, how many say who makes the changes
-  std::uint64_t session_ttl_ms = 1000;  // of log time, in which each call takes a millisecond
-  std::size_t max_sessions = 65'536;    // the map's limit, which is the same on all members
-  unsigned cancellations = 20;          // of 1,000 times a client looks up
+  unsigned reads = 400;                 // the rate of operations that are reads
+  unsigned sessions = 0;                // the rate of writes that belong to a session
+  unsigned uploads = 0;                 // the rate of writes that send a large value in pieces
+  unsigned transactions = 0;            // the rate of writes that are transactions
+  unsigned expectations = 0;            // the rate of expectations that test a value or presence
+  unsigned notes = 0;                   // the rate of transaction branches with audit metadata
+  std::uint64_t session_ttl_ms = 1000;  // a session's time to live in log time; each call takes 1 ms
+  std::size_t max_sessions = 65'536;    // the map's session limit, which is equal on all members
+  unsigned cancellations = 20;          // the rate of client turns that cancel an operation
 
   // the watchers
   unsigned watchers = 0;
-  micros watch_interval = 1'000'000;  // until a watcher looks whether to go elsewhere, on average
-  micros watch_delay = 10'000;        // from a notification until it takes, at most
+  micros watch_interval = 1'000'000;  // the mean time until a watcher considers another member
+  micros watch_delay = 10'000;        // the longest delay from a notification to taking the changes
   std::size_t watch_buffer_changes = 4096;
   std::size_t watch_buffer_bytes = std::size_t{4} << 20;
   std::size_t watch_history_changes = 8192;
   std::size_t watch_history_bytes = std::size_t{16} << 20;
-  unsigned followers = 0;  // watchers that keep a copy of the map, and go on across snapshots
+  unsigned followers = 0;  // the watchers that keep a copy of the map, even across snapshots
 
   // the past
-  std::size_t replaced_bytes = 0;  // see history_limits
-  unsigned past_reads = 0;         // of 1,000 times a client looks up
+  std::size_t replaced_bytes = 0;  // the value of history_limits::replaced_bytes
+  unsigned past_reads = 0;         // the rate of client turns that read an earlier revision or a setting
 
   // the locks
-  unsigned lockers = 0;  // who take them, see lock_users
+  unsigned lockers = 0;  // the number of processes that take locks
 
-  // the trouble
+  // the faults
   fault::set faults = 0;
-  bool ruin = false;  // every disk is damaged in the end: no node may run on what it needs and doesn't have
+  bool ruin = false;  // whether all disks are corrupted at the end; no member may run without its data
   micros fault_interval = 500'000;
-  micros down_time = 300'000;  // of a crashed node, at most (sometimes longer)
-  micros safety = 15'000'000;  // how long trouble lasts before the cluster is healed
+  micros down_time = 300'000;  // the usual maximum downtime after a crash; some last up to 6 times that
+  micros safety = 15'000'000;  // the duration of the fault phase, after which the cluster is healed
 
-  // Draws a world from a seed: equal seeds, equal worlds.
+  // Draws a scenario from `seed`. Equal seeds give equal scenarios.
   [[nodiscard]] static scenario draw(std::uint64_t seed);
 
-  // The longest that a node waits for a leader before it campaigns, on the slowest clock.
+  // Returns the longest time that a member with the slowest clock waits for a leader before it campaigns.
   [[nodiscard]] micros election_timeout() const noexcept {
     return 2 * tick * election_ticks * (1000 + drift) / 1000;
   }
-  // All fields on one line, each as name=value.
+  // Returns all fields on one line, each as name=value.
   [[nodiscard]] std::string describe() const;
 };
 
-// Calls visit(name, field) for each field of a scenario, in a fixed order: for code that prints, reads or
-// changes one. A new field must be added here.
+// Calls visit(name, field) for each field of a scenario, in a fixed order. Every new field must be added
+// here.
 // tidy: long-function one line per field
 template <class Scenario, class Visit>
 void for_each_field(Scenario&& s, Visit&& visit) {
@@ -248,7 +248,7 @@ void for_each_field(Scenario&& s, Visit&& visit) {
 
 namespace detail {
 
-// Why this scenario can't be run; null: it can.
+// Returns why the scenario cannot run, or null if it can.
 [[nodiscard]] const char* impossible(const scenario& s);
 
 }  // namespace detail

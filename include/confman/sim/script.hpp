@@ -1,4 +1,4 @@
-// A run as text: its scenario and its decisions, to be kept, read by people, and carried out again.
+// Converts a simulation run, which is a scenario and its decisions, to and from readable text for replay.
 #pragma once
 
 #include <string>
@@ -12,28 +12,26 @@
 
 namespace confman::sim {
 
-// What a world needs to carry out decisions instead of drawing them. A plain value.
+// The input of a world that replays decisions instead of drawing them. It is a value type.
 struct script {
   scenario plan;
   std::vector<detail::decision> decisions;
 };
 
-// The name of a kind, as in the text form.
+// Returns the name that `kind` has in the text form.
 [[nodiscard]] const char* name_of(detail::decision_kind kind) noexcept;
 
-// One decision in one line, without its end: "at TIME KIND FIELD=VALUE ...". Fields with their default are
-// left out.
+// Returns `d` as "at TIME KIND FIELD=VALUE ...", without a newline. It omits fields that have their default.
 [[nodiscard]] std::string to_text(const detail::decision& d);
 
-// One line per field of the scenario ("NAME VALUE"), then one per decision.
+// Returns one line for each field of the scenario ("NAME VALUE"), and then one for each decision.
 [[nodiscard]] std::string to_text(const script& s);
 
-// Reads what to_text() wrote. Empty lines and lines that begin with # are passed over; a field of the
-// scenario that is missing has its default. errc::bad_option: the text is no script, or one that no world can
-// run; the message names the line.
+// Parses the output of to_text(). It skips empty lines and lines that begin with #, and gives missing fields
+// their defaults. Fails with errc::bad_option, naming the line, if the script is invalid or cannot be run.
 [[nodiscard]] result<script> read_script(std::string_view text);
 
-// The same of a file; the message names it. errc::bad_option, too, if it can't be read.
+// Parses the script at `path`. Fails with errc::bad_option, naming the file, if it is unreadable or invalid.
 [[nodiscard]] result<script> read_script_file(const std::string& path);
 
 }  // namespace confman::sim

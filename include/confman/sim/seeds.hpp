@@ -1,4 +1,4 @@
-// Runs an application in many simulated worlds.
+// Runs an application in many simulation runs (worlds), one for each seed.
 #pragma once
 
 #include <cstdint>
@@ -11,32 +11,31 @@
 
 namespace confman::sim {
 
-// Which worlds run_seeds() runs, and how. Threads and lifetime: as std::string.
+// The options of run_seeds(). It is a value type, with the thread safety of std::string.
 struct seed_range {
   std::uint64_t first = 1;
   std::uint64_t count = 500;
-  bool trace = false;   // print everything that happens
-  bool shrink = false;  // of the first seed, which fails: write the least that fails in the same way
-  std::string script;   // a file that shrinking has written: run that, and no seeds
+  bool trace = false;   // whether to print every event
+  bool shrink = false;  // whether to minimize the failure of seed `first` instead of running the range
+  std::string script;   // the path of a script, as written by shrinking, to run instead of the range
 
-  // Takes "--seeds N", "--first S", "--trace", "--shrink S" and "--script FILE" out of the arguments of a
-  // program. False: one of them lacks what belongs to it; those that it doesn't know stay.
+  // Parses and removes "--seeds N", "--first S", "--trace", "--shrink S" and "--script FILE" from
+  // `arguments`, and leaves all others. Returns false if a value is missing or is not a valid number.
   [[nodiscard]] bool take_arguments(std::vector<std::string>& arguments);
 };
 
-// Makes what a world runs: once for each world, so that nothing of one is left for the next. May change the
-// scenario of a seed before; what it changes of a script's, or while shrinking, which has its changes
-// already, counts for nothing.
+// Creates a fresh suite for each world, so that no state carries over. It may change the scenario that a seed
+// has drawn. Changes are ignored for a script and for the trials of shrinking, which already include them.
 using make_suite = std::function<application_suite(scenario& plan)>;
 
-// Runs the worlds of these seeds until one breaks a promise, of confman or of the application. Prints what
-// happened and, then, the commands that show it again and make it small: `command` with a seed. What
-// shrinking finds is written to failure-SEED.txt in the working directory (shrink.hpp); it takes up to 100 s.
-// Every 50th seed runs twice and must do the same both times. False: one failed, or the script can't be read.
-// A world that ends the process, by an assertion or a wild pointer, or takes more than a minute of a
-// processor is named in the same way; the process ends with status 1 then. For that it takes over these
-// signals (last_words.hpp), so it belongs into a program of its own. One thread; several processes may share
-// the seeds by their first ones.
+// Runs one world for each seed, on the calling thread, until one violates an invariant of confman or the
+// application. It then prints the last events, and command lines that begin with `command` and replay or
+// shrink the failure. Every 50th seed runs twice to check determinism. Shrinking takes up to 100 s and writes
+// failure-SEED.txt to the working directory. Returns false if a run fails or the script cannot be read.
+//
+// If a world crashes or uses more than a minute of CPU time, its seed is reported and the process exits with
+// status 1. The function installs signal handlers for this, so call it from a dedicated program. To run seeds
+// in parallel, give several processes different ranges.
 [[nodiscard]] bool run_seeds(const seed_range& seeds, const make_suite& make, const std::string& command);
 
 }  // namespace confman::sim

@@ -1,4 +1,4 @@
-// What happened in a world, counted: a run in which nothing happened proves nothing.
+// Counts the events of a simulation run, so that a test can check which situations the run has covered.
 #pragma once
 
 #include <array>
@@ -146,9 +146,9 @@ enum class counted : std::uint8_t {
   uploads,
   uploads_expired,
   transactions,
-  transactions_elsewhere,  // another branch than the first was applied
+  transactions_elsewhere,  // the transactions that applied a branch other than the first
   transactions_in_pieces,
-  notes,  // of transactions that were applied
+  notes,  // the applied transactions with audit metadata
   watches,
   watched_changes,
   watches_resumed,
@@ -156,20 +156,20 @@ enum class counted : std::uint8_t {
   watches_compacted,
   watches_lagged,
   watches_stopped,
-  watches_bridged,  // a watch gave the difference that a snapshot made
+  watches_bridged,  // the diffs that watches delivered after a snapshot was installed
   past_reads,
   past_compacted,
-  past_histories,    // of one key
-  past_differences,  // between two versions
+  past_histories,    // the reads of one key's history
+  past_differences,  // the diffs between two versions
   settings_read,
-  settings_refused,  // what their key held was none of their values
+  settings_refused,  // the values that a setting rejected as invalid
   live_sessions,
   live_sessions_ended,
   live_sessions_revoked,
   locks_granted,
   locks_released,
-  locks_lost,  // with the session of who had it
-  fenced_off,  // writes of former holders that a resource refused
+  locks_lost,  // the locks that were lost with their holder's lease
+  fenced_off,  // the writes of former holders that a resource rejected
   count_,
 };
 
@@ -354,7 +354,7 @@ class statistics {
   }
 
   static constexpr std::size_t size = static_cast<std::size_t>(counted::count_);
-  // In the order of `counted`.
+  // Returns the name of counter `i`, in the order of `counted`.
   [[nodiscard]] static constexpr const char* name(std::size_t i) noexcept {
     return detail::names_of_counted[i];
   }

@@ -1,4 +1,4 @@
-// Virtual time and what is going to happen.
+// Provides virtual time and the queue of future events.
 #pragma once
 
 #include <algorithm>
@@ -8,14 +8,11 @@
 
 namespace confman::sim {
 
-// Microseconds since the world began. No relation to any clock of the machine.
+// A virtual time or duration in microseconds. Times count from the start of the run, not from a real clock.
 using micros = std::uint64_t;
 
-// A clock and a queue of events in one: time moves only by taking the next event. Events of the same
-// microsecond happen in the order in which they were scheduled, so a run depends on nothing but what was
-// scheduled.
-//
-// Event: cheap to move. Single-threaded.
+// A virtual clock with an event queue. Events of the same microsecond are taken in the order in which they
+// were scheduled, so a run is deterministic. `Event` should be cheap to move. The class is not thread-safe.
 template <class Event>
 class timeline {
  public:
@@ -23,19 +20,19 @@ class timeline {
   [[nodiscard]] bool empty() const noexcept { return heap_.empty(); }
   [[nodiscard]] std::size_t size() const noexcept { return heap_.size(); }
   [[nodiscard]] std::uint64_t taken() const noexcept { return taken_; }
-  // When the next event happens. Precondition: !empty().
+  // Returns the time of the next event. The queue must not be empty.
   [[nodiscard]] micros next_at() const noexcept { return heap_.front().at; }
 
-  // Nothing happens until then. Precondition: no event is due before.
+  // Advances the clock to `when`, if that is later. No event may be due before then.
   void wait_until(micros when) noexcept { now_ = std::max(now_, when); }
 
-  // In `delay` microseconds.
+  // Schedules `event` for `delay` microseconds from now.
   void schedule(micros delay, Event event) {
     heap_.push_back({now_ + delay, scheduled_++, std::move(event)});
     std::push_heap(heap_.begin(), heap_.end(), later);
   }
 
-  // Moves the clock to the next event and hands it out. Precondition: !empty().
+  // Advances the clock to the next event, and removes and returns that event. The queue must not be empty.
   Event take() {
     std::pop_heap(heap_.begin(), heap_.end(), later);
     item next = std::move(heap_.back());

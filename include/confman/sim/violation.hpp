@@ -1,4 +1,4 @@
-// What a simulated world throws when a promise was broken.
+// Defines the invariants that a simulation checks, and the exception that reports a violation.
 #pragma once
 
 #include <stdexcept>
@@ -9,36 +9,36 @@
 
 namespace confman::sim {
 
-// The invariants that a world checks. The numbers are public: failures and documents name them.
+// The invariants that a simulation checks. Their numbers are stable, and appear in failures and documents.
 enum class invariant : int {
-  harness = 0,                // what the simulated world itself relies on, for example that a log opens again
-  one_leader = 1,             // at most one leader per term
-  one_vote = 2,               // a node votes once per term, across restarts
-  durable_first = 3,          // what is promised to others, or counted, is on the platter
-  leader_appends_only = 4,    // a leader never truncates or changes its log
-  log_matching = 5,           // equal (index, term): equal log up to there
-  leader_completeness = 6,    // a leader has everything that was ever committed
-  commit_soundness = 7,       // committed: of the leader's own term and durable on a quorum
-  committed_immutable = 8,    // a committed entry never changes and is never truncated
-  never_backwards = 9,        // term, commit and applied index of a running node
-  bounds = 10,                // first <= snapshot <= applied <= commit <= last
-  state_machine_safety = 11,  // every node has the same state at the same applied index
-  snapshot_is_replay = 12,    // a snapshot, loaded, is the state at its place; save, load, save is the same
-  configuration_safety = 13,  // one change at a time; majorities of consecutive configurations meet
-  linearizable = 14,          // operations take effect between their call and their answer
-  read_your_writes = 15,      // a read is as fresh as the version it was given
-  exactly_once = 16,          // no write happens twice, none that was refused happens
-  watches = 17,               // a watch gives every change of its prefix once, in order, or ends and says why
-  live_sessions = 18,         // one ends after its owner has stopped believing in it, with all that it owns
-  locks = 19,                 // nobody believes to have a lock that another one has; fences grow
+  harness = 0,                // The simulator's own assumptions hold, for example that a log reopens.
+  one_leader = 1,             // A term has at most one leader.
+  one_vote = 2,               // A member votes at most once per term, even across restarts.
+  durable_first = 3,          // Data is durable before it is acknowledged or counted in a quorum.
+  leader_appends_only = 4,    // A leader never truncates or changes its log.
+  log_matching = 5,           // Logs that share an index and term are equal up to that entry.
+  leader_completeness = 6,    // A leader has every committed entry.
+  commit_soundness = 7,       // A leader commits only an entry of its term that is durable on a quorum.
+  committed_immutable = 8,    // A committed entry never changes and is never truncated.
+  never_backwards = 9,        // A running member's term, commit index and applied index never decrease.
+  bounds = 10,                // The indices satisfy first <= snapshot <= applied <= commit <= last.
+  state_machine_safety = 11,  // All members have the same state at the same applied index.
+  snapshot_is_replay = 12,    // A snapshot equals the replayed state, and is unchanged by a load and save.
+  configuration_safety = 13,  // Membership changes run one at a time, and consecutive quorums overlap.
+  linearizable = 14,          // An operation takes effect between its call and its result.
+  read_your_writes = 15,      // A read is at least as recent as the version that it was given.
+  exactly_once = 16,          // No write is applied twice, and no refused write is applied.
+  watches = 17,               // A watch delivers every change once and in order, or ends with an error.
+  live_sessions = 18,         // A lease and its keys expire only after its owner considers it lost.
+  locks = 19,                 // At most one process believes that it holds a lock; fencing tokens grow.
   no_lost_acknowledgement = 20,
-  liveness = 21,        // a healed quorum elects, writes and reads; healed nodes converge
-  bounded_memory = 22,  // queues, the log in memory and on disk, uploads and watches keep to their limits
-  determinism = 23,     // the same seed gives the same run
-  past = 24,            // what a member says of an earlier revision is what the map was then
-  notes = 25,           // who made a change, why and when: it is told of that change and of no other
-  settings = 26,        // a setting has the last good value of its key
-  application = 100,    // what an application in the world says of itself
+  liveness = 21,        // A healed quorum elects a leader and serves requests; members converge.
+  bounded_memory = 22,  // Queues, uploads, watches and the log (in memory and on disk) obey their limits.
+  determinism = 23,     // The same seed gives the same run.
+  past = 24,            // A read of an earlier revision returns the map as it was then.
+  notes = 25,           // Audit metadata is reported with its own change and no other.
+  settings = 26,        // A setting has the last valid value of its key.
+  application = 100,    // The checks of the application_suite pass.
 };
 
 [[nodiscard]] constexpr const char* name_of(invariant i) noexcept {
@@ -103,19 +103,20 @@ enum class invariant : int {
   return "unknown";
 }
 
-// What a world throws when an invariant is broken. Threads and lifetime: as std::runtime_error.
+// The exception that reports a violated invariant. It has the thread safety of std::runtime_error.
 class violation : public std::runtime_error {
  public:
-  // `at`: the virtual time; `what`: what was seen.
+  // Creates a violation at virtual time `at`. `what` describes the observation.
   violation(invariant which, micros at, const std::string& what)
       : std::runtime_error("invariant " + std::to_string(static_cast<int>(which)) + " (" + name_of(which) +
                            "): " + what),
         which_(which),
         at_(at) {}
 
-  // The invariant that was broken.
+  // Returns the violated invariant.
   [[nodiscard]] invariant which() const noexcept { return which_; }
-  [[nodiscard]] micros at() const noexcept { return at_; }  // virtual time
+  // Returns the virtual time of the violation.
+  [[nodiscard]] micros at() const noexcept { return at_; }
 
  private:
   invariant which_;

@@ -1,4 +1,4 @@
-// A whole cluster with its clients and its bad luck, in one thread and in virtual time.
+// Simulates a cluster with its clients and faults, on one thread and in virtual time.
 #pragma once
 
 #include <cstdint>
@@ -22,54 +22,52 @@
 
 namespace confman::sim {
 
-// What a run ended with, when it ended well.
+// The result of a successful run.
 struct outcome {
   statistics counts;
-  std::uint64_t trace_hash = 0;  // equal for equal runs
+  std::uint64_t trace_hash = 0;  // a hash of the trace, which is equal for equal runs
   std::uint64_t trace_count = 0;
 };
 
-// Runs a scenario: trouble first, while all the safety invariants are checked; then a quorum is healed and
-// must elect, write and read; then everything is healed and must converge. The same scenario gives the same
-// run, to the last event: nothing depends on addresses, on the machine's clock or on an order that isn't
-// specified.
+// One simulation run. It first injects faults while it checks the safety invariants. It then heals a quorum,
+// which must elect a leader, write and read. Finally it heals all members, which must converge. A scenario
+// always gives the same run: nothing depends on memory addresses, real clocks or an unspecified order.
 //
-// What the trouble and the administrator decide is recorded. The scenario and that list give the same run
-// again, and the scenario with a part of the list is a run as well, in which less happens.
+// The world records each fault and administrative action as a decision. Replaying the decisions with the
+// scenario reproduces the run, and replaying a subset gives a valid run with fewer faults.
 //
-// Use:
 //   confman::sim::world world(confman::sim::scenario::draw(42));
 //   world.run();   // throws confman::sim::violation
 //
-// Threads: one at a time. Lifetime: it keeps a copy of the scenario, and runs once.
+// A world copies its scenario, runs once and is not thread-safe. Its constructors throw std::invalid_argument
+// for a scenario that cannot run, such as one without clients. With `echo` it prints every trace record.
 class world {
  public:
-  // Decides by itself, from the scenario's seed. `echo`: print every trace record. Both throw
-  // std::invalid_argument for a scenario that can't be run, for example one without clients.
+  // Creates a world that draws its decisions from the scenario's seed.
   explicit world(const scenario& plan, bool echo = false);
-  // Carries out these decisions and no others, in the order of their times; those of equal times in the given
-  // order.
+  // Creates a world that replays only `decisions`, ordered by time, and for equal times in the given order.
   world(const scenario& plan, std::vector<detail::decision> decisions, bool echo = false);
   ~world();
   world(const world&) = delete;
   world& operator=(const world&) = delete;
 
-  // Every process of a member runs this application, too. There are no watchers then. Before run().
+  // Runs the application in every member, in place of the simulated watchers and lock users. Call it before
+  // run().
   void host(application_suite suite) { applications_.use(std::move(suite)); }
 
-  // What the clients ask and are answered is written there as well. Before run(); must outlive it.
+  // Records the clients' requests and results in `calls`, which must outlive the run. Call it before run().
   void record(std::vector<recorded_call>& calls) { shared_.clients.record_calls(calls); }
 
-  // Once. Throws violation.
+  // Runs the simulation to its end. Throws `violation` if an invariant fails. Call it at most once.
   outcome run();
 
-  // For reports of a failure.
+  // Returns the trace, for reporting a failure.
   [[nodiscard]] const detail::trace& log() const noexcept { return shared_.log; }
-  // What has happened so far; what its disks count is added at the end.
+  // Returns the counters so far. The disks' counters are added at the end of the run.
   [[nodiscard]] const statistics& counts() const noexcept { return shared_.counts; }
-  // The scenario that it runs.
+  // Returns the scenario of this run.
   [[nodiscard]] const scenario& plan() const noexcept { return shared_.plan; }
-  // What was decided so far and has had an effect, in order.
+  // Returns the decisions that have taken effect so far, in order.
   [[nodiscard]] const std::vector<detail::decision>& decisions() const noexcept { return decisions_; }
 
  private:
