@@ -1,4 +1,4 @@
-// What the clients and the administrator of a world wait for.
+// Defines the pending operations of the simulated clients and the administrator.
 #pragma once
 
 #include "confman/sim/world.hpp"

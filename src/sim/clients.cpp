@@ -41,7 +41,7 @@ void world::lose_calls(const node& n) {
     if (c.at() == &n) c.lose();
 }
 
-// A client loses its patience. What it asked may happen all the same.
+// A client cancels an operation, which may still take effect.
 void world::cancel_one(dice& own) {
   const std::size_t count = writes_.size() + reads_.size();
   if (count == 0) return;

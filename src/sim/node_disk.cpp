@@ -1,4 +1,4 @@
-// What a node's disk does: entries read back, snapshots taken, sent and received, the log's upkeep.
+// Implements a node's disk work: reading entries, taking and transferring snapshots, and log maintenance.
 #include <optional>
 #include <utility>
 #include <variant>

@@ -1,4 +1,4 @@
-// What all simulated nodes have in common.
+// Defines the constants that all simulated nodes share.
 #pragma once
 
 #include "confman/api/core/ids.hpp"

@@ -1,4 +1,4 @@
-// Sets of nodes, and cuts between them.
+// Provides sets of nodes, and network cuts between them.
 #pragma once
 
 #include <algorithm>

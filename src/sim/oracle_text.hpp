@@ -1,4 +1,4 @@
-// Numbers as the oracle writes them.
+// Formats ids, indices and terms for the oracle's messages.
 #pragma once
 
 #include <string>

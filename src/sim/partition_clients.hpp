@@ -1,4 +1,4 @@
-// The clients of a partitioned world: they use registers, transfer between accounts, and audit the bank.
+// Simulates the clients of a partitioned map, which use registers, and transfer and audit account balances.
 #pragma once
 
 #include <deque>

@@ -1,4 +1,4 @@
-// A machine of a partitioned world: its disk and clocks, and the process on it with host and router.
+// Simulates one machine of a partitioned cluster: its disk, its clocks, and a process with a host and router.
 #pragma once
 
 #include <atomic>

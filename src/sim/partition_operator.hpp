@@ -1,4 +1,4 @@
-// The operator of a partitioned world: moves replicas, and lets hosts join, drain and leave.
+// Simulates an operator who moves replicas, and adds, drains and removes hosts.
 #pragma once
 
 #include <deque>

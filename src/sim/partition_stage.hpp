@@ -1,4 +1,4 @@
-// All parts of a partitioned world share these: time, the network, the judge, and what is written down.
+// Holds the state that all parts of a partitioned simulation share: time, network, checker and trace.
 #pragma once
 
 #include <fmt/format.h>

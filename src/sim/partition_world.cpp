@@ -191,7 +191,7 @@ class host_world {
     stage_.say("all is settled");
   }
 
-  // All groups rest when a host ends. The others go on without it, and it catches up without being asked to.
+  // A host fails while all groups are quiesced. The others must continue, and it must catch up on its own.
   void strike_quiesced_cluster() {
     machine& victim = hosts_[dice_.below(hosts_.size())];
     if (!operator_.stays(victim)) return;

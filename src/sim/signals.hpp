@@ -1,5 +1,5 @@
-// How a process learns that the simulated code has crashed, or never ends. The bodies are in
-// signals_posix.cpp and signals_windows.cpp.
+// Detects that the simulated code has crashed or hangs. signals_posix.cpp and signals_windows.cpp implement
+// it.
 #pragma once
 
 #include <csignal>

@@ -1,4 +1,4 @@
-// Transactions of the simulated clients, and what they should do by a model of plain loops.
+// Generates the simulated clients' transactions, and computes their expected effects with a simple model.
 #include <algorithm>
 #include <map>
 #include <string>

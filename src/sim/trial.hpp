@@ -1,4 +1,4 @@
-// The runs of shrinking: each is expected to fail, and must not take the others with it.
+// Runs one trial of shrinking in isolation, because each trial is expected to fail and may crash.
 #pragma once
 
 #include <functional>

@@ -1,4 +1,4 @@
-// What a log should hold: made of the same batches that a storage is given.
+// Models the expected content of a log, from the batches that the storage receives.
 #pragma once
 
 #include <algorithm>
@@ -14,7 +14,7 @@
 
 namespace confman::conformance::detail {
 
-// What a start finds in a directory, or a storage gives back while it runs.
+// The log that open() recovered, or that a running storage returns.
 struct found_log {
   log_place before;  // the place before the first entry
   std::vector<entry> entries;
@@ -34,17 +34,17 @@ struct log_content {
   log_place start;  // just before the first entry
   std::vector<entry> entries;
   hard_state state;
-  log_index needed{1};  // what is before it may have been freed
+  log_index needed{1};  // Entries before this index may have been freed.
 
   [[nodiscard]] log_index last() const { return start.at.index + entries.size(); }
-  // The place of the entry at `index`. Precondition: start.at.index <= index <= last().
+  // Returns the position of the entry at `index`, which must be from start.at.index to last().
   [[nodiscard]] log_place place(log_index index) const {
     if (index == start.at.index) return start;
     const entry& e = entries[index - (start.at.index + 1)];
     return {{e.term, e.index}, e.hash};
   }
 
-  // What differs in `found`, in words; empty: nothing that matters.
+  // Describes how `found` differs, or returns an empty string if it is acceptable.
   [[nodiscard]] std::string difference(const found_log& found) const {
     const log_index before = found.before.at.index;
     if (before < start.at.index)
@@ -71,24 +71,24 @@ struct log_content {
   }
 };
 
-// Makes batches that continue the log, and remembers what it should hold after each.
+// Creates batches that continue the log, and records the expected content after each.
 class expected_log {
  public:
   expected_log() : history_(1) {}
 
   [[nodiscard]] const log_content& now() const { return history_.back(); }
-  // [i]: after i batches.
+  // Element i is the content after i batches.
   [[nodiscard]] const std::vector<log_content>& history() const { return history_; }
   [[nodiscard]] std::size_t batches() const { return history_.size() - 1; }
-  // The log was found as it was after `batches`: it goes on from there. What was released since then may be
-  // gone all the same, since a snapshot holds it.
+  // Continues from the content after `batches` batches. Entries that were released later may still be
+  // missing, because a snapshot covers them.
   void go_back_to(std::size_t batches) {
     const log_index released = now().needed;
     history_.resize(batches + 1);
     history_.back().needed = std::max(now().needed, std::min(released, now().last() + 1));
   }
 
-  // Adds entries of these payloads to `batch`, whose other steps come first.
+  // Appends entries with these payloads to `batch`. The batch's other steps are applied first.
   write_batch next(const std::vector<std::string>& payloads, write_batch batch = {}) {
     log_content after = now();
     batch.seq = write_seq(++written_);
@@ -132,7 +132,7 @@ class expected_log {
     return next(payloads, std::move(batch));
   }
 
-  // After how many batches, `durable` or more, the log was as it was found; nothing: never.
+  // Returns a number of batches, at least `durable`, after which the log matched `found`, if there is one.
   [[nodiscard]] std::optional<std::size_t> find(const found_log& found, std::size_t durable) const {
     for (std::size_t i = history_.size(); i-- > durable;) {
       log_content then = history_[i];

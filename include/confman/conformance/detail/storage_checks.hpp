@@ -111,7 +111,7 @@ class storage_checks {
     m.write(m.log.next({std::string(3 << 20, 'l')}));
     m.write(m.log.next(std::vector<std::string>(500, "one of many")));
     m.restart();
-    // Two batches to one sync, and a commit index: open() may leave what is committed on the disk.
+    // Two batches share each sync. They set a commit index, since open() may leave committed entries on disk.
     m.append(m.log.save({term_t(2), node_id(1), m.log.now().last()}));
     m.append(m.log.next({"later"}));
     m.sync();
@@ -168,7 +168,7 @@ class storage_checks {
                 : old.error().code == errc::compacted,
             "read() of a released entry returns either that entry or errc::compacted",
             old ? "it returned something else" : describe(old.error()));
-    m.write(m.log.next({"302"}));  // a failed read ends nothing
+    m.write(m.log.next({"302"}));  // A failed read is not fatal.
     m.restart();
     m.write(m.log.release(log_index(303)));  // everything
     m.write(m.log.next({"303"}));
@@ -332,7 +332,7 @@ class storage_checks {
     m.restart();
   }
 
-  // Of the kind that Raft writes: it removes nothing that is committed, and releases nothing else.
+  // Returns a batch that Raft could write: it removes no committed entry, and releases only committed ones.
   template <class Below>
   [[nodiscard]] static write_batch random_batch(expected_log& log, Below& below) {
     const log_content& now = log.now();

@@ -1,4 +1,4 @@
-// A member's storage as the checks use it: whatever it does is compared with what it should.
+// Wraps the storage under test, and compares each result with the expected log.
 #pragma once
 
 #include <algorithm>
@@ -15,7 +15,7 @@
 
 namespace confman::conformance::detail {
 
-// Empty for a storage that only the caller knows how to open.
+// Returns the default open function, or an empty one if only the caller knows how to open the storage.
 template <class Storage>
 [[nodiscard]] auto usual_open() {
   using open =
@@ -33,7 +33,7 @@ class storage_member {
  public:
   static constexpr incarnation_id first_incarnation{0x1234567890ABCDEF};
 
-  // In a new directory `name`.
+  // Opens the storage in a new directory called `name`.
   storage_member(const Subject& subject, const std::string& name)
       : subject_(subject), directory_(subject.folder + "/" + name) {
     open();
@@ -47,7 +47,7 @@ class storage_member {
     o.node = node_id(1);
     o.group = group_id(1);
     o.fresh_incarnation = first_incarnation;
-    o.segment_bytes = 64 << 10;  // small, so that a log in segments has many
+    o.segment_bytes = 64 << 10;  // Small segments make a segmented log use many files.
     return o;
   }
 
@@ -64,14 +64,14 @@ class storage_member {
     append(batch);
     sync();
   }
-  // All that was appended so far has to survive.
+  // Records that all batches so far must survive a fault.
   void synced() { durable_ = log.batches(); }
 
   void close() { storage_.reset(); }
   void open(std::size_t committed_bytes = ~std::size_t{0}) {
     log_options o = options();
     o.committed_bytes = committed_bytes;
-    // Another one for each start, as the map has it: only a new directory takes it.
+    // Each start offers a new incarnation, as a map does. Only a new directory may adopt it.
     o.fresh_incarnation = first_incarnation + starts_++;
     recovered_log found;
     auto opened = subject_.open(directory_, o, found);
@@ -81,21 +81,21 @@ class storage_member {
     found_ = std::move(found);
   }
 
-  // Closes and opens it again, and compares all that it finds. Where nothing survives that, compares only.
+  // Reopens the storage and checks what it recovers. A storage that is not durable is only compared.
   void restart(std::size_t committed_bytes = ~std::size_t{0}) {
     if (!subject_.durable) return compare();
     close();
     open(committed_bytes);
     check_start();
   }
-  // What the last start has found against what it should.
+  // Compares what the last open() recovered with the expected log.
   void check_start() {
     differs(log.now().difference(everything()),
             "open() recovers exactly the entries and state that were written");
     compare();
   }
 
-  // False: there is no way to do it.
+  // Simulates a power loss. Returns false if the subject cannot do that.
   [[nodiscard]] bool lose_power() {
     const std::string left = subject_.lose_power(directory_);
     if (left.empty()) return false;
@@ -104,7 +104,7 @@ class storage_member {
     open_after_fault();
     return true;
   }
-  // What was appended since the last sync may be there or not.
+  // Opens the storage after a fault. Batches after the last sync may be missing.
   void open_after_fault() {
     open();
     const found_log all = everything();
@@ -115,11 +115,11 @@ class storage_member {
           "only as whole batches",
           "compared with the state at the last sync(): " + log.history()[durable_].difference(all));
     log.go_back_to(*batches);
-    synced();  // what a start finds has to stay
+    synced();  // Recovered data must be durable.
     compare();
   }
 
-  // What read() returns against what it should.
+  // Compares the results of read() with the expected log.
   void compare() {
     const log_content& now = log.now();
     const log_index before = std::max(now.start.at.index, std::min(now.needed - 1, now.last()));
@@ -132,7 +132,7 @@ class storage_member {
     if (!difference.empty()) deviate(expected, difference);
   }
 
-  // All of it, also what open() has left on the disk: see recovered_log::left.
+  // Returns the whole log, including the entries that open() left on disk (recovered_log::left).
   [[nodiscard]] found_log everything() {
     found_log all{{found_.base, found_.base_hash}, {}, found_.state};
     if (found_.left) all.entries = read(found_.base.index + 1, found_.left->end.at.index);
@@ -140,7 +140,7 @@ class storage_member {
     return all;
   }
 
-  // In several portions, as a member that lags behind is sent them.
+  // Reads the entries in several calls, as a leader does for a lagging follower.
   [[nodiscard]] std::vector<entry> read(log_index from, log_index last) {
     std::vector<entry> all;
     while (from <= last) {

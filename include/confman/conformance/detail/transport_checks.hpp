@@ -18,8 +18,7 @@
 
 namespace confman::conformance::detail {
 
-// One message of each kind, with something in every field.
-
+// Returns one message of each kind, with every field set.
 [[nodiscard]] inline std::vector<message_body> sample_bodies() {
   const version place{term_t(1), log_index(4)};
   const shared_bytes bytes = shared_bytes::copy(std::string("any \0 bytes", 11));
@@ -87,7 +86,7 @@ class transport_checks {
       list.run("lost connections",
                "the transport must reconnect after a network outage, or the cluster stays split",
                [this] { lost_connections(); });
-    // What was seen in all of these.
+    // These checks judge the traffic of all the checks above.
     list.run("order and copies",
              "a duplicated message can apply a write twice, and reordered messages make followers reject "
              "entries. Only lost messages are harmless, because Raft resends them",
@@ -122,7 +121,7 @@ class transport_checks {
     return witness_->now([&](transport_witness& w) { return w.times_unreachable(from.self(), to.self()); });
   }
 
-  // Sends until something arrives that was sent from now on.
+  // Sends messages until one of the newly sent ones arrives.
   void meet(member& from, const member& to, lane l = lane::urgent) {
     const std::uint64_t before = arrived(from, to, l);
     repeat(
@@ -137,7 +136,7 @@ class transport_checks {
         [&](transport_witness& w) { return w.times_unreachable(from.self(), to.self()) > before; },
         "on_unreachable is called for a member " + when);
   }
-  // Sends every 20 ms until ready(witness).
+  // Sends a message every 20 ms until ready(witness) is true.
   template <class Ready>
   void repeat(member& from, const member& to, lane l, Ready ready, const std::string& expected) {
     const auto end = std::chrono::steady_clock::now() + subject_.patience;
@@ -244,7 +243,7 @@ class transport_checks {
       meet(*a, *c);
       thaw.set_value();
     }
-    meet(*a, *b, lane::ordinary);  // behind all that was queued
+    meet(*a, *b, lane::ordinary);  // This message follows all queued ones.
     require(arrived(*a, *b, lane::ordinary) - arrived_before < subject_.too_many,
             "the send queue has a size limit, and messages beyond it are dropped",
             "all of " + std::to_string(subject_.too_many) +

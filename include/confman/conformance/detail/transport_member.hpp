@@ -1,7 +1,7 @@
-// A member's transport as the checks use it: on a thread of its own, as a map has one.
+// Runs the transport under test on its own thread, as a map does.
 #pragma once
 
-// Before Asio: see config_map.hpp.
+// This header must precede Asio's headers.
 #include "confman/config.hpp"
 
 #include <asio/executor_work_guard.hpp>
@@ -27,14 +27,14 @@ namespace confman::conformance::detail {
 
 template <class Transport, class Subject>
 class transport_member {
-  // Shared with the thread: it outlives this object if a call never returns.
+  // The state shared with the thread, which outlives this object if a call never returns.
   struct place {
-    decltype(Subject::make) make;  // what it refers to has to stay, too
+    decltype(Subject::make) make;  // This copy keeps the function's captures alive.
     asio::io_context io{1};
     asio::executor_work_guard<asio::io_context::executor_type> work = asio::make_work_guard(io);
     std::unique_ptr<Transport> transport;
   };
-  // From one start to the next stop.
+  // The state of the transport from one start to the next stop.
   struct run_state {
     std::thread::id thread;
     std::atomic<bool> sending{false}, stopped{false};
@@ -55,20 +55,20 @@ class transport_member {
       } catch (const deviation&) {  // NOLINT(bugprone-empty-catch): it was reported, or is harmless
       }
     }
-    asio::post(place_->io, [p = place_.get()] { p->io.stop(); });  // after what is there already
+    asio::post(place_->io, [p = place_.get()] { p->io.stop(); });  // Queued handlers run first.
     stuck_ ? confman::detail::detach_thread(std::move(thread_)) : thread_.join();
   }
 
   [[nodiscard]] node_id self() const { return self_; }
 
-  // Makes the transport, and starts it.
+  // Creates and starts the transport.
   void start() {
     make();
     call("start()", [handlers = handlers(), self = self_](place& p) mutable {
       return begin(*p.transport, self, std::move(handlers));
     });
   }
-  // Only makes it: a map whose storage can't be opened stops a transport that never started.
+  // Creates the transport without starting it. A map stops such a transport if its storage fails to open.
   void make() {
     auto state = std::make_shared<run_state>();
     call("the constructor", [self = self_, state](place& p) -> failure {
@@ -107,7 +107,7 @@ class transport_member {
     });
   }
 
-  // The member does nothing until the promise is kept, at most for a minute.
+  // Blocks the member's thread until the promise is fulfilled, or for at most a minute.
   [[nodiscard]] std::promise<void> freeze() {
     std::promise<void> thaw;
     asio::post(place_->io, [f = std::make_shared<std::future<void>>(thaw.get_future())] {
@@ -115,7 +115,7 @@ class transport_member {
     });
     return thaw;
   }
-  // From now on the next message stops the transport, from inside its handler.
+  // Makes the handler of the next message stop the transport.
   void stop_on_message() { stop_on_message_->store(true); }
 
  private:
@@ -151,7 +151,7 @@ class transport_member {
   }
 
   [[nodiscard]] transport_handlers handlers() {
-    // Notes what is wrong with a call; false: it is on another thread.
+    // Records any violation by a handler call, and returns false if the call is on the wrong thread.
     const auto watch = [w = witness_, state = state_](const char* handler) {
       const std::string name = handler;
       const bool here = std::this_thread::get_id() == state->thread;

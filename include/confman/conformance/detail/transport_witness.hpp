@@ -1,4 +1,4 @@
-// Sees what members send and receive, and notes what no transport may do.
+// Observes the messages that members send and receive, and records violations of the transport contract.
 #pragma once
 
 #include <chrono>
@@ -31,8 +31,8 @@ namespace confman::conformance::detail {
   return arrived.reads == sent.reads || arrived.reads == decode_message(bytes)->reads;
 }
 
-// Thread safety: any thread, at any time. The members' messages are numbered per sender, receiver and lane,
-// and their content follows from the number: so each can be judged by itself, also after restarts.
+// Messages are numbered per sender, receiver and lane, and the number determines the content. Each message
+// can therefore be checked on its own, even after a restart. The class is thread-safe.
 class transport_witness {
  public:
   static constexpr cluster_id cluster{7};
@@ -40,12 +40,12 @@ class transport_witness {
     return incarnation_id(1000 + member.value());
   }
 
-  // The next message of a stream.
+  // Returns the next message of a stream.
   [[nodiscard]] message next(node_id from, node_id to, lane l) {
     const std::lock_guard lock(mutex_);
     return numbered(from, to, l, ++streams_[{from, to, l}].sent);
   }
-  // A message that isn't numbered: see samples().
+  // Returns an unnumbered message, for the bodies from samples().
   [[nodiscard]] static message sample(node_id from, node_id to, message_body body) {
     return {cluster, group_id(1), from, to, incarnation_of(from), sample_term, std::move(body)};
   }
@@ -78,21 +78,21 @@ class transport_witness {
           what};
   }
 
-  // Waits until ready(*this), at most for `patience`. Returns whether it is.
+  // Waits at most `timeout` for ready(*this) to be true, and returns whether it is.
   template <class Ready>
   [[nodiscard]] bool wait(std::chrono::milliseconds timeout, Ready ready) {
     std::unique_lock lock(mutex_);
     return changed_.wait_for(lock, timeout, [&] { return ready(*this); });
   }
 
-  // What look(*this) returns, while nothing changes.
+  // Returns look(*this), evaluated under the lock.
   template <class Look>
   auto now(Look look) {
     const std::lock_guard lock(mutex_);
     return look(*this);
   }
 
-  // For wait() and now() alone.
+  // The accessors below need the lock, so call them only inside wait() or now().
   [[nodiscard]] std::uint64_t count(node_id from, node_id to, lane l) {
     return streams_[{from, to, l}].count;
   }
@@ -106,7 +106,7 @@ class transport_witness {
     return true;
   }
 
-  // What was wrong first, of all that was seen.
+  // Returns the first violation that was observed, if any.
   [[nodiscard]] std::optional<deviation> wrong_message() {
     const std::lock_guard lock(mutex_);
     return wrong_message_;
@@ -140,7 +140,7 @@ class transport_witness {
     return 0;
   }
 
-  // The lock is held.
+  // The caller must hold the lock.
   void judge(node_id self, const message& m) {
     const lane l = lane_of(m.body);
     const std::uint64_t number = number_of(m);

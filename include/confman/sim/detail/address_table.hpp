@@ -1,4 +1,4 @@
-// Where members are, and where others look for them.
+// Tracks the address of each member, and the addresses that other members know for it.
 #pragma once
 
 #include <array>

@@ -1,4 +1,4 @@
-// The applications of a simulated world, one in each running member.
+// Runs the user's application in each running member of a simulation.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,4 @@
-// What a world decides against its cluster, one thing at a time: a value that can be kept, written down, left
-// out and carried out again.
+// Defines a decision: one fault or administrative action, as a value that can be saved, omitted or replayed.
 #pragma once
 
 #include <array>
@@ -93,7 +92,7 @@ struct decision {
   cut_shape shape = cut_shape::links;      // partition
   disk::call failing = disk::call::write;  // bad_disk
   // Effects, calls or ticks that pass first; bad_disk: calls that fail; full_disk: that are refused;
-  // frozen_clock: ticks that are lost; change, transfer, snapshot: ticks of patience; write: writes.
+  // frozen_clock: ticks that are lost; change, transfer, snapshot: the timeout in ticks; write: writes.
   std::uint64_t count = 0;
   micros length = 0;   // how long: down (crash and the like), paused, stalled, cut
   node_set nodes = 0;  // quorum: the healed; invite: whom it asks; put_back: whose disks

@@ -1,4 +1,4 @@
-// Everything random in a simulated world comes from here, and so from its seed.
+// Generates all random numbers of a simulation run from its seed.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// What can happen in a simulated world.
+// Defines the events on a simulation's timeline.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// Which damage a cluster must survive: knows where the good copies are.
+// Decides which disk corruption the cluster must survive, from where the intact copies are.
 #pragma once
 
 #include <cstddef>

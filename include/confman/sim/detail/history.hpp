@@ -1,5 +1,4 @@
-// What clients asked, what they were answered, and whether one map, one operation after the other, could have
-// answered so.
+// Records the clients' requests and results, and checks them against a sequential model of the map.
 #pragma once
 
 #include <algorithm>

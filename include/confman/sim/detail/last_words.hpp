@@ -1,4 +1,4 @@
-// Names the seed when the simulated code ends its process, or never ends.
+// Reports the seed when the simulated code crashes the process or hangs.
 #pragma once
 
 #include <csignal>

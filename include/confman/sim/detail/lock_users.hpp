@@ -1,4 +1,4 @@
-// Processes that take locks: a lock is a queue of keys that live sessions own, and who stands first has it.
+// Simulates processes that take locks. A lock is a queue of keys owned by leases, and the first key holds it.
 #pragma once
 
 #include <array>
@@ -49,8 +49,8 @@ class lock_account {
   std::array<std::uint64_t, locks> written_{};  // ... that the resource has seen
 };
 
-// They live on the members, and end with their processes. Some lose patience, some work for long, some go
-// without a word. What they draw changes nothing for the rest of the world.
+// The lock users run in the members and end with their processes. Some give up waiting, some hold a lock for
+// long, and some vanish without releasing it. Their random draws do not affect the rest of the run.
 class lock_users {
  public:
   // Both must outlive it, and the nodes' processes must end before it does.
@@ -60,8 +60,8 @@ class lock_users {
   lock_users& operator=(const lock_users&) = delete;
 
   void start();
-  // event_kind::locker: one of them does something. `rests`: they only keep what they have. Returns the node
-  // that was asked for something; null: none.
+  // Handles event_kind::locker by letting one user act. With `hold_only`, users act only in the last round.
+  // Returns the node that received a request, or null.
   node* turn(std::uint32_t who, bool hold_only);
   // A process of the node is about to end.
   void crashed(const node& n);

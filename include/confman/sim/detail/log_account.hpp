@@ -1,4 +1,4 @@
-// How much of a log may be on the disk: an account of what was written and what was released (invariant 22).
+// Limits a log's size on disk, from the amounts that were written and released (invariant 22).
 #pragma once
 
 #include <algorithm>

@@ -1,4 +1,4 @@
-// Whether a node keeps within the limits that it was given (invariant 22).
+// Checks that a node stays within its configured limits (invariant 22).
 #pragma once
 
 #include <cstddef>

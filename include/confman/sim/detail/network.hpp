@@ -1,4 +1,4 @@
-// A network that delays, reorders, loses, repeats and cuts.
+// Simulates a network that delays, reorders, drops and duplicates messages, and cuts links.
 #pragma once
 
 #include <array>

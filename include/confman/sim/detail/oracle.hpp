@@ -1,4 +1,4 @@
-// Sees everything, takes part in nothing: checks the protocol's promises at each event.
+// Observes all nodes and checks Raft's invariants at each event.
 #pragma once
 
 #include <algorithm>
@@ -19,11 +19,11 @@ namespace confman::sim::detail {
 using namespace confman::detail;
 
 // Knows what no node knows: what is on every platter, who voted for whom, what was ever committed. Every
-// check is O(1) per event or per entry. A broken promise throws sim::violation, which names the invariant (1
+// check is O(1) per event or per entry. A violation throws sim::violation, which names the invariant (1
 // to 11 of `invariant`).
 //
 // It keeps its own account of each disk from the writes that the core hands out and the syncs that the log
-// claims; the account is compared with what recovery finds after every crash, so a log that claims too much
+// reports; the account is compared with what recovery finds after every crash, so a log that overstates them
 // is caught there.
 class oracle {
  public:

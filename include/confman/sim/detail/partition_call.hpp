@@ -1,4 +1,4 @@
-// A simulated client's calls to a partitioned cluster, with their answers; and the promises that may break.
+// Defines the calls of simulated clients to a partitioned cluster, their results, and the invariants.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// Knows what each group has executed, and holds every replica and every answer against it.
+// Records what each group has applied, and checks every replica and every result against that record.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// How the hosts of a partitioned cluster stand at one moment, and whether that is how they should end up.
+// Captures the state of all hosts of a partitioned cluster, and checks whether they have converged.
 #pragma once
 
 #include <cstdint>

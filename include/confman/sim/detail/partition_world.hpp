@@ -1,4 +1,5 @@
-// A partitioned cluster in one thread and in virtual time: the real hosts, routers and disks, with faults.
+// Simulates a partitioned cluster with real hosts and routers under faults, on one thread and in virtual
+// time.
 #pragma once
 
 #include <cstdint>
@@ -80,8 +81,7 @@ struct run_result {
   std::uint64_t digest = 0;  // of every message and its time: equal for equal plans
 };
 
-// Runs the world to its end, or to the first broken promise. `trace`, if set, gets a line for all that
-// happens.
+// Runs the simulation to its end or to the first violation. If `trace` is set, it receives a line per event.
 [[nodiscard]] run_result run(const plan& p, const std::function<void(const std::string&)>& trace = {});
 
 }  // namespace confman::sim::detail::partitions

@@ -1,5 +1,5 @@
-// Clients that ask members how the map was: each answer must be what was committed up to then, or that it
-// isn't known any more.
+// Simulates clients that read earlier revisions. Each result must match what was committed up to that
+// revision, or report that it was compacted.
 #pragma once
 
 #include <cstdint>

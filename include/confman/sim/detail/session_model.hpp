@@ -1,4 +1,4 @@
-// Sessions as they should be, by the rules alone: how long each lives, and which writes it still takes.
+// A reference model of sessions: how long each one lives, and which writes it accepts.
 #pragma once
 
 #include <algorithm>

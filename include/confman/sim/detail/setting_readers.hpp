@@ -1,4 +1,4 @@
-// Programs whose settings follow the members: each setting has the last good value of its key.
+// Simulates programs that read settings, and checks that each setting has the last valid value of its key.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// What the members of one cluster may have different: their limits, their disks, their speed.
+// Draws the settings in which the members of a cluster may differ: limits, disks and speed.
 #pragma once
 
 #include "confman/sim/detail/dice.hpp"

@@ -1,4 +1,4 @@
-// Makes a failure small: fewer decisions, then a plainer scenario, as long as the same thing still breaks.
+// Minimizes a failure by removing decisions and then simplifying the scenario, while the failure persists.
 #pragma once
 
 #include <cstddef>

@@ -1,5 +1,4 @@
-// What happened, in a fixed-size form: hashed for comparison, the last of it kept for the reader of a
-// failure.
+// Records events in a fixed size. It hashes all of them to compare runs, and keeps the latest for reports.
 #pragma once
 
 #include <array>

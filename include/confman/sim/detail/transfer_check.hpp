@@ -1,4 +1,4 @@
-// Whether snapshots are sent within the window and at the rate that a node was given (invariant 22).
+// Checks that snapshot transfers obey a node's window and rate limits (invariant 22).
 #pragma once
 
 #include <algorithm>

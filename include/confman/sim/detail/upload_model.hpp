@@ -1,4 +1,4 @@
-// Values in pieces as they should be, by the rules alone: which are there, and how much of each.
+// A reference model of uploads: which ones exist, and how much of each has arrived.
 #pragma once
 
 #include <algorithm>

@@ -1,4 +1,4 @@
-// Clients that watch: what they are given must be what was committed, in order, or an end that says why.
+// Simulates clients that watch. Each must receive the committed changes in order, or a final error.
 #pragma once
 
 #include <cstdint>

@@ -7,7 +7,7 @@
 #include <optional>
 #include <system_error>
 
-// The one that cereal's JSON archive uses: upstream cereal brings its own copy, Debian's takes the package.
+// This is the RapidJSON that cereal uses: upstream cereal bundles a copy, and Debian's uses the package.
 #if __has_include(<cereal/external/rapidjson/document.h>)
 #include <cereal/external/rapidjson/document.h>
 #include <cereal/external/rapidjson/error/en.h>
@@ -29,7 +29,7 @@ namespace detail {
 
 using json = rapidjson::Value;
 
-// Reads the members of one line; keeps the first complaint.
+// Reads the JSON members of one line, and keeps the first error.
 class line_reader {
  public:
   [[nodiscard]] const std::string& complaint() const noexcept { return complaint_; }
@@ -95,7 +95,7 @@ class line_reader {
     return {};
   }
 
-  // A list of lists of `width` members each.
+  // Reads an array of arrays that have `width` elements each.
   [[nodiscard]] const json* rows_of(const json& object, const char* name, rapidjson::SizeType width) {
     const json* const rows = member(object, name);
     if (!rows) return nullptr;
@@ -281,7 +281,7 @@ inline failure bad_line(std::string why) {
 
 CONFMAN_DECL result<operation> read_operation(std::string_view text) {
   rapidjson::Document line;
-  // Iterative: what is nested deeply must not cost the stack.
+  // The parser is iterative, so that deep nesting cannot overflow the stack.
   line.Parse<rapidjson::kParseIterativeFlag | rapidjson::kParseValidateEncodingFlag>(text.data(),
                                                                                      text.size());
   if (line.HasParseError()) {
@@ -339,7 +339,7 @@ inline void put_number(json_writer& out, const char* name, std::uint64_t number)
   out.Uint64(number);
 }
 
-// The rows of a transaction: what, the key, and a number, a text or nothing.
+// Each row of a transaction holds the kind, the key, and an optional number or string.
 inline void begin_row(json_writer& out, const char* what, const std::string& key) {
   out.StartArray();
   out.String(what);

@@ -21,15 +21,15 @@
 namespace confman::check {
 namespace detail {
 
-// Keys that transactions connect, and all that was asked of them.
+// A set of keys that transactions connect, with all operations on them.
 struct key_group {
-  std::vector<std::string_view> keys;  // in their order
+  std::vector<std::string_view> keys;  // sorted
   std::vector<item> items;
   std::size_t operations = 0;
   std::deque<known_transaction> transactions;
 };
 
-// A write whose answer isn't known, or is to be forgotten.
+// Adds a write as one of unknown outcome. A transaction adds one item for each branch.
 inline void add_unknown(std::vector<item>& items, item i) {
   i.needed = false;
   i.returned = never;
@@ -37,7 +37,7 @@ inline void add_unknown(std::vector<item>& items, item i) {
   for (i.branch = 0; i.branch < i.transaction->branches.size(); ++i.branch) items.push_back(i);
 }
 
-// The items of a group as far as they count until `time`: what ended later had no answer yet.
+// Returns the history as it was at `time`, when operations that returned later had no result yet.
 inline std::vector<item> until(const std::vector<item>& items, std::int64_t time) {
   std::vector<item> early;
   for (const item& i : items) {
@@ -50,7 +50,7 @@ inline std::vector<item> until(const std::vector<item>& items, std::int64_t time
   return early;
 }
 
-// Forgets the answers of items [from, to): a read is gone, a write has an unknown outcome.
+// Drops the results of items [from, to): a read disappears, and a write gets an unknown outcome.
 inline std::vector<item> weaker(const std::vector<item>& items, std::size_t from, std::size_t to) {
   std::vector<item> weak;
   for (std::size_t at = 0; at < items.size(); ++at) {
@@ -72,7 +72,7 @@ inline std::vector<item> smallest(std::vector<item> items, std::size_t keys, reg
   for (const item& i : items)
     if (i.needed) ends.push_back(i.returned);
   std::sort(ends.begin(), ends.end());
-  std::size_t good = 0;  // the first `good` ends are not enough
+  std::size_t good = 0;  // The first `good` returns do not show the violation.
   std::size_t bad = ends.size() - 1;
   while (good < bad) {
     const std::size_t middle = (good + bad) / 2;
@@ -134,12 +134,12 @@ class grouping {
  private:
   struct known_key {
     std::uint32_t number = 0;
-    std::uint32_t place = 0;  // in its group
+    std::uint32_t place = 0;  // the index in its group
     key_group* group = nullptr;
   };
   using keys = std::map<std::string_view, known_key>;
 
-  // The keys that an operation names, but for those below a directory.
+  // Visits the keys that an operation names, but not those under an erased prefix.
   template <class Visit>
   static void for_each_name(const operation& op, Visit&& visit) {
     if (op.kind != operation_kind::transaction) return visit(op.key);
@@ -154,7 +154,7 @@ class grouping {
     for (auto k = keys_.lower_bound(directory); k != keys_.end() && k->first.starts_with(directory); ++k)
       visit(k->second);
   }
-  // All keys that a transaction may read or change.
+  // Visits all keys that a transaction may read or change.
   template <class Visit>
   void for_each_key(const operation& op, Visit&& visit) {
     for_each_name(op, [&](std::string_view key) { visit(keys_.find(key)->second); });
@@ -179,7 +179,7 @@ class grouping {
     key_group* group = nullptr;
     if (i.op->kind == operation_kind::transaction) {
       for_each_key(*i.op, [&](const known_key& key) { group = key.group; });
-      if (!group) return;  // it concerns no key that anybody names
+      if (!group) return;  // The transaction touches no key that the history names.
       i.transaction = &group->transactions.emplace_back(number_keys(*i.op));
       i.branch = i.op->applied;
     } else {
@@ -220,7 +220,7 @@ class grouping {
   std::vector<std::uint32_t> parents_;
 };
 
-// Numbers the values that somebody read or expected, and notes at which revision they were.
+// Numbers the values that were read or expected, and records the revisions at which they were seen.
 class value_numbers {
  public:
   explicit value_numbers(const std::vector<item>& items) {

@@ -1,4 +1,4 @@
-// The keys of one group, as the search for an order sees them.
+// The sequential model of a group of keys, against which the search checks an order.
 #pragma once
 
 #include <algorithm>
@@ -14,8 +14,8 @@
 namespace confman::check {
 namespace detail {
 
-// By value, revisions count only as zero or not. By revision, a write of unknown outcome leaves its keys at a
-// revision that isn't known until somebody names it: one for all of them.
+// The value model only tells zero revisions from others. In the revision model, a write of unknown outcome
+// leaves all its keys at one open revision, which is fixed when a later operation names it.
 class map_model {
  public:
   map_model(std::size_t keys, register_model model)
@@ -39,15 +39,15 @@ class map_model {
 
   [[nodiscard]] bool by_place() const noexcept { return !by_value_; }
 
-  // 128 bits for all keys, and the place that nothing may come before any more.
+  // Returns the last log position reached, and a 128-bit hash of all keys.
   [[nodiscard]] std::array<std::uint64_t, 3> fingerprint() const noexcept {
     return {last_, hash_[0], hash_[1]};
   }
 
  private:
   struct cell {
-    std::uint64_t revision = 0;  // if open: it is at least this one
-    std::size_t open = 0;        // the write of unknown revision that it comes from, from 1 on
+    std::uint64_t revision = 0;  // a lower bound if the revision is open
+    std::size_t open = 0;        // the write that left the revision open, counted from 1
     std::uint32_t value = 0;
     bool exists = false;
   };
@@ -63,7 +63,7 @@ class map_model {
     x = (x ^ x >> 27) * 0x94D049BB133111EBu;
     return x ^ x >> 31;
   }
-  // A sum over all keys, so that a change costs the same whatever their number.
+  // The hash is a sum over all keys, so that an update takes constant time.
   void add_to_hash(std::uint32_t key, const cell& c, std::uint64_t sign) noexcept {
     if (!c.exists) return;
     std::uint64_t salt = 0x9E3779B97F4A7C15u;
@@ -86,7 +86,7 @@ class map_model {
       set(key, {by_value_ ? 0 : revision, by_value_ ? 0 : open, value, true});
   }
 
-  // The key is at this revision (0: there is none), as far as that can be known.
+  // Returns whether the key can be at `revision` (0 for missing), and fixes an open revision to that value.
   [[nodiscard]] bool settle(std::uint32_t key, std::uint64_t revision) {
     const cell now = cells_[key];
     if (!now.exists || revision == 0) return !now.exists && revision == 0;
@@ -102,7 +102,7 @@ class map_model {
     return true;
   }
 
-  // An answer's place. A write has one of its own, reads may share theirs.
+  // Advances to the log position of a result. Each write needs its own, while reads may share one.
   [[nodiscard]] bool pass(const operation& op) {
     if (by_value_) return true;
     const std::uint64_t at = op.version.index;
@@ -129,7 +129,7 @@ class map_model {
 
   [[nodiscard]] bool operate_unknown(const item& i) {
     const bool exists = i.op->kind != operation_kind::erase;
-    if (!exists && !cells_[i.key].exists) return false;  // nothing would change
+    if (!exists && !cells_[i.key].exists) return false;  // The erase would change nothing.
     if (i.op->kind == operation_kind::cas && !settle(i.key, i.op->expect)) return false;
     write(i.key, exists, i.value, cells_[i.key].revision + 1, i.id + 1);
     return true;
@@ -151,7 +151,7 @@ class map_model {
     return std::any_of(b.conditions.begin(), b.conditions.end(),
                        [this](const auto& e) { return may_fail(e); });
   }
-  // What was told of the first branch.
+  // Returns whether `unmet` can be the first expectation of the branch that does not hold.
   [[nodiscard]] bool is_first_unmet(const known_transaction::branch& b, std::size_t unmet) {
     return unmet <= b.conditions.size() && may_fail(b.conditions[unmet - 1]) &&
            std::all_of(b.conditions.begin(), b.conditions.begin() + static_cast<std::ptrdiff_t>(unmet - 1),
@@ -187,7 +187,7 @@ class map_model {
   std::vector<cell> cells_;
   std::uint64_t last_ = 0;
   hashes hash_{};
-  std::vector<std::pair<std::uint32_t, cell>> changed_;  // what each key was before, newest last
+  std::vector<std::pair<std::uint32_t, cell>> changed_;  // the undo log, newest last
   std::vector<moment> before_;
 };
 

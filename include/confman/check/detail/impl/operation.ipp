@@ -28,7 +28,7 @@ CONFMAN_DECL const char* name_of(operation_kind kind) noexcept {
 
 namespace detail {
 
-// Values may be long: as much as tells them apart.
+// Abbreviates a long value, but keeps enough to tell values apart.
 inline std::string shown(const std::string& value) {
   return value.size() <= 40 ? '"' + value + '"'
                             : fmt::format("\"{}...\" ({} bytes)", value.substr(0, 40), value.size());

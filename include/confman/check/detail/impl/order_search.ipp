@@ -1,4 +1,4 @@
-// The search for an order of operations that explains their answers, over any model of what they work on.
+// Searches for an order of operations that explains their results under a given model.
 #pragma once
 
 #include <algorithm>
@@ -18,7 +18,7 @@
 namespace confman::check {
 namespace detail {
 
-// A transaction with the numbers of its keys and values, and what each branch leaves of each key.
+// A transaction whose keys and values are numbered, with the net changes of each branch.
 struct known_transaction {
   struct expected {
     expectation::kind what = expectation::kind::revision;
@@ -37,25 +37,25 @@ struct known_transaction {
     std::vector<change> changes;  // each key once
   };
   std::vector<branch> branches;
-  std::vector<std::uint32_t> keys;  // that it may read or change, in order
+  std::vector<std::uint32_t> keys;  // the keys that it may read or change, sorted
 };
 
-// An operation of a group. Values are numbers: those that nobody read or expected are all 0, which makes
-// writes alike.
+// An operation of a key group. Values are numbered. All values that were never read or expected are 0, which
+// makes their writes interchangeable.
 struct item {
   const operation* op = nullptr;
   std::size_t id = 0;  // in the history
   bool needed = true;  // false: outcome unknown
   std::int64_t called = 0;
   std::int64_t returned = never;
-  // Where its answer, or somebody who saw it, says that it stands. The search tries that first and doesn't
-  // rely on it.
+  // The log position that its result or an observer suggests. The search tries this position first, but does
+  // not rely on it.
   std::uint64_t hint = ~std::uint64_t{0};
   std::uint32_t key = 0;    // in the group
   std::uint32_t value = 0;  // written or read
   known_transaction* transaction = nullptr;
-  // Of a transaction: which one is applied. If the outcome is unknown, each branch is an item, of which at
-  // most one may take effect.
+  // The branch that a transaction applies. If the outcome is unknown, each branch is a separate item, and at
+  // most one of them may take effect.
   std::size_t branch = 0;
 };
 
@@ -69,8 +69,8 @@ struct item {
                      [&b](std::uint32_t key) { return concerns(b, key); });
 }
 
-// What was ordered, and the state it led to. The needed operations, in the order of their calls, are all
-// ordered up to some word of bits, and none behind another, so the few words between tell the set.
+// Remembers each set of ordered operations and the resulting state. In the bitset of needed operations, words
+// before `low_` are full and words after `high_` are empty, so only the words between are stored.
 class order_memo {
  public:
   order_memo(std::size_t needed, std::size_t unknown)
@@ -90,7 +90,7 @@ class order_memo {
   }
   [[nodiscard]] bool has_unknown(std::size_t at) const { return (unknown_[at / 64] >> at % 64 & 1) != 0; }
 
-  // False if it was there.
+  // Records the current set with `state`. Returns false if it was already recorded.
   [[nodiscard]] bool remember(const std::array<std::uint64_t, 4>& state) {
     std::string key;
     const auto add = [&key](std::uint64_t word) {
@@ -115,14 +115,14 @@ class order_memo {
   std::unordered_set<std::string> seen_;
 };
 
-// The items are sorted by their calls. `Model` has
-//   bool apply(const item&)   whether the item can come next; if so, it has
-//   void take_back()          the last one that was applied
-//   fingerprint()             three words that tell its states apart
-//   by_place()                whether only the order of the answers' places is possible
+// The items must be sorted by call time. `Model` provides:
+//   bool apply(const item&)   applies the item if it can come next, and returns whether it did
+//   void take_back()          undoes the last applied item
+//   fingerprint()             returns three words that identify the state
+//   by_place()                returns whether only the order of the log positions is possible
 //
-// A write of unknown outcome can be moved behind any operation with which it has no key in common. So it is
-// only put directly before one with which it has, or before a later one of unknown outcome: a transaction may
+// A write of unknown outcome commutes with operations on other keys. It is therefore only placed directly
+// before an operation that shares a key, or before a later write of unknown outcome, since a transaction may
 // need both.
 template <class Model>
 class order_search {
@@ -156,7 +156,7 @@ class order_search {
   struct node {
     std::size_t item = 0;
     bool end = false;
-    std::size_t other = none;  // of a call: its return
+    std::size_t other = none;  // the return that belongs to a call
     std::size_t before = 0;
     std::size_t behind = 0;
   };
@@ -222,7 +222,7 @@ class order_search {
   }
   void relink(std::size_t n) { list_[list_[n].before].behind = list_[list_[n].behind].before = n; }
 
-  // What may come next at one place of the order, the likeliest first.
+  // The candidates for one position of the order, the most likely first.
   struct level {
     std::vector<std::size_t> calls;
     std::size_t next = 0;
@@ -241,9 +241,8 @@ class order_search {
     return at.calls[at.next++];
   }
 
-  // First the call whose hint is smallest, behind those of unknown outcome that were seen earlier. If it
-  // doesn't fit, another one of unknown outcome may have come between that has to do with it; then all
-  // others.
+  // Stage 0 adds the writes of unknown outcome that were seen earlier, then the call with the smallest hint.
+  // Stage 1 adds other writes of unknown outcome that share a key with that call. Later stages add the rest.
   void fill(level& at, unsigned stage) {
     std::vector<rank> known;
     std::size_t end = list_[0].behind;
@@ -273,14 +272,14 @@ class order_search {
 
   [[nodiscard]] bool try_call(std::size_t n) {
     const std::size_t i = list_[n].item;
-    // Of writes alike the first goes first.
+    // Interchangeable writes are only tried in their original order.
     if (twin_[i] != none && !memo_.has_unknown(number_[twin_[i]])) return false;
     for (const std::size_t rival : rivals_[i])
       if (memo_.has_unknown(rival)) return false;
     if (!model_.apply(items_[i])) return false;
     memo_.set(items_[i].needed, number_[i]);
     const auto [low, middle, high] = model_.fingerprint();
-    // What may come next depends on a last one of unknown outcome, too.
+    // If the last item has an unknown outcome, it restricts the next one, so it is part of the state.
     if (!memo_.remember({low, middle, high, items_[i].needed ? 0 : i + 1})) {
       memo_.clear(items_[i].needed, number_[i]);
       model_.take_back();
@@ -297,7 +296,7 @@ class order_search {
     return true;
   }
 
-  // The call that was ordered last is so no more.
+  // Removes the last call from the order.
   void take_back() {
     const std::size_t n = order_.back();
     order_.pop_back();
@@ -320,7 +319,7 @@ class order_search {
   std::vector<node> list_;           // the first is the head of the ring, in which the needed ones are linked
   std::set<rank> waiting_;           // calls of unknown outcome that aren't ordered
   std::vector<std::size_t> number_;  // of an item among the needed, or the unknown
-  std::vector<std::size_t> twin_;    // of an unknown one: the like before it, which goes first
+  std::vector<std::size_t> twin_;    // the interchangeable write that must precede this one
   std::vector<std::vector<std::size_t>> rivals_;  // numbers of the other branches of an unknown transaction
   std::vector<std::size_t> order_;
   std::vector<level> levels_;  // one more than are ordered

@@ -70,7 +70,7 @@ CONFMAN_DECL void witness::check_call(const moment& m, std::uint64_t floor, std:
   }
 }
 
-// Whatever was answered before an operation is called has its place before it.
+// Checks that each operation is ordered after all operations that returned before its call.
 CONFMAN_DECL void witness::check_times() {
   std::vector<moment> moments;
   floors_.resize(writes_.size());
@@ -125,7 +125,7 @@ CONFMAN_DECL void witness::check_clients() {
   }
 }
 
-// All that is said of one revision; what its writer says comes first.
+// Merges the claims about one revision. The writer's claim comes first.
 CONFMAN_DECL void witness::merge(claim* first, claim* last) {
   const bool together = std::any_of(first, last, [this](const claim& c) {
     return c.wrote && all_[c.by].kind == operation_kind::transaction;
@@ -184,7 +184,7 @@ CONFMAN_DECL void witness::claims_of(const operation& op, std::size_t at, std::v
   }
 }
 
-// All that is said of revisions, put together by revision.
+// Collects all claims and merges them by revision.
 CONFMAN_DECL void witness::gather() {
   std::vector<claim> claims;
   for (std::size_t i = 0; i < writes_.size(); ++i) {
@@ -212,7 +212,7 @@ CONFMAN_DECL void witness::gather() {
   }
 }
 
-// A final state from before an acknowledged write is no older view of the map: that write is lost.
+// A final state that precedes an acknowledged write is not a stale read: it means that the write is lost.
 CONFMAN_DECL bool witness::misses_acknowledged(const key_log& log, const std::string& key,
                                                std::uint64_t place, std::size_t by) {
   const auto last =
@@ -225,7 +225,7 @@ CONFMAN_DECL bool witness::misses_acknowledged(const key_log& log, const std::st
   return true;
 }
 
-// The key is at `revision` in the state after `place`; 0: there is none.
+// Checks that the key is at `revision` (0 for missing) in the state after log index `place`.
 CONFMAN_DECL void witness::expect_state(key_log& log, const std::string& key, std::uint64_t place,
                                         std::uint64_t revision, std::size_t by) {
   if (is_final(by) && misses_acknowledged(log, key, place, by)) return;

@@ -1,4 +1,4 @@
-// The witness of a history: what the operations say of each revision, and whether one order explains it.
+// Collects what the operations claim about each revision, and checks that one order explains all claims.
 #pragma once
 
 #include <fmt/format.h>
@@ -20,27 +20,27 @@
 namespace confman::check {
 namespace detail {
 
-// What the operations say of one revision.
-enum class claimed : std::uint8_t { put, erase, nothing };  // nothing: a place in the log that changed no key
+// The kind of change that an operation claims for a revision.
+enum class claimed : std::uint8_t { put, erase, nothing };  // `nothing` is an entry that changed no key.
 
 struct claim {
   std::uint64_t revision = 0;
   const std::string* key = nullptr;
   claimed kind = claimed::put;
-  const std::string* value = nullptr;  // null: not said
+  const std::string* value = nullptr;  // null if the value was not reported
   std::size_t by = 0;                  // the operation
-  bool wrote = false;                  // by the write itself
+  bool wrote = false;                  // whether the claim comes from the write itself
 };
 
-// A change of a key: all claims of one revision, as one.
+// A change to a key, merged from all claims about its revision.
 struct effect {
   std::uint64_t revision = 0;
   bool erased = false;
   const std::string* value = nullptr;
   std::size_t by = 0;
-  bool wrote = false;            // `by` wrote it; else it was seen by that operation
-  bool explained = false;        // ... but a transaction of unknown outcome may have written it
-  bool doubtful = false;         // or the key was erased before, unseen
+  bool wrote = false;            // whether `by` wrote the change, rather than observed it
+  bool explained = false;        // whether a transaction of unknown outcome may have written it
+  bool doubtful = false;         // whether the key may have been erased earlier, unobserved
   std::uint64_t seen_until = 0;  // the last place at which the key was seen with it
   std::size_t seen_by = 0;
   std::uint64_t gone_by = 0;  // the first place at which the key was seen missing after it, 0: never
@@ -50,11 +50,11 @@ struct effect {
 // A write of unknown outcome.
 struct candidate {
   std::size_t operation = 0;
-  std::uint64_t floor = 0;  // it can take effect behind this place only
+  std::uint64_t floor = 0;  // It can only take effect after this log index.
   bool used = false;
 };
 
-// What a branch of a transaction leaves of the keys that it changes.
+// The net changes that one branch of a transaction makes.
 class edited_keys {
  public:
   explicit edited_keys(const transaction_branch& branch);
@@ -69,7 +69,7 @@ class edited_keys {
     const std::string* key = nullptr;
     const std::string* value = nullptr;  // null: erased
   };
-  // The keys that it names, and the directories of which it erases all others.
+  // The branch changes the keys in named(), and erases all other keys under the prefixes in below().
   [[nodiscard]] const std::map<std::string_view, named_key>& named() const noexcept { return named_; }
   [[nodiscard]] const std::vector<std::string_view>& below() const noexcept { return below_; }
 
@@ -83,7 +83,7 @@ struct applied_transaction {
   std::uint64_t revision = 0;  // 0: nobody has seen it
   std::size_t operation = 0;
   edited_keys keys;
-  std::uint64_t floor = 0;  // of an unknown outcome: it can take effect behind this place only
+  std::uint64_t floor = 0;  // If its outcome is unknown, it can only take effect after this log index.
 };
 
 using by_value = std::multimap<std::string_view, std::size_t>;
@@ -118,7 +118,7 @@ class witness {
       report_.findings.push_back({rule, std::move(text), std::move(operations)});
   }
   [[nodiscard]] bool is_final(std::size_t at) const noexcept { return at >= first_final_; }
-  // The state that an answer shows is that after this place; a write's own, its place.
+  // A read shows the state after this log index. For a write, it is the index of the write.
   [[nodiscard]] static std::uint64_t position(const operation& op) noexcept;
 
   void check_log();
@@ -129,7 +129,7 @@ class witness {
   static void claims_of(const operation& op, std::size_t at, std::vector<claim>& claims);
   void merge(claim* first, claim* last);
   void merge_one(const claim* first, const claim* last);
-  // Transactions: witness_transactions.ipp.
+  // The functions for transactions are defined in witness_transactions.ipp.
   static void claims_of_transaction(const operation& op, std::size_t at, std::vector<claim>& claims);
   void merge_keys(claim* first, claim* last);
   void explain_by_transactions();
@@ -166,20 +166,20 @@ class witness {
   std::vector<logical_write> writes_;
   std::vector<std::uint64_t> floors_;  // of each write of writes_
   std::map<std::string, key_log, std::less<>> keys_;
-  std::vector<std::size_t> watches_;                       // that weren't compacted
+  std::vector<std::size_t> watches_;                       // the watches that were not compacted
   std::vector<applied_transaction> transactions_;          // of known outcome, and those that were recognised
   std::vector<std::vector<applied_transaction>> unknown_;  // the branches of each other one
   std::map<std::uint64_t, std::vector<std::string_view>>
-      seen_;  // keys that changed at it, by whom isn't said
+      seen_;  // the keys that an unidentified writer changed at each revision
 };
 
-// Whether a write of unknown outcome may have erased its key: a transaction is a candidate of all keys that
-// it may have changed.
+// Returns whether a write of unknown outcome may have erased its key. A transaction is a candidate for every
+// key that it may have changed.
 inline bool may_erase(const operation& op) {
   return op.kind == operation_kind::erase || op.kind == operation_kind::transaction;
 }
 
-// The last change of a key up to this place; null: there is none.
+// Returns the last change to a key up to this log index, or null if there is none.
 inline effect* last_until(key_log& log, std::uint64_t place) {
   const auto behind = std::upper_bound(log.effects.begin(), log.effects.end(), place,
                                        [](std::uint64_t at, const effect& e) { return at < e.revision; });

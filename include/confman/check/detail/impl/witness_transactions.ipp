@@ -7,8 +7,8 @@
 namespace confman::check {
 namespace detail {
 
-// A transaction says what it has put. What it has erased follows from the state before it, and what one of
-// unknown outcome has done from what others saw of it.
+// A transaction's puts are in its request. Its erases follow from the preceding state. The effect of a
+// transaction of unknown outcome follows from what other operations observed.
 
 CONFMAN_DECL edited_keys::edited_keys(const transaction_branch& branch) {
   for (const edit& e : branch.edits) {
@@ -49,7 +49,7 @@ CONFMAN_DECL void witness::claims_of_transaction(const operation& op, std::size_
     if (left.value) claims.push_back({op.revision, left.key, claimed::put, left.value, at, true});
 }
 
-// What is said of a revision that may have changed several keys.
+// Merges the claims about a revision that may have changed several keys.
 CONFMAN_DECL void witness::merge_keys(claim* first, claim* last) {
   const claim writer = *first;
   for (const claim* c = first; c != last && writer.wrote; ++c)
@@ -80,7 +80,7 @@ CONFMAN_DECL void witness::merge_keys(claim* first, claim* last) {
   }
 }
 
-// Whether it would have left each of these keys as it was seen at this revision.
+// Returns whether the transaction would have left each of `keys` as it was observed at `revision`.
 CONFMAN_DECL bool witness::may_have_done(const applied_transaction& one, std::uint64_t revision,
                                          const std::vector<std::string_view>& keys) {
   return one.floor < revision && std::all_of(keys.begin(), keys.end(), [&](std::string_view key) {
@@ -91,7 +91,7 @@ CONFMAN_DECL bool witness::may_have_done(const applied_transaction& one, std::ui
          });
 }
 
-// Whether a write of this key alone, of unknown outcome, may have done it.
+// Returns whether a single-key write of unknown outcome may have made this change.
 CONFMAN_DECL bool witness::may_be_plain(std::string_view key, std::uint64_t revision) {
   key_log& log = keys_.find(key)->second;
   const effect& seen = *last_until(log, revision);
@@ -102,8 +102,8 @@ CONFMAN_DECL bool witness::may_be_plain(std::string_view key, std::uint64_t revi
   });
 }
 
-// What was seen of a revision, and nobody says to have written. If only one transaction can have done it, all
-// the rest of that one has happened, too.
+// Attributes the observed changes that have no known writer. If only one transaction can have made them, all
+// its other changes have happened as well.
 CONFMAN_DECL void witness::explain_by_transactions() {
   for (const auto& [revision, keys] : seen_) {
     std::vector<applied_transaction>* whose = nullptr;
@@ -155,7 +155,7 @@ CONFMAN_DECL void witness::put_all(const applied_transaction& one) {
   }
 }
 
-// Whoever may have changed a key unseen is known with it.
+// Registers each transaction as a candidate for the keys that it may have changed unobserved.
 CONFMAN_DECL void witness::add_candidates() {
   const auto add = [](key_log& log, const applied_transaction& one) {
     if (log.unknown.empty() || log.unknown.back().operation != one.operation)
@@ -172,7 +172,7 @@ CONFMAN_DECL void witness::add_candidates() {
   }
 }
 
-// Each transaction erases what the ones before it have left.
+// Derives each transaction's erases from the state that its predecessors left.
 CONFMAN_DECL void witness::erase_all() {
   for (const logical_write& w : writes_) {
     const operation& op = all_[w.operation];

@@ -7,10 +7,10 @@
 namespace confman::check {
 namespace detail {
 
-// What was seen and no answered write wrote must be the work of a write of unknown outcome, one for each.
+// Each observed change that no answered write made must come from a distinct write of unknown outcome.
 
-// Whether a cas of unknown outcome may have written effect `at`. What it expects may be the work of others
-// whom nobody saw.
+// Returns whether a cas of unknown outcome may have written effect `at`. The revision that it expects may
+// come from another unobserved write.
 CONFMAN_DECL bool witness::may_succeed(const key_log& log, std::size_t at, const operation& cas) const {
   const effect* const before = at == 0 ? nullptr : &log.effects[at - 1];
   const bool there = before && !before->erased;
@@ -26,7 +26,7 @@ CONFMAN_DECL bool witness::may_succeed(const key_log& log, std::size_t at, const
   });
 }
 
-// Whether a transaction would have had this effect with one of its branches.
+// Returns whether any branch of the transaction would have had this effect.
 inline bool wants(const operation& op, std::string_view key, const effect& seen) {
   return std::any_of(op.branches.begin(), op.branches.end(), [&](const transaction_branch& b) {
     const edited_keys::result left = edited_keys(b).of(key);
@@ -35,7 +35,7 @@ inline bool wants(const operation& op, std::string_view key, const effect& seen)
   });
 }
 
-// Names who wrote such a value, if that doesn't explain it.
+// Reports an unexplained change, and names the operations that wrote the same value.
 CONFMAN_DECL void witness::blame(const std::string& key, const key_log& log, const effect& seen) {
   std::vector<std::size_t> involved;
   const char* rule = "nowhere";
@@ -80,7 +80,7 @@ CONFMAN_DECL void witness::attribute_put(const std::string& key, key_log& log, s
       return;
     const bool is_cas = op.kind == operation_kind::cas;
     if (is_cas && !may_succeed(log, at, op)) return;
-    // A cas can have written little else; among puts the latest leaves most to the others.
+    // A cas fits few other changes, so it is preferred. Of the puts, the latest leaves the most choices.
     const bool best_is_cas = best && all_[best->operation].kind == operation_kind::cas;
     if (!best || (is_cas && !best_is_cas) || (is_cas == best_is_cas && c.floor > best->floor)) best = &c;
   };
@@ -94,10 +94,10 @@ CONFMAN_DECL void witness::attribute_put(const std::string& key, key_log& log, s
   best->used = true;
 }
 
-// Erases that were seen by a watch, and such that show only in that the key was gone.
+// Attributes the erases that a watch delivered, and those that only a missing key reveals.
 CONFMAN_DECL void witness::attribute_erases(const std::string& key, key_log& log) {
   struct need {
-    std::uint64_t until;  // the place at which it has happened
+    std::uint64_t until;  // the log index by which the erase has happened
     const effect* seen;
   };
   std::vector<need> needs;
