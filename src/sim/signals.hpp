@@ -1,5 +1,4 @@
-// Detects that the simulated code has crashed or hangs. signals_posix.cpp and signals_windows.cpp implement
-// it.
+// Detects a crash or hang of the simulated code. signals_posix.cpp and signals_windows.cpp implement it.
 #pragma once
 
 #include <csignal>

@@ -61,8 +61,7 @@ struct storage_under_test {
   std::function<result<std::unique_ptr<Storage>>(const std::string& directory, const log_options& options,
                                                  recovered_log& found)>
       open = detail::usual_open<Storage>();
-  // Whether data survives closing the storage. If it is false, as for memory_storage, restarts are not
-  // checked.
+  // Whether data survives closing the storage. If not, as with memory_storage, restarts are not checked.
   bool durable = true;
 
   // Simulates a power loss while the storage in `directory` is open. Returns another directory that holds all

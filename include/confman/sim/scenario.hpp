@@ -1,5 +1,4 @@
-// Defines the parameters of a simulation run: cluster size, speeds, limits, and the kinds and rates of
-// faults.
+// Defines the parameters of a simulation run: cluster size, speeds, limits, and fault kinds and rates.
 #pragma once
 
 #include <cstdint>
@@ -161,8 +160,7 @@ struct scenario {
   [[nodiscard]] std::string describe() const;
 };
 
-// Calls visit(name, field) for each field of a scenario, in a fixed order. Every new field must be added
-// here.
+// Calls visit(name, field) for each field of a scenario, in a fixed order. Add every new field here.
 // tidy: long-function one line per field
 template <class Scenario, class Visit>
 void for_each_field(Scenario&& s, Visit&& visit) {

@@ -18,13 +18,11 @@ namespace confman::sim::detail {
 
 using namespace confman::detail;
 
-// Knows what no node knows: what is on every platter, who voted for whom, what was ever committed. Every
-// check is O(1) per event or per entry. A violation throws sim::violation, which names the invariant (1
-// to 11 of `invariant`).
+// Tracks what no single node knows: the durable data of every disk, all votes and all committed entries. Each
+// check is O(1) per event or entry, and throws sim::violation for one of the invariants 1 to 11.
 //
-// It keeps its own account of each disk from the writes that the core hands out and the syncs that the log
-// reports; the account is compared with what recovery finds after every crash, so a log that overstates them
-// is caught there.
+// The oracle models each disk from the core's writes and the syncs that the log reports. After every crash it
+// compares that model with what recovery finds, which catches a log that reports unsynced data as durable.
 class oracle {
  public:
   oracle(std::size_t nodes, trace& log, statistics& counts)

@@ -1,5 +1,4 @@
-// Simulates a partitioned cluster with real hosts and routers under faults, on one thread and in virtual
-// time.
+// Simulates a partitioned cluster of real hosts and routers under faults, on one thread in virtual time.
 #pragma once
 
 #include <cstdint>
