@@ -18,16 +18,11 @@
 
 namespace confman {
 
-namespace detail {
-
-class map_reader;
-
-}  // namespace detail
-
 class map_view;
 
 namespace detail {
 
+class map_reader;
 class scope_keys;
 
 }  // namespace detail

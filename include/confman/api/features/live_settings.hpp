@@ -81,7 +81,7 @@ class live_settings {
   }
   template <class T>
   apply_result put(const setting<T>& which, std::type_identity_t<T> value) {
-    return tell([&](failure& why) { return write_now(plan_put(which, value), why); });
+    return detail::or_throw([&](failure& why) { return write_now(plan_put(which, value), why); });
   }
 
   // Changes a setting by what it has: change(T&) gets the value that its key holds, or the default. Fields of
@@ -101,7 +101,8 @@ class live_settings {
   }
   template <class T, class Change>
   apply_result update(const setting<T>& which, Change change) {
-    return tell([&](failure& why) { return write_now(plan_update(which, std::move(change)), why); });
+    return detail::or_throw(
+        [&](failure& why) { return write_now(plan_update(which, std::move(change)), why); });
   }
 
  protected:
@@ -143,13 +144,6 @@ class live_settings {
     failure why;
     const apply_result done = run(why);
     error = why.code;
-    return done;
-  }
-  template <class Run>
-  static apply_result tell(Run&& run) {
-    failure why;
-    const apply_result done = run(why);
-    if (why) throw failure_exception(std::move(why));
     return done;
   }
 };

@@ -62,10 +62,7 @@ write_result any_config_map::update(std::string_view key, Change change, failure
 
 template <class Change>
 write_result any_config_map::update(std::string_view key, Change change) {
-  failure error;
-  const write_result done = update(key, std::move(change), error);
-  if (error) detail::throw_failure(error);
-  return done;
+  return detail::or_throw([&](failure& error) { return update(key, std::move(change), error); });
 }
 
 namespace detail {

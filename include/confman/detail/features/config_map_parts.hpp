@@ -70,6 +70,15 @@ struct map_update_store {
 
 [[noreturn]] CONFMAN_DECL void throw_failure(const failure& error);
 
+// Runs call(failure&), and throws the failure that it reports.
+template <class Call>
+auto or_throw(Call call) {
+  failure error;
+  auto value = call(error);
+  if (error) throw_failure(error);
+  return value;
+}
+
 // The path from today's working directory: what is done later finds the same file.
 [[nodiscard]] CONFMAN_DECL std::string from_here(const std::string& path);
 

@@ -15,18 +15,12 @@
 #include "confman/error.hpp"
 
 namespace confman {
-
-namespace detail {
-
-class any_node;
-
-}  // namespace detail
-
 class settings;
 }  // namespace confman
 
 namespace confman::detail {
 
+class any_node;
 class attached_settings;
 class event_gate;
 class setting_value;

@@ -200,12 +200,6 @@ CONFMAN_DECL result<prepared_write> prepare_session(const options& o, command_ki
   throw failure_exception(error);
 }
 
-}  // namespace confman::detail
-
-namespace confman {
-
-namespace detail {
-
 inline void add_connections(const connection_counters& counters, metrics& m) {
   m.counts_connections = true;
   m.member_connections = counters.members;
@@ -223,7 +217,9 @@ inline void add_connections(const connection_counters& counters, metrics& m) {
     }
 }
 
-}  // namespace detail
+}  // namespace confman::detail
+
+namespace confman {
 
 CONFMAN_DECL confman::metrics any_config_map::metrics() const {
   confman::metrics m = node_->metrics();

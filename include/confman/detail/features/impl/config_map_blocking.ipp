@@ -72,15 +72,6 @@ CONFMAN_DECL std::vector<map_entry> list_entries(const map_view& view, std::stri
   return {code, std::string(noun) + " " + detail::quoted(key) + ": " + code.message()};
 }
 
-// Runs call(failure&), and throws the failure that it reports.
-template <class Call>
-auto or_throw(Call call) {
-  failure error;
-  auto value = call(error);
-  if (error) throw_failure(error);
-  return value;
-}
-
 }  // namespace detail
 
 CONFMAN_DECL any_config_map::any_config_map(options o, bool own_callbacks)
