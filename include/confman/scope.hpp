@@ -94,10 +94,10 @@ namespace detail {
 
 // What a scope makes of the answer to a commit. The key of a lock may lie outside it.
 struct commit_in_scope {
-  std::string directory;
+  std::string prefix;
 
   [[nodiscard]] commit_result operator()(commit_result done) const {
-    if (done.failed_key.starts_with(directory)) done.failed_key.erase(0, directory.size() - 1);
+    if (done.failed_key.starts_with(prefix)) done.failed_key.erase(0, prefix.size() - 1);
     return done;
   }
 };

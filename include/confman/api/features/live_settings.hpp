@@ -77,7 +77,7 @@ class live_settings {
   }
   template <class T>
   apply_result put(const setting<T>& which, std::type_identity_t<T> value, std::error_code& error) {
-    return tell(error, [&](failure& why) { return write_now(plan_put(which, value), why); });
+    return with_error_code(error, [&](failure& why) { return write_now(plan_put(which, value), why); });
   }
   template <class T>
   apply_result put(const setting<T>& which, std::type_identity_t<T> value) {
@@ -97,7 +97,8 @@ class live_settings {
   // The same, blocking: `change` runs on this thread, and may throw.
   template <class T, class Change>
   apply_result update(const setting<T>& which, Change change, std::error_code& error) {
-    return tell(error, [&](failure& why) { return write_now(plan_update(which, std::move(change)), why); });
+    return with_error_code(
+        error, [&](failure& why) { return write_now(plan_update(which, std::move(change)), why); });
   }
   template <class T, class Change>
   apply_result update(const setting<T>& which, Change change) {
@@ -140,7 +141,7 @@ class live_settings {
   template <class Change>
   apply_result write_now(detail::setting_write<Change> write, failure& why);
   template <class Run>
-  static apply_result tell(std::error_code& error, Run&& run) {
+  static apply_result with_error_code(std::error_code& error, Run&& run) {
     failure why;
     const apply_result done = run(why);
     error = why.code;

@@ -78,8 +78,8 @@ class past_reads {
     const result<map_snapshot> then = at(to);
     if (!then) return then.error();
     const map_snapshot now = self().node_->map().snapshot();
-    if (const std::string_view directory = what; directory.size() > 1 && directory.ends_with('/') &&
-                                                 !has_keys(*then, directory) && !has_keys(now, directory))
+    if (const std::string_view prefix = what;
+        prefix.size() > 1 && prefix.ends_with('/') && !has_keys(*then, prefix) && !has_keys(now, prefix))
       return failure(
           errc::bad_option,
           "revert(" + detail::quoted(what) +
@@ -113,9 +113,9 @@ class past_reads {
 
  private:
   [[nodiscard]] const Map& self() const noexcept { return static_cast<const Map&>(*this); }
-  [[nodiscard]] static bool has_keys(const map_view& view, std::string_view directory) {
+  [[nodiscard]] static bool has_keys(const map_view& view, std::string_view prefix) {
     bool found = false;
-    view.for_each_prefix(directory, {}, [&found](const record&) {
+    view.for_each_prefix(prefix, {}, [&found](const record&) {
       found = true;
       return false;
     });

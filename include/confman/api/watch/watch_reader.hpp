@@ -94,8 +94,8 @@ inline void waiting_call::operator()() {
 template <class Handler>
 class handler_wait final : public batch_wait, public handler_owner<handler_wait<Handler>, Handler> {
  public:
-  handler_wait(Handler&& handler, const asio::any_io_executor& host, std::uint64_t id)
-      : batch_wait(id), handler_owner<handler_wait, Handler>(std::move(handler), host) {}
+  handler_wait(Handler&& handler, const asio::any_io_executor& fallback, std::uint64_t id)
+      : batch_wait(id), handler_owner<handler_wait, Handler>(std::move(handler), fallback) {}
 
   void post(waiting_call&& call) override {
     const auto executor = this->bound_.executor();  // This object may be destroyed during the post.

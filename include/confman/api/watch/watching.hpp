@@ -85,12 +85,12 @@ class watching {
   template <class OnChange, std::same_as<watch_options> What = watch_options>  // so that {} is still a prefix
   // NOLINTNEXTLINE(performance-unnecessary-value-param): the signature is public
   [[nodiscard]] watch_handle watch(What what, OnChange on_change) const {
-    doubt(what);
+    report_bad_prefix(what);
     return detail::start_watch(self().node_, what, target<watch_batch>(what, std::move(on_change)));
   }
   // The same without a function: `co_await reader.next(token)`.
   [[nodiscard]] watch_reader watch(const watch_options& what) const {
-    doubt(what);
+    report_bad_prefix(what);
     return detail::start_reader(self().node_, what, self().owned_, on_end(what));
   }
 
@@ -103,19 +103,19 @@ class watching {
   [[nodiscard]] std::shared_ptr<void> context() const {
     return self().owned_ ? self().owned_->keep_alive() : nullptr;
   }
-  void doubt(std::string_view prefix) const {
+  void report_bad_prefix(std::string_view prefix) const {
     if (failure mistake = detail::doubt_prefix(prefix))
       detail::tell_application(*self().node_, self().events_, std::move(mistake));
   }
   // What can be no key ends such a watch with an error, which says enough.
-  void doubt(const watch_options& what) const {
+  void report_bad_prefix(const watch_options& what) const {
     for (const std::string& prefix : what.prefixes)
-      if (prefix.starts_with('/')) doubt(prefix);
+      if (prefix.starts_with('/')) report_bad_prefix(prefix);
   }
   template <class OnChange>
   [[nodiscard]] watch_handle begin(std::string_view prefix, std::optional<std::uint64_t> after_revision,
                                    OnChange&& on_change, bool over_snapshots = false) const {
-    doubt(prefix);
+    report_bad_prefix(prefix);
     return detail::start_watch(
         self().node_, prefix, after_revision,
         target<change_batch>({.prefixes = {std::string(prefix)}}, std::forward<OnChange>(on_change)),

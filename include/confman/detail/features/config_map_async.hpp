@@ -129,17 +129,17 @@ namespace detail {
 // As initiate_run; then the settings wait for the member.
 class initiate_run_of_map : public initiate_run<any_node> {
  public:
-  initiate_run_of_map(std::shared_ptr<any_node> node, std::shared_ptr<settings_of_map> followers)
-      : initiate_run<any_node>(std::move(node)), followers_(std::move(followers)) {}
+  initiate_run_of_map(std::shared_ptr<any_node> node, std::shared_ptr<settings_of_map> attached)
+      : initiate_run<any_node>(std::move(node)), attached_(std::move(attached)) {}
 
   template <class Handler, class Finish>
   void operator()(Handler&& handler, Finish finish) const {
     initiate_run<any_node>::operator()(std::forward<Handler>(handler), std::move(finish));
-    followers_->begin(*node_);
+    attached_->begin(*node_);
   }
 
  private:
-  std::shared_ptr<settings_of_map> followers_;
+  std::shared_ptr<settings_of_map> attached_;
 };
 
 // The Raft thread only takes a snapshot for a list. list_below reads it on the handler's executor.

@@ -55,7 +55,7 @@ class attached_settings final : public settings_source,
         events_(std::move(events)),
         below_(below.substr(0, below.size() - 1)),
         limit_(limit),
-        late_(node_->executor()) {}
+        fallback_timer_(node_->executor()) {}
 
   [[nodiscard]] failure attach(const settings& to) { return binding_.attach(to, *this); }
 
@@ -68,14 +68,14 @@ class attached_settings final : public settings_source,
   void begin() {
     {
       const std::lock_guard lock(mutex_);
-      late_.expires_after(limit_);
-      late_.async_wait([weak = weak_from_this()](std::error_code cancelled) {
+      fallback_timer_.expires_after(limit_);
+      fallback_timer_.async_wait([weak = weak_from_this()](std::error_code cancelled) {
         const auto self = cancelled ? nullptr : weak.lock();
         if (self) settings_binding::call(self->binding_.take_newer());  // from this member's last snapshot
       });
     }
     node_->when_ready(*new ready_callback(node_->executor(), [weak = weak_from_this()](std::error_code code) {
-      if (const auto self = weak.lock()) code ? self->give_up() : self->follow();
+      if (const auto self = weak.lock()) code ? self->cancel_fallback() : self->follow();
     }));
   }
 
@@ -88,7 +88,7 @@ class attached_settings final : public settings_source,
     taken_ = revision;
     setting_calls due = binding_.take_all();
     if (!std::exchange(follows_, true)) {
-      late_.cancel();
+      fallback_timer_.cancel();
       auto on_change = [weak = weak_from_this()](const change_batch& batch) {
         if (const auto self = weak.lock()) self->take(batch);
       };
@@ -103,14 +103,14 @@ class attached_settings final : public settings_source,
     {
       const std::lock_guard lock(mutex_);
       ended_ = true;
-      late_.cancel();
+      fallback_timer_.cancel();
       watch_.cancel();
     }
     binding_.end();
   }
 
   // In a child process, where the map isn't: its settings may follow another.
-  void leave_behind() noexcept { binding_.end(); }
+  void detach_after_fork() noexcept { binding_.end(); }
 
   [[nodiscard]] std::unique_ptr<moment> now() const override {
     return std::make_unique<snapshot_below>(node_->map().snapshot(), below_);
@@ -146,9 +146,9 @@ class attached_settings final : public settings_source,
   };
 
   // The map has ended.
-  void give_up() {
+  void cancel_fallback() {
     const std::lock_guard lock(mutex_);
-    late_.cancel();
+    fallback_timer_.cancel();
   }
 
   void take(const change_batch& batch) {
@@ -172,7 +172,7 @@ class attached_settings final : public settings_source,
   const std::chrono::milliseconds limit_;
   settings_binding binding_;
   std::mutex mutex_;  // guards everything below
-  asio::steady_timer late_;
+  asio::steady_timer fallback_timer_;
   watch_handle watch_;
   std::uint64_t taken_ = 0;  // the map's revision at the last follow()
   bool follows_ = false;

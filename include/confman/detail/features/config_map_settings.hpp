@@ -41,7 +41,7 @@ class settings_of_map {
   // this map.
   [[nodiscard]] CONFMAN_DECL result<std::string> key_of(const setting_value& value) const;
   // After a fork, in the child. Without the lock, which a thread may have held that isn't here.
-  CONFMAN_DECL void leave_behind() noexcept;
+  CONFMAN_DECL void detach_after_fork() noexcept;
   // Never blocks.
   [[nodiscard]] bool any() const noexcept { return any_.load(std::memory_order_acquire); }
 
@@ -56,13 +56,13 @@ class settings_of_map {
 // The handler takes the error alone; without one the settings have the cluster's values before it is called.
 struct finish_ready {
   asio::any_io_executor application;
-  std::weak_ptr<settings_of_map> followers;  // the node owns the operation, and they own the node
+  std::weak_ptr<settings_of_map> attached;  // the node owns the operation, and they own the node
 
   template <class Bound>
   void operator()(Bound bound, std::error_code code) const {
-    const auto all = followers.lock();
+    const auto all = attached.lock();
     if (code || !all || !all->any()) return Bound::post(std::move(bound), code);
-    (void)post_to_application(application, [bound = std::move(bound), weak = followers]() mutable {
+    (void)post_to_application(application, [bound = std::move(bound), weak = attached]() mutable {
       if (const auto still = weak.lock()) still->follow();
       Bound::post(std::move(bound), std::error_code());
     });

@@ -95,16 +95,16 @@ class scope_keys {
   [[nodiscard]] CONFMAN_DECL std::string whole(std::string_view key) const;
   // For lookups: "" stands for every key.
   [[nodiscard]] std::string whole_prefix(std::string_view prefix) const {
-    return prefix.empty() ? directory_ : whole(prefix);
+    return prefix.empty() ? prefix_ : whole(prefix);
   }
   [[nodiscard]] CONFMAN_DECL watch_options whole(watch_options what) const;
   [[nodiscard]] CONFMAN_DECL transaction whole(const transaction& t) const;
 
   // How many bytes of a key stand before what the scope tells of it.
-  [[nodiscard]] std::size_t hidden() const noexcept { return directory_.size() - 1; }
+  [[nodiscard]] std::size_t hidden() const noexcept { return prefix_.size() - 1; }
 
  private:
-  std::string directory_;  // ends with a slash
+  std::string prefix_;  // ends with a slash
 };
 
 }  // namespace confman::detail

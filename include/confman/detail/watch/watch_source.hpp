@@ -52,7 +52,7 @@ class watch_source : public std::enable_shared_from_this<watch_source> {
   [[nodiscard]] virtual std::error_code send(node_request& read) = 0;
 
  private:
-  class question;
+  class catch_up_read;
   template <class Work>
   class application_task;
 

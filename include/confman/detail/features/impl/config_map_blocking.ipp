@@ -21,7 +21,7 @@ namespace confman {
 namespace detail {
 
 // Creates the map's callback thread. An exception from a callback becomes an event, and the member continues.
-[[nodiscard]] inline std::shared_ptr<owned_context> make_context_of_calls(
+[[nodiscard]] inline std::shared_ptr<owned_context> make_callback_context(
     std::shared_ptr<event_gate> events) {
   return std::make_shared<owned_context>("confman calls", [events = std::move(events)] {
     events->report({errc::bad_value, "a callback threw an exception: " + what_was_thrown()});
@@ -77,7 +77,7 @@ CONFMAN_DECL std::vector<map_entry> list_entries(const map_view& view, std::stri
 CONFMAN_DECL any_config_map::any_config_map(options o, bool own_callbacks)
     : events_(std::make_shared<detail::event_gate>()),
       options_(detail::event_gate::guard(events_, std::move(o))),
-      owned_(own_callbacks ? detail::make_context_of_calls(events_) : nullptr),
+      owned_(own_callbacks ? detail::make_callback_context(events_) : nullptr),
       settings_(std::make_shared<detail::settings_of_map>(events_)) {}
 
 CONFMAN_DECL void any_config_map::live_in(std::shared_ptr<detail::any_node> node) {
@@ -88,7 +88,7 @@ CONFMAN_DECL void any_config_map::live_in(std::shared_ptr<detail::any_node> node
 CONFMAN_DECL any_config_map::~any_config_map() {
   if (!node_) return;  // The constructor has thrown.
   if (node_->forked() || (owned_ && owned_->forked())) {
-    settings_->leave_behind();
+    settings_->detach_after_fork();
     detail::keep_for_ever(std::move(clients_));
     detail::keep_for_ever(std::move(locks_));
     detail::keep_for_ever(std::move(settings_));

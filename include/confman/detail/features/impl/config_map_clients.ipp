@@ -43,8 +43,8 @@ class client_service final : public part_of_map,
   void take(native_socket descriptor) noexcept {
     try {
       service::connection_limiter::ticket ticket = limiter_.enter(descriptor);
-      if (ticket.place && hand_over(descriptor, ticket)) return;
-      if (!ticket.place) turn_away(descriptor, ticket.refusal);
+      if (ticket.place && post_connection(descriptor, ticket)) return;
+      if (!ticket.place) reject(descriptor, ticket.refusal);
     } catch (const std::exception&) {  // no memory, or no thread: the next client tries again
       limiter_.counters().count_refusal(errc::busy);
     }
@@ -87,7 +87,7 @@ class client_service final : public part_of_map,
     std::function<void()> work_;
   };
   // The public calls give the code alone, and an operator needs the sentence.
-  struct finish_with_sentence {
+  struct finish_with_message {
     any_node* node;    // completes the operation, so it is there
     std::string path;  // of a backup
 
@@ -100,7 +100,7 @@ class client_service final : public part_of_map,
     }
   };
 
-  [[nodiscard]] bool hand_over(native_socket descriptor, service::connection_limiter::ticket& ticket) {
+  [[nodiscard]] bool post_connection(native_socket descriptor, service::connection_limiter::ticket& ticket) {
     const std::lock_guard lock(mutex_);
     if (ended_) return false;
     if (!started_) started_ = context_.start([this](asio::io_context& loop) { serve(loop); });
@@ -119,7 +119,7 @@ class client_service final : public part_of_map,
   }
 
   // Without the service's thread. A client that speaks TLS would misread plain text.
-  void turn_away(native_socket descriptor, const failure& why) const {
+  void reject(native_socket descriptor, const failure& why) const {
     limiter_.counters().count_refusal(why.code);
     if (map_.options_.tls) return;
     std::string bytes;
@@ -143,12 +143,13 @@ class client_service final : public part_of_map,
   }
 
   template <class Done>
-  [[nodiscard]] auto here(Done done) {
+  [[nodiscard]] auto on_service_thread(Done done) {
     return asio::bind_executor(context_.get_executor(), std::move(done));
   }
   void ask_cluster(cluster_request request, std::string path, cluster_done done) {
-    map_.cluster<void(failure, version)>(
-        std::move(request), finish_with_sentence{map_.node_.get(), std::move(path)}, here(std::move(done)));
+    map_.cluster<void(failure, version)>(std::move(request),
+                                         finish_with_message{map_.node_.get(), std::move(path)},
+                                         on_service_thread(std::move(done)));
   }
 
   // --- served_map
@@ -171,18 +172,18 @@ class client_service final : public part_of_map,
   }
 
   void read_barrier(consistency freshness, std::function<void(std::error_code)> done) override {
-    map_.async_read_barrier(freshness, here(std::move(done)));
+    map_.async_read_barrier(freshness, on_service_thread(std::move(done)));
   }
   void write(command_kind kind, std::string_view key, std::string_view value, std::uint64_t expected,
              const once& token, write_done done) override {
-    map_.write(kind, key, value, expected, token, here(std::move(done)));
+    map_.write(kind, key, value, expected, token, on_service_thread(std::move(done)));
   }
   void commit(const transaction& t, const once& token, commit_done done) override {
-    map_.async_commit(t, token, here(std::move(done)));
+    map_.async_commit(t, token, on_service_thread(std::move(done)));
   }
   void session(command_kind kind, std::uint64_t id, std::chrono::milliseconds time_to_live,
                write_done done) override {
-    map_.session(kind, id, time_to_live, here(std::move(done)));
+    map_.session(kind, id, time_to_live, on_service_thread(std::move(done)));
   }
   // By way of the member's thread. The first lock starts the locks' thread, which would inherit this one's
   // priority and pass it on to the host's work in an office.

@@ -51,8 +51,8 @@ CONFMAN_DECL result<std::string> settings_of_map::key_of(const setting_value& va
                                        "object before you write the setting");
 }
 
-CONFMAN_DECL void settings_of_map::leave_behind() noexcept {
-  for (const auto& one : all_) one->leave_behind();
+CONFMAN_DECL void settings_of_map::detach_after_fork() noexcept {
+  for (const auto& one : all_) one->detach_after_fork();
 }
 
 }  // namespace confman::detail

@@ -10,15 +10,15 @@ namespace confman::detail {
 
 // Nothing begins with "./", and so an empty prefix, perhaps of a variable that isn't set, isn't all of the
 // map.
-CONFMAN_DECL scope_keys::scope_keys(std::string_view prefix) : directory_(prefix.empty() ? "." : prefix) {
-  if (!directory_.ends_with('/')) directory_ += '/';
+CONFMAN_DECL scope_keys::scope_keys(std::string_view prefix) : prefix_(prefix.empty() ? "." : prefix) {
+  if (!prefix_.ends_with('/')) prefix_ += '/';
 }
 
 CONFMAN_DECL std::string scope_keys::whole(std::string_view key) const {
   if (!key.starts_with('/')) return std::string(key);
   std::string all;
   all.reserve(hidden() + key.size());
-  return all.append(directory_, 0, hidden()).append(key);
+  return all.append(prefix_, 0, hidden()).append(key);
 }
 
 CONFMAN_DECL watch_options scope_keys::whole(watch_options what) const {

@@ -28,7 +28,7 @@ class read_watch : public watch_source, public pulled_watch {
       } else {
         active_ = who->number;
         cancelled_ = false;
-        if (!news_ && !ended()) {
+        if (!pending_ && !ended()) {
           waiting_ = std::move(who);
           return;
         }
@@ -67,7 +67,7 @@ class read_watch : public watch_source, public pulled_watch {
       return who.release()->complete(errc::process_forked, std::move(none));
     }
     while (!who->refused) {
-      if (!go_on()) {
+      if (!begin_take()) {
         who->refused = asio::error::operation_aborted;
         break;
       }
@@ -79,12 +79,12 @@ class read_watch : public watch_source, public pulled_watch {
         batch.restart_at = 0;
       }
       if (!batch.changes.empty() || batch.anew || batch.error) {
-        leave(batch.more || ends_later || batch.error);
+        end_wait(batch.more || ends_later || batch.error);
         const std::error_code code = batch.error.code;
         return who.release()->complete(code, std::move(batch));
       }
       const std::lock_guard lock(mutex_);
-      if (!news_ && !cancelled_ && !ended()) {
+      if (!pending_ && !cancelled_ && !ended()) {
         waiting_ = std::move(who);
         return;
       }
@@ -97,7 +97,7 @@ class read_watch : public watch_source, public pulled_watch {
   void notified() final {
     {
       const std::lock_guard lock(mutex_);
-      news_ = true;
+      pending_ = true;
     }
     wake();
   }
@@ -115,19 +115,19 @@ class read_watch : public watch_source, public pulled_watch {
   }
 
   // Whether the one who is served still wants a batch.
-  [[nodiscard]] bool go_on() {
+  [[nodiscard]] bool begin_take() {
     const std::lock_guard lock(mutex_);
     if (cancelled_ || ended()) {
       active_ = 0;
       return false;
     }
-    news_ = false;  // what comes from here on is announced again
+    pending_ = false;  // what comes from here on is announced again
     return true;
   }
-  void leave(bool more) {
+  void end_wait(bool more) {
     const std::lock_guard lock(mutex_);
     active_ = 0;
-    news_ = news_ || more;
+    pending_ = pending_ || more;
   }
 
   std::atomic<std::uint64_t> last_{0};
@@ -135,7 +135,7 @@ class read_watch : public watch_source, public pulled_watch {
   batch_wait::pointer waiting_;
   std::uint64_t active_ = 0;  // the one who waits or is being served
   bool cancelled_ = false;    // that one
-  bool news_ = false;         // there may be something to take
+  bool pending_ = false;      // there may be something to take
 };
 
 CONFMAN_DECL watch_reader start_reader(std::shared_ptr<any_node> node, const watch_options& what,

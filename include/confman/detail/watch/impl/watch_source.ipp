@@ -9,11 +9,11 @@
 
 namespace confman::detail {
 
-class watch_source::question final : public read_operation, public node_request {
+class watch_source::catch_up_read final : public read_operation, public node_request {
  public:
-  question(std::weak_ptr<watch_source> who, step which) : who_(std::move(who)), which_(which) {}
+  catch_up_read(std::weak_ptr<watch_source> who, step which) : who_(std::move(who)), which_(which) {}
   void complete(std::error_code code) override {
-    const std::unique_ptr<question> own(this);
+    const std::unique_ptr<catch_up_read> own(this);
     if (const auto self = who_.lock()) self->answered(which_, code);
   }
   void deliver(request_receiver& to) override { to.accept(*this); }
@@ -98,7 +98,7 @@ CONFMAN_DECL void watch_source::resume(map_reader& from, watch_batch& last) {
 }
 
 CONFMAN_DECL void watch_source::ask(step which) {
-  auto* const asked = new question(weak_from_this(), which);
+  auto* const asked = new catch_up_read(weak_from_this(), which);
   if (which == step::catch_up) return when_ready(*asked);
   if (const std::error_code refused = send(*asked)) asked->complete(refused);
 }
