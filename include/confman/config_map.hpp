@@ -160,11 +160,23 @@ class any_config_map : public past_reads<any_config_map>,
   auto async_put(std::string_view key, std::string_view value, CompletionToken&& token) {
     return write(detail::command_kind::put, key, value, 0, {}, std::forward<CompletionToken>(token));
   }
+  // The same, blocking the calling thread for up to options.request_timeout (a large value: for each of its
+  // pieces), whatever the host's executor does. Without `error` they throw failure_exception, a
+  // std::system_error whose what() is one sentence: the key, what is wrong and what to do. On a thread of the
+  // map's own they fail with would_deadlock; a thread of the host's executor runs nothing else meanwhile: use
+  // the asynchronous ones there.
+  CONFMAN_DECL write_result put(std::string_view key, std::string_view value, std::error_code& error);
+  CONFMAN_DECL write_result put(std::string_view key, std::string_view value);
+  // These writes block as put() does. They store the error's code and message in `error`, or clear it.
+  CONFMAN_DECL write_result put(std::string_view key, std::string_view value, failure& error);
   // Erases the key. If there is none, that is no error; result.existed tells.
   template <class CompletionToken>
   auto async_erase(std::string_view key, CompletionToken&& token) {
     return write(detail::command_kind::erase, key, {}, 0, {}, std::forward<CompletionToken>(token));
   }
+  CONFMAN_DECL write_result erase(std::string_view key, std::error_code& error);
+  CONFMAN_DECL write_result erase(std::string_view key);
+  CONFMAN_DECL write_result erase(std::string_view key, failure& error);
   // Puts only if the key's modify revision is `expected_revision` (0: only if it doesn't exist); else
   // compare_failed, and result.previous_revision is the current one.
   template <class CompletionToken>
@@ -173,6 +185,14 @@ class any_config_map : public past_reads<any_config_map>,
     return write(detail::command_kind::compare_exchange, key, value, expected_revision, {},
                  std::forward<CompletionToken>(token));
   }
+  CONFMAN_DECL write_result compare_exchange(std::string_view key, std::uint64_t expected_revision,
+                                             std::string_view value, std::error_code& error);
+  // These conditional writes block as put() does, and throw failure_exception for every error, including
+  // compare_failed.
+  CONFMAN_DECL write_result compare_exchange(std::string_view key, std::uint64_t expected_revision,
+                                             std::string_view value);
+  CONFMAN_DECL write_result compare_exchange(std::string_view key, std::uint64_t expected_revision,
+                                             std::string_view value, failure& error);
   // Erases only if the key's modify revision is `expected_revision`; else compare_failed, and
   // result.previous_revision is the current one. 0 means "doesn't exist", as above: then there is nothing to
   // erase and it succeeds with result.existed false.
@@ -181,6 +201,11 @@ class any_config_map : public past_reads<any_config_map>,
     return write(detail::command_kind::compare_erase, key, {}, expected_revision, {},
                  std::forward<CompletionToken>(token));
   }
+  CONFMAN_DECL write_result compare_erase(std::string_view key, std::uint64_t expected_revision,
+                                          std::error_code& error);
+  CONFMAN_DECL write_result compare_erase(std::string_view key, std::uint64_t expected_revision);
+  CONFMAN_DECL write_result compare_erase(std::string_view key, std::uint64_t expected_revision,
+                                          failure& error);
 
   // --- exactly once: a write with a session and a sequence has one effect, however often and wherever it is
   // sent ---
@@ -194,11 +219,14 @@ class any_config_map : public past_reads<any_config_map>,
     return write(detail::command_kind::put, key, value, 0, token_of_session,
                  std::forward<CompletionToken>(token));
   }
+  CONFMAN_DECL write_result put(std::string_view key, std::string_view value, const once& token_of_session,
+                                std::error_code& error);
   template <class CompletionToken>
   auto async_erase(std::string_view key, const once& token_of_session, CompletionToken&& token) {
     return write(detail::command_kind::erase, key, {}, 0, token_of_session,
                  std::forward<CompletionToken>(token));
   }
+  CONFMAN_DECL write_result erase(std::string_view key, const once& token_of_session, std::error_code& error);
   template <class CompletionToken>
   auto async_compare_exchange(std::string_view key, std::uint64_t expected_revision, std::string_view value,
                               const once& token_of_session, CompletionToken&& token) {
@@ -211,9 +239,6 @@ class any_config_map : public past_reads<any_config_map>,
     return write(detail::command_kind::compare_erase, key, {}, expected_revision, token_of_session,
                  std::forward<CompletionToken>(token));
   }
-  CONFMAN_DECL write_result put(std::string_view key, std::string_view value, const once& token_of_session,
-                                std::error_code& error);
-  CONFMAN_DECL write_result erase(std::string_view key, const once& token_of_session, std::error_code& error);
 
   // Opens a session: result.revision is its id, for a client_session. It ends when it has not been used for
   // `time_to_live` (1 ms to 7 days) of the cluster's time, or is closed, or 65,536 newer ones are in use.
@@ -223,6 +248,8 @@ class any_config_map : public past_reads<any_config_map>,
   auto async_open_session(std::chrono::milliseconds time_to_live, CompletionToken&& token) {
     return session(detail::command_kind::session_open, 0, time_to_live, std::forward<CompletionToken>(token));
   }
+  // The same, blocking; 0 with an error.
+  CONFMAN_DECL std::uint64_t open_session(std::chrono::milliseconds time_to_live, std::error_code& error);
   // Ends a session. Signature: void(std::error_code, write_result). Errors: those of writes; session_expired.
   template <class CompletionToken>
   auto async_close_session(std::uint64_t session_id, CompletionToken&& token) {
@@ -234,34 +261,6 @@ class any_config_map : public past_reads<any_config_map>,
     return session(detail::command_kind::session_keep_alive, session_id, {},
                    std::forward<CompletionToken>(token));
   }
-  // The same, blocking; 0 with an error.
-  CONFMAN_DECL std::uint64_t open_session(std::chrono::milliseconds time_to_live, std::error_code& error);
-
-  // The same, blocking the calling thread for up to options.request_timeout (a large value: for each of its
-  // pieces), whatever the host's executor does. Without `error` they throw failure_exception, a
-  // std::system_error whose what() is one sentence: the key, what is wrong and what to do. On a thread of the
-  // map's own they fail with would_deadlock; a thread of the host's executor runs nothing else meanwhile: use
-  // the asynchronous ones there.
-  CONFMAN_DECL write_result put(std::string_view key, std::string_view value, std::error_code& error);
-  CONFMAN_DECL write_result put(std::string_view key, std::string_view value);
-  CONFMAN_DECL write_result erase(std::string_view key, std::error_code& error);
-  CONFMAN_DECL write_result erase(std::string_view key);
-  CONFMAN_DECL write_result compare_exchange(std::string_view key, std::uint64_t expected_revision,
-                                             std::string_view value, std::error_code& error);
-  CONFMAN_DECL write_result compare_erase(std::string_view key, std::uint64_t expected_revision,
-                                          std::error_code& error);
-  // These conditional writes block as put() does, and throw failure_exception for every error, including
-  // compare_failed.
-  CONFMAN_DECL write_result compare_exchange(std::string_view key, std::uint64_t expected_revision,
-                                             std::string_view value);
-  CONFMAN_DECL write_result compare_erase(std::string_view key, std::uint64_t expected_revision);
-  // These writes block as put() does. They store the error's code and message in `error`, or clear it.
-  CONFMAN_DECL write_result put(std::string_view key, std::string_view value, failure& error);
-  CONFMAN_DECL write_result erase(std::string_view key, failure& error);
-  CONFMAN_DECL write_result compare_exchange(std::string_view key, std::uint64_t expected_revision,
-                                             std::string_view value, failure& error);
-  CONFMAN_DECL write_result compare_erase(std::string_view key, std::uint64_t expected_revision,
-                                          failure& error);
 
   // --- many keys at once, or one by its value ---
 
@@ -418,11 +417,15 @@ class any_config_map : public past_reads<any_config_map>,
   // change; but one that still waited for newcomers doesn't happen any more, and they stay learners.
   template <class CompletionToken>
   auto async_change_members(std::vector<member_change> changes, CompletionToken&& token);
+  // The same, blocking; the failure's text says more than its code. Further error: would_deadlock, on the
+  // map's own queue or thread.
+  CONFMAN_DECL failure change_members(std::vector<member_change> changes);
   // The same although too few voters would answer after it, which is refused as majority_at_risk otherwise:
   // `async_change_members(changes, confman::forced, token)`. For a cluster that is being repaired, when the
   // silent members are known to come back.
   template <class CompletionToken>
   auto async_change_members(std::vector<member_change> changes, forced_t, CompletionToken&& token);
+  CONFMAN_DECL failure change_members(std::vector<member_change> changes, forced_t);
   // Hands leadership to `to` (0: to the best of the others). On the leader. Completes when it has taken over,
   // or after an election timeout. Writes wait meanwhile. Signature: void(std::error_code). Errors: busy,
   // not_leader, not_a_member (also of 0, when no other voter has been heard from yet), transfer_failed (this
@@ -430,6 +433,7 @@ class any_config_map : public past_reads<any_config_map>,
   // transfer.
   template <class CompletionToken>
   auto async_transfer_leadership(std::uint64_t to, CompletionToken&& token);
+  CONFMAN_DECL failure transfer_leadership(std::uint64_t to);
   // Takes a snapshot of this node's state now. Readers and writers go on. Completes when it is durable, with
   // what it contains; there is no deadline. Signature: void(std::error_code, version). Errors: bad_option
   // (nothing was ever applied here), busy, storage_failed (the node goes on), sync_failed (it ends), stopped.
@@ -439,19 +443,13 @@ class any_config_map : public past_reads<any_config_map>,
     return cluster({detail::cluster_operation::action::snapshot, {}, {}}, detail::finish_at{},
                    std::forward<CompletionToken>(token));
   }
+  [[nodiscard]] CONFMAN_DECL result<version> take_snapshot();
   // Takes a snapshot and copies it to a new file, of which restore() makes a new cluster. Signature:
   // void(std::error_code, version). Errors: those of async_snapshot(); bad_option (there is such a file),
   // snapshot_damaged. Nothing is at `path` after an error. Cancelling ends the wait for the snapshot; a copy
   // that has begun goes on to its end.
   template <class CompletionToken>
   auto async_backup(std::string path, CompletionToken&& token);
-
-  // The same, blocking; the failure's text says more than its code. Further error: would_deadlock, on the
-  // map's own queue or thread.
-  CONFMAN_DECL failure change_members(std::vector<member_change> changes);
-  CONFMAN_DECL failure change_members(std::vector<member_change> changes, forced_t);
-  CONFMAN_DECL failure transfer_leadership(std::uint64_t to);
-  [[nodiscard]] CONFMAN_DECL result<version> take_snapshot();
   [[nodiscard]] CONFMAN_DECL failure backup(std::string path);
 
   // Settings: attach(settings, below); put and update of a setting; see api/features/live_settings.hpp.
