@@ -1,8 +1,8 @@
-// The public face: a map that the members of a cluster agree on, inside this process.
+// Declares config_map, a replicated key-value map that runs inside your process.
 #pragma once
 
-// Before Asio: 1.22 allocates in another way where no standard header came first, and one program must not
-// mix both.
+// This comes before Asio. Asio 1.22 allocates differently if no standard header precedes it, and a program
+// must not mix the two variants.
 #include "confman/config.hpp"
 
 #include <algorithm>
@@ -46,12 +46,12 @@
 
 namespace confman {
 
-// What a write did: result.at is its version, result.previous_revision the key's revision before it (0:
-// none).
+// The result of a write. `at` is the write's version, and `previous_revision` is the key's modify revision
+// before the write, or 0 if the key did not exist.
 using write_result = apply_result;
 
-class map_scope;      // confman/scope.hpp, which a file that has one includes
-struct lock_options;  // confman/lock.hpp, the same
+class map_scope;      // Include confman/scope.hpp to use it.
+struct lock_options;  // Include confman/lock.hpp to use this and held_lock.
 class held_lock;
 struct tcp_options;
 
@@ -61,32 +61,51 @@ struct connection_counters;
 
 }  // namespace detail
 
-// What a map does, whatever its transport and its storage are; how one is made: basic_config_map below. A
-// function for maps of all kinds takes an any_config_map&.
+// The operations of a replicated map, independent of its transport and storage. Each map is one member of a
+// Raft cluster and holds a full copy of the data, its local state. Construct a config_map or another
+// basic_config_map, and pass it as any_config_map& to code that should work with any of them.
 //
-// Thread safety: every member function may be called from any thread, at the same time, except the
-// constructor, the destructor, and start(), which is called once, before wait(). Lifetime: the executor's
-// context must outlive the map; entries, snapshots and watches may outlive it, guards may not.
+// Thread safety: Any thread may call any function concurrently, except the constructor, the destructor and
+// start(). Call start() once, before wait().
 //
-// Completion: asynchronous operations take any completion token with the signature stated, call the handler
-// on its associated executor (by default the map's) and never inline. Keys and values are copied before the
-// call returns. Cancelling through the handler's cancellation slot ends the wait with
-// asio::error::operation_aborted: reads for any type; what changes something for `terminal` and `partial`,
-// since it may still happen once it was sent (`total` would promise that it doesn't, and is ignored).
+// Lifetime: The executor's context must outlive the map. Entries, snapshots and watches may outlive the map,
+// but a read_guard must not.
 //
-// Errors of every write, asynchronous and blocking.
-// Certainly not applied: not_leader, no_leader, busy, stopped, key_*, value_too_large, state_full,
-// compare_failed, key_owned, bad_command and format_unsupported (members of different versions), bad_option
-// (an impossible `once` or time), upload_expired (a large value's pieces came too slowly); of the blocking
-// forms would_deadlock; and the errors of async_run() that end this node while the write still waits in it.
-// It may or may not have been applied: outcome_unknown (also when this node ends after it sent the write) and
-// asio::error::operation_aborted.
+// Completion: An asynchronous operation accepts any Asio completion token, and copies keys and values before
+// it returns. The handler runs on its associated executor, by default the map's, and never inside the call.
 //
-// fork(): until the member's thread has begun, see the constructor, the map may be used in the child. Later
-// the child can read what the map knew, everything else fails with process_forked there, and the parent's
-// goes on. Asynchronous calls in the child complete only where their executor still runs: that of
-// asio::use_future doesn't. A program that a callback starts inherits the signals that the map's threads
-// block: see posix_spawnattr_setsigmask().
+// Cancellation: A signal on the handler's cancellation slot completes the operation with
+// asio::error::operation_aborted. Reads support every cancellation type. Operations with side effects support
+// `terminal` and `partial`, and may still take effect. They ignore `total`.
+//
+// A blocking read or write waits for up to options.request_timeout, or that long for each piece of a large
+// value. It does not need the application's executor to run. On one of the map's own threads it fails with
+// would_deadlock. On a thread of your executor it delays other handlers, so prefer the asynchronous form
+// there. The last parameter selects how the call reports an error:
+//
+//   std::error_code& error   receives the code, and is cleared on success
+//   failure& error           receives the code and a message, and is cleared on success
+//   neither                  the call throws failure_exception, a std::system_error with that message
+//
+// Errors of every write: After one of the following errors, the write was certainly not applied.
+//
+//   not_leader, no_leader, busy, stopped   the cluster or this member cannot accept the write now
+//   key_*, value_too_large, state_full     the key or value is invalid, or the map is full
+//   compare_failed, key_owned              a condition failed, or a live session owns the key
+//   bad_command, format_unsupported        the members run different versions
+//   bad_option                             a `once` token or a duration is invalid
+//   upload_expired                         the pieces of a large value arrived too slowly
+//   would_deadlock                         a blocking form was called on one of the map's threads
+//   the errors of async_run()              this member failed before it sent the write
+//
+// After outcome_unknown or asio::error::operation_aborted, the write may or may not have been applied. A
+// write also fails with outcome_unknown if this member stops after sending it.
+//
+// A child process may use the map if fork() was called before the Raft thread started (see the constructors
+// of basic_config_map). After a later fork(), the child can read the state that it inherited, and everything
+// else fails there with process_forked. The parent is not affected. An asynchronous call in the child
+// completes only if its executor still runs, which that of asio::use_future does not. A program that a
+// callback starts inherits the signal mask of the map's threads: reset it with posix_spawnattr_setsigmask().
 class any_config_map : public past_reads<any_config_map>,
                        public watching<any_config_map>,
                        public live_settings<any_config_map> {
@@ -96,143 +115,163 @@ class any_config_map : public past_reads<any_config_map>,
   any_config_map(const any_config_map&) = delete;
   any_config_map& operator=(const any_config_map&) = delete;
 
-  // Runs the handlers that have no executor of their own: the host's, or a thread of the map's own.
+  // Returns the executor for handlers that have no associated executor. This is the executor that was passed
+  // to the constructor, or else that of the map's callback thread.
   [[nodiscard]] executor_type get_executor() const { return node_->executor(); }
 
-  // --- life ---
+  // --- life cycle ---
 
-  // Opens the data directory, listens, and takes part in the cluster until stop(). Completes when all has
-  // ended: without an error after stop(), else with the reason; last_failure().what says where and what to
-  // do. Nothing on disk is changed before options, address and directory are found good. Signature:
-  // void(std::error_code). Errors: of the start bad_option, bad_address, address_in_use, directory_in_use,
-  // wrong_cluster, wrong_node, snapshot_damaged, timed_out (to join a cluster without a name: nobody
-  // answered), stopped (it ran before), process_forked; at any time format_unsupported, log_damaged,
-  // storage_failed, sync_failed, log_diverged, history_lost, directory_lost, and codes of the system, such as
-  // not_enough_memory. Cancellation (terminal, partial): the same as stop(), also without an error then.
+  // Runs this member: opens the data directory, listens, and takes part in the cluster until stop() is
+  // called. The operation completes when the member has shut down, without an error after stop(). After an
+  // error, last_failure().what gives the cause and the remedy. Nothing on disk changes until the options, the
+  // address and the directory have been validated.
+  // Signature: void(std::error_code).
+  // Errors: Startup can fail with bad_option, bad_address, address_in_use, directory_in_use, wrong_cluster,
+  // wrong_node, snapshot_damaged, process_forked, stopped (the map has already run) or timed_out (no member
+  // answered a request to join an unnamed cluster). At any time, the member can fail with format_unsupported,
+  // log_damaged, storage_failed, sync_failed, log_diverged, history_lost, directory_lost, or a system error
+  // such as not_enough_memory.
+  // Cancellation: `terminal` and `partial` call stop(), so the operation completes without an error.
   template <class CompletionToken>
   auto async_run(CompletionToken&& token);
 
-  // The same for hosts without an event loop: returns when this node takes part (not yet: when there is a
-  // leader), or why it can't. Errors: those of async_run(); would_deadlock on a thread of the map's own.
-  // After std::errc::resource_unavailable_try_again (no more threads) call it again; if that says stopped,
-  // make a new map. The host's executor isn't kept busy by it, as it is by async_run().
+  // Starts this member, for applications without an event loop. It returns when the member is running, which
+  // may be before a leader is elected. Unlike async_run(), it does not keep the application's executor busy.
+  // Errors: Those of async_run(), and would_deadlock on one of the map's threads. After
+  // std::errc::resource_unavailable_try_again (no thread could be created), call start() again. If that call
+  // fails with stopped, create a new map.
   [[nodiscard]] CONFMAN_DECL failure start();
-  // Blocks until a map that was start()ed has ended; returns why, nothing after stop(). Further errors:
-  // stopped (it wasn't started), would_deadlock, process_forked.
+  // Blocks until a map that start() started has shut down. Returns the cause, or no failure after stop().
+  // Errors: Those of async_run(), would_deadlock, and stopped if start() was not called.
   CONFMAN_DECL failure wait();
 
-  // Whether this member has caught up since it started: its state holds everything that was committed when it
-  // first heard of a leader. Before that a key that it doesn't find may well exist. Stays true, also when the
-  // leader is lost later. Never blocks.
+  // Returns whether this member has caught up since it started: it has applied everything that was committed
+  // when it first heard from a leader. Until then, a local read may miss keys that exist. The result stays
+  // true if the leader is lost later. This function never blocks.
   [[nodiscard]] bool ready() const noexcept { return node_->ready() && !node_->forked(); }
-  // Completes when ready() is true, at once if it is; there is no deadline. Signature: void(std::error_code).
-  // Errors: stopped (the map doesn't run, or ended before), process_forked; operation_aborted. Cancellation:
-  // any type.
+  // Waits until ready() is true, without a deadline.
+  // Signature: void(std::error_code).
+  // Errors: stopped (the map is not running, or stopped first), process_forked, operation_aborted.
+  // Cancellation: Every type is supported.
   template <class CompletionToken>
   auto async_ready(CompletionToken&& token);
-  // The same, blocking the calling thread for up to `limit`. Errors: stopped, or why the map ended;
-  // process_forked; would_deadlock; timed_out, whose text says what this member waits for.
+  // Blocks for up to `limit` until ready() is true.
+  // Errors: timed_out (the message says what the member is waiting for), stopped, the error that stopped the
+  // map, process_forked, would_deadlock.
   [[nodiscard]] CONFMAN_DECL failure wait_until_ready(std::chrono::milliseconds limit);
 
-  // Refuses new work, hands leadership over, takes a last snapshot with options.snapshot_on_stop, fails what
-  // waits (outcome_unknown for writes that were sent), lets the disk write under way end, and closes. Returns
-  // at once. The end comes at once on a follower; on a leader when another leads, after an election timeout
-  // at most; and when the snapshot is written, if one is wanted. Not for signal handlers: use an
-  // asio::signal_set, or sigwait() on a thread.
+  // Begins an orderly shutdown and returns immediately. The member refuses new work, transfers leadership,
+  // and takes a snapshot if options.snapshot_on_stop is set. It then fails pending operations (with
+  // outcome_unknown for writes that were sent), finishes the disk write in progress, and closes. Apart from
+  // the snapshot, a follower stops at once, and a leader within one election timeout.
+  // This function is not async-signal-safe: use an asio::signal_set, or sigwait() on a thread.
   void stop() { node_->stop(); }
 
-  // This member's role, leader and log, as of the end of the queue's last turn: it may follow the completion
-  // of an operation by a moment.
+  // Returns this member's role, leader and log positions. The Raft thread publishes them after each batch of
+  // work, so they can briefly lag behind an operation that has just completed.
   [[nodiscard]] node_status status() const { return node_->status(); }
-  // What this member has measured, see confman/metrics.hpp; confman/prometheus.hpp makes text of it. A copy
-  // of some kilobytes that never waits for the disk or the network. Also before the start and after the end.
-  // In a child process it has only `id` and `keys`.
+  // Returns a copy of this member's metrics, a few kilobytes that confman/prometheus.hpp can format. It never
+  // waits for the disk or the network, and also works before the start and after shutdown. In a forked child,
+  // only `id` and `keys` are set.
   [[nodiscard]] CONFMAN_DECL confman::metrics metrics() const;
-  // Why the map ended or did not start; nothing if all is well.
+  // Returns the error that stopped the map or prevented its start, or no failure if there was none.
   [[nodiscard]] failure last_failure() const { return node_->last_failure(); }
 
-  // --- writes: durable on a majority when they complete, on any member ---
+  // --- writes ---
 
-  // Signature: void(std::error_code, write_result). Errors: those of every write, see the class.
+  // Any member accepts writes. A write succeeds once it is durable on a majority of the voters.
+  // Signature of the asynchronous forms: void(std::error_code, write_result).
+  // Errors: Those of every write, which the description of the class lists.
 
-  // Gives the key this value, whether or not it exists.
+  // Sets `key` to `value`, and creates the key if it does not exist.
   template <class CompletionToken>
   auto async_put(std::string_view key, std::string_view value, CompletionToken&& token) {
     return write(detail::command_kind::put, key, value, 0, {}, std::forward<CompletionToken>(token));
   }
-  // The same, blocking the calling thread for up to options.request_timeout (a large value: for each of its
-  // pieces), whatever the host's executor does. Without `error` they throw failure_exception, a
-  // std::system_error whose what() is one sentence: the key, what is wrong and what to do. On a thread of the
-  // map's own they fail with would_deadlock; a thread of the host's executor runs nothing else meanwhile: use
-  // the asynchronous ones there.
+  // Sets `key` to `value`, and blocks until the write completes.
   CONFMAN_DECL write_result put(std::string_view key, std::string_view value, std::error_code& error);
-  CONFMAN_DECL write_result put(std::string_view key, std::string_view value);
-  // These writes block as put() does. They store the error's code and message in `error`, or clear it.
   CONFMAN_DECL write_result put(std::string_view key, std::string_view value, failure& error);
-  // Erases the key. If there is none, that is no error; result.existed tells.
+  CONFMAN_DECL write_result put(std::string_view key, std::string_view value);
+
+  // Erases `key`. A missing key is not an error: result.existed is then false.
   template <class CompletionToken>
   auto async_erase(std::string_view key, CompletionToken&& token) {
     return write(detail::command_kind::erase, key, {}, 0, {}, std::forward<CompletionToken>(token));
   }
+  // Erases `key` if it exists, and blocks until the write completes.
   CONFMAN_DECL write_result erase(std::string_view key, std::error_code& error);
-  CONFMAN_DECL write_result erase(std::string_view key);
   CONFMAN_DECL write_result erase(std::string_view key, failure& error);
-  // Puts only if the key's modify revision is `expected_revision` (0: only if it doesn't exist); else
-  // compare_failed, and result.previous_revision is the current one.
+  CONFMAN_DECL write_result erase(std::string_view key);
+
+  // Sets `key` to `value` if the key's modify revision is `expected_revision`, where 0 means that the key
+  // must not exist. Otherwise it fails with compare_failed, and result.previous_revision is the current
+  // revision.
   template <class CompletionToken>
   auto async_compare_exchange(std::string_view key, std::uint64_t expected_revision, std::string_view value,
                               CompletionToken&& token) {
     return write(detail::command_kind::compare_exchange, key, value, expected_revision, {},
                  std::forward<CompletionToken>(token));
   }
+  // Sets `key` to `value` if the key's modify revision is `expected_revision`, and blocks until the write
+  // completes. The form without `error` throws for every error, including compare_failed.
   CONFMAN_DECL write_result compare_exchange(std::string_view key, std::uint64_t expected_revision,
                                              std::string_view value, std::error_code& error);
-  // These conditional writes block as put() does, and throw failure_exception for every error, including
-  // compare_failed.
-  CONFMAN_DECL write_result compare_exchange(std::string_view key, std::uint64_t expected_revision,
-                                             std::string_view value);
   CONFMAN_DECL write_result compare_exchange(std::string_view key, std::uint64_t expected_revision,
                                              std::string_view value, failure& error);
-  // Erases only if the key's modify revision is `expected_revision`; else compare_failed, and
-  // result.previous_revision is the current one. 0 means "doesn't exist", as above: then there is nothing to
-  // erase and it succeeds with result.existed false.
+  CONFMAN_DECL write_result compare_exchange(std::string_view key, std::uint64_t expected_revision,
+                                             std::string_view value);
+
+  // Erases `key` if its modify revision is `expected_revision`. Otherwise it fails with compare_failed, and
+  // result.previous_revision is the current revision. If `expected_revision` is 0 and the key does not exist,
+  // the write succeeds and result.existed is false.
   template <class CompletionToken>
   auto async_compare_erase(std::string_view key, std::uint64_t expected_revision, CompletionToken&& token) {
     return write(detail::command_kind::compare_erase, key, {}, expected_revision, {},
                  std::forward<CompletionToken>(token));
   }
+  // Erases `key` if its modify revision is `expected_revision`, and blocks until the write completes. The
+  // form without `error` throws for every error, including compare_failed.
   CONFMAN_DECL write_result compare_erase(std::string_view key, std::uint64_t expected_revision,
                                           std::error_code& error);
-  CONFMAN_DECL write_result compare_erase(std::string_view key, std::uint64_t expected_revision);
   CONFMAN_DECL write_result compare_erase(std::string_view key, std::uint64_t expected_revision,
                                           failure& error);
+  CONFMAN_DECL write_result compare_erase(std::string_view key, std::uint64_t expected_revision);
 
-  // --- exactly once: a write with a session and a sequence has one effect, however often and wherever it is
-  // sent ---
+  // --- exactly-once writes ---
 
-  // The same writes with a token of a client_session. A repeated one gets the first one's answer; while it
-  // waits it is passed on again by itself when the leader changes. Further errors: session_expired, busy (too
-  // many without an end).
+  // A write with a `once` token from a client_session is applied at most once, however often and through
+  // whichever member you send it. A retry receives the result of the first attempt. The member resends a
+  // pending write by itself after a leader change.
+  // Signature of the asynchronous forms: void(std::error_code, write_result).
+  // Errors: Those of every write, session_expired, and busy if the session has too many unacknowledged
+  // writes.
+
+  // Sets `key` to `value`, at most once for this token.
   template <class CompletionToken>
   auto async_put(std::string_view key, std::string_view value, const once& token_of_session,
                  CompletionToken&& token) {
     return write(detail::command_kind::put, key, value, 0, token_of_session,
                  std::forward<CompletionToken>(token));
   }
+  // Sets `key` to `value`, at most once for this token, and blocks until the write completes.
   CONFMAN_DECL write_result put(std::string_view key, std::string_view value, const once& token_of_session,
                                 std::error_code& error);
+  // Erases `key` if it exists, at most once for this token.
   template <class CompletionToken>
   auto async_erase(std::string_view key, const once& token_of_session, CompletionToken&& token) {
     return write(detail::command_kind::erase, key, {}, 0, token_of_session,
                  std::forward<CompletionToken>(token));
   }
+  // Erases `key` if it exists, at most once for this token, and blocks until the write completes.
   CONFMAN_DECL write_result erase(std::string_view key, const once& token_of_session, std::error_code& error);
+  // Sets `key` to `value` if the key's modify revision is `expected_revision`, at most once for this token.
   template <class CompletionToken>
   auto async_compare_exchange(std::string_view key, std::uint64_t expected_revision, std::string_view value,
                               const once& token_of_session, CompletionToken&& token) {
     return write(detail::command_kind::compare_exchange, key, value, expected_revision, token_of_session,
                  std::forward<CompletionToken>(token));
   }
+  // Erases `key` if its modify revision is `expected_revision`, at most once for this token.
   template <class CompletionToken>
   auto async_compare_erase(std::string_view key, std::uint64_t expected_revision,
                            const once& token_of_session, CompletionToken&& token) {
@@ -240,155 +279,176 @@ class any_config_map : public past_reads<any_config_map>,
                  std::forward<CompletionToken>(token));
   }
 
-  // Opens a session: result.revision is its id, for a client_session. It ends when it has not been used for
-  // `time_to_live` (1 ms to 7 days) of the cluster's time, or is closed, or 65,536 newer ones are in use.
-  // Signature: void(std::error_code, write_result). Errors: those of writes. An open whose outcome is unknown
-  // may leave a session that ends by itself.
+  // --- sessions for exactly-once writes ---
+
+  // Opens a session. Pass its id, result.revision, to a client_session. The session expires after it has been
+  // idle for `time_to_live` (1 ms to 7 days) of cluster time, or when 65,536 newer sessions are in use. If
+  // the outcome is unknown, a session may have been opened, and it then expires by itself.
+  // Signature: void(std::error_code, write_result). Errors: Those of every write.
   template <class CompletionToken>
   auto async_open_session(std::chrono::milliseconds time_to_live, CompletionToken&& token) {
     return session(detail::command_kind::session_open, 0, time_to_live, std::forward<CompletionToken>(token));
   }
-  // The same, blocking; 0 with an error.
+  // Opens a session and blocks until it is open. Returns its id, or 0 on error.
   CONFMAN_DECL std::uint64_t open_session(std::chrono::milliseconds time_to_live, std::error_code& error);
-  // Ends a session. Signature: void(std::error_code, write_result). Errors: those of writes; session_expired.
+  // Closes a session.
+  // Signature: void(std::error_code, write_result). Errors: Those of every write, and session_expired.
   template <class CompletionToken>
   auto async_close_session(std::uint64_t session_id, CompletionToken&& token) {
     return session(detail::command_kind::session_close, session_id, {}, std::forward<CompletionToken>(token));
   }
-  // The same, but uses the session instead of ending it: its time to live begins anew.
+  // Keeps an idle session open by restarting its time to live.
+  // Signature: void(std::error_code, write_result). Errors: Those of every write, and session_expired.
   template <class CompletionToken>
   auto async_keep_session(std::uint64_t session_id, CompletionToken&& token) {
     return session(detail::command_kind::session_keep_alive, session_id, {},
                    std::forward<CompletionToken>(token));
   }
 
-  // --- many keys at once, or one by its value ---
+  // --- transactions and read-modify-write ---
 
-  // All changes of the transaction happen in one revision, or none: compare_failed, and result.failed says
-  // which expectation didn't hold. result.what is a sentence about any error. Signature:
-  // void(std::error_code, commit_result). Errors: those of writes, and what transaction::problem() says;
-  // bad_option also if it would change more than max_transaction_keys. format_unsupported: not all members
-  // are known to read transactions, result.what names those to upgrade or to start; once a cluster has taken
-  // one, that doesn't matter any more. After outcome_unknown a second commit may apply twice: expect a
-  // revision of a key that it changes, or commit in a session.
+  // Applies all changes of `t` atomically, in one revision. If an expectation does not hold and no other
+  // branch applies, the commit fails with compare_failed, and result.failed identifies the expectation. After
+  // any error, result.what holds the message. A retry after outcome_unknown may apply the changes twice,
+  // unless the transaction expects the revision of a key that it changes, or you pass a `once` token.
+  // Signature: void(std::error_code, commit_result).
+  // Errors: Those of every write, and transaction::problem(). bad_option also means that more than
+  // max_transaction_keys keys would change. format_unsupported means that some members are not known to
+  // support transactions, and result.what names those to upgrade or start. That check ends with the cluster's
+  // first transaction.
   template <class CompletionToken>
   auto async_commit(const transaction& t, CompletionToken&& token) {
     return async_commit(t, once{}, std::forward<CompletionToken>(token));
   }
   template <class CompletionToken>
   auto async_commit(const transaction& t, const once& token_of_session, CompletionToken&& token);
-  // The same, blocking as put() does; without `error` it throws failure_exception with result.what.
+  // Applies all changes of `t` atomically, and blocks until the commit completes. The message of a failure or
+  // an exception is result.what.
   commit_result commit(const transaction& t, std::error_code& error) { return commit(t, once{}, error); }
   CONFMAN_DECL commit_result commit(const transaction& t, const once& token_of_session,
                                     std::error_code& error);
-  CONFMAN_DECL commit_result commit(const transaction& t);
-  // Commits and blocks as put() does. It stores the error's code and result.what in `error`, or clears it.
   CONFMAN_DECL commit_result commit(const transaction& t, failure& error);
+  CONFMAN_DECL commit_result commit(const transaction& t);
 
-  // Changes a key by what it holds: reads it, asks change(std::optional<std::string_view>), which returns an
-  // edit, and writes that if nobody else has written meanwhile; else begins again. So `change` may be called
-  // often, and once with a value that is out of date: it must have no other effect, and must not throw. It
-  // runs where the handler does. After edit::keep() a majority has confirmed the value that was kept, and
-  // result.revision is 0. Signature: void(std::error_code, write_result). Errors: those of writes and
-  // linearizable reads; compare_failed: others were faster each time, until options.request_timeout had
-  // passed. Nothing is tried again after outcome_unknown.
+  // Updates `key` based on its current value. The operation reads the key, calls
+  // change(std::optional<std::string_view>), and applies the returned `edit` if the key has not changed in
+  // the meantime. Otherwise it retries. `change` runs on the handler's executor. It may be called many times,
+  // the first time with a stale value, so it must have no side effects. It must not throw. After
+  // edit::keep(), a majority has confirmed the value that was kept, and result.revision is 0.
+  // Signature: void(std::error_code, write_result).
+  // Errors: Those of every write and of async_get(). compare_failed means that other writers won every
+  // attempt until options.request_timeout had passed. The operation never retries after outcome_unknown.
   template <class Change, class CompletionToken>
   auto async_update(std::string_view key, Change change, CompletionToken&& token);
-  // The same, blocking as put() does: `change` runs on this thread, and may throw.
+  // Updates `key` based on its current value, retries after a conflict, and blocks until the update
+  // completes. `change` runs on the calling thread. It may be called many times, and it may throw.
   template <class Change>
   write_result update(std::string_view key, Change change, std::error_code& error);
   template <class Change>
-  write_result update(std::string_view key, Change change);
-  // Updates the key and blocks. It stores the error's code and message in `error`, or clears it.
-  template <class Change>
   write_result update(std::string_view key, Change change, failure& error);
+  template <class Change>
+  write_result update(std::string_view key, Change change);
 
-  // --- coordination: what is there as long as this process is ---
+  // --- locks, ephemeral keys and leases ---
 
-  // Locks, elections and announcements need confman/lock.hpp, which describes them.
-
+  // Acquires the distributed lock `key`. Include confman/lock.hpp to use this or any other function for locks
+  // and ephemeral keys.
   template <class CompletionToken>
   auto async_lock(std::string_view key, const lock_options& how, CompletionToken&& token);
   template <class CompletionToken>
   auto async_lock(std::string_view key, CompletionToken&& token);
+  // Acquires the distributed lock `key`, and blocks until it is held or `how.wait` has passed.
   [[nodiscard]] inline held_lock lock(std::string_view key, const lock_options& how, std::error_code& error);
   [[nodiscard]] inline held_lock lock(std::string_view key, const lock_options& how, failure& error);
   [[nodiscard]] inline held_lock lock(std::string_view key, const lock_options& how);
   [[nodiscard]] inline held_lock lock(std::string_view key);
+  // Returns the current holder of a lock or winner of an election, according to the local state.
   [[nodiscard]] inline std::optional<map_entry> holder(std::string_view key) const;
+  // Calls `on_change` with the current holder of a lock, and again whenever the holder changes.
   template <class OnChange>
   [[nodiscard]] watch_handle watch_holder(std::string_view key, OnChange on_change) const;
+  // Publishes an ephemeral key, which exists for as long as this process is alive and reaches the cluster.
   inline failure announce(std::string_view key, std::string_view value);
   inline failure announce(std::string_view key, std::string_view value,
                           std::chrono::milliseconds time_to_live);
+  // Removes an ephemeral key that announce() has published.
   inline void withdraw(std::string_view key);
 
-  // Opens a live session, of which locks and announcements are made. The cluster ends it when this process
-  // has been silent for `time_to_live`, from 10 options.election_timeout (then a change of leader costs none)
-  // to 10 minutes. Signature: void(std::error_code, live_session). Errors: those of writes; bad_option: the
-  // time; busy: the cluster has max_live_sessions (65,536); format_unsupported: as of async_commit().
+  // Opens a lease (live_session), the building block of locks and ephemeral keys. The cluster expires the
+  // lease when it has not heard from this process for `time_to_live`. That time must be at least 10 times
+  // options.election_timeout, so that the lease survives a failover, and at most 10 minutes.
+  // Signature: void(std::error_code, live_session).
+  // Errors: Those of every write. bad_option means that `time_to_live` is out of range, busy that the cluster
+  // has max_live_sessions (65,536) leases, and format_unsupported that some members are not known to support
+  // leases.
   template <class CompletionToken>
   auto async_open_live(std::chrono::milliseconds time_to_live, CompletionToken&& token);
-  // The same, blocking; none with an error.
+  // Opens a lease and blocks until it is open. Returns an empty live_session on error.
   [[nodiscard]] CONFMAN_DECL live_session open_live(std::chrono::milliseconds time_to_live,
                                                     std::error_code& error);
-  // For operators: the live session that map_entry::owner() names, and all that it owns, ends when its owner
-  // has certainly stopped believing in it, as if that were silent from now on. Signature:
-  // void(std::error_code, write_result). Errors: those of writes; session_expired: there is none.
+  // Revokes a lease, whose id map_entry::owner() returns. This is meant for operators. The cluster treats the
+  // owner as silent from now on, and removes the lease and its keys once the owner can no longer consider it
+  // valid.
+  // Signature: void(std::error_code, write_result).
+  // Errors: Those of every write, and session_expired if there is no such lease.
   template <class CompletionToken>
   auto async_revoke_live(std::uint64_t live_session_id, CompletionToken&& token);
 
-  // --- reads of this node's state: never block, never wait for a writer ---
+  // --- local reads ---
 
-  // An entry, as a handle that keeps it alive; it never changes. Nothing for a key that can't exist, as for
-  // one that doesn't: validate_key() tells them apart.
+  // A local read never blocks and never waits for a writer. The local state may lag behind the cluster.
+
+  // Returns the entry of `key`, an immutable handle that keeps its data alive. Returns std::nullopt if the
+  // key does not exist or is invalid. validate_key() distinguishes the two cases.
   [[nodiscard]] std::optional<map_entry> get(std::string_view key) const { return map_->get(key); }
-  // A consistent view for a short while, without even a reference count: keep it no longer than a function
-  // call. `const auto guard = map.read(); guard.find(key)`: what it finds is valid while the guard lives.
+  // Returns a consistent view for brief use, which avoids reference counting. Keep it for no longer than a
+  // function call. What `guard.find(key)` returns is valid while the guard exists.
   [[nodiscard]] read_guard read() const { return map_->read(); }
-  // A consistent view for as long as you like.
+  // Returns a consistent, immutable view of the whole map, which you may keep indefinitely.
   [[nodiscard]] map_snapshot snapshot() const { return map_->snapshot(); }
-  // The entries whose key begins with `prefix`, in the order of their keys.
+  // Returns the entries whose keys begin with `prefix`, in key order.
   [[nodiscard]] CONFMAN_DECL std::vector<map_entry> list(key_prefix prefix) const;
 
-  // Of the past: at(revision), diff(from, to, prefix), history(key), oldest_revision(), see
-  // api/features/past_reads.hpp.
+  // The base class past_reads adds at(), diff(), history(), revert() and oldest_revision(), which read
+  // earlier revisions. The base class `watching` adds watch(), which reports changes.
 
-  // --- reads as fresh as asked ---
+  // --- reads with a consistency level ---
 
-  // Reads a key. local: this node's state; linearizable: after every write acknowledged anywhere before this
-  // call began (one round to the leader's quorum, on any member); at_least(version): after that version, on
-  // any member. A version is one that a write or read of this cluster has given out: it is committed, so its
-  // index says it all, and the term isn't looked at. Signature: void(std::error_code,
-  // std::optional<map_entry>); no entry without an error: there is no such key. Errors: key_* (no such key
-  // can exist), timed_out (no majority answered in time, or the version was not reached), busy, stopped;
-  // those of async_run() that end this node meanwhile; operation_aborted. Safe to repeat.
+  // Reads `key` with the consistency `freshness`, on any member. `local` reads the local state.
+  // `linearizable` reflects every write that was acknowledged anywhere before the call, and costs a round
+  // trip to a quorum through the leader. at_least(version) waits until this member has applied that version,
+  // which must come from a write or read of this cluster. Only its index is compared. A missing key yields
+  // std::nullopt without an error. A read is always safe to retry.
+  // Signature: void(std::error_code, std::optional<map_entry>).
+  // Errors: key_* (the key is invalid), timed_out (no majority answered, or the version was not reached in
+  // time), busy, stopped, operation_aborted, and the errors of async_run() if this member fails meanwhile.
   template <class CompletionToken>
   auto async_get(std::string_view key, consistency freshness, CompletionToken&& token);
-  // Completes when this node's state is that fresh: then get(), read(), list() see it. Signature:
-  // void(std::error_code). Errors: those of async_get() but key_*.
-  template <class CompletionToken>
-  auto async_read_barrier(consistency freshness, CompletionToken&& token);
-
-  // The same, blocking the calling thread for up to options.request_timeout; with `local` they never block.
-  // Errors as above; would_deadlock on the map's own queue or thread. Nothing is returned with an error.
+  // Reads `key` with the consistency `freshness`, and blocks until the read completes. With `local` it never
+  // blocks. Returns std::nullopt if the key does not exist, or on error.
   [[nodiscard]] CONFMAN_DECL std::optional<map_entry> get(std::string_view key, consistency freshness,
                                                           std::error_code& error) const;
-  CONFMAN_DECL void read_barrier(consistency freshness, std::error_code& error) const;
-  // These read a key and block as the form above does. The first stores the error's code and message in
-  // `error`, or clears it. The second throws failure_exception.
   [[nodiscard]] CONFMAN_DECL std::optional<map_entry> get(std::string_view key, consistency freshness,
                                                           failure& error) const;
   [[nodiscard]] CONFMAN_DECL std::optional<map_entry> get(std::string_view key, consistency freshness) const;
 
-  // Lists the entries whose key begins with `prefix`, in key order, from one revision that is as fresh as
-  // asked. The list is built on the handler's executor, and may outlive the map. Signature:
-  // void(std::error_code, std::vector<map_entry>). Errors: those of async_read_barrier(); the list is then
-  // empty. Cancellation: any type.
+  // Waits until the local state satisfies `freshness`. Later calls of get(), read() and list() see that state
+  // or a newer one.
+  // Signature: void(std::error_code). Errors: Those of async_get(), except key_*.
+  template <class CompletionToken>
+  auto async_read_barrier(consistency freshness, CompletionToken&& token);
+  // Blocks until the local state satisfies `freshness`. With `local` it returns immediately.
+  CONFMAN_DECL void read_barrier(consistency freshness, std::error_code& error) const;
+
+  // Lists the entries whose keys begin with `prefix`, in key order, from one revision that satisfies
+  // `freshness`. The list is built on the handler's executor, and may outlive the map.
+  // Signature: void(std::error_code, std::vector<map_entry>).
+  // Errors: Those of async_read_barrier(). The list is then empty.
+  // Cancellation: Every type is supported.
   template <class CompletionToken>
   auto async_list(key_prefix prefix, consistency freshness, CompletionToken&& token);
-  // These list the entries and block as read_barrier() does. They report its errors in `error`, or without
-  // it as failure_exception.
+  // Blocks until the local state satisfies `freshness`, and returns the entries whose keys begin with
+  // `prefix`, in key order. The list is empty on error.
   [[nodiscard]] CONFMAN_DECL std::vector<map_entry> list(key_prefix prefix, consistency freshness,
                                                          std::error_code& error) const;
   [[nodiscard]] CONFMAN_DECL std::vector<map_entry> list(key_prefix prefix, consistency freshness,
@@ -397,85 +457,103 @@ class any_config_map : public past_reads<any_config_map>,
 
   // --- time ---
 
-  // The cluster's hybrid clock (confman/clock/hybrid_clock.hpp), for events and messages of your own: now()
-  // is later than the timestamp() of everything that readers here can see, and follows the median of the
-  // members' clocks. It doesn't outlive the map.
+  // Returns the cluster's hybrid logical clock, with which you can timestamp your own events and messages.
+  // Its now() follows the median of the members' clocks, and is later than the timestamp() of every entry
+  // that is visible on this member. The reference is valid until the map is destroyed.
   [[nodiscard]] hybrid_clock& clock() const noexcept { return node_->clock(); }
 
-  // --- the cluster ---
+  // --- cluster administration ---
 
-  // The members, as this node's log has them; see also status().change_under_way.
+  // Returns the membership according to this member's log. status().change_under_way says whether a
+  // membership change is in progress.
   [[nodiscard]] configuration members() const { return node_->status().members; }
 
-  // Changes the members: add, remove, promote, demote, several at once; through a joint phase where needed,
-  // no restart. On the leader. A newcomer that is to vote is a learner until it has caught up; then all of
-  // the change happens together. Completes when the new configuration is committed. Signature:
-  // void(std::error_code, version). Errors: refused: not_leader (status().leader is), change_in_flight,
-  // bad_change, bad_address, already_a_member, not_a_member, last_voter, majority_at_risk (see forced), busy,
-  // stopped; learner_behind: a new voter had not caught up in time, it stays a learner; undone:
-  // change_undone; it may still happen, see members(): outcome_unknown. Cancelling ends the wait, not the
-  // change; but one that still waited for newcomers doesn't happen any more, and they stay learners.
+  // Adds, removes, promotes or demotes members without a restart, using joint consensus where necessary. Call
+  // it on the leader. A new voter stays a learner until it has caught up, and then all `changes` take effect
+  // together. The operation completes when the new configuration is committed.
+  // Signature: void(std::error_code, version).
+  // Errors: The change is refused with not_leader (see status().leader), change_in_flight, bad_change,
+  // bad_address, already_a_member, not_a_member, last_voter, majority_at_risk, busy or stopped. After
+  // learner_behind, a new voter did not catch up in time and stays a learner. After change_undone, the change
+  // was rolled back. After outcome_unknown, it may still take effect: check members().
+  // Cancellation: It ends only the wait, unless the change is still waiting for new voters to catch up. That
+  // change is abandoned, and they stay learners.
   template <class CompletionToken>
   auto async_change_members(std::vector<member_change> changes, CompletionToken&& token);
-  // The same, blocking; the failure's text says more than its code. Further error: would_deadlock, on the
-  // map's own queue or thread.
-  CONFMAN_DECL failure change_members(std::vector<member_change> changes);
-  // The same although too few voters would answer after it, which is refused as majority_at_risk otherwise:
-  // `async_change_members(changes, confman::forced, token)`. For a cluster that is being repaired, when the
-  // silent members are known to come back.
+  // Changes the membership even if too few voters would be reachable afterwards, which otherwise fails with
+  // majority_at_risk. Pass confman::forced only to repair a cluster whose unreachable members will return.
+  // Signature: void(std::error_code, version).
+  // Errors: Those of the form without confman::forced, except majority_at_risk.
   template <class CompletionToken>
   auto async_change_members(std::vector<member_change> changes, forced_t, CompletionToken&& token);
+  // Changes the membership, and blocks until the new configuration is committed. confman::forced skips the
+  // check for majority_at_risk. Errors: Those of async_change_members(), and would_deadlock.
+  CONFMAN_DECL failure change_members(std::vector<member_change> changes);
   CONFMAN_DECL failure change_members(std::vector<member_change> changes, forced_t);
-  // Hands leadership to `to` (0: to the best of the others). On the leader. Completes when it has taken over,
-  // or after an election timeout. Writes wait meanwhile. Signature: void(std::error_code). Errors: busy,
-  // not_leader, not_a_member (also of 0, when no other voter has been heard from yet), transfer_failed (this
-  // node leads on), stopped; outcome_unknown (no leader was seen in time). Cancelling ends the wait, not the
-  // transfer.
+
+  // Transfers leadership to the member `to`, or to the best other voter if `to` is 0. Call it on the leader.
+  // The operation completes when the new leader has taken over, or after an election timeout. Writes wait in
+  // the meantime.
+  // Signature: void(std::error_code).
+  // Errors: not_leader, not_a_member (also if `to` is 0 and no other voter has been heard from yet), busy,
+  // stopped, transfer_failed (this member still leads), outcome_unknown (no leader was seen in time).
+  // Cancellation: It ends only the wait, and the transfer continues.
   template <class CompletionToken>
   auto async_transfer_leadership(std::uint64_t to, CompletionToken&& token);
+  // Transfers leadership to the member `to`, or to the best other voter if `to` is 0, and blocks until the
+  // transfer ends. Errors: Those of async_transfer_leadership(), and would_deadlock.
   CONFMAN_DECL failure transfer_leadership(std::uint64_t to);
-  // Takes a snapshot of this node's state now. Readers and writers go on. Completes when it is durable, with
-  // what it contains; there is no deadline. Signature: void(std::error_code, version). Errors: bad_option
-  // (nothing was ever applied here), busy, storage_failed (the node goes on), sync_failed (it ends), stopped.
-  // Cancelling ends the wait, not the snapshot.
+
+  // Writes a snapshot of the local state to the data directory, while reads and writes continue. The
+  // operation has no deadline. It completes with the snapshot's version when the snapshot is durable.
+  // Signature: void(std::error_code, version).
+  // Errors: bad_option (this member has applied nothing yet), busy, stopped, storage_failed (the member keeps
+  // running), sync_failed (the member stops).
+  // Cancellation: It ends only the wait, and the snapshot is still written.
   template <class CompletionToken>
   auto async_snapshot(CompletionToken&& token) {
     return cluster({detail::cluster_operation::action::snapshot, {}, {}}, detail::finish_at{},
                    std::forward<CompletionToken>(token));
   }
+  // Writes a snapshot of the local state, blocks until it is durable, and returns its version.
+  // Errors: Those of async_snapshot(), and would_deadlock.
   [[nodiscard]] CONFMAN_DECL result<version> take_snapshot();
-  // Takes a snapshot and copies it to a new file, of which restore() makes a new cluster. Signature:
-  // void(std::error_code, version). Errors: those of async_snapshot(); bad_option (there is such a file),
-  // snapshot_damaged. Nothing is at `path` after an error. Cancelling ends the wait for the snapshot; a copy
-  // that has begun goes on to its end.
+
+  // Takes a snapshot and copies it to the new file `path`, from which restore() can create a new cluster.
+  // Signature: void(std::error_code, version).
+  // Errors: Those of async_snapshot(), bad_option (`path` already exists) and snapshot_damaged. A failed
+  // backup leaves no new file at `path`.
+  // Cancellation: It ends the wait for the snapshot. A copy that has begun runs to completion.
   template <class CompletionToken>
   auto async_backup(std::string path, CompletionToken&& token);
+  // Takes a snapshot, copies it to the new file `path`, and blocks until the copy is complete.
+  // Errors: Those of async_backup(), and would_deadlock.
   [[nodiscard]] CONFMAN_DECL failure backup(std::string path);
 
-  // Settings: attach(settings, below); put and update of a setting; see api/features/live_settings.hpp.
+  // --- settings and scopes ---
+
+  // The base class live_settings adds attach(), and these overloads that write a typed setting.
   using live_settings<any_config_map>::put;
   using live_settings<any_config_map>::async_put;
   using live_settings<any_config_map>::update;
   using live_settings<any_config_map>::async_update;
-  // Watches: watch(prefix, f) and its other forms, see api/watch/watching.hpp.
 
-  // --- scopes ---
-
-  // What is below a prefix, as a map of its own: map.scope("/prod/billing"), see confman/scope.hpp.
+  // Returns a view of the keys below `prefix` that works like a map of its own, as in
+  // map.scope("/prod/billing"). Include confman/scope.hpp to use it.
   [[nodiscard]] inline map_scope scope(std::string_view prefix);
 
  protected:
-  // Starts and opens nothing. `own_callbacks`: callbacks run on a thread of the map's own.
+  // Starts and opens nothing. If `own_callbacks` is true, callbacks run on a thread that the map owns.
   CONFMAN_DECL any_config_map(options o, bool own_callbacks);
   CONFMAN_DECL ~any_config_map();
-  // Once, by the constructor of the type that knows the transport and the storage.
+  // Sets the node that implements this map. The derived class's constructor calls it once.
   CONFMAN_DECL void live_in(std::shared_ptr<detail::any_node> node);
 
   [[nodiscard]] const options& given_options() const noexcept { return options_; }
-  // Once, by the constructor of a map over TCP: the options of its transport, which hands clients to this
-  // map.
+  // Creates the client service, and returns the options for a TCP transport that passes client connections to
+  // it. The derived class's constructor calls it at most once.
   [[nodiscard]] CONFMAN_DECL tcp_options options_of_tcp();
-  // Of a map with a thread of its own for callbacks.
+  // Returns the executor of the callback thread. The map must have been constructed with `own_callbacks`.
   [[nodiscard]] CONFMAN_DECL executor_type own_executor() const;
 
  private:
@@ -510,53 +588,54 @@ class any_config_map : public past_reads<any_config_map>,
   CONFMAN_DECL write_result write_throwing(detail::command_kind kind, std::string_view key,
                                            std::string_view value, std::uint64_t expected);
   [[nodiscard]] CONFMAN_DECL failure check_time_to_live(std::chrono::milliseconds time_to_live) const;
-  // 0 stands for one that suits most.
+  // Replaces a time to live of 0 with the default.
   [[nodiscard]] std::chrono::milliseconds settle_time_to_live(std::chrono::milliseconds time_to_live) const {
     constexpr std::chrono::milliseconds usual{10'000};
     return time_to_live.count() != 0 ? time_to_live : std::max(usual, 10 * options_.election_timeout);
   }
-  // Made by the first call that needs it.
+  // Returns the lock manager, which the first call creates.
   [[nodiscard]] CONFMAN_DECL std::shared_ptr<detail::lock_manager> locks();
   CONFMAN_DECL failure attach_settings(settings& which, std::string_view below);
-  // What is known about why the map ended with this code.
+  // Returns `code` with the best available explanation of why the node stopped.
   [[nodiscard]] CONFMAN_DECL static failure reason(const detail::any_node& node, std::error_code code);
-  // The node, for operations that end in a callback: starts the map's own thread for callbacks, if it has
-  // one.
+  // Returns the node for an operation that has a handler, after starting the callback thread if there is one.
   [[nodiscard]] CONFMAN_DECL const std::shared_ptr<detail::any_node>& node_that_calls() const;
-  // How long a blocking call waits by its own clock. The queue ends the operation before that, with an error
-  // that says more.
+  // Returns the deadline of a blocking call. It is only a backstop: the Raft thread normally fails the
+  // operation earlier, with a more specific error.
   [[nodiscard]] CONFMAN_DECL std::chrono::milliseconds timeout(std::size_t more_pieces = 0) const;
-  // Whether this thread may wait for the map, which goes on meanwhile; on one of the map's own it would wait
-  // for itself.
+  // Returns false on the map's own threads, where waiting would deadlock. Otherwise it makes sure that the
+  // Raft thread of a map that was run has started.
   [[nodiscard]] CONFMAN_DECL bool may_block() const;
 
   const std::shared_ptr<detail::event_gate> events_;
   const options options_;
-  std::shared_ptr<detail::owned_context> owned_;  // null on the host's executor
+  std::shared_ptr<detail::owned_context> owned_;  // the callback thread; null with an application's executor
   std::shared_ptr<detail::any_node> node_;
-  const detail::map_reader* map_ = nullptr;       // the node's: one step less for each read
-  std::shared_ptr<detail::blocking_read> ended_;  // of start(); shared with the queue
+  const detail::map_reader* map_ = nullptr;       // the node's state, cached to save each read an indirection
+  std::shared_ptr<detail::blocking_read> ended_;  // the outcome that wait() returns; set by start()
   std::shared_ptr<detail::settings_of_map> settings_;
   std::once_flag locks_made_;
   std::shared_ptr<detail::part_of_map> locks_;
-  std::shared_ptr<detail::part_of_map> clients_;  // null with a transport of your own, as is the next
+  std::shared_ptr<detail::part_of_map> clients_;  // null with a custom transport, as is connections_
   std::shared_ptr<detail::connection_counters> connections_;
 };
 
-// A replicated configuration map.
+// A replicated configuration map with a choice of transport and storage. any_config_map declares its
+// operations.
 //
 //   Transport   carries messages between members: tcp_transport, loopback_transport, or your own
-//   Storage     makes the log durable: file_storage, memory_storage (not durable), or your own
+//   Storage     stores the log: file_storage, memory_storage (not durable), or your own
 //
-// Threads and lifetime: as any_config_map.
+// Threads and lifetime: The rules of any_config_map apply.
 template <class Transport, class Storage>
 class basic_config_map : public any_config_map {
  public:
-  // Callbacks run on the host's executor. The member itself lives on a thread of its own, which begins when
-  // that executor first runs after async_run(), or with start() or another blocking call, and ends with the
-  // destructor: a callback that blocks, or a context that is stopped, costs the cluster nothing. Starts
-  // nothing and opens nothing yet. Further arguments go to the Transport, before node id and the executor of
-  // that thread (for loopback_transport: the network); they must outlive the map.
+  // Constructs a map whose callbacks run on the application's executor. The constructor starts and opens
+  // nothing. The member runs on its own Raft thread, so a blocked callback or a stopped context does not
+  // affect the cluster. That thread starts when the executor first runs after async_run(), or with start() or
+  // another blocking call, and the destructor ends it.
+  // Any further arguments must outlive the map. They are passed to the constructor of Transport, followed by
+  // the member's id and the Raft thread's executor. For example, loopback_transport takes its network.
   basic_config_map(executor_type executor, options o);
   basic_config_map(asio::io_context& context, options o);
   template <class First, class... Others>
@@ -564,23 +643,25 @@ class basic_config_map : public any_config_map {
   template <std::derived_from<asio::execution_context> ExecutionContext>
   basic_config_map(ExecutionContext& context, options o)
       : basic_config_map(context.get_executor(), std::move(o)) {}
-  // For hosts without an event loop: callbacks run on another thread of the map's own. Use start() and
-  // wait(). The first asynchronous operation throws std::system_error if there can be no such thread.
+  // Constructs a map for an application without an event loop. Run it with start() and wait(). Callbacks run
+  // on a second thread that the map owns. If that thread cannot be created, the first asynchronous operation
+  // throws std::system_error.
   explicit basic_config_map(options o);
 
-  // Cancels everything, and completes every operation. When it returns, address and directory are free, and
-  // no event comes any more. May be called within any callback. Waits for another member to take over where
-  // this one leads (some milliseconds, an election timeout at most), for the disk write that is under way,
-  // for work on a snapshot to notice (at most a block of it), for replaced states to be freed, and for
-  // on_event or on_log if that runs on another thread. A map without an executor gives on_log up to a second
-  // for the events that are left.
+  // Stops the member, and completes every pending operation. When the destructor returns, the address and the
+  // data directory are free, and no further event is delivered. It may be called from any callback.
+  // A leader first waits for another member to take over, usually for milliseconds and at most for an
+  // election timeout. The destructor also waits for the disk write in progress, for at most one block of a
+  // snapshot, for replaced states to be freed, and for a call of on_event or on_log on another thread. A map
+  // with its own callback thread gives on_log up to one second for the remaining events.
   ~basic_config_map() = default;
 };
 
 class tcp_transport;
 class file_storage;
 
-// The map most hosts want: TCP between the members, a write-ahead log in a directory.
+// The map that most applications use. Its members communicate over TCP, and each keeps a write-ahead log in
+// its data directory.
 using config_map = basic_config_map<tcp_transport, file_storage>;
 
 }  // namespace confman
@@ -589,7 +670,7 @@ using config_map = basic_config_map<tcp_transport, file_storage>;
 #include "confman/detail/features/config_map_node.hpp"
 
 #if defined(CONFMAN_COMPILED)
-// Its constructors are compiled in the library, once.
+// The library contains the compiled constructors.
 namespace confman {
 extern template class basic_config_map<tcp_transport, file_storage>;
 }  // namespace confman
