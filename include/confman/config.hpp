@@ -1,10 +1,10 @@
-// Build configuration shared by every layer. Includes nothing of confman.
+// Defines the version and the build configuration for every layer. It includes no other confman header.
 #pragma once
 
-// Compilers go on after an #error, and hundreds more would hide it; only a missing file ends them.
+// A compiler continues after #error, and hundreds of further errors would hide it. A missing file stops it.
 #define CONFMAN_ENDS_HERE "confman ends here"
 
-// Visual C++ tells its standard by _MSVC_LANG; __cplusplus stands still there, but for /Zc:__cplusplus.
+// Visual C++ reports its standard in _MSVC_LANG. It updates __cplusplus only with /Zc:__cplusplus.
 #if defined(_MSVC_LANG) ? _MSVC_LANG < 202002L : __cplusplus < 202002L
 #error "confman needs C++20: add -std=c++20, or link confman::confman in CMake (g++ 12, clang 14 or later)"
 #include CONFMAN_ENDS_HERE
@@ -13,7 +13,7 @@
 #include <cstdio>
 #include <cstdlib>
 
-// The macros min and max of <windows.h> would break each std::min. Asio, too, keeps them from being defined.
+// The min and max macros of <windows.h> would break std::min and std::max. Asio suppresses them too.
 #if defined(_WIN32)
 #if !defined(NOMINMAX)
 #define NOMINMAX 1
@@ -27,8 +27,8 @@
 #define CONFMAN_VERSION_PATCH 0
 #define CONFMAN_VERSION_STRING "0.2.0"
 
-// The library is header-only unless CONFMAN_COMPILED is defined (the CMake target confman::confman defines
-// it): then the bodies in impl/*.ipp are compiled once, in src/.
+// The library is header-only unless CONFMAN_COMPILED is defined, as it is by the CMake target
+// confman::confman. In that case the definitions in impl/*.ipp are compiled once, in src/.
 #if defined(CONFMAN_COMPILED)
 #define CONFMAN_DECL
 #else
@@ -37,7 +37,7 @@
 
 namespace confman::detail {
 
-// A broken invariant: going on could turn one bug into lost data on a majority, so the process stops here.
+// Aborts the process after a broken invariant, because continuing could lose data on a majority of members.
 [[noreturn]] inline void assertion_failed(const char* expression, const char* file, int line,
                                           const char* why) {
   std::fprintf(
@@ -51,6 +51,6 @@ namespace confman::detail {
 
 }  // namespace confman::detail
 
-// Stays on in release builds: checks of internal invariants only, never of input, peers or disks.
+// Checks an internal invariant, in release builds too. Never use it to check input, peers or disks.
 #define CONFMAN_ASSERT(expression, why) \
   ((expression) ? (void)0 : ::confman::detail::assertion_failed(#expression, __FILE__, __LINE__, why))

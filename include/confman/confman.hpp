@@ -1,4 +1,4 @@
-// confman: a replicated configuration map inside your own process. This is the one header to include.
+// The main header of confman, a replicated configuration map that runs inside your process.
 #pragma once
 
 #include "confman/config.hpp"
@@ -11,7 +11,7 @@
 #include CONFMAN_ENDS_HERE
 #endif
 
-// Programs that include this header alone rely on these, which it once needed itself.
+// Existing programs rely on this header to include these standard headers.
 #include <charconv>
 #include <cmath>
 #include <condition_variable>

@@ -1,4 +1,4 @@
-// What a function that updates a key wants done with it.
+// Declares `edit`, which tells update() what to do with a key.
 #pragma once
 
 #include <cstdint>
@@ -7,22 +7,22 @@
 
 namespace confman {
 
-// What the function of an update returns. Made by one of its three functions: `return
-// confman::edit::put("3");`. Threads and lifetime: as std::string.
+// The decision that the callback of update() returns, as in `return confman::edit::put("3");`.
+// Threads and lifetime: It is a value type, like std::string.
 class edit {
  public:
   enum class action : std::uint8_t { keep, put, erase };
 
-  // The key gets this value.
+  // Returns an edit that sets the key to `value`.
   [[nodiscard]] static edit put(std::string value) { return {action::put, std::move(value)}; }
-  // The key is erased.
+  // Returns an edit that erases the key.
   [[nodiscard]] static edit erase() { return {action::erase, {}}; }
-  // As it is, whether it exists or not.
+  // Returns an edit that leaves the key unchanged, whether or not it exists.
   [[nodiscard]] static edit keep() { return {action::keep, {}}; }
 
-  // Which of the three it is.
+  // Returns the kind of edit.
   [[nodiscard]] action what() const noexcept { return what_; }
-  // The value of a put; else empty.
+  // Returns the value of a put, or an empty string for the other kinds.
   [[nodiscard]] const std::string& value() const noexcept { return value_; }
 
  private:

@@ -1,4 +1,4 @@
-// Everything a user can set. The defaults suit three to five members in one data centre.
+// Declares the options of a member. The defaults suit three to five members in one data centre.
 #pragma once
 
 #include <chrono>
@@ -16,107 +16,105 @@
 
 namespace confman {
 
-class security;  // transport/security.hpp; confman/tls.hpp makes one
+class security;  // confman/tls.hpp creates one.
 
-// What a map is made with. It keeps a copy: later changes have no effect.
+// The configuration of a member. A map copies its options on construction, so later changes have no effect.
 struct options {
-  // This process. Must be one of `members`.
+  // The id of this member, which must appear in `members`.
   std::uint64_t self = 0;
-  // Every member of the first configuration and the address it listens on for its peers, "host:port" or
-  // "[ipv6]:port". The same on all. Once the cluster runs, its log says who the members are: changes go
-  // through async_change_members(), and this may stay as it was. A member that comes back at another address
-  // needs it here, in its own options at least: the others find it, and the log is corrected. With `join`:
-  // this node, and members it may ask.
+  // The id and address ("host:port" or "[ipv6]:port") of every initial member. Use the same list on all
+  // members. After bootstrap the log defines the membership, so async_change_members() needs no change here.
+  // A member that restarts at a new address needs that address in its own list: the others then find it, and
+  // the log is corrected. With `join`, list this member and the members to contact.
   std::map<std::uint64_t, std::string> members{};
-  // Where this process accepts its peers, if not at its address in `members`: "0.0.0.0:7401" behind NAT or in
-  // a container. Empty: that address.
+  // The address to bind, such as "0.0.0.0:7401" behind NAT or in a container. If it is empty, the member
+  // binds its address in `members`.
   std::string listen{};
-  // Where this node keeps its log; created if missing. One directory belongs to one node of one cluster for
-  // ever. Relative to the working directory at the time when the map is made.
+  // The data directory, which is created if missing and then belongs to one member of one cluster forever. A
+  // relative path is resolved when the map is constructed.
   std::string directory{};
-  // Keeps clusters apart: members refuse each other, and data directories, when it differs. Empty: the
-  // cluster has no name. It may get one later, on one member after the other, since a directory remembers
-  // which cluster it is of, whatever becomes of `members`.
+  // The optional name of the cluster. A member refuses peers and data directories with another name. You can
+  // name an unnamed cluster later, one member at a time, because a data directory remembers its cluster even
+  // if `members` changes.
   std::string cluster{};
-  // This node is new to a cluster that runs: it asks the others in `members` to take it in, first as a
-  // learner, and as a voter when it has caught up. Without `cluster` it starts only if one of them answers
-  // within 10 s, and says that theirs has no name. Without effect once it is a voter.
+  // Whether this member joins a running cluster. It asks the other `members` to add it as a learner, and
+  // becomes a voter when it has caught up. If `cluster` is empty, it starts only if one of them confirms
+  // within 10 s that their cluster is unnamed too. The option has no effect once the member is a voter.
   bool join = false;
-  bool join_as_learner = false;  // ... and stays a learner
-  // Of the voters that have caught up, one with the highest priority should lead. A node with 0 stands for
-  // election only after two election timeouts without a leader, in some cases one. By node id, 1 where
-  // nothing is said; the same on all members. Part of the first configuration, or of the request to join;
-  // later see async_change_members().
+  bool join_as_learner = false;  // With `join`, the member stays a learner.
+  // The leadership priority of each member id, by default 1. Use the same values on all members. Leadership
+  // moves to an up-to-date voter with the highest priority. A member with priority 0 starts an election only
+  // after two election timeouts without a leader, or in some cases one. The values apply at bootstrap or when
+  // a member joins. Change them later with async_change_members().
   std::map<std::uint64_t, std::uint8_t> priorities{};
-  // The first election of a new cluster needs every member to be up, so that a wiped directory can't pass for
-  // a new one. True: a majority will do (see docs/operate/membership.md before you use it).
+  // Whether a majority may bootstrap the cluster. By default the first election needs every member, so that a
+  // wiped data directory cannot pass for a new one. Read docs/operate/membership.md before you set it.
   bool first_election_by_majority = false;
 
-  // A leader speaks at least this often. A follower that hears nothing for election_timeout to twice that
-  // stands for election. election_timeout must be at least three heartbeats, and well above a round trip plus
-  // a sync.
+  // The longest time between two messages from the leader.
   std::chrono::milliseconds heartbeat_interval{50};
+  // A follower starts an election after hearing from no leader for one to two times this timeout. It must be
+  // at least three heartbeat intervals, and should be well above a round trip plus a disk sync.
   std::chrono::milliseconds election_timeout{300};
-  // How long a write or a linearizable read may take; then outcome_unknown, no_leader or timed_out.
+  // The deadline of writes and linearizable reads, enforced with outcome_unknown, no_leader or timed_out.
   std::chrono::milliseconds request_timeout{5000};
 
-  // Keys are paths of at most 512 bytes (api/map/limits.hpp).
-  std::size_t max_value_bytes =
-      default_max_value_bytes;  // 128 MiB, the most there is; above 255 KiB it travels in pieces
-  // So many writes, and as many reads, may wait at once; then errc::busy.
+  // The maximum size of a value. The default, 128 MiB, is also the upper limit. A value above 255 KiB is
+  // replicated in pieces. Keys have a fixed limit of 512 bytes.
+  std::size_t max_value_bytes = default_max_value_bytes;
+  // The maximum number of pending writes, and separately of pending reads. Further requests fail with busy.
   std::size_t max_pending_requests = 1 << 16;
-  std::size_t max_uncommitted_bytes = 256 << 20;  // proposals not yet on a majority; then errc::busy
-  std::size_t segment_bytes = 64 << 20;           // size of one preallocated file of the log
-  // A snapshot is taken when this much of the log was applied since the last one, or up to four times as much
-  // where the state is large; then the log is cut, except for a tail for followers that are a little late.
-  // Those that are later get the snapshot.
+  // The maximum total size of uncommitted writes. Further writes fail with busy.
+  std::size_t max_uncommitted_bytes = 256 << 20;
+  std::size_t segment_bytes = 64 << 20;  // the size of each preallocated log file
+  // The member takes a snapshot after applying this many bytes of log, or up to four times as many if the
+  // state is large. It then compacts the log, except for a tail. Followers that lag further get the snapshot.
   std::size_t snapshot_log_bytes = 256 << 20;
-  std::size_t snapshot_log_entries = 1'000'000;
-  std::size_t log_tail_bytes = 32 << 20;
-  std::size_t log_tail_entries = 50'000;
-  std::size_t log_cache_bytes =
-      64 << 20;  // of applied entries kept in memory; what is older is read from disk
-  std::size_t snapshot_send_bytes_per_second = 0;  // to all followers together; 0: no limit
-  bool snapshot_on_stop = false;                   // take one in stop(): the next start has no log to replay
-  bool compress_snapshots = false;  // with zstd, where this build has it; all members must then have it
-  std::size_t watch_history_changes = 1 << 16;  // how far back a watch may begin, in changes ...
-  std::size_t watch_history_bytes = 64 << 20;   // ... and in bytes
-  std::size_t watch_buffer_changes = 1 << 14;   // what one watch may have waiting before it is told it lagged
-  std::size_t watch_buffer_bytes = 64 << 20;
+  std::size_t snapshot_log_entries = 1'000'000;    // the entry count that also triggers a snapshot
+  std::size_t log_tail_bytes = 32 << 20;           // the size of the tail that compaction keeps
+  std::size_t log_tail_entries = 50'000;           // the number of entries in that tail
+  std::size_t log_cache_bytes = 64 << 20;          // the size of the applied log that stays in memory
+  std::size_t snapshot_send_bytes_per_second = 0;  // the limit for all followers together; 0 means none
+  // Whether stop() takes a snapshot, so that the next start has no log to replay.
+  bool snapshot_on_stop = false;
+  bool compress_snapshots = false;  // whether to use zstd, which every member's build must then have
+  std::size_t watch_history_changes = 1 << 16;  // the number of past changes from which a watch can start
+  std::size_t watch_history_bytes = 64 << 20;   // the total size of those changes
+  std::size_t watch_buffer_changes = 1 << 14;   // the number of undelivered changes that one watch may buffer
+  std::size_t watch_buffer_bytes = 64 << 20;    // the total size of that buffer
 
-  // How much memory this member may take for values that were replaced, so that the map can be read as it
-  // was: at(), diff(), history(). 0: none; else 16 KiB or more. 16 MiB hold some 90,000 changes of small
-  // values, which takes a tenth of a second to go back through; most of these values are in the history of
-  // the watches anyway.
+  // The memory for replaced values, which at(), diff(), history() and revert() need. It is 0 (off) or at
+  // least 16 KiB. 16 MiB holds about 90,000 changes of small values, and reading back through all of them
+  // takes about 0.1 s. Most of these values are shared with the watch history.
   std::size_t history_bytes = 0;
 
-  // How much memory keys, values and what belongs to them may take, in bytes; 0: no bound. Beyond it puts end
-  // with state_full, erasing goes on; an event tells when nine tenths are in use. The same on all members.
+  // The memory quota for keys, values and their metadata, or 0 for none. Use the same value on all members.
+  // When the map is full, puts fail with state_full but erases work. An event warns when 90% is in use.
   std::size_t max_state_bytes = 0;
 
-  // Called with what goes wrong and is worth a line in a log: options that can't be used, peers that can't be
-  // reached, peers refused, this node refused by one, a snapshot or a message that failed, why the node
-  // stopped. Connections and changes of leader that go well are no events: see status().
-  // Runs where the map's callbacks run, one event at a time, in order, without a lock: it may call the map,
-  // destroy it, or end the process. What it throws is dropped, and so are events while 1,024 wait. Never
-  // called after the map's destructor has returned.
+  // The callback for failures that deserve a log line: invalid options, unreachable peers, refused
+  // connections in either direction, failed snapshots or messages, and the reason why the member stopped.
+  // Successful connections and leader changes are not reported here: see on_log and status().
+  // It runs where the map's callbacks run, one event at a time and in order. No lock is held, so it may call
+  // or destroy the map, or exit the process. Its exceptions are ignored, and new events are dropped while
+  // 1,024 are waiting. It is never called after the map's destructor has returned.
   std::function<void(const failure&)> on_event{};
-  // Called with all that on_event gets, and with what else an operator wants in a log: changes of leader,
-  // slow disks, lagging members, full bounds. Each event has a severity and a kind. Runs as on_event does,
-  // and never at the same time.
+  // The callback for all events, each with a severity and a kind. It receives what on_event receives, and
+  // also leader changes, slow disks, lagging members and exhausted limits. It runs under the rules of
+  // on_event, and never concurrently with it.
   std::function<void(const event&)> on_log{};
 
-  // TLS for members and clients, see confman/tls.hpp. Null: plain text, and whoever reaches the port may do
-  // everything.
+  // The TLS configuration for members and clients (see confman/tls.hpp). If it is null, the port uses plain
+  // text, and by default anyone who can reach it has full access.
   std::shared_ptr<security> tls{};
-  // The members' port serves clients, too: the command line and confman::client.
+  // The rules and limits for clients on the member's port: confman::client and the command line.
   client_access clients{};
 };
 
-// Says which option is wrong, what it is and what it may be. Changes nothing, touches nothing.
+// Checks the options without side effects. A failure names the invalid option, its value and its valid range.
 [[nodiscard]] CONFMAN_DECL failure validate(const options& o);
 
-// The id that members and data directories of this cluster carry.
+// Returns the id that the members and data directories of this cluster carry.
 [[nodiscard]] CONFMAN_DECL cluster_id identify_cluster(const options& o);
 
 }  // namespace confman

@@ -1,4 +1,4 @@
-// What is done while no member runs: a new cluster from a backup, or from what one survivor holds.
+// Declares offline disaster recovery, which creates a new cluster from a backup or from one surviving member.
 #pragma once
 
 #include <cstdint>
@@ -10,55 +10,56 @@
 
 namespace confman {
 
-// Makes o.directory, from a file that async_backup() wrote, for one member of a NEW cluster that begins with
-// the state in it. Call it for each member, with the same file, o.cluster and o.members; then start them all.
-// Sessions, and what they remember, are part of the state. Blocks, for as long as it takes to read the file
-// twice and to write it; touches nothing but o.directory. Any thread.
+// Creates the data directory o.directory for one member of a new cluster, from a file that async_backup()
+// wrote. Call it for each member with the same file, o.cluster and o.members, and then start them all. The
+// restored state includes sessions and their saved results. The call blocks while it reads the file twice and
+// writes it once, and modifies only o.directory. Any thread may call it.
 //
-// o.cluster must be a name that no cluster with a common origin ever had: two clusters under one name would
-// take each other's messages, data directories and backups for their own. The name with which the backup's
-// cluster began is refused; one that it got later isn't in the file.
+// o.cluster must be a name that no cluster of the same origin has ever had, because two clusters with one
+// name would accept each other's messages, data directories and backups. The function refuses the name with
+// which the backup's cluster was created. It cannot detect a name that this cluster received later.
 //
-// Errors. Nothing was changed: bad_option, bad_address (what validate() refuses; no o.cluster, or the
-// backup's; o.join), snapshot_damaged, format_unsupported, storage_failed (the file can't be read),
-// directory_not_empty. o.directory may hold a part, which no map starts from: storage_failed (the disk is
-// full, for example), sync_failed; remove it and call again.
+// Errors: Nothing has changed after bad_option or bad_address (validate() fails, o.join is set, or o.cluster
+// is empty or the backup's), snapshot_damaged, format_unsupported, directory_not_empty, or storage_failed
+// while reading the file. After sync_failed, or storage_failed while writing (a full disk, for example),
+// o.directory may hold partial data, from which no map starts. Remove it and call restore() again.
 [[nodiscard]] CONFMAN_DECL failure restore(const std::string& backup, const options& o);
 
-// A value for whoever has read what recover_lost_majority() says.
+// The confirmation that recover_lost_majority() requires, because it can lose acknowledged writes.
 enum class lost_writes : std::uint8_t {
   must_not_happen,
   i_know_that_acknowledged_writes_may_be_lost,
 };
 
-// What recover_lost_majority() has found, or made.
+// Describes the state that recover_lost_majority() has recovered.
 struct recovery_report {
-  version last;               // of the survivor's log; the new cluster begins after it
-  log_index known_committed;  // what lies between may never have been acknowledged to anybody
-  std::uint64_t keys = 0;     // in the state
-  std::string what;           // all that in words, with what may be lost
+  version last;               // the survivor's last log entry, after which the new cluster begins
+  log_index known_committed;  // the last index known to be committed; later ones may be unacknowledged
+  std::uint64_t keys = 0;     // the number of keys in the recovered state
+  std::string what;           // a readable summary, which includes what may be lost
 };
 
-// The last resort, when a majority of the voters is gone for good. Makes o.directory for the only voter of a
-// NEW cluster that begins with everything in `survivor`, the data directory of a member that is stopped: its
-// snapshot and its log, to the last entry. `survivor` itself is only read. Then start a map with these
-// options, and let others join it with empty directories (options.join).
+// Creates a new cluster from one surviving member, as a last resort when a majority of the voters is
+// permanently lost. It reads the snapshot and the entire log in `survivor`, the data directory of a stopped
+// member, and creates o.directory for the new cluster's only voter. It does not modify `survivor`.
+// Afterwards, start a map with `o`, and let other members join with empty directories (options.join).
 //
-// Writes that were acknowledged but never reached this survivor are lost, and entries that were never agreed
-// on become part of the state. Choose the survivor with the largest `last` (term first). Old members that
-// still run can't talk to the new cluster, but they may still answer their own clients: stop them first.
+// Acknowledged writes that never reached the survivor are lost, and its uncommitted entries become part of
+// the state. Choose the survivor with the greatest `last`, comparing terms first. Stop all old members
+// beforehand: they cannot reach the new cluster, but may still answer their own clients.
 //
-// Without the confirmation nothing is made: the failure (bad_option) says in words what is there and what may
-// be lost. With it the same words go to o.on_event too.
+// Without the confirmation, the call creates nothing and fails with bad_option. The message describes the
+// survivor's state and what may be lost. With the confirmation, o.on_event receives that description.
 //
-// o: self is the new voter's id (the old one or another), members is exactly that, directory doesn't exist or
-// is empty, cluster is new (see restore()). Beside o.directory it makes o.directory + ".recovery", for a copy
-// of the survivor's files, and removes it in the end. Blocks. Any thread.
+// o.self is the new voter's id, which may be the old one, and o.members must list only that voter.
+// o.directory must be missing or empty, and o.cluster must be a new name (see restore()). The call copies the
+// survivor's files to o.directory + ".recovery", and removes that copy at the end. It blocks, and any thread
+// may call it.
 //
-// Errors. Nothing was changed: bad_option (also: `survivor` is no data directory, or holds nothing),
-// bad_address, directory_not_empty, directory_in_use (the survivor runs), log_damaged, snapshot_damaged,
-// format_unsupported, storage_failed. As restore(), storage_failed and sync_failed may leave a part of
-// o.directory.
+// Errors: Nothing has changed after bad_option (also if `survivor` is not a data directory, or holds no
+// data), bad_address, directory_not_empty, directory_in_use (the survivor is running), log_damaged,
+// snapshot_damaged, format_unsupported, or storage_failed while reading. After sync_failed, or storage_failed
+// while writing, o.directory may hold partial data.
 [[nodiscard]] CONFMAN_DECL result<recovery_report> recover_lost_majority(const std::string& survivor,
                                                                          const options& o,
                                                                          lost_writes confirmation);

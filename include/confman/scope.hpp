@@ -1,8 +1,9 @@
-// A map below a prefix, for code that names its keys without knowing where they live. Include it by name.
+// Declares map_scope, a view of the keys below a prefix, for code that should not know where its keys are
+// stored. confman.hpp does not include this header.
 //
 //   const confman::map_scope billing = map.scope("/prod/billing");
 //   billing.put("/rate", "3");                                            // writes /prod/billing/rate
-//   for (const auto& each : billing.list("/")) std::cout << each.key();   // /rate
+//   for (const auto& each : billing.list("/")) std::cout << each.key();   // prints /rate
 #pragma once
 
 #include <concepts>
@@ -32,17 +33,16 @@ namespace confman {
 
 class settings;
 
-// What a scope tells has the names of map_entry, change and watch_batch, which say what it means. Only the
-// keys differ: they begin where the scope does, behind the first `hidden` bytes of those in the map. Threads
-// and lifetime: as map_entry.
+// A map_entry whose key is relative to a scope. All other functions are those of map_entry.
+// Threads and lifetime: The rules of map_entry apply.
 class scoped_entry : private map_entry {
  public:
   scoped_entry() noexcept = default;
-  // Hides the first `hidden` bytes of the key.
+  // Wraps `whole`, and hides the first `hidden` bytes of its key.
   scoped_entry(map_entry whole, std::size_t hidden) noexcept : map_entry(std::move(whole)), hidden_(hidden) {}
 
   using map_entry::operator bool;
-  // The key as the scope has it.
+  // Returns the key relative to the scope.
   [[nodiscard]] std::string_view key() const noexcept { return map_entry::key().substr(hidden_); }
   using map_entry::actor;
   using map_entry::at;
@@ -58,17 +58,17 @@ class scoped_entry : private map_entry {
   std::size_t hidden_ = 0;
 };
 
-// A `change` with the key as its scope has it. Threads and lifetime: as map_entry.
+// A `change` whose key is relative to a scope. Threads and lifetime: The rules of map_entry apply.
 struct scoped_change : private change {
   scoped_change() = default;
-  // Hides the first `hidden` bytes of the key.
+  // Wraps `whole`, and hides the first `hidden` bytes of its key.
   scoped_change(const change& whole, std::size_t hidden) : change(whole), entry(whole.entry, hidden) {}
 
   using change::at;
   using change::kind;
   scoped_entry entry;
 
-  // The key as the scope has it.
+  // Returns the key relative to the scope.
   [[nodiscard]] std::string_view key() const noexcept { return entry.key(); }
   using change::actor;
   using change::comment;
@@ -76,10 +76,10 @@ struct scoped_change : private change {
   using change::timestamp;
 };
 
-// A watch_batch with the keys as its scope has them.
+// A watch_batch whose keys are relative to a scope. watch_batch and change_batch describe the fields.
 struct scoped_batch {
   std::vector<scoped_change> changes;
-  std::vector<scoped_entry> before;  // of watch_options
+  std::vector<scoped_entry> before;  // the previous entries, for a watch that was started with watch_options
   std::uint64_t first = 0;
   std::uint64_t last = 0;
   std::uint64_t through = 0;
@@ -92,7 +92,7 @@ struct scoped_batch {
 
 namespace detail {
 
-// What a scope makes of the answer to a commit. The key of a lock may lie outside it.
+// Removes the scope's prefix from a commit's failed_key. The key of a lock may be outside the scope.
 struct commit_in_scope {
   std::string prefix;
 
@@ -102,7 +102,7 @@ struct commit_in_scope {
   }
 };
 
-// What a scope makes of the map's other answers.
+// Converts entries and batches of the map to their scoped forms.
 struct seen_in_scope {
   std::size_t hidden;
 
@@ -140,19 +140,20 @@ struct seen_in_scope {
 
 }  // namespace detail
 
-// A watch_reader that tells the keys as its scope does. Threads and lifetime: as watch_reader.
+// A watch_reader whose keys are relative to a scope. Threads and lifetime: The rules of watch_reader apply.
 class scoped_reader {
  public:
   using executor_type = watch_reader::executor_type;
 
-  // Hides the first `hidden` bytes of each key.
+  // Wraps `whole`, and hides the first `hidden` bytes of each key.
   scoped_reader(watch_reader whole, std::size_t hidden) noexcept : whole_(std::move(whole)), seen_{hidden} {}
 
-  // As watch_reader::get_executor().
+  // Returns the map's executor, which runs handlers that have no associated executor.
   [[nodiscard]] executor_type get_executor() const noexcept { return whole_.get_executor(); }
 
-  // Waits for the next changes. Signature: void(std::error_code, scoped_batch). Errors: those of
-  // watch_reader::next(). Cancellation: any type; the changes are there for the next call.
+  // Waits for the next batch of changes.
+  // Signature: void(std::error_code, scoped_batch). Errors: Those of watch_reader::next().
+  // Cancellation: Every type is supported, and the changes remain available to the next call.
   template <class CompletionToken>
   auto next(CompletionToken&& token) {
     return whole_.next(detail::change_answer(std::forward<CompletionToken>(token), seen_));
@@ -163,73 +164,85 @@ class scoped_reader {
   detail::seen_in_scope seen_;
 };
 
-// What is below a prefix of a map. Each function does what the map's function of this name does, with the
-// same arguments, errors and threads; but keys begin with the '/' behind the prefix, where they are given and
-// where they come out. Only texts of errors name a key whole, as logs of other processes do. A key that is
-// too long together with the prefix has the error key_too_long.
+// A view of the keys below a prefix of a map. Each function forwards to the any_config_map function of the
+// same name, and has its arguments and errors. The keys that you pass and receive are relative: they begin
+// with the '/' after the prefix. Only error messages show full keys, as the logs of other processes do. If
+// the prefix and a key together are too long, the call fails with key_too_long.
 //
-// The prefix is a key, with or without a '/' at its end: "/billing" doesn't have "/billing2/x", and "/" has
-// all of the map. If it is empty or doesn't begin with '/', every key has the error key_not_a_path, reads
-// find nothing, and scope() tells on_event.
+// The prefix may end in '/' or not. The scope "/billing" does not contain "/billing2/x", and the scope "/"
+// contains the whole map. If the prefix is empty or does not begin with '/', every key fails with
+// key_not_a_path, reads find nothing, and scope() reports the mistake to on_event.
 //
-// Through the map itself: its life and its members, opening sessions, read(), snapshot(), the past (at, diff,
-// history, revert), and put and update of a `setting`. whole_key() gives the key that these need.
+// Use the map itself for its life cycle, membership, opening sessions, read(), snapshot(), at(), diff(),
+// history(), revert(), and writes of a `setting`. whole_key() returns the full key for those calls.
 //
-// Cancellation ends the wait with operation_aborted: reads for any type, writes for `terminal` and `partial`;
-// a write may still happen. Threads: any. Lifetime: the map must outlive the scope. Copies are cheap, and
-// what a scope has begun goes on without it.
+// Cancellation: Reads support every type. Writes support `terminal` and `partial`, and may still be applied.
+// The operation completes with operation_aborted. Threads: Any thread may call any function. Lifetime: The
+// map must outlive the scope. A scope is cheap to copy, and its operations and watches may outlive it.
 class map_scope {
  public:
-  // map.scope(prefix) does this.
+  // Creates the scope of `map` below `prefix`. Unlike map.scope(), it does not report an invalid prefix.
   map_scope(any_config_map& map, std::string_view prefix) : map_(&map), keys_(prefix) {}
 
-  // The scope below a prefix of this one.
+  // Returns a nested scope, whose `prefix` is relative to this one.
   [[nodiscard]] map_scope scope(std::string_view prefix) const { return map_->scope(whole_key(prefix)); }
-  // The key as the map has it.
+  // Returns the full key in the map for a relative `key`.
   [[nodiscard]] std::string whole_key(std::string_view key) const { return keys_.whole(key); }
 
   // --- writes ---
 
-  // Signature of the asynchronous ones: void(std::error_code, write_result). Errors: those of the function of
-  // this name of any_config_map.
+  // `rest` stands for the remaining arguments of any overload of the map's function.
+  // Signature of the asynchronous forms: void(std::error_code, write_result).
+  // Errors: Those of the any_config_map function of the same name.
 
-  // These write a key of the scope. `rest`: what the map's functions take behind the key, in all their forms.
+  // Sets `key` to a value, and blocks until the write completes.
   template <class... Rest>
   write_result put(std::string_view key, Rest&&... rest) const {
     return map_->put(whole_key(key), std::forward<Rest>(rest)...);
   }
+  // Erases `key` if it exists, and blocks until the write completes.
   template <class... Rest>
   write_result erase(std::string_view key, Rest&&... rest) const {
     return map_->erase(whole_key(key), std::forward<Rest>(rest)...);
   }
+  // Sets `key` to a value if its modify revision is `expected_revision`, and blocks until the write
+  // completes.
   template <class... Rest>
   write_result compare_exchange(std::string_view key, std::uint64_t expected_revision, Rest&&... rest) const {
     return map_->compare_exchange(whole_key(key), expected_revision, std::forward<Rest>(rest)...);
   }
+  // Erases `key` if its modify revision is `expected_revision`, and blocks until the write completes.
   template <class... Rest>
   write_result compare_erase(std::string_view key, std::uint64_t expected_revision, Rest&&... rest) const {
     return map_->compare_erase(whole_key(key), expected_revision, std::forward<Rest>(rest)...);
   }
+  // Applies the edit that `change` returns for the key's current value, and blocks until the update
+  // completes.
   template <class Change, class... Rest>
   write_result update(std::string_view key, Change change, Rest&&... rest) const {
     return map_->update(whole_key(key), std::move(change), std::forward<Rest>(rest)...);
   }
+  // Sets `key` to a value, and creates the key if it does not exist.
   template <class... Rest>
   auto async_put(std::string_view key, Rest&&... rest) const {
     return map_->async_put(whole_key(key), std::forward<Rest>(rest)...);
   }
+  // Erases `key` if it exists.
   template <class... Rest>
   auto async_erase(std::string_view key, Rest&&... rest) const {
     return map_->async_erase(whole_key(key), std::forward<Rest>(rest)...);
   }
+  // Sets `key` to a value if its modify revision is `expected_revision`.
   template <class... Rest>
   auto async_compare_exchange(std::string_view key, std::uint64_t expected_revision, Rest&&... rest) const {
     return map_->async_compare_exchange(whole_key(key), expected_revision, std::forward<Rest>(rest)...);
   }
+  // Erases `key` if its modify revision is `expected_revision`.
   template <class... Rest>
   auto async_compare_erase(std::string_view key, std::uint64_t expected_revision, Rest&&... rest) const {
     return map_->async_compare_erase(whole_key(key), expected_revision, std::forward<Rest>(rest)...);
   }
+  // Applies the edit that `change` returns for the key's current value, and retries after a conflict.
   template <class Change, class CompletionToken>
   auto async_update(std::string_view key, Change change, CompletionToken&& token) const {
     return map_->async_update(whole_key(key), std::move(change), std::forward<CompletionToken>(token));
@@ -237,15 +250,16 @@ class map_scope {
 
   // --- transactions ---
 
-  // All keys of the transaction are the scope's, those of erase_below() and otherwise(), too; so is
-  // commit_result::failed_key. What map.revert() makes has the map's keys: commit it there.
-  // expect(lock) means that lock wherever it lies; outside the scope its failed_key is the map's.
+  // Applies `t` atomically, and blocks until the commit completes. All keys are relative to the scope,
+  // including those of erase_below() and otherwise(), and commit_result::failed_key. The exception is
+  // expect(lock), whose lock may be anywhere: outside the scope, its failed_key is a full key. A transaction
+  // from map.revert() has full keys, so commit it through the map.
   template <class... Rest>
   commit_result commit(const transaction& t, Rest&&... rest) const {
     return committed()(map_->commit(keys_.whole(t), std::forward<Rest>(rest)...));
   }
-  // The same, asynchronously. Signature: void(std::error_code, commit_result). Errors: those of
-  // any_config_map::async_commit().
+  // Applies `t` atomically. Its keys are relative to the scope, except those of expect(lock).
+  // Signature: void(std::error_code, commit_result). Errors: Those of any_config_map::async_commit().
   template <class CompletionToken>
   auto async_commit(const transaction& t, CompletionToken&& token) const {
     return async_commit(t, once{}, std::forward<CompletionToken>(token));
@@ -258,16 +272,16 @@ class map_scope {
 
   // --- reads, watches and settings ---
 
-  // The key's entry in this node's state; never blocks.
+  // Returns the entry of `key` in the local state, or std::nullopt. It never blocks.
   [[nodiscard]] std::optional<scoped_entry> get(std::string_view key) const {
     return seen()(map_->get(whole_key(key)));
   }
-  // The blocking form of async_get().
+  // Reads `key` with the consistency `freshness`, and blocks until the read completes. It reports an error in
+  // `error`, or throws failure_exception if there is no such parameter.
   [[nodiscard]] std::optional<scoped_entry> get(std::string_view key, consistency freshness,
                                                 std::error_code& error) const {
     return seen()(map_->get(whole_key(key), freshness, error));
   }
-  // These read a key and block. They report an error in `error`, or without it as failure_exception.
   [[nodiscard]] std::optional<scoped_entry> get(std::string_view key, consistency freshness,
                                                 failure& error) const {
     return seen()(map_->get(whole_key(key), freshness, error));
@@ -275,44 +289,46 @@ class map_scope {
   [[nodiscard]] std::optional<scoped_entry> get(std::string_view key, consistency freshness) const {
     return seen()(map_->get(whole_key(key), freshness));
   }
-  // The key's entry, as fresh as asked. Signature: void(std::error_code, std::optional<scoped_entry>).
-  // Errors: those of any_config_map::async_get().
+  // Reads `key` with the consistency `freshness`.
+  // Signature: void(std::error_code, std::optional<scoped_entry>). Errors: Those of
+  // any_config_map::async_get().
   template <class CompletionToken>
   auto async_get(std::string_view key, consistency freshness, CompletionToken&& token) const {
     return map_->async_get(whole_key(key), freshness,
                            detail::change_answer(std::forward<CompletionToken>(token), seen()));
   }
-  // The entries whose key begins with `prefix`; "" and "/": all that is in the scope.
+  // Returns the local entries whose keys begin with `prefix`, in key order. "" and "/" list the whole scope.
   [[nodiscard]] std::vector<scoped_entry> list(key_prefix prefix) const {
     return seen()(map_->list(keys_.whole_prefix(prefix)));
   }
-  // Lists the entries as fresh as asked, and blocks. `error` is a std::error_code or a failure. Without it,
-  // the function throws failure_exception.
+  // Blocks until the local state satisfies `freshness`, and returns the entries under `prefix`. `error` is a
+  // std::error_code or a failure. Without it, the function throws failure_exception.
   template <class... Error>
   [[nodiscard]] std::vector<scoped_entry> list(key_prefix prefix, consistency freshness,
                                                Error&... error) const {
     return seen()(map_->list(keys_.whole_prefix(prefix), freshness, error...));
   }
-  // Lists the entries as fresh as asked. Signature: void(std::error_code, std::vector<scoped_entry>). Errors:
-  // those of any_config_map::async_list(). Cancellation: any type.
+  // Lists the entries under `prefix` from one revision that satisfies `freshness`.
+  // Signature: void(std::error_code, std::vector<scoped_entry>). Errors: Those of
+  // any_config_map::async_list(). Cancellation: Every type is supported.
   template <class CompletionToken>
   auto async_list(key_prefix prefix, consistency freshness, CompletionToken&& token) const {
     return map_->async_list(keys_.whole_prefix(prefix), freshness,
                             detail::change_answer(std::forward<CompletionToken>(token), seen()));
   }
-  // The blocking form of async_read_barrier().
+  // Blocks until the local state satisfies `freshness`.
   void read_barrier(consistency freshness, std::error_code& error) const {
     map_->read_barrier(freshness, error);
   }
-  // Completes when this node's state is that fresh. Signature: void(std::error_code). Errors: those of
-  // any_config_map::async_read_barrier().
+  // Waits until the local state satisfies `freshness`.
+  // Signature: void(std::error_code). Errors: Those of any_config_map::async_read_barrier().
   template <class CompletionToken>
   auto async_read_barrier(consistency freshness, CompletionToken&& token) const {
     return map_->async_read_barrier(freshness, std::forward<CompletionToken>(token));
   }
 
-  // Calls on_change(const scoped_batch&), or returns a reader. Each form starts and ends as the map's form
-  // with the same arguments does.
+  // Watches keys of the scope, and calls on_change(const scoped_batch&) with their changes. Each overload
+  // starts, resumes and fails like the map's overload with the same arguments.
   template <class OnChange>
   [[nodiscard]] watch_handle watch(key_prefix prefix, OnChange on_change) const {
     return map_->watch(keys_.whole_prefix(prefix), changing(std::move(on_change)));
@@ -330,11 +346,12 @@ class map_scope {
   [[nodiscard]] watch_handle watch(What what, OnChange on_change) const {
     return map_->watch(keys_.whole(std::move(what)), changing(std::move(on_change)));
   }
+  // Watches keys of the scope, and returns a reader from which you request each batch.
   [[nodiscard]] scoped_reader watch(watch_options what) const {
     return {map_->watch(keys_.whole(std::move(what))), keys_.hidden()};
   }
 
-  // Has the settings follow the scope's keys: `below`, which ends with a '/', is in the scope, too.
+  // Binds the settings in `which` to the keys under `below`, a prefix within the scope that ends in '/'.
   [[nodiscard]] failure attach(settings& which, std::string_view below = "/") const {
     return map_->attach(which, whole_key(below));
   }

@@ -1,4 +1,4 @@
-// Transactions: changes of many keys that happen together or not at all. Needs no Asio.
+// Declares transactions, which change many keys atomically. This header does not need Asio.
 #pragma once
 
 #include <cstddef>
@@ -27,74 +27,77 @@ class scope_keys;
 
 }  // namespace detail
 
-// What is to happen in one revision, if everything expected holds:
+// A list of changes that are applied in one revision if all of its expectations hold.
 //
 //   confman::transaction t;
 //   t.expect("/billing/rate", revision).put("/billing/rate", "3").erase("/billing/old");
 //   const auto done = map.commit(t);
 //
-// All expectations are checked first, wherever they stand; then the changes are made in the order written. Of
-// several changes of one key only the last counts, and watches see each key at most once. A key that is
-// erased and put again in one transaction was there all the time: it keeps its create_revision.
+// A commit checks all expectations first, wherever they appear, and then applies the changes in order. Only
+// the last change of each key counts, so a watch sees each key at most once. A key that is erased and then
+// put again keeps its create_revision.
 //
-// Each function keeps a copy of its arguments, and throws std::bad_alloc alone. What can't be committed is
-// remembered in problem(), and the commit ends with it: a key or value that breaks the rules, or more than
-// max_transaction_items, _branches or _bytes (16 MiB). Give the transaction a name first, as above: on a
-// temporary one the functions don't compile. Thread safety: as std::string. Lifetime: it belongs to no map,
-// and may be destroyed as soon as a commit has been started.
+// The functions copy their arguments, and throw only std::bad_alloc. They record an error in problem(), with
+// which the commit then fails: an invalid key or value, or more than max_transaction_items,
+// max_transaction_branches or max_transaction_bytes (16 MiB). They do not compile on a temporary.
+//
+// Thread safety: It is a value type, like std::string. Lifetime: It is independent of any map, and may be
+// destroyed as soon as a commit has been started.
 class transaction {
  public:
-  // The key's modify revision is `revision`; 0: there is no such key.
+  // Requires the key's modify revision to be `revision`, where 0 means that the key must not exist.
   CONFMAN_DECL transaction& expect(std::string_view key, std::uint64_t revision) &;
-  // Applied only while this process has that lock, or that office: a held_lock or a term_of_office.
+  // Requires this process to still hold `lock`, which is a held_lock or a term_of_office.
   template <class Lock>
   requires requires(const Lock& l) { l.fence(), l.still_held(), l.key(), l.revision(); }
   transaction& expect(const Lock& lock) & { return expect_held(lock.key(), lock.revision()); }
-  // There is such a key, whatever its value.
+  // Requires the key to exist, with any value.
   CONFMAN_DECL transaction& expect_present(std::string_view key) &;
-  // There is such a key, with exactly this value.
+  // Requires the key to exist with exactly this value.
   CONFMAN_DECL transaction& expect_value(std::string_view key, std::string_view value) &;
 
-  // Gives the key this value, whether or not it exists.
+  // Sets `key` to `value`, and creates the key if it does not exist.
   CONFMAN_DECL transaction& put(std::string_view key, std::string_view value) &;
-  // Erasing a key that doesn't exist is no error.
+  // Erases `key`. A missing key is not an error.
   CONFMAN_DECL transaction& erase(std::string_view key) &;
-  // Erases all keys that begin with `directory`, which ends in '/': "/billing" would be "/billing2/x", too.
-  // The transaction is refused with bad_option if it would change more than max_transaction_keys in all.
+  // Erases all keys that begin with `directory`, which must end in '/' so that "/billing2/x" is not erased
+  // along with "/billing/x". The commit fails with bad_option if it would change more than
+  // max_transaction_keys.
   CONFMAN_DECL transaction& erase_below(key_prefix directory) &;
 
-  // Who makes the changes, and why: history(), diff() and watches tell it with each of them. `actor`: one
-  // line of 1 to max_actor_bytes (256); `comment`: up to max_comment_bytes (512), may be empty or have
-  // several lines, which end in \n alone. Both in UTF-8 without other control characters; what they say is up
-  // to you. The last call counts. A branch that otherwise() adds has its own note, or else that of the
-  // transaction that is committed.
+  // Records who makes the changes and why. history(), diff() and watches report this note with each change.
+  // `actor` is one line of 1 to max_actor_bytes (256). `comment` has 0 to max_comment_bytes (512), and may
+  // contain \n. Both must be UTF-8 without other control characters. A later call replaces the note. A branch
+  // from otherwise() uses its own note if it has one, and otherwise that of the committed transaction.
   CONFMAN_DECL transaction& note(std::string_view actor, std::string_view comment) &;
 
-  // The keys that are put go with this live session: see live_session::id(). They may belong to it already,
-  // or to nobody; so may those that are erased. If the session has ended, the commit ends with
-  // session_expired; if it would own more than max_owned_keys (4,096), with bad_option. For branches as
-  // note(). Without it a transaction that changes a key of a live session ends with key_owned.
+  // Makes the keys that this transaction puts ephemeral: they are erased when the lease `live_session_id`
+  // ends (see live_session::id()). Every key that is put or erased must belong to that lease or to none.
+  // Without this call, changing a key that a lease owns fails with key_owned. The commit fails with
+  // session_expired if the lease has ended, and with bad_option if it would own more than max_owned_keys
+  // (4,096). A branch from otherwise() inherits the owner unless it has its own.
   CONFMAN_DECL transaction& owned_by(std::uint64_t live_session_id) &;
 
-  // If an expectation doesn't hold, `other` is tried instead; then what otherwise() adds further, here or
-  // there. At most one of all is applied. An empty one does nothing, and the commit succeeds.
+  // Adds `other` as a branch to try if an expectation fails. Branches, including those of `other`, are tried
+  // in the order added, and at most one is applied. An empty branch does nothing, and the commit succeeds.
   CONFMAN_DECL transaction& otherwise(const transaction& other) &;
 
-  // Why it can't be committed: the first thing that was refused, or that it is empty.
+  // Returns why the transaction cannot be committed: the first recorded error, or that it is empty.
   [[nodiscard]] CONFMAN_DECL failure problem() const;
-  // How many expectations and changes it has, with those of otherwise().
+  // Returns the number of expectations and changes in all branches.
   [[nodiscard]] std::size_t size() const noexcept { return count_; }
-  // The size of encoded().
+  // Returns the size of encoded() in bytes.
   [[nodiscard]] std::size_t bytes() const noexcept {
     return note_.size() + owner_.size() + items_.size() + others_.size();
   }
-  // What it expects and does, for people to read: a line for each item, with the beginnings of long values.
+  // Returns a readable description with one line per item. Long values are truncated.
   [[nodiscard]] CONFMAN_DECL std::string describe() const;
-  // As a log entry has it: docs/format/command.md.
+  // Returns the transaction in its log format, which docs/format/command.md specifies.
   [[nodiscard]] std::string encoded() const { return note_ + owner_ + items_ + others_; }
-  // The transaction that encoded() gave these bytes for; no bytes are an empty one. With `actor`, every
-  // branch has a note of that actor, and the comment that it had. Errors: bad_command; bad_option (that actor
-  // can't be, or the notes make it too large).
+  // Decodes the result of encoded(). Empty input yields an empty transaction. If `actor` is given, every
+  // branch gets a note with that actor, and keeps its comment.
+  // Errors: bad_command (the input is malformed), bad_option (`actor` is invalid, or the notes make the
+  // transaction too large).
   [[nodiscard]] CONFMAN_DECL static result<transaction> decoded(std::string_view items,
                                                                 std::string_view actor = {});
 
@@ -108,39 +111,41 @@ class transaction {
   }
   void check_bounds();
 
-  std::string note_;    // of this branch, as an item
-  std::string owner_;   // the same
-  std::string items_;   // of this branch
-  std::string others_;  // of those that otherwise() has added
-  // Key and revision of the locks that any branch expects: a scope leaves these keys as they are.
+  std::string note_;    // the encoded note of the first branch
+  std::string owner_;   // the encoded owner of the first branch
+  std::string items_;   // the encoded expectations and changes of the first branch
+  std::string others_;  // the encoded branches that otherwise() has added
+  // The key and revision of each lock that a branch expects. A scope does not add its prefix to these keys.
   std::vector<std::pair<std::string, std::uint64_t>> locks_;
   std::size_t count_ = 0;
   std::size_t branches_ = 1;
   failure problem_;
 };
 
-// What a commit did.
+// The result of a commit.
 struct commit_result {
-  version at;                  // the entry that had the effect
-  std::uint64_t revision = 0;  // at.index: the modify revision of everything that was put
-  // What was applied: 0: the transaction itself; 1 and more: what otherwise() added, in that order.
+  version at;                  // the version of the log entry that applied the transaction
+  std::uint64_t revision = 0;  // at.index, which is the modify revision of every key that was put
+  // The branch that was applied: 0 for the transaction itself, and 1 or more for those of otherwise(), in
+  // order.
   std::size_t branch = 0;
-  // The first expectation of the transaction itself that didn't hold, from 0 on in the order written, and its
-  // key: with the error compare_failed, or if another branch was applied.
+  // The zero-based position of the first expectation of branch 0 that failed. It is set after compare_failed,
+  // and when another branch was applied.
   std::optional<std::size_t> failed;
-  std::string failed_key;
-  std::string what;  // with an error: one sentence that says more than the code
+  std::string failed_key;  // the key of that expectation
+  std::string what;        // the error message, if the commit failed
 };
 
 namespace detail {
 
-// For config_map::revert(): a key, or those below a directory, get the values of `then`, and have to be as in
-// `now`.
+// Builds the transaction of revert(). It gives the key or prefix `what` the values of `then`, and expects the
+// revisions of `now`.
 [[nodiscard]] CONFMAN_DECL result<transaction> make_revert(const map_view& then, const map_view& now,
                                                            std::string_view what);
 
-// `items`: as transaction::encoded(). `why`: what the cluster said about the error, if it did. `map`: where
-// to look for the key that key_owned means, since an answer has no room for it; may be null.
+// Builds the result of a commit. `items` is transaction::encoded(), and `why` is the cluster's error message,
+// if any. The answer has no room for the key behind key_owned, so it is looked up in `map` unless that is
+// null.
 [[nodiscard]] CONFMAN_DECL commit_result explain_commit(std::string_view items, std::error_code code,
                                                         const apply_result& answer, std::string why,
                                                         const map_reader* map = nullptr);

@@ -1,4 +1,4 @@
-// The functions of a map that concern settings.
+// Declares the functions of a map that attach and write typed settings.
 #pragma once
 
 #include <cstdint>
@@ -19,15 +19,15 @@
 namespace confman {
 
 template <class T>
-class setting;  // confman/setting.hpp, which a file that has one includes
+class setting;  // Include confman/setting.hpp to use it.
 
 namespace detail {
 
 template <class T>
 class setting_writer;
 
-// A write of a setting: its key, and change(std::optional<std::string_view>) -> result<edit>, which is never
-// called if the write is refused at once.
+// A planned write of a setting. change(std::optional<std::string_view>) returns a result<edit>. It is never
+// called if `refused` holds an error.
 template <class Change>
 struct setting_write {
   std::string key;
@@ -37,44 +37,50 @@ struct setting_write {
 
 }  // namespace detail
 
-// Part of any_config_map. The functions that write take a setting that follows this map: its `settings` are
-// attached. They write text that people can read and change, and what the program doesn't know of a document
-// they leave as it is. Settings have the new value a moment after the call has ended, on this member at the
-// latest when a further wait_until_ready() or async_ready() ends. The environment and overrides still win.
+// Part of any_config_map that attaches and writes typed settings. You can write a setting only if its
+// `settings` object is attached to this map. A write stores human-readable text, and preserves the fields of
+// a document that this program does not know. The setting takes the new value shortly after the write
+// completes: on this member, no later than the end of the next wait_until_ready() or async_ready().
+// Environment variables and overrides still take precedence.
 //
-// Cancellation (terminal, partial): operation_aborted; the write may still happen. Threads: any. Lifetime:
-// the setting may be destroyed before the operation ends.
+// Cancellation: `terminal` and `partial` complete a write with operation_aborted, but it may still be
+// applied. Threads: Any thread may call these functions. Lifetime: The setting may be destroyed before the
+// operation completes.
 template <class Map>
 class live_settings {
  public:
   // --- settings ---
 
-  // Has `which` (confman/setting.hpp) follow the keys below the directory `below`: with "/prod/" the setting
-  // "/billing/timeout" is the key "/prod/billing/timeout". At any time, also before the map runs.
-  // All its settings get their values at once when this member has caught up: async_ready() completes after
-  // that, and wait_until_ready() returns. If that takes longer than options.request_timeout, they get
-  // from this member's last snapshot what is newer than the values that they have; the host's executor is
-  // kept busy for that time. Then they follow each change, through one watch for all. Functions that follow a
-  // setting are called where the map's callbacks run. on_event is told once of each value that is refused,
-  // and of declarations that contradict each other (bad_value). Settings keep their values when the map is
-  // destroyed, and may be destroyed before. Errors: bad_option (`below` isn't a directory, or `which` follows
-  // a map already); process_forked.
+  // Binds the settings in `which` (confman/setting.hpp) to the keys below the prefix `below`. With "/prod/",
+  // the setting "/billing/timeout" reads the key "/prod/billing/timeout". You may call it before the map
+  // runs.
+  //
+  // All settings receive their values together when this member has caught up, before async_ready() completes
+  // or wait_until_ready() returns. If catching up takes longer than options.request_timeout, they take any
+  // newer values from this member's last snapshot. That timer keeps the application's executor busy.
+  // Afterwards one watch keeps all settings current, and their subscribers run where the map's callbacks run.
+  // on_event receives bad_value once for each rejected value, and for conflicting declarations. The settings
+  // may be destroyed before the map. If they outlive it, they keep their values.
+  // Errors: bad_option (`below` is not a valid prefix that begins and ends with '/', or `which` is already
+  // attached), process_forked.
   [[nodiscard]] failure attach(settings& which, std::string_view below = "/") {
     return self().attach_settings(which, below);
   }
 
   // --- writes of settings ---
 
-  // Signature of the asynchronous ones: void(std::error_code, write_result). Errors: those of async_update();
-  // bad_value: the setting's rules refuse the value, or what T's serialize() throws; bad_option: the setting
-  // doesn't follow this map. The blocking ones without `error` throw failure_exception, which says more.
+  // Signature of the asynchronous forms: void(std::error_code, write_result).
+  // Errors: Those of any_config_map::async_update(), bad_value (the setting's rules reject the value, or T's
+  // serialize() throws), and bad_option (the setting is not attached to this map). A blocking form without
+  // `error` throws failure_exception, which includes a message.
 
-  // Gives a setting a value on all members. A list element that the new value doesn't clearly continue is
-  // replaced, together with its fields that this program doesn't know.
+  // Sets a setting to `value` on all members. An old list element without a clear match in `value` is
+  // replaced, together with its fields that this program does not know.
   template <class T, class CompletionToken>
   auto async_put(const setting<T>& which, std::type_identity_t<T> value, CompletionToken&& token) {
     return begin_write(plan_put(which, value), std::forward<CompletionToken>(token));
   }
+  // Sets a setting to `value` on all members, and blocks until the write completes.
   template <class T>
   apply_result put(const setting<T>& which, std::type_identity_t<T> value, std::error_code& error) {
     return with_error_code(error, [&](failure& why) { return write_now(plan_put(which, value), why); });
@@ -84,17 +90,18 @@ class live_settings {
     return detail::or_throw([&](failure& why) { return write_now(plan_put(which, value), why); });
   }
 
-  // Changes a setting by what it has: change(T&) gets the value that its key holds, or the default. Fields of
-  // a document that stay as they are aren't written, so that they keep their defaults. What holds for the
-  // function of async_update() holds for this one: it may be called often, and must have no other effect and
-  // not throw. If the key holds what can't be read or is refused, it isn't called: bad_value.
-  // Fields that this program doesn't know stay on their list element. If the result doesn't show which
-  // element that is, for example after a rename, the call writes nothing and fails with bad_value.
+  // Updates a setting based on its current value. change(T&) receives the value of the key, or the default,
+  // and modifies it. Unchanged fields of a document are not written, so they keep their defaults. `change`
+  // may be called many times, must have no side effects, and must not throw. If the stored value is
+  // unreadable or rejected, the update fails with bad_value without calling `change`.
+  // Unknown fields stay with their list element. If that element cannot be identified in the result, for
+  // example after a rename, the update writes nothing and fails with bad_value.
   template <class T, class Change, class CompletionToken>
   auto async_update(const setting<T>& which, Change change, CompletionToken&& token) {
     return begin_write(plan_update(which, std::move(change)), std::forward<CompletionToken>(token));
   }
-  // The same, blocking: `change` runs on this thread, and may throw.
+  // Updates a setting based on its current value, and blocks until the write completes. `change` runs on the
+  // calling thread. It may be called many times, and it may throw.
   template <class T, class Change>
   apply_result update(const setting<T>& which, Change change, std::error_code& error) {
     return with_error_code(
@@ -155,7 +162,7 @@ auto live_settings<Map>::begin_write(detail::setting_write<Change> write, Comple
   Map& map = self();
   struct early_refusal {
     failure why;
-    bool is_certain;  // or it may be about what was replaced long ago, elsewhere: see edit::keep()
+    bool is_certain;  // false while the refusal may stem from a stale local value; see edit::keep()
   };
   const auto refused = std::make_shared<early_refusal>(early_refusal{{}, static_cast<bool>(write.refused)});
   const std::string key = std::move(write.key);

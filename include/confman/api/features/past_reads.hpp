@@ -1,4 +1,4 @@
-// The functions of a map that look back: as it was, what differs, what happened to a key, and how to go back.
+// Declares the functions of a map that read, compare and revert to earlier revisions.
 #pragma once
 
 #include <concepts>
@@ -20,30 +20,31 @@
 
 namespace confman {
 
-// Part of any_config_map. Each member remembers for itself, as far back as options.history_bytes allow;
-// after a start, or when it was sent a snapshot, its history begins at that snapshot. Nothing here waits for
-// other members or for a writer, and a majority isn't asked: async_read_barrier() before the call does that.
+// Part of any_config_map that reads earlier revisions. Each member keeps its own history, limited by
+// options.history_bytes. After a restart or a snapshot transfer, the history begins at that snapshot. These
+// functions are local reads, which never wait for another member or a writer. Call async_read_barrier() first
+// if you need a linearizable result.
 //
-// Threads: any. Lifetime: what they return may outlive the map. Errors of all: compacted (older than
-// oldest_revision(): never an empty map), revision_in_future (this member isn't there yet), process_forked.
-// They throw std::bad_alloc.
+// Threads: Any thread may call them. Lifetime: Their results may outlive the map.
+// Errors: compacted (the revision is older than oldest_revision(); the result is never an empty map instead),
+// revision_in_future (this member has not reached the revision), process_forked. The functions can throw
+// std::bad_alloc.
 template <class Map>
 class past_reads {
  public:
-  // --- the past ---
+  // --- history ---
 
-  // The whole map as it was when the write with this revision had just been applied. Takes about a
-  // microsecond for each change since. While you keep it, it holds on to the current state and to the changes
-  // since.
+  // Returns the whole map as of `revision`. This takes about a microsecond for each later change. The
+  // snapshot keeps the current state and those changes in memory for as long as it exists.
   [[nodiscard]] result<map_snapshot> at(std::uint64_t revision) const {
     if (self().node_->forked()) return failure(errc::process_forked);
     return self().node_->map().at(revision);
   }
 
-  // The keys under `prefix` that were written after revision `from`, up to `to`, each once, in the order of
-  // the keys, with what it was and what it became, and who made the last change, when and why.
-  // confman::diff() compares two snapshots that you have already; it can't tell who erased a key. Further
-  // errors: key_* (no key can begin like this).
+  // Returns the keys under `prefix` that were written after revision `from`, up to and including `to`, in key
+  // order. Each key appears once, with its old and new value and the author, time and note of its last
+  // change. To compare two snapshots that you already hold, use confman::diff(), which cannot tell who erased
+  // a key. Further errors: key_* if no valid key can begin with `prefix`.
   [[nodiscard]] result<std::vector<difference>> diff(std::uint64_t from, std::uint64_t to,
                                                      key_prefix prefix = {}) const {
     if (self().node_->forked()) return failure(errc::process_forked);
@@ -51,8 +52,8 @@ class past_reads {
     if (failure wrong = text.empty() ? failure() : validate_key(text)) return wrong;
     return self().node_->map().diff(from, to, prefix);
   }
-  // Returns the keys that were written after revision `from`, as the form above does. If `to` is
-  // std::nullopt or an empty optional, the range ends at the current revision of the local state.
+  // Returns the keys under `prefix` that were written after revision `from`, up to an optional `to`. If `to`
+  // is std::nullopt or empty, the range ends at the current revision of the local state.
   template <class To>
   requires std::same_as<To, std::nullopt_t> || std::same_as<To, std::optional<std::uint64_t>>
   [[nodiscard]] result<std::vector<difference>> diff(std::uint64_t from, To to,
@@ -60,13 +61,13 @@ class past_reads {
     return diff(from, std::optional<std::uint64_t>(to).value_or(self().node_->map().revision()), prefix);
   }
 
-  // A transaction that gives the keys below a directory, which ends in '/', or one key, the values that they
-  // had at revision `to`, and erases those that weren't there. Look at it (describe()), add a note(), and
-  // commit it: it expects each of these keys as this member has it now, so that a newer write makes it fail
-  // instead of being undone. It doesn't touch keys whose value is the same, nor new ones that come later;
-  // where all are the same, its size() is 0. Further errors: key_*; bad_option (no such key or directory,
-  // then or now; revision 0; too much for one transaction), value_too_large (the same by a single value): the
-  // text says what to do.
+  // Returns a transaction that restores one key, or all keys under a prefix that ends in '/', to revision
+  // `to`, and erases those that did not exist then. Review it with describe(), add a note(), and commit it.
+  // It expects the current local revision of each key that it changes, so a concurrent write makes the commit
+  // fail instead of being overwritten. It leaves alone keys whose value is unchanged and keys that are
+  // created later. If nothing differs, its size() is 0.
+  // Further errors: key_*, value_too_large (one value is too large for a transaction), and bad_option (`to`
+  // is 0, no such keys exist at either revision, or the changes exceed one transaction).
   [[nodiscard]] result<transaction> revert(key_prefix what, std::uint64_t to) const {
     if (failure wrong = validate_key(what)) return wrong;
     if (to == 0)
@@ -87,10 +88,10 @@ class past_reads {
     return detail::make_revert(*then, now, what);
   }
 
-  // What happened to one key, oldest first. The first change is the put whose value the key had at
-  // oldest_revision(), if it was there. Empty: there has been no such key since then. Errors: process_forked;
-  // key_* (there can't be such a key); compacted (options.history_bytes is 0); bad_option (no key but a
-  // directory).
+  // Returns the changes of `key`, oldest first. If the key existed at oldest_revision(), the first change is
+  // the put that gave it its value. The list is empty if the key has not existed since that revision.
+  // Errors: key_*, compacted (options.history_bytes is 0), bad_option (`key` ends in '/' and has no history),
+  // process_forked.
   [[nodiscard]] result<std::vector<change>> history(std::string_view key) const {
     if (self().node_->forked()) return failure(errc::process_forked);
     if (failure wrong = validate_key(key)) return wrong;
@@ -104,7 +105,7 @@ class past_reads {
     return all;
   }
 
-  // The smallest revision that at() gives on this member. It grows while the map is written.
+  // Returns the oldest revision that at() can read on this member. It advances as the map is written.
   [[nodiscard]] std::uint64_t oldest_revision() const { return self().node_->map().oldest_revision(); }
 
  protected:

@@ -1,4 +1,4 @@
-// How fresh a read must be.
+// Declares the consistency levels of reads.
 #pragma once
 
 #include <optional>
@@ -8,17 +8,17 @@
 
 namespace confman {
 
-// How fresh a read must be: confman::local, confman::linearizable, or at_least().
+// The consistency level of a read: confman::local, confman::linearizable, or the result of at_least().
 struct consistency {
-  std::optional<detail::read_mode> wait_for;  // nothing: no wait
-  version token;                              // for read_mode::applied_version
+  std::optional<detail::read_mode> wait_for;  // the condition to wait for, if any
+  version token;                              // the version that at_least() waits for
 };
 
-// This node's state as it is: may lag behind, never goes back within one process.
+// Reads this member's local state, which may be stale but never moves backwards within one process.
 inline constexpr consistency local{std::nullopt, {}};
-// After every write that was acknowledged anywhere before the read began.
+// Reads a state that includes every write that was acknowledged anywhere before the read began.
 inline constexpr consistency linearizable{detail::read_mode::read_index, {}};
-// After the write that returned this version, on whichever member: read your own writes.
+// Reads a state that includes the write that returned `token`, so you can read your writes on any member.
 [[nodiscard]] constexpr consistency at_least(version token) noexcept {
   return {detail::read_mode::applied_version, token};
 }

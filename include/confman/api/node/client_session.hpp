@@ -1,4 +1,4 @@
-// What a client remembers of its session: which numbers it has given, and which answers it still waits for.
+// Declares the tokens that make writes exactly-once, and the class that issues them.
 #pragma once
 
 #include <cstdint>
@@ -7,40 +7,41 @@
 
 namespace confman {
 
-// Makes a write happen once, however often it is sent (thesis, 6.3): the cluster remembers the answer to each
-// sequence number of a session until it is acknowledged. A write that is sent again must be the same, with
-// the same numbers.
+// A token that lets the cluster apply a write at most once, however often it is sent (Raft thesis, section
+// 6.3). The cluster keeps the result of each sequence number until it is acknowledged. A retry must repeat
+// the same write with the same token.
 struct once {
-  std::uint64_t session = 0;   // from async_open_session()
-  std::uint64_t sequence = 0;  // from 1; one per write of the session, never used for another
-  std::uint64_t acknowledged =
-      0;  // the answers to all sequences below this one have arrived; at most `sequence`
+  std::uint64_t session = 0;   // the id that async_open_session() returned
+  std::uint64_t sequence = 0;  // the write's number, which starts at 1 and is unique within the session
+  // The results of all sequence numbers below this one have arrived. It must not exceed `sequence`.
+  std::uint64_t acknowledged = 0;
 };
 
-// Numbers the writes of one session.
+// Issues the `once` tokens for the writes of one session.
 //
-//   client_session session(id);                  // id from async_open_session()
+//   client_session session(id);                  // The id comes from async_open_session().
 //   const once token = session.begin();
-//   map.async_put(key, value, token, ...);       // again with the same token while the outcome is unknown
-//   session.end(token);                          // the outcome is known
+//   map.async_put(key, value, token, ...);       // Retry with this token while the outcome is unknown.
+//   session.end(token);                          // Call this when the outcome is known.
 //
-// At most 1,024 writes may be without end(); the cluster refuses more as busy. Thread safety: all functions
-// may be called from any thread. Lifetime: it belongs to no map; destroying it doesn't close the session.
+// At most 1,024 writes may be between begin() and end(). The cluster refuses further ones with busy.
+// Thread safety: Any thread may call any function. Lifetime: The object is independent of any map, and
+// destroying it does not close the session.
 class client_session {
  public:
-  // `id`: the revision that async_open_session() gave.
+  // Creates the object for the session `id`, which is the result.revision of async_open_session().
   explicit client_session(std::uint64_t id) : id_(id) {}
 
-  // The session's id.
+  // Returns the session's id.
   [[nodiscard]] std::uint64_t id() const noexcept { return id_; }
 
-  // The token for a new write.
+  // Returns the token for a new write.
   [[nodiscard]] once begin() {
     const std::lock_guard lock(mutex_);
     open_.insert(++last_);
     return {id_, last_, *open_.begin()};
   }
-  // The outcome of this write is known: the cluster may forget its answer.
+  // Records that the outcome of `write` is known, so that the cluster may discard its result.
   void end(const once& write) {
     const std::lock_guard lock(mutex_);
     open_.erase(write.sequence);

@@ -1,4 +1,4 @@
-// How a lock is asked for: of a map (confman/lock.hpp) and of a client.
+// Declares the options for acquiring a lock through a map (confman/lock.hpp) or a client.
 #pragma once
 
 #include <chrono>
@@ -8,20 +8,20 @@
 
 namespace confman {
 
-// How long to wait for a lock, and how long it outlasts a silent holder.
+// The options of a lock request: how long to wait, and how long the lock survives an unresponsive holder.
 struct lock_options {
-  // After this time without a word of its holder the cluster gives the lock to the next one; a little later,
-  // in fact, since clocks differ. At least 10 options.election_timeout, at most 10 minutes; 0: 10 s, or that
-  // least if it is longer. With a shorter one the others wait less when a holder dies, and more locks are
-  // lost when a machine stands still.
+  // The lock passes to the next waiter when the cluster has not heard from the holder for this time, plus a
+  // margin for clock drift. The range is 10 times options.election_timeout to 10 minutes. 0 selects 10 s, or
+  // the minimum if that is longer. A shorter time frees the lock sooner after a crash, but loses it more
+  // often when a machine pauses.
   std::chrono::milliseconds time_to_live{};
-  // How long to wait for the lock; nothing: for ever; 0 or less: not at all.
+  // The maximum time to wait for the lock. std::nullopt waits forever, and 0 or less does not wait.
   std::optional<std::chrono::milliseconds> wait{};
-  // What the others read as holder()->value().
+  // A description of the holder, which other processes read as holder()->value().
   std::string who{};
-  // Called when the cluster hasn't confirmed the lock for two thirds of that time, so that it will be lost
-  // soon, or is: to stop what must not go on without it. Where the map's callbacks run; must not throw.
-  // A map or client that ends lets a lock with this function expire, and does not release it.
+  // A callback that runs when the lock is lost, or has not been renewed for two thirds of its time to live.
+  // Use it to stop work that needs the lock. It runs where the map's callbacks run, and must not throw. If it
+  // is set, a map or client that stops lets the lock expire instead of releasing it.
   std::function<void()> at_risk{};
 };
 

@@ -1,4 +1,4 @@
-// A watch as its owner holds it, and the function that it calls.
+// Declares watch_handle, which owns a watch that has a callback.
 #pragma once
 
 #include <cstdint>
@@ -16,7 +16,7 @@
 
 namespace confman {
 
-// Names a watch that goes on when this member is sent a snapshot: `map.watch(prefix, across_snapshots, f)`.
+// The tag of a watch that continues after a snapshot transfer: `map.watch(prefix, across_snapshots, f)`.
 struct across_snapshots_t {
   explicit across_snapshots_t() = default;
 };
@@ -31,9 +31,10 @@ using watch_end_function = std::function<void(const change_batch& last)>;
 
 }  // namespace detail
 
-// Keeps a watch going: destroying it ends the watch. After that no call begins; one that is running on
-// another thread may still end: what the callback refers to must outlive that. Threads: one at a time.
-// Lifetime: it must be destroyed before the context of the callback's executor; may outlive the map.
+// Owns a watch, and ends it on destruction. No call of the callback begins after that, but one may still be
+// running on another thread, so whatever the callback uses must outlive that call.
+// Threads: Only one thread may use a handle at a time. Lifetime: The handle may outlive the map, but must be
+// destroyed before the context of the callback's executor.
 class watch_handle {
  public:
   watch_handle() noexcept = default;
@@ -48,14 +49,13 @@ class watch_handle {
   }
   ~watch_handle() { cancel(); }
 
-  // Ends the watch as the destructor does; does nothing without one. May be called from within on_change. Not
-  // from two threads at once.
+  // Ends the watch, or does nothing if the handle is empty. The watch's callback may call it.
   CONFMAN_DECL void cancel() noexcept;
-  // Whether there is a watch to end; it may have ended by itself, with an error in its last batch.
+  // Returns whether the handle owns a watch. That watch may already have ended with an error.
   [[nodiscard]] explicit operator bool() const noexcept { return watch_ != nullptr; }
 
  private:
-  std::shared_ptr<void> context_;  // of a map with a thread of its own; must outlive the watch
+  std::shared_ptr<void> context_;  // the map's callback thread, if any; it must outlive the watch
   std::shared_ptr<detail::calling_watch> watch_;
 };
 

@@ -1,4 +1,4 @@
-// A watch whose owner asks for each batch, instead of being called.
+// Declares watch_reader, a watch from which you request each batch instead of receiving callbacks.
 #pragma once
 
 #include <asio/any_io_executor.hpp>
@@ -24,7 +24,7 @@ namespace detail {
 class waiting_call;
 class pulled_watch;
 
-// Somebody who waits for the next batch.
+// A pending call of next().
 class batch_wait {
  public:
   struct discarder {
@@ -37,11 +37,11 @@ class batch_wait {
   batch_wait& operator=(const batch_wait&) = delete;
 
   const std::uint64_t number;
-  std::error_code refused;  // it gets this, and no batch
+  std::error_code refused;  // If this is set, the call completes with it instead of a batch.
 
-  // Has the call, which owns this, made on the handler's executor.
+  // Posts `call`, which owns this object, to the handler's executor.
   virtual void post(waiting_call&& call) = 0;
-  // Destroys this, then calls the handler. On its executor.
+  // Destroys this object and then calls the handler. Call it on the handler's executor.
   virtual void complete(std::error_code code, watch_batch&& batch) = 0;
 
  protected:
@@ -51,7 +51,7 @@ class batch_wait {
   virtual void discard() noexcept = 0;
 };
 
-// On its way to the executor of the handler that waits. If that drops it, the handler is destroyed.
+// The task that serves a batch_wait on its handler's executor. Dropping the task destroys the handler.
 class waiting_call {
  public:
   waiting_call(batch_wait::pointer who, std::shared_ptr<pulled_watch> watch) noexcept
@@ -65,19 +65,19 @@ class waiting_call {
   batch_wait::pointer who_;
 };
 
-// At most one waits. A batch is taken from the map at the moment at which the handler is called: what is
-// cancelled before has taken nothing, so nothing is lost.
+// The watch behind a watch_reader of a map or a client. It allows one pending batch_wait. It takes a batch
+// only just before it calls the handler, so a cancelled wait loses no changes.
 class pulled_watch {
  public:
   [[nodiscard]] virtual asio::any_io_executor executor() const noexcept = 0;
   [[nodiscard]] virtual std::uint64_t next_number() noexcept = 0;
   virtual void wait(batch_wait::pointer who) = 0;
   virtual void cancel(std::uint64_t number) = 0;
-  // The one who waited with this number isn't served any more.
+  // Clears the wait `number`, whose task the executor has dropped.
   virtual void forget(std::uint64_t number) noexcept = 0;
-  // Ends the watch, and whoever waits for it.
+  // Ends the watch, and aborts the pending wait.
   virtual void close() noexcept = 0;
-  // On the handler's executor.
+  // Completes `who` with a batch or an error, or lets it wait again. It runs on the handler's executor.
   virtual void serve(batch_wait::pointer who) = 0;
 
  protected:
@@ -129,8 +129,10 @@ struct initiate_next {
 
 }  // namespace detail
 
-// What `map.watch(watch_options)` returns. Destroying it ends the watch, and next() with operation_aborted.
-// Threads: next() and the destructor from one at a time. Lifetime: as watch_handle.
+// A watch without a callback, which `map.watch(watch_options)` returns. Destroying the reader ends the watch,
+// and completes a pending next() with operation_aborted.
+// Threads: Only one thread may call next() or the destructor at a time. Lifetime: The reader may outlive the
+// map, but must be destroyed before the context of its executor.
 class watch_reader {
  public:
   using executor_type = asio::any_io_executor;
@@ -149,16 +151,19 @@ class watch_reader {
     if (watch_) watch_->close();
   }
 
-  // The map's: handlers without an executor of their own are called there. Where that is a thread of the
-  // map's own, they aren't called any more once the map is destroyed, but destroyed with this.
+  // Returns the map's executor, which runs handlers that have no associated executor. If it is the map's own
+  // callback thread and the map has been destroyed, such a handler is never called, and is destroyed with the
+  // reader.
   [[nodiscard]] executor_type get_executor() const noexcept { return watch_->executor(); }
 
-  // Waits for the next changes: all that there are, up to about a thousand. Precondition: this wasn't moved
-  // from. Signature: void(std::error_code, watch_batch). What nobody asks for waits within the bounds of
-  // options.watch_buffer_*; beyond them the watch ends, unless it resumes (see watch_options::after). Errors:
-  // those with which a watch ends (watch_lagged, compacted, revision_in_future, stopped, process_forked,
-  // bad_option, key_*): after the last changes, each time, and also as batch.error, which says more; busy:
-  // another next() waits; operation_aborted. Cancellation: any type; the changes are there for the next call.
+  // Waits for changes, and completes with all that are available, up to about a thousand. Changes that you
+  // have not requested yet are buffered, up to options.watch_buffer_changes and watch_buffer_bytes. On
+  // overflow the watch ends, unless it resumes by itself (see watch_options::after).
+  // Precondition: The reader has not been moved from. Signature: void(std::error_code, watch_batch).
+  // Errors: busy (another next() is pending), operation_aborted, and the error that ended the watch:
+  // watch_lagged, compacted, revision_in_future, stopped, process_forked, bad_option or key_*. That error
+  // follows the last changes, repeats on every later call, and appears with a message in batch.error.
+  // Cancellation: Every type is supported, and the changes remain available to the next call.
   template <class CompletionToken = asio::default_completion_token_t<executor_type>>
   auto next(CompletionToken&& token = CompletionToken()) {
     if (own_) (void)own_->start();
@@ -167,13 +172,13 @@ class watch_reader {
   }
 
  private:
-  std::shared_ptr<detail::owned_context> own_;  // of a map with a thread of its own; must outlive the watch
+  std::shared_ptr<detail::owned_context> own_;  // the map's callback thread, if any; it must outlive watch_
   std::shared_ptr<detail::pulled_watch> watch_;
 };
 
 namespace detail {
 
-// `own`: of a map with a thread of its own for callbacks, which begins with the first next().
+// Starts a watch for a reader. `own` is the map's callback thread, if any, which the first next() starts.
 [[nodiscard]] CONFMAN_DECL watch_reader start_reader(std::shared_ptr<any_node> node,
                                                      const watch_options& what,
                                                      std::shared_ptr<owned_context> own,

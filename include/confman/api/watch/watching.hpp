@@ -1,4 +1,4 @@
-// The functions of a map that tell of changes.
+// Declares the functions of a map that watch keys for changes.
 #pragma once
 
 #include <concepts>
@@ -23,7 +23,7 @@ namespace detail {
 
 class event_gate;
 
-// Tells on_event and on_log of a mistake in a call that can't return one.
+// Reports a usage error to on_event and on_log, for a call that cannot return one.
 CONFMAN_DECL void tell_application(const any_node& node, const std::shared_ptr<event_gate>& events,
                                    failure mistake);
 
@@ -36,59 +36,65 @@ CONFMAN_DECL void tell_application(const any_node& node, const std::shared_ptr<e
 
 }  // namespace detail
 
-// Part of any_config_map. Threads: any. Lifetime: a handle may outlive the map.
+// Part of any_config_map that watches keys. A watch delivers changes in order, without gaps or duplicates,
+// until its handle is destroyed. A batch with an error is the last one. on_event and on_log then also receive
+// a warning (at most 20 per minute), except after an orderly stop or in a forked child.
+//
+// A callback runs on its associated executor, by default the map's, one call at a time. It must not throw.
+// If it does, the exception propagates to the application's executor, or goes to on_event if the map has its
+// own callback thread, and the watch continues.
+//
+// Threads: Any thread may start a watch. Lifetime: A handle or reader may outlive the map.
 template <class Map>
 class watching {
  public:
   // --- watches ---
 
-  // Calls on_change(const change_batch&) for every change under `prefix` (one with which no key can begin
-  // never has any, and on_event says so), in order, without gap or duplicate, until the handle is destroyed:
-  // from now on, or from after a revision within the history kept. It runs on on_change's associated executor
-  // (by default the map's), one call at a time. It must not throw: what it throws ends up in the host's
-  // executor, or where the map has a thread of its own in on_event, and the watch goes on. A batch with an
-  // error (compacted, watch_lagged, revision_in_future, stopped, process_forked) is the last. "Now" is what
-  // this member's map has: a watch that begins before the log is replayed, after a restart, is called for
-  // those old changes, too, as a reader of the map sees them come. A caller that knows a revision already can
-  // skip the changes up to it by watching after it, once the map is ready(): before, this member may not have
-  // got so far, and the watch ends with revision_in_future; one of watch_options waits. Several prefixes go
-  // into watch_options, see below.
-  //
-  // When a watch of any form delivers an error, on_event and on_log get a warning, too (at most 20 in a
-  // minute). They get none after an orderly stop, or in the child of a fork().
+  // Calls on_change(const change_batch&) for every change under `prefix` after the current local revision. A
+  // watch that starts before a restarted member has replayed its log also receives those old changes. If no
+  // valid key can begin with `prefix`, the watch delivers no changes, and on_event reports the mistake.
+  // Errors in the last batch: compacted, watch_lagged, stopped, process_forked.
   template <class OnChange>
   [[nodiscard]] watch_handle watch(key_prefix prefix, OnChange on_change) const {
     return begin(prefix, std::nullopt, std::move(on_change));
   }
+  // Calls on_change(const change_batch&) for every change under `prefix` after `after_revision`, which must
+  // be within the watch history. Call it once the map is ready(), or use watch_options, which waits.
+  // Errors in the last batch: revision_in_future (this member has not reached `after_revision`), compacted,
+  // watch_lagged, stopped, process_forked.
   template <class OnChange>
   [[nodiscard]] watch_handle watch(key_prefix prefix, std::uint64_t after_revision,
                                    OnChange on_change) const {
     return begin(prefix, after_revision, std::move(on_change));
   }
-  // From now on, and not ended with compacted when this member, far behind, is sent a snapshot:
-  // `map.watch(prefix, confman::across_snapshots, f)` is then called with the difference first, in batches
-  // with `from_snapshot`. Until it has taken that, the old state stays in memory.
+  // Calls on_change(const change_batch&) for every change under `prefix` after the current local revision,
+  // and continues after a snapshot transfer. If this member lags and receives a snapshot, the watch does not
+  // fail with compacted, but delivers the diff in batches with `from_snapshot` set. The old state stays in
+  // memory until the callback has received that diff.
   template <class OnChange>
   [[nodiscard]] watch_handle watch(key_prefix prefix, across_snapshots_t, OnChange on_change) const {
     return begin(prefix, std::nullopt, std::move(on_change), true);
   }
 
-  // Several keys and prefixes in one order, after any revision: `map.watch({.keys = {"/a"}, .after = 7}, f)`
-  // calls f(const watch_batch&), as above; f may take a const change_batch&, and then isn't told what the
-  // keys held before. If the changes since then aren't known one by one any more, or when this member is sent
-  // a snapshot, the watch goes on with the difference (batch.from_snapshot), or with all that there is
-  // (batch.anew). If this member hasn't reached that revision yet, or the map doesn't run yet, the watch
-  // waits until it has caught up; one that the cluster has never had, such as from before a restore(), begins
-  // anew. Errors in the last batch: watch_lagged (only without `after`, or with every_change), stopped,
-  // process_forked; bad_option, key_* (there can't be such keys); with every_change compacted, and
-  // revision_in_future (the cluster has never had it).
+  // Watches several keys and prefixes as one ordered stream that can start after any revision, as in
+  // `map.watch({.keys = {"/a"}, .after = 7}, f)`. The callback takes a const watch_batch&, or a const
+  // change_batch& if it does not need the previous values.
+  //
+  // If the individual changes are no longer available, or this member receives a snapshot, the watch
+  // continues with a diff (batch.from_snapshot) or a full resync (batch.anew). If the member has not reached
+  // `after` or is not running yet, the watch waits until it has caught up. If the cluster has never had that
+  // revision, for example after a restore(), the watch begins with a full resync.
+  // Errors in the last batch: watch_lagged (only without `after`, or with every_change), bad_option, key_*,
+  // stopped, process_forked. With every_change, the watch can also fail with compacted, or with
+  // revision_in_future if the cluster has never had the revision.
   template <class OnChange, std::same_as<watch_options> What = watch_options>  // so that {} is still a prefix
   // NOLINTNEXTLINE(performance-unnecessary-value-param): the signature is public
   [[nodiscard]] watch_handle watch(What what, OnChange on_change) const {
     report_bad_prefix(what);
     return detail::start_watch(self().node_, what, target<watch_batch>(what, std::move(on_change)));
   }
-  // The same without a function: `co_await reader.next(token)`.
+  // Watches several keys and prefixes, and returns a reader from which you request each batch, as in
+  // `co_await reader.next(token)`. It starts, resumes and fails like a watch_options watch with a callback.
   [[nodiscard]] watch_reader watch(const watch_options& what) const {
     report_bad_prefix(what);
     return detail::start_reader(self().node_, what, self().owned_, on_end(what));
@@ -107,7 +113,7 @@ class watching {
     if (failure mistake = detail::doubt_prefix(prefix))
       detail::tell_application(*self().node_, self().events_, std::move(mistake));
   }
-  // What can be no key ends such a watch with an error, which says enough.
+  // A prefix without a leading '/' needs no report, because it ends this kind of watch with an error.
   void report_bad_prefix(const watch_options& what) const {
     for (const std::string& prefix : what.prefixes)
       if (prefix.starts_with('/')) report_bad_prefix(prefix);
