@@ -1,4 +1,4 @@
-// Transactions of users on their way: as other writes, but for an answer that says more.
+// Starts an asynchronous commit. It is a write whose answer is expanded into a commit_result.
 #pragma once
 
 #include <memory>
@@ -10,10 +10,10 @@
 
 namespace confman::detail {
 
-// A transaction, checked and encoded.
+// A validated and encoded transaction.
 struct prepared_commit {
   prepared_write write;
-  shared_bytes items;  // to name the expectation that failed
+  shared_bytes items;  // used to name the expectation that failed
 };
 
 template <class Handler>
@@ -32,7 +32,7 @@ class handler_commit final : public handler_operation<handler_commit<Handler>, w
 
  private:
   shared_bytes items_;
-  const map_reader* map_;  // only read for an answer of the node's group, so it is still there
+  const map_reader* map_;  // read only when the node's group answers, so the map still exists
 };
 
 template <class Node>

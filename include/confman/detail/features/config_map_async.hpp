@@ -1,4 +1,4 @@
-// The asynchronous members of any_config_map.
+// Defines the member templates of any_config_map, and the operations that only they need.
 #pragma once
 
 #include <chrono>
@@ -14,8 +14,6 @@
 #include "confman/detail/features/scope_keys.hpp"
 
 namespace confman {
-
-// This file defines the templates of any_config_map for transactions and updates.
 
 template <class CompletionToken>
 auto any_config_map::async_commit(const transaction& t, const once& token_of_session,
@@ -67,11 +65,11 @@ write_result any_config_map::update(std::string_view key, Change change) {
 
 namespace detail {
 
-// The members of any_config_map that open live sessions.
+// Creates the live_session for `lease`. It wakes the node's Raft thread when the lease needs attention.
 
 [[nodiscard]] CONFMAN_DECL live_session hold_live(std::weak_ptr<any_node> node,
                                                   std::shared_ptr<lease_state> lease);
-// The result of an attempt to open `session`: that session, or an empty one if the attempt has failed.
+// Finishes an attempt to open `session`. Returns that session, or an empty one if the attempt failed.
 [[nodiscard]] CONFMAN_DECL live_session opened_live(live_session session, lease_state& lease,
                                                     std::error_code code, const apply_result& answer);
 
@@ -99,7 +97,7 @@ class initiate_live : public initiation<any_node> {
   template <class Handler>
   void operator()(Handler&& handler, std::chrono::milliseconds time_to_live, std::error_code refused,
                   lease_holder holder = lease_holder::application) const {
-    // A time that was refused may be too long to count in nanoseconds.
+    // A rejected time to live could overflow when converted to nanoseconds.
     auto lease = std::make_shared<lease_state>(refused ? std::chrono::milliseconds() : time_to_live, holder);
     auto* operation = make<handler_live<std::decay_t<Handler>>, cancel_wait>(
         with_effects, std::forward<Handler>(handler), hold_live(node_, lease));
@@ -126,7 +124,7 @@ auto any_config_map::async_revoke_live(std::uint64_t live_session_id, Completion
 
 namespace detail {
 
-// As initiate_run; then the settings wait for the member.
+// Runs the node, and then lets the attached settings wait for the member to catch up.
 class initiate_run_of_map : public initiate_run<any_node> {
  public:
   initiate_run_of_map(std::shared_ptr<any_node> node, std::shared_ptr<settings_of_map> attached)

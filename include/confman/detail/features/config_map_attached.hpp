@@ -1,5 +1,5 @@
-// One `settings` that follows a map: it gets the values below a directory when the member has caught up, and
-// then each change, through one watch for all of them.
+// Keeps one `settings` object in sync with a map. It loads the values below a prefix when the member has
+// caught up, and then applies each change through a single watch.
 #pragma once
 
 #include <asio/any_io_executor.hpp>
@@ -26,8 +26,8 @@
 
 namespace confman::detail {
 
-// Calls `then` on the host's executor when the member has caught up, or with an error when it won't any more.
-// Doesn't keep that executor busy.
+// Calls `then` on the application's executor when the member has caught up, or with an error if it stops
+// first. It does not keep that executor busy.
 class ready_callback final : public read_operation {
  public:
   ready_callback(asio::any_io_executor application, std::function<void(std::error_code)> then)
@@ -43,11 +43,11 @@ class ready_callback final : public read_operation {
   std::function<void(std::error_code)> then_;
 };
 
-// One `settings` and its directory. Thread safety: any thread.
+// Binds one `settings` object to a prefix. Thread safety: Any thread may call it.
 class attached_settings final : public settings_source,
                                 public std::enable_shared_from_this<attached_settings> {
  public:
-  // `below` ends with a slash. `limit`: how long the settings wait for a member that doesn't catch up.
+  // `below` ends with a slash. After `limit`, the settings fall back to the member's last snapshot.
   attached_settings(std::shared_ptr<any_node> node, std::shared_ptr<event_gate> events,
                     std::shared_ptr<void> context, std::string_view below, std::chrono::milliseconds limit)
       : context_(std::move(context)),
@@ -64,7 +64,7 @@ class attached_settings final : public settings_source,
     return below_ + std::string(key);
   }
 
-  // The map runs.
+  // Starts to wait for the member to catch up. Call it once the map runs.
   void begin() {
     {
       const std::lock_guard lock(mutex_);
@@ -79,8 +79,8 @@ class attached_settings final : public settings_source,
     }));
   }
 
-  // The member has caught up: the settings have its values when this returns. Followers are called on the
-  // map's executor. A later call gives them what the watch has not told yet.
+  // Loads the current values and starts the watch. Call it when the member has caught up. Subscribers run
+  // later, on the map's executor. A further call loads the changes that the watch has not delivered yet.
   void follow() {
     const std::lock_guard lock(mutex_);
     const std::uint64_t revision = node_->map().revision();
@@ -109,7 +109,7 @@ class attached_settings final : public settings_source,
     binding_.end();
   }
 
-  // In a child process, where the map isn't: its settings may follow another.
+  // Releases the settings in a forked child, so that they can be attached to another map.
   void detach_after_fork() noexcept { binding_.end(); }
 
   [[nodiscard]] std::unique_ptr<moment> now() const override {
@@ -145,7 +145,6 @@ class attached_settings final : public settings_source,
     const std::string& below_;
   };
 
-  // The map has ended.
   void cancel_fallback() {
     const std::lock_guard lock(mutex_);
     fallback_timer_.cancel();
@@ -156,7 +155,7 @@ class attached_settings final : public settings_source,
     keys.reserve(batch.changes.size());
     for (const change& c : batch.changes) keys.push_back(c.key().substr(below_.size()));
     settings_binding::call(binding_.take(keys));
-    // After a gap all of them are read anew; after any other error there are no more changes.
+    // After a gap, reload all values. After any other error, no more changes will come.
     if (batch.error.code != errc::compacted && batch.error.code != errc::watch_lagged) return;
     {
       const std::lock_guard lock(mutex_);
@@ -165,10 +164,10 @@ class attached_settings final : public settings_source,
     follow();
   }
 
-  const std::shared_ptr<void> context_;  // of a map with a thread of its own; must outlive what runs there
+  const std::shared_ptr<void> context_;  // the map's callback thread, if any; it must outlive its handlers
   const std::shared_ptr<any_node> node_;
   const std::shared_ptr<event_gate> events_;
-  const std::string below_;  // without the slash at its end, with which the settings' keys begin
+  const std::string below_;  // the prefix without its last slash, which begins each setting's key
   const std::chrono::milliseconds limit_;
   settings_binding binding_;
   std::mutex mutex_;  // guards everything below

@@ -1,5 +1,4 @@
-// The way of all events to on_log and on_event, whether the node reports them or settings that follow the
-// map.
+// Delivers the events of the node and of attached settings to on_log and on_event.
 #pragma once
 
 #include <atomic>
@@ -19,12 +18,12 @@
 
 namespace confman::detail {
 
-// Calls on_log and on_event on the thread that reports, one call at a time, in their order, without a lock:
-// an event that comes during a call is the next one on that call's thread. Thread safety: any thread, but for
-// guard().
+// Serializes the calls of on_log and on_event, and holds no lock during a call. A call runs on the reporting
+// thread, unless another call is in progress: that call's thread then delivers the event next.
+// Thread safety: Any thread may call any function except guard().
 class event_gate {
  public:
-  // The options with an on_log and an on_event that go through `gate`. Once.
+  // Returns `o` with its on_log and on_event routed through `gate`. Call it once.
   [[nodiscard]] static options guard(const std::shared_ptr<event_gate>& gate, options o) {
     if (o.on_log) gate->on_log_ = std::exchange(o.on_log, [gate](const event& what) { gate->pass(what); });
     if (o.on_event)
@@ -32,24 +31,24 @@ class event_gate {
     return o;
   }
 
-  // A failure that doesn't come from the node, for both. Called where they may run.
+  // Reports a failure that does not come from the node to both callbacks. Call it where they may run.
   void report(const failure& what) {
     event logged = event_of(event_source::application, what);
     counts_.count(logged);
     if (on_log_) pass(std::move(logged));
     if (on_event_) pass(what);
   }
-  // The same for a mistake in a call of the host. A host may make such calls for its own users, who must not
-  // be able to fill its log.
+  // Reports a usage error, up to max_mistakes times. An application may pass on its users' input, and they
+  // must not be able to fill its log.
   void report_mistake(failure what) {
     const std::size_t count = ++mistakes_;
     if (count == max_mistakes) what.what += " (further usage errors on this map are not reported)";
     if (count <= max_mistakes) report(what);
   }
-  // Of report(); the node counts its own.
+  // Returns the counts of the events that report() has seen. The node counts its own events.
   [[nodiscard]] const event_counts& counts() const noexcept { return counts_; }
 
-  // No call begins after this, and none runs on another thread.
+  // Stops delivery, and waits for a call that is running on another thread.
   void close() {
     std::unique_lock lock(mutex_);
     closed_ = true;
@@ -63,7 +62,7 @@ class event_gate {
   static constexpr std::size_t max_mistakes = 100;
   using call = std::variant<event, failure>;
 
-  // Dropped after close(), and while max_waiting such calls wait.
+  // Delivers or queues an event. Drops it after close(), or if max_waiting events wait for the same callback.
   void pass(call what) {
     std::visit([](auto& told) { told.what = one_line(std::move(told.what)); }, what);
     std::unique_lock lock(mutex_);

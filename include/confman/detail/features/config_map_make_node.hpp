@@ -1,4 +1,4 @@
-// The body of make_node(), with all that a node is made of.
+// Defines make_node(), and so includes the whole implementation of a member.
 #pragma once
 
 #include <concepts>
@@ -11,7 +11,7 @@
 
 namespace confman::detail {
 
-// The user's options, checked, in the runtime's terms.
+// Validates the user's options, and converts them to the node's options.
 [[nodiscard]] CONFMAN_DECL node_options translate(const options& o);
 
 template <class Transport, class Storage>

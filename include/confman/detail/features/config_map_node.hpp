@@ -1,4 +1,4 @@
-// The constructors of basic_config_map: they make the node behind a map.
+// Defines the constructors of basic_config_map, which create the node behind a map.
 #pragma once
 
 #include <concepts>
@@ -18,9 +18,8 @@ namespace detail {
 template <class Transport>
 using transport_maker = std::function<std::unique_ptr<Transport>(asio::any_io_executor queue)>;
 
-// The parts that a node is made from. The options are checked and translated here; on a failure the node
-// reports it when it is run.
-// `own_callbacks`: the host has no executor, its callbacks run on a thread of the map's own.
+// The arguments of make_node(). If the options are invalid, the node reports that when it is run.
+// `own_callbacks` means that callbacks run on the map's own thread instead of the application's executor.
 template <class Transport, class Storage>
 struct node_plan {
   asio::any_io_executor application;
@@ -30,8 +29,8 @@ struct node_plan {
   storage_traits<Storage> storage;
 };
 
-// The body is in detail/features/config_map_make_node.hpp, and compiled in the library for the three that
-// there are: with TCP and files; and for transports and storages of all other types, which block or don't.
+// Creates a member's node. config_map_make_node.hpp defines it. The library compiles three instances: one for
+// TCP with files, and two for type-erased policies, whose storage either blocks or does not.
 template <class Transport, class Storage>
 [[nodiscard]] std::shared_ptr<any_node> make_node(node_plan<Transport, Storage>&& plan);
 
@@ -49,7 +48,7 @@ template <class Transport, class Storage>
   }
 }
 
-// Takes the place of a transport that would ignore options.tls, and speak plain text by accident.
+// Replaces a custom transport when options.tls is set, because that transport would silently use plain text.
 struct transport_without_tls {
   [[nodiscard]] static failure listen() {
     return {errc::bad_option,

@@ -1,4 +1,4 @@
-// What any_config_map is made of, as far as its declaration has to know.
+// Declares the internal types and functions that the declaration of any_config_map needs.
 #pragma once
 
 #include "confman/config.hpp"
@@ -26,15 +26,14 @@ class lock_order;
 
 namespace confman::detail {
 
-// A write by this node, checked and encoded, or why it may not be proposed.
+// Validates and encodes a single-key write.
 [[nodiscard]] CONFMAN_DECL result<prepared_write> prepare(const options& o, command_kind kind,
                                                           std::string_view key, std::string_view value,
                                                           std::uint64_t expected_revision, const once& token);
-// The same for a transaction.
+// Validates and encodes a transaction.
 [[nodiscard]] CONFMAN_DECL result<prepared_commit> prepare_commit(const options& o, const transaction& t,
                                                                   const once& token);
-// The same for what concerns a session itself: to open one, which stays open while it isn't idle for longer
-// than `time_to_live`; or to close or keep alive `session`.
+// Validates and encodes a command that opens a session with `time_to_live`, or closes or renews `session`.
 [[nodiscard]] CONFMAN_DECL result<prepared_write> prepare_session(const options& o, command_kind kind,
                                                                   std::uint64_t session,
                                                                   std::chrono::milliseconds time_to_live);
@@ -79,21 +78,21 @@ auto or_throw(Call call) {
   return value;
 }
 
-// The path from today's working directory: what is done later finds the same file.
+// Makes `path` absolute, so that a later change of the working directory does not affect it.
 [[nodiscard]] CONFMAN_DECL std::string from_here(const std::string& path);
 
-// Something with a thread of its own that works with a map. Threads: any.
+// A component that uses the map from its own thread: the lock manager or the client service.
 class part_of_map {
  public:
   virtual ~part_of_map() = default;
   [[nodiscard]] virtual bool forked() const noexcept = 0;
-  // It asks the map for nothing any more when this returns.
+  // Stops the component from sending further requests to the map.
   virtual void end() = 0;
-  // After all it has asked for was answered: its thread has ended when this returns.
+  // Joins the component's thread. Call it after the map has answered all of its requests.
   virtual void finish() = 0;
 };
 
-// Asks for the end of a live session.
+// Validates and encodes a command that revokes a lease.
 [[nodiscard]] CONFMAN_DECL result<prepared_write> prepare_revocation(const options& o,
                                                                      std::uint64_t live_session_id);
 
@@ -104,7 +103,7 @@ class reader_access;
 class event_gate;
 class blocking_read;
 
-// Throws std::system_error if there can be no thread for the desk.
+// Acquires a lock on behalf of a client. Throws std::system_error if the lock thread cannot be created.
 CONFMAN_DECL void lock_for_client(const std::shared_ptr<lock_manager>& manager,
                                   const std::shared_ptr<service::lock_order>& order);
 

@@ -1,4 +1,4 @@
-// The settings that follow a map.
+// Tracks the `settings` objects that are attached to a map.
 #pragma once
 
 #include <asio/any_io_executor.hpp>
@@ -25,24 +25,23 @@ class attached_settings;
 class event_gate;
 class setting_value;
 
-// All that follow one map. Thread safety: any thread.
+// Holds all attached_settings of one map. Thread safety: Any thread may call it.
 class settings_of_map {
  public:
-  // `events`: where it is told that settings were forgotten.
+  // `events` receives the warning about settings that were never attached.
   explicit settings_of_map(std::shared_ptr<event_gate> events) noexcept : events_(std::move(events)) {}
 
   [[nodiscard]] CONFMAN_DECL failure add(const std::shared_ptr<attached_settings>& fresh, const settings& to);
-  // The map runs in `node`.
+  // Lets the settings wait for `node` to catch up. Call it once the map runs.
   CONFMAN_DECL void begin(any_node& node);
-  // The member has caught up: all have its values when this returns.
+  // Loads the current values into all settings. Call it when the member has caught up.
   CONFMAN_DECL void follow();
   CONFMAN_DECL void end() noexcept;
-  // The key that the setting of `value` has on this map. Errors: key_*; bad_option: its settings don't follow
-  // this map.
+  // Returns the setting's key in this map. Errors: key_*, and bad_option if the setting is not attached.
   [[nodiscard]] CONFMAN_DECL result<std::string> key_of(const setting_value& value) const;
-  // After a fork, in the child. Without the lock, which a thread may have held that isn't here.
+  // Releases the settings in a forked child. It takes no lock, which a thread of the parent may have held.
   CONFMAN_DECL void detach_after_fork() noexcept;
-  // Never blocks.
+  // Returns whether any settings are attached. It never blocks.
   [[nodiscard]] bool any() const noexcept { return any_.load(std::memory_order_acquire); }
 
  private:
@@ -53,10 +52,10 @@ class settings_of_map {
   std::vector<std::shared_ptr<attached_settings>> all_;
 };
 
-// The handler takes the error alone; without one the settings have the cluster's values before it is called.
+// Completes async_ready(). On success, it loads the attached settings before the handler runs.
 struct finish_ready {
   asio::any_io_executor application;
-  std::weak_ptr<settings_of_map> attached;  // the node owns the operation, and they own the node
+  std::weak_ptr<settings_of_map> attached;  // weak, because the settings own the node, which owns this
 
   template <class Bound>
   void operator()(Bound bound, std::error_code code) const {

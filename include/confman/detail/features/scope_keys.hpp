@@ -1,4 +1,4 @@
-// The keys of a scope, as the map has them. Needs no Asio.
+// Translates between a scope and its map: keys on the way in, and the results of operations on the way out.
 #pragma once
 
 #include <asio/associator.hpp>
@@ -16,10 +16,8 @@
 
 namespace confman::detail {
 
-// Completion tokens and functions that get what is made of an answer, instead of the answer itself.
-
-// Calls a handler, or the function of a watch, with change(answer). Asio sees executor, allocator and
-// cancellation slot of the function, see below.
+// Calls a handler or a watch's callback with change(answer). The associator below forwards the function's
+// executor, allocator and cancellation slot.
 template <class Function, class Change>
 struct changing_function {
   Function function;
@@ -35,7 +33,7 @@ struct changing_function {
   }
 };
 
-// For operations with the signature void(std::error_code, Answer).
+// A completion token that converts the Answer of the signature void(std::error_code, Answer).
 template <class Token, class Change>
 struct changing_token {
   Token token;
@@ -46,7 +44,7 @@ template <class Token, class Change>
   return {std::forward<Token>(token), std::move(change)};
 }
 
-// Derived, so that tokens find the executor of `Begin`.
+// Wraps the handler in a changing_function. It derives from `Begin` so that tokens find that one's executor.
 template <class Begin, class Change>
 struct changing_initiation : Begin {
   Change change;
@@ -87,20 +85,20 @@ struct asio::associator<Associator, confman::detail::changing_function<Function,
 
 namespace confman::detail {
 
-// What can't be a key stays none: then the map refuses it, as it does without a scope.
+// Adds a scope's prefix to keys. A key without a leading '/' stays unchanged, so the map still rejects it.
 class scope_keys {
  public:
   CONFMAN_DECL explicit scope_keys(std::string_view prefix);
 
   [[nodiscard]] CONFMAN_DECL std::string whole(std::string_view key) const;
-  // For lookups: "" stands for every key.
+  // Returns the full form of a prefix, where "" selects the whole scope.
   [[nodiscard]] std::string whole_prefix(std::string_view prefix) const {
     return prefix.empty() ? prefix_ : whole(prefix);
   }
   [[nodiscard]] CONFMAN_DECL watch_options whole(watch_options what) const;
   [[nodiscard]] CONFMAN_DECL transaction whole(const transaction& t) const;
 
-  // How many bytes of a key stand before what the scope tells of it.
+  // Returns the number of bytes that the scope removes from the start of a full key.
   [[nodiscard]] std::size_t hidden() const noexcept { return prefix_.size() - 1; }
 
  private:

@@ -1,4 +1,4 @@
-// One watch of a map, wherever what it delivers goes.
+// Declares the part of a map's watch that callbacks and readers share.
 #pragma once
 
 #include <asio/any_io_executor.hpp>
@@ -18,7 +18,8 @@
 
 namespace confman::detail {
 
-// Begins and ends the watch. Thread safety: begin() once, before anything else; the rest from any thread.
+// Registers a watch with the map, and takes its batches. Thread safety: Call begin() once, before anything
+// else. Any thread may call the other functions.
 class watch_source : public std::enable_shared_from_this<watch_source> {
  public:
   explicit watch_source(watch_end_function on_end = {}) noexcept : on_end_(std::move(on_end)) {}
@@ -29,26 +30,27 @@ class watch_source : public std::enable_shared_from_this<watch_source> {
   CONFMAN_DECL void begin(std::string_view prefix, std::optional<std::uint64_t> after, bool past_snapshots);
   // With `after` and without every_change, the watch resumes by itself when its buffer has overflowed.
   CONFMAN_DECL void begin(const watch_options& what);
-  // Nothing is delivered after this; something may be on its way on another thread.
+  // Ends the watch. A delivery may still be in progress on another thread.
   CONFMAN_DECL void end() noexcept;
 
  protected:
   static constexpr std::size_t changes_at_once = 1024;
 
   [[nodiscard]] bool ended() const noexcept { return ended_.load(std::memory_order_acquire); }
-  // Where the map's callbacks run; in a child process that is another executor.
+  // Returns the executor of the map's callbacks, which is a different one in a forked child.
   [[nodiscard]] virtual asio::any_io_executor application() const noexcept = 0;
-  // What there is, perhaps nothing. After an error that again. Only one thread may take at a time.
+  // Returns the available changes, which may be none. An error repeats. Only one thread may call it at a
+  // time.
   [[nodiscard]] CONFMAN_DECL watch_batch take();
 
-  // There may be something to take. On any thread, also the map's writer's.
+  // Signals that take() may have something to return. It runs on any thread, including the map's writer.
   virtual void notified() = 0;
-  // Null where it must not be touched: after a fork.
+  // Returns the map, or null in a forked child, which must not touch its watches.
   [[nodiscard]] virtual map_reader* map() noexcept = 0;
   [[nodiscard]] virtual watch_limits limits() const = 0;
   // Completes `who` when this member has caught up, also if it doesn't run yet.
   virtual void when_ready(read_operation& who) = 0;
-  // Hands a linearizable read to the member, or says why it can't be.
+  // Submits a linearizable read to the member, or returns why it was refused.
   [[nodiscard]] virtual std::error_code send(node_request& read) = 0;
 
  private:
@@ -56,16 +58,16 @@ class watch_source : public std::enable_shared_from_this<watch_source> {
   template <class Work>
   class application_task;
 
-  // A watch after a revision that this member hasn't reached waits until it has what the cluster has. Then
-  // either the revision is there, or this cluster has never had it.
+  // A watch that starts after a revision that this member has not reached waits until the member is ready,
+  // and then for a linearizable read. If the revision is still missing, the cluster has never had it.
   enum class step : std::uint8_t { catch_up, confirm };
 
   // Replaces a watch that has lagged by one that begins after `last.through`, and clears the error.
   CONFMAN_DECL void resume(map_reader& from, watch_batch& last);
   CONFMAN_DECL void ask(step which);
-  // On the member's queue, or within begin() or the end of a map that never ran.
+  // Continues after a step. It runs on the Raft thread, within begin(), or while a map that never ran closes.
   CONFMAN_DECL void answered(step which, std::error_code code);
-  // The member has more to do than it takes on at once.
+  // Retries the linearizable read after a pause, because the member was busy.
   CONFMAN_DECL void ask_later();
 
   [[nodiscard]] CONFMAN_DECL watch_hub::notify_function notification();
@@ -73,10 +75,10 @@ class watch_source : public std::enable_shared_from_this<watch_source> {
   CONFMAN_DECL void refuse(failure why);
   [[nodiscard]] watch_id id() const noexcept { return watch_id(id_.load()); }
 
-  std::atomic<std::uint64_t> id_{0};  // a change may be announced before the watch was added
+  std::atomic<std::uint64_t> id_{0};  // atomic, because a notification may arrive before add() returns
   std::atomic<bool> ended_{false};
   std::atomic<bool> has_refused_{false};
-  watch_batch refused_;                         // then the only one
+  watch_batch refused_;                         // the only batch once has_refused_ is set
   std::unique_ptr<const watch_options> asked_;  // null unless the watch names a revision
   watch_end_function on_end_;
 };

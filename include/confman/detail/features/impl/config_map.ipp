@@ -23,7 +23,7 @@ inline std::uint32_t ticks(std::chrono::milliseconds time, std::chrono::millisec
 
 CONFMAN_DECL node_options translate(const options& o) {
   node_options n;
-  n.on_event = o.on_event;  // first: that the options are bad is an event too
+  n.on_event = o.on_event;  // This comes first, because invalid options are an event too.
   n.on_log = o.on_log;
   n.invalid = validate(o);
   if (n.invalid) return n;
@@ -38,7 +38,7 @@ CONFMAN_DECL node_options translate(const options& o) {
     else
       n.group.join.contacts.push_back(node_id(id));
   }
-  // Five ticks to a heartbeat: fine enough for random election timeouts, coarse enough to sleep in between.
+  // Five ticks per heartbeat suffice for random election timeouts, and let the thread sleep in between.
   n.tick = std::max(o.heartbeat_interval / 5, std::chrono::milliseconds(1));
   raft_options& r = n.group.raft;
   r.cluster = identify_cluster(o);
@@ -72,7 +72,7 @@ CONFMAN_DECL node_options translate(const options& o) {
   n.group.max_state_bytes = o.max_state_bytes;
   n.mailbox_capacity = o.max_pending_requests;
   n.request_timeout = o.request_timeout;
-  n.directory = from_here(o.directory);  // the host may go elsewhere before the start, as daemon() does
+  n.directory = from_here(o.directory);  // The application may call chdir() or daemon() before the start.
   std::random_device device;
   n.log.cluster = r.cluster;
   n.log.node = r.self;
@@ -115,7 +115,7 @@ inline command_view command_by(const options& o, command_kind kind) {
   return command;
 }
 
-// Puts a write into its session, if it has one.
+// Validates `token`, and copies it into `command`.
 inline failure enter_session(const once& token, command_view& command) {
   if (token.session == 0 ? token.sequence != 0 : token.sequence == 0 || token.acknowledged > token.sequence)
     return {errc::bad_option,
@@ -223,7 +223,7 @@ namespace confman {
 
 CONFMAN_DECL confman::metrics any_config_map::metrics() const {
   confman::metrics m = node_->metrics();
-  m.id = node_id(options_.self);  // also if the options are bad
+  m.id = node_id(options_.self);  // The node has no id if the options are invalid.
   m.keys = map_->read().size();
   if (node_->forked()) return m;  // the parent's threads may have held any lock
   const detail::watch_hub::figures watches = node_->map().watches().measure();

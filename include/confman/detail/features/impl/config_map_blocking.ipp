@@ -96,7 +96,7 @@ CONFMAN_DECL any_config_map::~any_config_map() {
     detail::keep_for_ever(std::move(owned_));
   } else {
     if (clients_) clients_->end();  // This comes first, because a client may be about to take a lock.
-    // A callback that is still running must not start the first lock desk, because nothing would end it.
+    // A callback that is still running must not create the lock manager, because nothing would stop it.
     std::call_once(locks_made_, [] {});
     // A lock() before the start may have created the lock thread in the parent process.
     if (locks_ && locks_->forked()) detail::keep_for_ever(std::exchange(locks_, nullptr));
@@ -146,9 +146,8 @@ CONFMAN_DECL failure any_config_map::wait() {
   const auto ended = ended_;
   const auto node = node_;
   const std::error_code code = ended->answer.wait();
-  // The map is destroyed while this thread waits for it: another thread has called exit(), perhaps in
-  // on_event. That thread ends the process with its status if this one, often the main one, doesn't do so
-  // first.
+  // If the map is being destroyed, another thread has probably called exit(), perhaps in on_event. Pause, so
+  // that this thread (often the main one) does not end the process first with a different status.
   if (node->closing()) std::this_thread::sleep_for(std::chrono::seconds(1));
   return reason(*node, code);
 }
@@ -185,7 +184,7 @@ CONFMAN_DECL failure any_config_map::wait_until_ready(std::chrono::milliseconds 
 
 CONFMAN_DECL bool any_config_map::may_block() const {
   if (node_->on_queue() || (owned_ && owned_->running_in_this_thread())) return false;
-  node_->begin();  // The start must not wait for the host's executor, which this thread may have to run.
+  node_->begin();  // This thread may be the one that runs the application's executor.
   return true;
 }
 
@@ -454,7 +453,7 @@ CONFMAN_DECL live_session hold_live(std::weak_ptr<any_node> node, std::shared_pt
     if (!n) return;
     try {
       n->send_always(*new wake_request());
-    } catch (const std::bad_alloc&) {  // NOLINT(bugprone-empty-catch): the queue looks at its next tick
+    } catch (const std::bad_alloc&) {  // NOLINT(bugprone-empty-catch): the next tick sees the change
     }
   }));
 }

@@ -1,4 +1,4 @@
-// The clients at a map's port: the thread that serves them, and the map as their service sees it.
+// Serves the clients that connect to a member's port. It adapts the map to the client service.
 #pragma once
 
 #include <asio/bind_executor.hpp>
@@ -20,7 +20,7 @@
 #include "confman/detail/transport/socket_calls.hpp"
 
 #if !defined(CONFMAN_COMPILED)
-// Its end has the body of lock_for_client(). Where a file has included it first, that follows this file.
+// This header provides the definition of lock_for_client(). If it was included first, that follows this file.
 #include "confman/lock.hpp"
 #endif
 
@@ -28,7 +28,7 @@ namespace confman {
 
 namespace detail {
 
-// Nothing runs, and no descriptor is open, until the first client comes.
+// Runs the client service of a map. It has no thread or descriptor until the first client connects.
 class client_service final : public part_of_map,
                              private service::served_map,
                              public std::enable_shared_from_this<client_service> {
@@ -39,13 +39,13 @@ class client_service final : public part_of_map,
         directory_(from_here(map.options_.directory)),
         limiter_(map.options_.clients.max_connections, std::move(counters)) {}
 
-  // On the thread that accepts. Owns the descriptor.
+  // Takes ownership of a client's socket. It runs on the accepting thread.
   void take(native_socket descriptor) noexcept {
     try {
       service::connection_limiter::ticket ticket = limiter_.enter(descriptor);
       if (ticket.place && post_connection(descriptor, ticket)) return;
       if (!ticket.place) reject(descriptor, ticket.refusal);
-    } catch (const std::exception&) {  // no memory, or no thread: the next client tries again
+    } catch (const std::exception&) {  // Memory or threads ran out. The next client causes another attempt.
       limiter_.counters().count_refusal(errc::busy);
     }
     close_descriptor(descriptor);
@@ -76,7 +76,7 @@ class client_service final : public part_of_map,
   }
 
  private:
-  // Work for the member's thread.
+  // Runs a function on the Raft thread.
   class posted_task final : public node_request {
    public:
     explicit posted_task(std::function<void()> work) : work_(std::move(work)) {}
@@ -86,10 +86,10 @@ class client_service final : public part_of_map,
    private:
     std::function<void()> work_;
   };
-  // The public calls give the code alone, and an operator needs the sentence.
+  // Completes a cluster operation with a failure, because an operator needs the message as well as the code.
   struct finish_with_message {
-    any_node* node;    // completes the operation, so it is there
-    std::string path;  // of a backup
+    any_node* node;    // alive, because it completes the operation
+    std::string path;  // the file of a backup, or empty
 
     template <class Bound>
     void operator()(Bound bound, const failure& error, version at) {
@@ -118,7 +118,7 @@ class client_service final : public part_of_map,
     return true;
   }
 
-  // Without the service's thread. A client that speaks TLS would misread plain text.
+  // Refuses a connection without the service's thread. A TLS client gets no message, which it would misread.
   void reject(native_socket descriptor, const failure& why) const {
     limiter_.counters().count_refusal(why.code);
     if (map_.options_.tls) return;
@@ -128,11 +128,11 @@ class client_service final : public part_of_map,
   }
 
   void serve(asio::io_context& loop) {
-    lower_priority_of_this_thread();  // a little: this thread takes mutexes of the member's
+    lower_priority_of_this_thread();  // only slightly, because it shares mutexes with the Raft thread
     for (;;) {
       try {
         if (loop.run_one() == 0) return;
-      } catch (const std::exception&) {  // it has cost one connection, for a lack of memory or descriptors
+      } catch (const std::exception&) {  // One connection was lost for lack of memory or descriptors.
         limiter_.counters().count_refusal(errc::busy);
       }
       const std::chrono::nanoseconds rest = server_ ? server_->rest() : std::chrono::nanoseconds();
@@ -185,8 +185,8 @@ class client_service final : public part_of_map,
                write_done done) override {
     map_.session(kind, id, time_to_live, on_service_thread(std::move(done)));
   }
-  // By way of the member's thread. The first lock starts the locks' thread, which would inherit this one's
-  // priority and pass it on to the host's work in an office.
+  // Goes through the Raft thread, because the first lock starts the lock thread. That thread would otherwise
+  // inherit this one's low priority, and pass it on to the application's work after an election.
   void lock(std::shared_ptr<service::lock_order> order) override {
     map_.node_->send_always(*new posted_task([weak = weak_from_this(), order = std::move(order)] {
       const std::shared_ptr<client_service> self = weak.lock();
@@ -220,7 +220,7 @@ class client_service final : public part_of_map,
   bool started_ = false;  // doesn't change after end()
   bool ended_ = false;
   owned_context context_{"confman clients"};
-  std::optional<service::server> server_;  // the thread's, while that runs
+  std::optional<service::server> server_;  // used only by the service's thread while that runs
 };
 
 }  // namespace detail
@@ -232,7 +232,7 @@ CONFMAN_DECL tcp_options any_config_map::options_of_tcp() {
   tcp.counters = connections_ = std::make_shared<detail::connection_counters>();
   const auto clients = std::make_shared<detail::client_service>(*this, connections_);
   clients_ = clients;
-  // The transport has stopped before the map gives the service up.
+  // The raw pointer is safe, because the transport stops before the map releases the service.
   tcp.on_client = [service = clients.get()](detail::native_socket descriptor) { service->take(descriptor); };
   return tcp;
 }

@@ -18,7 +18,7 @@ namespace confman {
 
 namespace detail {
 
-// The options of a member of a new cluster, in the terms of its storage.
+// Validates and translates the options for a member of a new cluster. `what` names the operation in errors.
 inline result<node_options> translate_new_member(const options& o, const char* what) {
   node_options n = translate(o);
   if (n.invalid) return n.invalid;
@@ -54,7 +54,7 @@ inline failure same_cluster(const std::string& where, const options& o) {
                   o.cluster, where)};
 }
 
-// Removes a directory that this call has made.
+// A temporary copy of a data directory. The destructor removes it if copy_from() has created it.
 class scratch_directory {
  public:
   explicit scratch_directory(std::string path) : path_(std::move(path)) {}
@@ -65,7 +65,7 @@ class scratch_directory {
   }
   [[nodiscard]] const std::string& path() const noexcept { return path_; }
 
-  // Copies the files of a data directory here, without its lock. Reads them only.
+  // Copies the files of the data directory `from`, except its lock file.
   [[nodiscard]] failure copy_from(const std::string& from) {
     if (failure f = check_directory_is_new(path_)) return f;
     native_file_system fs;
@@ -122,21 +122,21 @@ inline result<log_format::identity> read_identity(const std::string& directory) 
                                         "member's directory, or restore a backup");
 }
 
-// The name that a data directory remembers for its cluster, which may have got it later than its id.
+// Returns the cluster name that a data directory records. The name may have been assigned after the id.
 inline std::string name_in(native_file_system& fs, const std::string& directory) {
   const auto text = read_small_file(fs, directory + '/' + cluster_record::file_name);
   const auto record = text ? cluster_record::parse(*text) : std::nullopt;
   return record ? record->name : std::string();
 }
 
-// The state of a stopped member, up to its last entry, as a snapshot file in its (copied) directory.
+// The state of a stopped member up to its last entry, as a snapshot file in the copy of its directory.
 struct survived_state {
   recovery_report report;
-  std::string snapshot;  // path
+  std::string snapshot;  // the path of that file
   std::unique_ptr<file_storage> storage;
 };
 
-// Applies what the log holds beyond the snapshot. Returns the place and the hash of the last entry.
+// Applies the log entries after the snapshot. Returns the version and the hash of the last entry.
 inline result<log_place> replay(const recovered_log& found, const std::optional<snapshot_meta>& snapshot,
                                 map_state& map) {
   log_place last{found.base, found.base_hash};

@@ -8,8 +8,7 @@
 
 namespace confman::detail {
 
-// Nothing begins with "./", and so an empty prefix, perhaps of a variable that isn't set, isn't all of the
-// map.
+// An empty prefix (an unset variable, perhaps) must not select the whole map. No key begins with "./".
 CONFMAN_DECL scope_keys::scope_keys(std::string_view prefix) : prefix_(prefix.empty() ? "." : prefix) {
   if (!prefix_.ends_with('/')) prefix_ += '/';
 }

@@ -12,7 +12,7 @@
 
 namespace confman::detail {
 
-// In a child process the mutex may be locked for ever, and isn't touched.
+// The watch behind a map's watch_reader. A forked child never takes the mutex, which may be locked forever.
 class read_watch : public watch_source, public pulled_watch {
  public:
   explicit read_watch(watch_end_function on_end) noexcept : watch_source(std::move(on_end)) {}
@@ -72,7 +72,7 @@ class read_watch : public watch_source, public pulled_watch {
         break;
       }
       watch_batch batch = take();
-      // The error comes alone, so that a coroutine, which gets it as an exception, has had the changes.
+      // The error gets its own batch. A coroutine receives it as an exception, and would lose the changes.
       const bool ends_later = batch.error && (!batch.changes.empty() || batch.anew);
       if (ends_later) {
         batch.error = {};
@@ -114,14 +114,14 @@ class read_watch : public watch_source, public pulled_watch {
     waits.post({std::move(who), std::static_pointer_cast<read_watch>(shared_from_this())});
   }
 
-  // Whether the one who is served still wants a batch.
+  // Returns whether the active wait still wants a batch, and clears that wait if it does not.
   [[nodiscard]] bool begin_take() {
     const std::lock_guard lock(mutex_);
     if (cancelled_ || ended()) {
       active_ = 0;
       return false;
     }
-    pending_ = false;  // what comes from here on is announced again
+    pending_ = false;  // Any later change notifies again.
     return true;
   }
   void end_wait(bool more) {
@@ -133,9 +133,9 @@ class read_watch : public watch_source, public pulled_watch {
   std::atomic<std::uint64_t> last_{0};
   std::mutex mutex_;  // guards everything below
   batch_wait::pointer waiting_;
-  std::uint64_t active_ = 0;  // the one who waits or is being served
-  bool cancelled_ = false;    // that one
-  bool pending_ = false;      // there may be something to take
+  std::uint64_t active_ = 0;  // the number of the wait that is pending or being served
+  bool cancelled_ = false;    // whether that wait was cancelled
+  bool pending_ = false;      // whether take() may have something to return
 };
 
 CONFMAN_DECL watch_reader start_reader(std::shared_ptr<any_node> node, const watch_options& what,

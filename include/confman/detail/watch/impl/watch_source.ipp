@@ -25,8 +25,8 @@ class watch_source::catch_up_read final : public read_operation, public node_req
   step which_;
 };
 
-// What the host's executor still has to do for this watch. If it drops that, nothing else would tell the one
-// who waits, and who may own the watch.
+// A step of the watch that runs on the application's executor. If the executor drops it, the destructor fails
+// the watch, because nothing else would wake a waiting handler, which may own the watch.
 template <class Work>
 class watch_source::application_task {
  public:
@@ -105,11 +105,11 @@ CONFMAN_DECL void watch_source::ask(step which) {
 
 CONFMAN_DECL void watch_source::answered(step which, std::error_code code) {
   if (ended()) return;
-  if (which == step::confirm && code == errc::timed_out) return ask(step::confirm);  // no majority for now
+  if (which == step::confirm && code == errc::timed_out) return ask(step::confirm);  // No majority answered.
   if (which == step::confirm && code == errc::busy) return ask_later();
-  if (code) return refuse(failure(errc::stopped));  // whatever has ended the member
+  if (code) return refuse(failure(errc::stopped));  // Any other error means that the member has stopped.
   if (which == step::catch_up) return ask(step::confirm);
-  // Looking for what has changed may take long, so not here.
+  // Computing the diff may take long, so it must not run on the Raft thread.
   (void)post_to_application(
       application(), application_task(shared_from_this(), [](watch_source& self) {
         constexpr bool caught_up = true;
@@ -132,8 +132,8 @@ CONFMAN_DECL watch_hub::notify_function watch_source::notification() {
 CONFMAN_DECL void watch_source::settle(const result<watch_id>& added) {
   if (!added) return refuse(added.error());
   id_.store(added->value());
-  if (ended_.load()) return end();  // meanwhile
-  notified();                       // of what the history held
+  if (ended_.load()) return end();  // The watch was ended concurrently.
+  notified();                       // The history may already hold changes.
 }
 
 CONFMAN_DECL void watch_source::refuse(failure why) {
