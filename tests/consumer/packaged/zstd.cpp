@@ -1,5 +1,5 @@
 // This program checks that the library was built with zstd, and that its users link zstd.
-#include <confman/detail/storage/compression.hpp>
+#include <confman/storage/compression.hpp>
 
 #include <cstdio>
 #include <string>
