@@ -29,6 +29,7 @@
 #include "confman/detail/storage/impl/any_storage.ipp"
 #include "confman/detail/storage/impl/file_storage.ipp"
 #include "confman/detail/storage/impl/storage_traits.ipp"
+#include "confman/detail/watch/impl/watch_events.ipp"
 #include "confman/detail/watch/impl/watch_handle.ipp"
 #include "confman/detail/watch/impl/watch_reader.ipp"
 #include "confman/detail/watch/impl/watch_source.ipp"

@@ -10,13 +10,15 @@
 #include <string>
 
 #include "confman/api/core/ids.hpp"
-#include "confman/detail/transport/connection_counters.hpp"
 #include "confman/detail/transport/native_socket.hpp"
 #include "confman/error.hpp"
 #include "confman/transport/lane.hpp"
 
 namespace confman {
 
+namespace detail {
+struct connection_counters;
+}
 class security;        // transport/security.hpp
 class host_addresses;  // transport/host_addresses.hpp
 // Resolves a host name to its addresses, best first. Each call runs on its own thread and may block

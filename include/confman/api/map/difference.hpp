@@ -67,9 +67,7 @@ class difference_walk {
     std::size_t agreed;  // the length of the prefix that both sides' keys are known to share
   };
 
-  void push(trie_ref before, trie_ref after, std::size_t agreed) {
-    if (before != after) left_.push_back({before, after, agreed});
-  }
+  CONFMAN_DECL void push(trie_ref before, trie_ref after, std::size_t agreed);
   // Pushes a pair in which either side may be the earlier version.
   void push_sides(bool first_is_before, trie_ref first, trie_ref second, std::size_t agreed) {
     push(first_is_before ? first : second, first_is_before ? second : first, agreed);

@@ -11,14 +11,15 @@
 
 namespace confman::detail {
 
-// For what a child process has inherited and must not touch, not even to destroy it: locks that nobody will
-// release, threads that aren't there, files and sockets that the parent goes on using.
-inline void keep_for_ever(std::shared_ptr<void> object) {
-  struct attic {
+// Leaks what a child process has inherited and must not touch, not even to destroy it: locks that nobody will
+// release, threads that do not exist, and files and sockets that the parent still uses.
+template <class Pointer>
+void keep_for_ever(Pointer object) {
+  struct leaked {
     std::mutex mutex;
-    std::vector<std::shared_ptr<void>> objects;
+    std::vector<Pointer> objects;
   };
-  static attic* const all = new attic;  // still there when static objects are destroyed
+  static auto* const all = new leaked;  // It stays reachable, so leak checkers do not report it.
   const std::lock_guard lock(all->mutex);
   all->objects.push_back(std::move(object));
 }

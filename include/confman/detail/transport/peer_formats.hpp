@@ -30,7 +30,7 @@ class peer_formats {
   CONFMAN_DECL void received(message& m);
   // The peer may restart as another release.
   CONFMAN_DECL void unreachable(node_id id);
-  void remove(node_id id) { peers_.erase(id); }
+  CONFMAN_DECL void remove(node_id id);
   // The cluster writes this format, so every member reads it.
   void require(format_number format) noexcept { required_ = format; }
 

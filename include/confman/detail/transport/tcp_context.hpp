@@ -15,6 +15,7 @@
 
 #include "confman/api/core/ids.hpp"
 #include "confman/api/core/message.hpp"
+#include "confman/detail/transport/connection_counters.hpp"
 #include "confman/detail/transport/framing.hpp"
 #include "confman/detail/transport/repeat_filter.hpp"
 #include "confman/detail/transport/socket_calls.hpp"

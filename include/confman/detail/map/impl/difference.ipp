@@ -25,6 +25,10 @@ namespace detail {
   return a.child(0) == b.child(0) || a.child(a.count() - 1) == b.child(b.count() - 1);
 }
 
+CONFMAN_DECL void difference_walk::push(trie_ref before, trie_ref after, std::size_t agreed) {
+  if (before != after) left_.push_back({before, after, agreed});
+}
+
 CONFMAN_DECL difference_walk::difference_walk(trie_ref before, trie_ref after, std::string_view prefix) {
   push(find_subtree(before, prefix), find_subtree(after, prefix), prefix.size());
 }

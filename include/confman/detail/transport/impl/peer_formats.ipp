@@ -118,4 +118,8 @@ CONFMAN_DECL void peer_formats::unreachable(node_id id) {
   p.announces = false;
 }
 
+CONFMAN_DECL void peer_formats::remove(node_id id) {
+  peers_.erase(id);
+}
+
 }  // namespace confman::detail

@@ -378,7 +378,7 @@ CONFMAN_DECL elected::elected(any_config_map& map, std::string_view key,
 
 CONFMAN_DECL elected::~elected() {
   if (candidate_->manager->forked()) {
-    detail::keep_for_ever(std::shared_ptr<candidate>(std::move(candidate_)));  // the child lacks its thread
+    detail::keep_for_ever(std::move(candidate_));  // the child lacks its thread
     return;
   }
   candidate& c = *candidate_;
