@@ -102,7 +102,7 @@ void load_into(map_state& to, const map_state& from) {
   state_encoder encoder(from.capture());
   state_loader loader;
   for (std::string block; encoder.next(block);)
-    if (loader.feed(block)) std::abort();
+    if (loader.append(block)) std::abort();
   auto loaded = loader.finish();
   if (!loaded) std::abort();
   to.adopt(std::move(*loaded));

@@ -52,11 +52,11 @@ void network::break_connection(node_id from, node_id to) {
   ++links_[from.value()][to.value()].connection;
   last_arrival_[from.value()][to.value()] = 0;
   counts_.add(counted::broken_connections);
-  tell_unreachable(from, to);
+  notify_unreachable(from, to);
 }
 
 // A transport notices sooner or later, or not at all before the next connection stands.
-void network::tell_unreachable(node_id from, node_id to) {
+void network::notify_unreachable(node_id from, node_id to) {
   dice& own = link(from, to);
   if (own.chance(200)) return;
   time_.schedule(own.skewed(0, plan_.election_timeout()),

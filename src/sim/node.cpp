@@ -221,7 +221,7 @@ void node::leave() {
   leaves_at_ = now() + settings_.election_ticks;
   group_->end_live_sessions();
   if (group_->ending_live_sessions()) after_input();
-  go_on_leaving();
+  continue_leaving();
 }
 
 void node::hand_over() {
@@ -235,7 +235,7 @@ void node::hand_over() {
 }
 
 // At each tick, as the runtime does. A hand-over that nobody takes is given up after an election timeout.
-void node::go_on_leaving() {
+void node::continue_leaving() {
   if (dead() || group_->stopped()) return;
   if (!hands_over_) {
     if (group_->ending_live_sessions() && now() < leaves_at_) return;
@@ -287,7 +287,7 @@ void node::tick() {
   was_member_ = was_member_ || (core().members().contains(id_) && !core().change_under_way());
   after_input();
   check_quiet(quiet, effects);
-  if (leaving_) go_on_leaving();
+  if (leaving_) continue_leaving();
 }
 
 void node::jump(std::uint64_t ticks) {

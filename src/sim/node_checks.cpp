@@ -20,7 +20,7 @@ void node::check_round_trip(const map_capture& state) {
   failure bad;
   save(state, [&](const std::string& block) {
     first += block;
-    if (!bad) bad = loader.feed(block);
+    if (!bad) bad = loader.append(block);
   });
   result<loaded_map> loaded = bad ? result<loaded_map>(bad) : loader.finish();
   if (!loaded)
@@ -185,7 +185,7 @@ void node::check_fetched(const fetch_job& done) {
 
 // A snapshot that was taken, and is ready only when a newer one has arrived, replaces nothing.
 void node::check_settled(const snapshot_file& file, bool good) const {
-  if (!good || !tells_of_taken_ || file.at.index >= newest_ready_) return;
+  if (!good || !reporting_taken_ || file.at.index >= newest_ready_) return;
   world_.log.fail(invariant::never_backwards,
                   "node " + std::to_string(id_.value()) + " takes its snapshot at " +
                       std::to_string(file.at.index.value()) + " for the newest, although it has one at " +

@@ -111,9 +111,9 @@ void node::finish_job() {
     snapshotting_ = false;
     if (!code && take->meta.at.index < newest_ready_) world_.counts.add(counted::overtaken_snapshots);
     if (!code) newest_ready_ = std::max(newest_ready_, take->meta.at.index);
-    tells_of_taken_ = true;
+    reporting_taken_ = true;
     group_->snapshot_taken(*take->outcome);
-    tells_of_taken_ = false;
+    reporting_taken_ = false;
   } else if (auto* read = std::get_if<read_job>(&done)) {
     // A snapshot that can't be read is given up, and then an older one may be the newest.
     if (!*read->outcome && read->what.file.at.index == newest_ready_) newest_ready_ = log_index{};

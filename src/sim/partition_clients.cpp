@@ -131,7 +131,7 @@ call host_clients::draw_call(client& c) {
                   accounts_[(from + dice_.between(1, accounts_.size() - 1)) % accounts_.size()]};
     c.accounts_read = 0;
   }
-  if (!c.transfer.empty()) return go_on_transferring(c);
+  if (!c.transfer.empty()) return continue_transfer(c);
   const std::size_t family = dice_.below(families_.size());
   const std::vector<std::string>& keys = families_[family];
   const std::string& key = keys[dice_.below(keys.size())];
@@ -188,7 +188,7 @@ call host_clients::draw_transaction(client& c, std::size_t family) {
   return commit;
 }
 
-call host_clients::go_on_transferring(client& c) {
+call host_clients::continue_transfer(client& c) {
   if (c.accounts_read < 2) return draw_read(c, route_kind::get, {c.transfer[c.accounts_read++]});
   call commit;
   commit.kind = route_kind::commit;
@@ -219,7 +219,7 @@ void host_clients::begin(client& c, machine& on, call asked) {
   const tick_count timeout = stage_.p.host.group.raft.election_ticks;
   on.input([&] {
     op.deadline = on.own_router().now() +
-                  (never_failing_ ? stage_.p.patience * timeout : dice_.skewed(1, 20 * timeout));
+                  (never_failing_ ? stage_.p.call_timeouts * timeout : dice_.skewed(1, 20 * timeout));
     on.own_router().submit(op);
   });
   if (never_failing_ || !dice_.chance(30)) return;

@@ -59,7 +59,7 @@ class host_clients {
   [[nodiscard]] call draw_single_write(client& c, const std::string& key);
   [[nodiscard]] call draw_transaction(client& c, std::size_t family);
   [[nodiscard]] call draw_read(const client& c, route_kind kind, std::vector<std::string> keys);
-  [[nodiscard]] call go_on_transferring(client& c);
+  [[nodiscard]] call continue_transfer(client& c);
   [[nodiscard]] std::string next_value(std::size_t branch, std::int64_t number = 0);
   void begin(client& c, machine& on, call asked);
   void finish(operation& op, const route_answer* answer);

@@ -24,7 +24,7 @@ machine::machine(stage& on, host_network& net, node_id id, std::vector<node_id> 
       contacts_(std::move(contacts)),
       dice_(dice(on.p.seed).fork(100 + id.value())),
       disk_(dice_.next(), fuse_),
-      pace_(1000 - on.p.drift + dice_.below(2 * on.p.drift + 1)),
+      clock_rate_(1000 - on.p.drift + dice_.below(2 * on.p.drift + 1)),
       clock_offset_(static_cast<std::int64_t>(dice_.below(on.p.skew + 1))) {}
 
 machine::~machine() {
@@ -34,7 +34,7 @@ machine::~machine() {
 // --- time
 
 tick_clock::time_point machine::steady() const {
-  return tick_clock::time_point(std::chrono::nanoseconds(stage_.now() * pace_));
+  return tick_clock::time_point(std::chrono::nanoseconds(stage_.now() * clock_rate_));
 }
 
 confman::detail::boot_time machine::boot_time() const {
@@ -153,13 +153,13 @@ void machine::stop(micros down) {
   stage_.say("host {} is told to stop", id_.value());
   process_->leaving = true;
   input([this] { own_host().hand_over(); });
-  go_on_stopping(stage_.now() + stage_.p.timeout(), down);
+  continue_stopping(stage_.now() + stage_.p.timeout(), down);
 }
 
-void machine::go_on_stopping(micros latest, micros down) {
+void machine::continue_stopping(micros latest, micros down) {
   later(plan::tick, [this, latest, down] {
     if (!own_host().stopped() && (!own_host().handing_over() || stage_.now() >= latest)) own_router().stop();
-    if (!own_host().stopped() || !process_->disk_jobs.empty()) return go_on_stopping(latest, down);
+    if (!own_host().stopped() || !process_->disk_jobs.empty()) return continue_stopping(latest, down);
     if (host_write notes = own_host().commit_notes(); !notes.empty())
       (void)process_->storage->run(disk_job(std::move(notes)));
     (void)process_->storage->maintain();
@@ -234,7 +234,7 @@ void machine::pump() {
   if (!process_->ticks.plan(own_router().quiet_ticks())) return;
   const tick_clock::time_point wake = process_->ticks.wake();
   const auto left = static_cast<std::uint64_t>(std::max<std::int64_t>((wake - steady()).count(), 0));
-  later(left / pace_ + 1, [this, alarm = ++process_->alarms] {
+  later(left / clock_rate_ + 1, [this, alarm = ++process_->alarms] {
     if (alarm == process_->alarms) process_->ticks.woke();
   });
 }
@@ -437,7 +437,7 @@ host_picture machine::portray() {
       return ++part.reserved_keys != 0;
     });
     part.serves = replica.group == meta_group || here.serves(partition_of(replica.group));
-    part.rests = here.quiesced(replica.group);
+    part.quiesced = here.quiesced(replica.group);
   }
   for (const replica_id replica : process_->storage->replicas()) seen.stored.insert(replica);
   const result<std::vector<std::string>> names = disk_.list_directory(hosts_directory);

@@ -121,7 +121,7 @@ class machine final : private host_owner {
   void check_readiness();
   void end_if_dead();
   void resume();
-  void go_on_stopping(micros latest, micros down);
+  void continue_stopping(micros latest, micros down);
   void on_disk(micros delay, std::function<void()> work);
   void next_disk_job();
   void finish_disk_job(disk_answer&& answer);
@@ -136,7 +136,7 @@ class machine final : private host_owner {
   effect_fuse fuse_;
   disk disk_;
   const std::atomic<bool> never_cancelled_{false};
-  const std::uint64_t pace_;  // of its steady clock, in thousandths
+  const std::uint64_t clock_rate_;  // of its steady clock, in thousandths
   std::int64_t clock_offset_;
   std::uint64_t life_ = 0;  // what was planned in another one is void
   std::uint64_t errors_before_ = 0;

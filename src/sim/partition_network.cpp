@@ -62,7 +62,7 @@ void host_network::post(link way, const shared_bytes& bytes, micros delay) {
 
 void host_network::break_link(node_id host, node_id peer) {
   if (dice_.chance(300)) return;
-  stage_.after(dice_.skewed(0, stage_.p.timeout()), [this, host, peer] { tell_unreachable(host, peer); });
+  stage_.after(dice_.skewed(0, stage_.p.timeout()), [this, host, peer] { notify_unreachable(host, peer); });
 }
 
 void host_network::cut(const std::vector<link>& links, micros length) {

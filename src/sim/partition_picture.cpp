@@ -110,7 +110,7 @@ std::optional<invariant_violation> unsettled(const picture& cluster) {
     for (const auto& [id, here] : cluster.hosts) check_leftovers(cluster, id, here);
     for (const auto& [id, here] : cluster.hosts)
       for (const auto& [group, replica] : here.replicas)
-        demand(replica.rests, promise::rest, id, group, "it is awake");
+        demand(replica.quiesced, promise::rest, id, group, "it is awake");
   } catch (const invariant_violation& broken) {
     return broken;
   }

@@ -80,7 +80,7 @@ class host_network {
 
   // False: nobody runs there.
   std::function<bool(message&&)> deliver;
-  std::function<void(node_id host, node_id peer)> tell_unreachable;
+  std::function<void(node_id host, node_id peer)> notify_unreachable;
 
   void send(const message& m);
   // The connection from `host` to `peer` has ended, which a transport mostly notices.

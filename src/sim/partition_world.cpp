@@ -24,7 +24,7 @@ class host_world {
       to.receive(std::move(m));
       return to.runs();
     };
-    net_.tell_unreachable = [this](node_id id, node_id peer) {
+    net_.notify_unreachable = [this](node_id id, node_id peer) {
       machine& told = hosts_.at(id.value() - 1);
       if (id != peer) told.input([&told, peer] { told.own_host().unreachable(peer); });
     };

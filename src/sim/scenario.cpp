@@ -11,9 +11,9 @@ namespace detail {
 
 inline void draw_cluster(scenario& s, dice& d) {
   s.nodes = d.chance(60) ? 1 : d.chance(400) ? 5 : 3;
-  const auto pace = d.below(4);
-  s.heartbeat_ticks = pace == 0 ? 1 : pace == 1 ? 2 : 3;
-  s.election_ticks = static_cast<std::uint32_t>(pace == 0 ? 6 : pace == 1 ? 10 : 15);
+  const auto timing = d.below(4);
+  s.heartbeat_ticks = timing == 0 ? 1 : timing == 1 ? 2 : 3;
+  s.election_ticks = static_cast<std::uint32_t>(timing == 0 ? 6 : timing == 1 ? 10 : 15);
   // Election timeouts of 60 ms to 750 ms, and up to twice that: those of a rack and those of a wide network.
   s.tick = d.pick<micros>(10'000, 20'000, 50'000);
   s.drift = d.pick<unsigned>(0, 10, 50, 200);

@@ -26,7 +26,7 @@ inline const char* why_it_ended(int signal) {
 
 // Calls `tell` with verdict::broken and verdict::what.
 template <class Tell>
-void run_and_tell(world& what, const settings& how, Tell&& tell) {
+void run_and_report(world& what, const settings& how, Tell&& tell) {
   sim::detail::limit_processor_time(how.run_seconds);
   try {
     how.run(what);
@@ -55,7 +55,7 @@ verdict trial(const std::function<std::unique_ptr<world>()>& make, const setting
   const auto caught = sim::detail::catch_signals(give_up, true);
   const std::unique_ptr<world> running = make();
   verdict end;
-  run_and_tell(*running, how, [&](int broken, const char* what) {
+  run_and_report(*running, how, [&](int broken, const char* what) {
     end = {broken, what, running->decisions(), running->counts()};
   });
   return end;
@@ -96,7 +96,7 @@ inline void run_here(world& what, const settings& how) {
     dup2(nowhere, STDOUT_FILENO);
     dup2(nowhere, STDERR_FILENO);
   }
-  run_and_tell(what, how, tell);
+  run_and_report(what, how, tell);
 }
 
 [[noreturn]] inline void give_up(const char* call) {

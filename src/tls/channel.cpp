@@ -52,7 +52,7 @@ const BIO_METHOD* memory_method() {
 }
 
 // What the other end means by an alert (RFC 8446, 6.2), or OpenSSL by a reason of its own.
-failure meaning_of(int reason, const std::string& in_words, const tls_identity& self) {
+failure meaning_of(int reason, const std::string& error_text, const tls_identity& self) {
   const std::string refuses = "the peer refuses the certificate of " + to_string(self);
   switch (reason) {
     case SSL_R_TLSV1_ALERT_UNKNOWN_CA:
@@ -80,7 +80,7 @@ failure meaning_of(int reason, const std::string& in_words, const tls_identity& 
     default:
       return {
           errc::bad_frame,
-          "TLS has failed (" + in_words +
+          "TLS has failed (" + error_text +
               "): is the peer a confman member or client, and does a proxy or firewall alter the traffic?"};
   }
 }
@@ -207,8 +207,8 @@ class channel final : public secure_channel {
   void fail() {
     const unsigned long first = ERR_peek_error();
     const int reason = ERR_GET_LIB(first) == ERR_LIB_SSL ? ERR_GET_REASON(first) : 0;
-    const std::string in_words = take_error();
-    if (!broken_) broken_ = meaning_of(reason, in_words, current_->get()->own.who);
+    const std::string error_text = take_error();
+    if (!broken_) broken_ = meaning_of(reason, error_text, current_->get()->own.who);
   }
 
   // A connection lasts for months. It ends at its first use after the peer could not open it any more.

@@ -107,8 +107,8 @@ TEST_CASE("the state of the later format goes through a snapshot, which an older
   std::string block;
   REQUIRE(encoder.next(block));
   state_loader old(today), same;
-  CHECK(old.feed(block).code == errc::format_unsupported);
-  CHECK_FALSE(same.feed(block));
+  CHECK(old.append(block).code == errc::format_unsupported);
+  CHECK_FALSE(same.append(block));
   auto loaded = same.finish();
   REQUIRE(loaded);
   map_state other;

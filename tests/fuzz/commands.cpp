@@ -156,7 +156,7 @@ void through_a_snapshot(std::unique_ptr<map_state>& map) {
   map->publish();
   const std::vector<std::string> blocks = saved(*map);
   state_loader loader;
-  for (const std::string& block : blocks) fuzz::expect(!loader.feed(block), "a saved block is taken");
+  for (const std::string& block : blocks) fuzz::expect(!loader.append(block), "a saved block is taken");
   auto loaded = loader.finish();
   fuzz::expect(static_cast<bool>(loaded), "a saved state is loaded");
   auto other = std::make_unique<map_state>(history_limits{16, 4096});

@@ -150,7 +150,7 @@ class world {
     publish();
     state_loader loader;
     state_encoder encoder(map_->capture());
-    for (std::string block; encoder.next(block);) fuzz::expect(!loader.feed(block), "a block is taken");
+    for (std::string block; encoder.next(block);) fuzz::expect(!loader.append(block), "a block is taken");
     auto loaded = loader.finish();
     fuzz::expect(static_cast<bool>(loaded), "a snapshot is loaded");
     take();

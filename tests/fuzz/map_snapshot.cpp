@@ -233,7 +233,7 @@ std::unique_ptr<map_state> loaded(const std::vector<std::string>& blocks) {
                  "a stream is refused for what it is");
   };
   for (const std::string& block : blocks)
-    if (const failure f = loader.feed(block)) return known(f), nullptr;
+    if (const failure f = loader.append(block)) return known(f), nullptr;
   auto state = loader.finish();
   if (!state) return known(state.error()), nullptr;
   auto map = std::make_unique<map_state>(history_limits{16, 4096});

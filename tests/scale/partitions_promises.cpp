@@ -262,7 +262,7 @@ TEST_CASE("a partitioned cluster isn't settled while anything is left to do") {
   CHECK(after([](h, r replica) { replica.reserved_keys = 1; }) == "no_leftovers");
   CHECK(after([](h here, r) { here.stored.insert({group_of(0), 1}); }) == "no_leftovers");
   CHECK(after([](h here, r) { here.log_bytes = 1001; }) == "no_leftovers");
-  CHECK(after([](h, r replica) { replica.rests = false; }) == "rest");
+  CHECK(after([](h, r replica) { replica.quiesced = false; }) == "rest");
 }
 
 }  // namespace

@@ -168,9 +168,9 @@ TEST_CASE("a partitioned world notices groups that never rest") {
 }
 
 TEST_CASE("a partitioned world notices calls that fail without a reason") {
-  const std::string early = first_fault([](parts::plan& plan) { plan.patience = 0; });
+  const std::string early = first_fault([](parts::plan& plan) { plan.call_timeouts = 0; });
   CHECK_MESSAGE(early.find(": undisturbed: ") != std::string::npos, early);
-  const std::string late = first_fault([](parts::plan& plan) { plan.patience = plan.rounds = 0; });
+  const std::string late = first_fault([](parts::plan& plan) { plan.call_timeouts = plan.rounds = 0; });
   CHECK_MESSAGE(late.find(": served: ") != std::string::npos, late);
 }
 

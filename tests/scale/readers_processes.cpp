@@ -46,7 +46,7 @@ void member::install_snapshot() {
   if (cut_off || map->revision() == home.cluster.revision()) return;
   state_encoder encoder(home.cluster.replica().capture());
   state_loader loader;
-  for (std::string block; encoder.next(block);) (void)loader.feed(block);
+  for (std::string block; encoder.next(block);) (void)loader.append(block);
   map->adopt(*loader.finish());
   ++home.met["member installs a snapshot"];
   feed->on_change(clock());

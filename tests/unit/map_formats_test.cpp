@@ -98,11 +98,11 @@ TEST_CASE("a map that reads a later format follows it, and its snapshot says so"
   std::string block;
   REQUIRE(encoder.next(block));
   state_loader old;
-  const failure refused = old.feed(block);
+  const failure refused = old.append(block);
   CHECK(refused.code == errc::format_unsupported);
   CHECK(refused.what.find("start a newer confman on this member") != std::string::npos);
   state_loader loader(later);
-  CHECK_FALSE(loader.feed(block));
+  CHECK_FALSE(loader.append(block));
   auto loaded = loader.finish();
   REQUIRE(loaded);
   map_state other({}, max_sessions, later);

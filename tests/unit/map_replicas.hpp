@@ -29,7 +29,7 @@ inline blocks save(const map_state& map) {
 inline result<loaded_map> load(const blocks& all) {
   state_loader loader;
   for (const std::string& block : all)
-    if (failure failed = loader.feed(block)) return failed;
+    if (failure failed = loader.append(block)) return failed;
   return loader.finish();
 }
 

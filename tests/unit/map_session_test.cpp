@@ -132,7 +132,7 @@ TEST_CASE("one session too many closes the one that was used longest ago") {
   apply(map, session_command(command_kind::session_close, first));
   map.publish();
   state_loader loader;
-  for (std::string block; encoder.next(block);) REQUIRE_FALSE(loader.feed(block));
+  for (std::string block; encoder.next(block);) REQUIRE_FALSE(loader.append(block));
   auto loaded = loader.finish();
   REQUIRE(loaded);
   map_state other;

@@ -29,7 +29,7 @@ result<backup_contents> read_backup(const std::string& path,
     const result<bool> more = reader->next_block(block);
     if (!more) return more.error();
     if (!*more) break;
-    if (failure bad = loader.feed(block)) return bad;
+    if (failure bad = loader.append(block)) return bad;
   }
   const result<loaded_map> state = loader.finish();
   if (!state) return state.error();

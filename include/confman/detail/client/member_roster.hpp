@@ -62,15 +62,15 @@ class member_roster {
   CONFMAN_DECL void heard(known_member& m, bool fit, client_time now);
   // True: it had failed before.
   CONFMAN_DECL bool served(known_member& m);
-  // An error of which needs_a_person() is true opens the breaker at once.
+  // An error of which needs_operator() is true opens the breaker at once.
   CONFMAN_DECL void failed(known_member& m, failure why, client_time now);
   // Its connection stays for the sake of locks.
   void fell_silent(known_member& m) noexcept { m.state = known_member::link::silent; }
   CONFMAN_DECL void disconnected(known_member& m);
   // The address of a member, by hearsay: it stays until learn() knows better.
   CONFMAN_DECL void hear_of(const std::string& address);
-  // The members as `teller` has them.
-  CONFMAN_DECL void learn(const configuration& members, const known_member& teller, client_time now);
+  // The members as `sender` has them.
+  CONFMAN_DECL void learn(const configuration& members, const known_member& sender, client_time now);
   // Whether a welcome is of the cluster that the client has met before. Two clusters may have the same name
   // and ids, but they never share a data directory.
   enum class identity : std::uint8_t {

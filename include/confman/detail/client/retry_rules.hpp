@@ -30,7 +30,7 @@ enum class next_step : std::uint8_t {
 };
 
 // Errors of a client's certificate or options, or of what is at an address.
-[[nodiscard]] inline bool needs_a_person(std::error_code code) noexcept {
+[[nodiscard]] inline bool needs_operator(std::error_code code) noexcept {
   return code == errc::bad_certificate || code == errc::tls_mismatch || code == errc::wrong_cluster ||
          code == errc::not_allowed || code == errc::protocol_mismatch || code == errc::bad_frame;
 }

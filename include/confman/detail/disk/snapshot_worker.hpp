@@ -210,7 +210,7 @@ class snapshot_worker {
       const result<bool> more = from.next_block(block);
       if (!more) return more.error();
       if (!*more) break;
-      if (failure f = loader.feed(block)) return failure(f.code, from.path() + ": " + f.what);
+      if (failure f = loader.append(block)) return failure(f.code, from.path() + ": " + f.what);
     }
     result<loaded_map> map = loader.finish();
     if (!map) return failure(map.error().code, from.path() + ": " + map.error().what);

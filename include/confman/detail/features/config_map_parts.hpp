@@ -21,7 +21,7 @@
 #include "confman/transaction.hpp"
 
 namespace confman::detail::service {
-class lock_order;
+class lock_request;
 }  // namespace confman::detail::service
 
 namespace confman::detail {
@@ -105,6 +105,6 @@ class blocking_read;
 
 // Acquires a lock on behalf of a client. Throws std::system_error if the lock thread cannot be created.
 CONFMAN_DECL void lock_for_client(const std::shared_ptr<lock_manager>& manager,
-                                  const std::shared_ptr<service::lock_order>& order);
+                                  const std::shared_ptr<service::lock_request>& request);
 
 }  // namespace confman::detail

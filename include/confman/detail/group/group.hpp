@@ -77,7 +77,7 @@ class group {
   [[nodiscard]] CONFMAN_DECL bool idle() const;
   // So many ticks passed while an idle group was left alone, since its owner has watched the other members
   // for it. They count for no election and no heartbeat.
-  void rested(tick_count passed) noexcept { clock_.tick(now_ += passed); }
+  void skip_ticks(tick_count passed) noexcept { clock_.tick(now_ += passed); }
 
   // A message from a peer. The error says why it was not accepted.
   CONFMAN_DECL std::error_code receive(message&& m);
@@ -172,7 +172,7 @@ class group {
   void pump_once();
 
   void apply(log_index first, log_index last);
-  void tell_stamp();
+  void notify_stamp();
 
   void wait_until_applied(log_index index, read_operation& operation);
 

@@ -32,7 +32,8 @@ class moved_members {
   // Returns a message that tells the leader at which address this follower reached it, if the log has
   // another. A leader cannot observe its own address, and its options may be older than an operator's change
   // in the log. Call this after each message from the leader.
-  [[nodiscard]] CONFMAN_DECL std::optional<join_response> tell_leader(const raft_core& core, tick_count now);
+  [[nodiscard]] CONFMAN_DECL std::optional<join_response> address_report(const raft_core& core,
+                                                                         tick_count now);
   // Handles that message on the leader. It may predate this process, so it counts only if the leader's own
   // options name the same address.
   CONFMAN_DECL void told(const raft_core& core, const join_response& news);
@@ -65,10 +66,10 @@ class moved_members {
 
   // Drops the corrections that would give two members one address, and returns whether it dropped any. If so,
   // call it again, because another member may want an address that those members now keep.
-  static bool drop_doubles(const configuration& members, std::map<node_id, std::string>& wishes);
+  static bool drop_doubles(const configuration& members, std::map<node_id, std::string>& new_addresses);
 
   std::string own_;  // this member's address in its own options
-  tick_count next_tell_ = 0;
+  tick_count next_report_ = 0;
   std::map<node_id, sighting> heard_;
   std::map<node_id, std::string> addresses_;  // as of the last committed configuration, at `followed_`
   log_index followed_;

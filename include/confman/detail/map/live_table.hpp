@@ -20,7 +20,7 @@ namespace confman::detail {
 struct live_session_row {
   std::uint64_t id = 0;  // index of the entry that opened it
   node_id member;
-  incarnation_id directory;  // of the process: one directory has one process at a time
+  incarnation_id incarnation;  // of the process: one directory has one process at a time
   std::uint64_t time_to_live_ms = 0;
   bool revoked = false;  // its owner is told nothing good any more, so that it runs out
 

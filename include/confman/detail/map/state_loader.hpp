@@ -88,8 +88,8 @@ class loaded_map {
   std::unique_ptr<detail::loaded_state> state_;
 };
 
-// Builds a state beside the running map. Any bytes may be fed: they give snapshot_damaged (format_unsupported
-// for a stream of another format), and never more memory than the bytes fed, one value of at most
+// Builds a state beside the running map. It accepts any bytes: they give snapshot_damaged (format_unsupported
+// for a stream of another format), and never more memory than the bytes appended, one value of at most
 // max_large_value_bytes and the uploads' max_upload_bytes (untouched, where the stream doesn't fill it).
 // Thread safety: one thread at a time, any thread.
 class state_loader {
@@ -102,7 +102,7 @@ class state_loader {
 
   // The next block, exactly as state_encoder::next() gave it. The first error sticks. Throws
   // std::bad_alloc.
-  CONFMAN_DECL failure feed(std::string_view block);
+  CONFMAN_DECL failure append(std::string_view block);
   // After the last block, once. Checks that nothing is missing and that the hash is the one captured.
   [[nodiscard]] CONFMAN_DECL result<loaded_map> finish();
 

@@ -113,7 +113,7 @@ class maintenance_timer {
 //   raft()              returns the optional `group` or `host`, which receives messages and disk failures.
 //   machine()           returns the optional `group` or `router`, which receives ticks and requests.
 //   set_time(now)       receives the time of the next input.
-//   tidy_up()           frees memory after a tick.
+//   reclaim_memory()    frees memory after a tick.
 //   needs_every_tick()  returns true if the owner itself has work for the next tick.
 //   work()              pumps the machine, and returns true if more work remains.
 //   publish()           updates the status and the readiness after that work.
@@ -231,7 +231,7 @@ class raft_runtime {
     const tick_count passed = clock_->passed(now);
     if (passed == 0) return;
     owner_.machine()->tick(passed);
-    owner_.tidy_up();
+    owner_.reclaim_memory();
     peers_.tick(passed, [this](node_id peer) {
       if (!owner_.is_member(peer)) detail::remove_peer(*transport_, peer);
     });

@@ -61,7 +61,7 @@ class shared_log {
       for (const replica_write& step : steps)
         if (failure f = index_.add(step)) return f;
       const write_batch blocks = index_.take();
-      owed_ += pace * (index_.end() - before);
+      owed_ += copy_ratio * (index_.end() - before);
       return log_.append(blocks);
     });
   }
@@ -163,7 +163,7 @@ class shared_log {
   static constexpr std::uint64_t seek_bytes = 64 << 10;  // the least that the log beneath reads
   // For each byte that the groups write, so many are searched for what has to be copied: the copying has to
   // catch up with a busy group.
-  static constexpr std::uint64_t pace = 8;
+  static constexpr std::uint64_t copy_ratio = 8;
 
   shared_log(log<FileSystem>&& inner, const std::string& directory, const log_place& before,
              std::uint64_t segment_bytes)

@@ -126,12 +126,12 @@ class watch_merger {
   // Returns the hosts that have the partition, this one first.
   [[nodiscard]] CONFMAN_DECL std::vector<node_id> hosts_of(partition_id partition) const;
   // A local stream is preferred, because it needs no messages. `after` is 0 in the middle of a diff.
-  [[nodiscard]] CONFMAN_DECL bool can_go_on_here(partition_id partition, std::uint64_t after) const;
+  [[nodiscard]] CONFMAN_DECL bool can_resume_here(partition_id partition, std::uint64_t after) const;
   // Asks for the stream's next batch, or opens the stream at the next host.
   CONFMAN_DECL void ask(stream_name name, const watched& w, partition_stream& s, time now);
-  // take_answer(), go_on() and end() may end the watch.
+  // take_answer(), resume() and end() may end the watch.
   CONFMAN_DECL void take_answer(stream_name name, watch_answer&& answer, time now);
-  CONFMAN_DECL void go_on(stream_name name, time now);
+  CONFMAN_DECL void resume(stream_name name, time now);
   CONFMAN_DECL void end(std::uint64_t id, failure why);
   // Returns false if get(key) would miss a change of this page: see replica_table::try_show().
   [[nodiscard]] CONFMAN_DECL bool try_show(partition_id partition, partition_stream& s,

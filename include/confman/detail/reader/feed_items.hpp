@@ -58,7 +58,7 @@ class page_reader {
 
  private:
   CONFMAN_DECL bool read_item(bounded_reader& in, std::size_t& budget, std::vector<change>& into);
-  CONFMAN_DECL void go_on(bounded_reader& in, std::vector<change>& into);
+  CONFMAN_DECL void continue_value(bounded_reader& in, std::vector<change>& into);
 
   detail::record_cache records_;  // only makes records, in the sizes that a map expects
   map_entry note_;                // the last one: the changes of a transaction share theirs

@@ -78,7 +78,7 @@ class feed_source {
   // The map has changed.
   CONFMAN_DECL void on_change(instant now);
   // All readers should hear of the standing now.
-  CONFMAN_DECL void tell_all(instant now);
+  CONFMAN_DECL void notify_all_readers(instant now);
   CONFMAN_DECL void on_time(instant now);
   // When to call on_time(); instant::max(): never.
   [[nodiscard]] instant next_time() const noexcept { return due_; }

@@ -67,10 +67,10 @@ class task : public std::enable_shared_from_this<task> {
   virtual ~task() = default;
 
   const std::uint64_t id;
-  bool queued = false;  // The connection sets this while a call of go_on() is scheduled.
+  bool queued = false;  // The connection sets this while a call of resume() is scheduled.
 
   // Continues the task after connection::schedule(), once the connection has room for an answer.
-  virtual void go_on() {}
+  virtual void resume() {}
   // Checks the task's deadlines. The connection calls this periodically.
   virtual void look(clock::time_point now) = 0;
   // The connection calls this if it ends before the client has cancelled the task.
@@ -163,7 +163,7 @@ class connection : public std::enable_shared_from_this<connection> {
   CONFMAN_DECL void write();
   CONFMAN_DECL void wrote(std::size_t bytes) noexcept;
   [[nodiscard]] CONFMAN_DECL failure overdue(clock::time_point now) const;
-  CONFMAN_DECL void tell_log(const failure& why);
+  CONFMAN_DECL void report_failure(const failure& why);
   CONFMAN_DECL void drop_tasks() noexcept;
   CONFMAN_DECL void close() noexcept;
   [[nodiscard]] bool serves() const noexcept { return state_ == state::greeting || state_ == state::open; }

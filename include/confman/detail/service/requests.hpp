@@ -76,7 +76,7 @@ struct request_context {
 }
 
 // Tells the log what an administrator asks for: "take a snapshot". Unlike refusals, none is left out.
-CONFMAN_DECL void tell_of_administration(const connection& client, const std::string& what);
+CONFMAN_DECL void report_administration(const connection& client, const std::string& what);
 
 // impl/writes.ipp
 CONFMAN_DECL void handle(const request_context& o, protocol::write&& r);

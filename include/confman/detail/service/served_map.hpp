@@ -39,9 +39,9 @@ class client_lock {
   [[nodiscard]] virtual std::chrono::nanoseconds left() const noexcept = 0;
 };
 
-// A client's wish for a lock. Thread safety: the fields are set before it is handed over; the functions may
+// A client's lock request. Thread safety: the fields are set before it is handed over; the functions may
 // be called from any thread.
-class lock_order {
+class lock_request {
  public:
   std::string key;
   std::chrono::milliseconds time_to_live{};  // these three as in lock_options
@@ -104,7 +104,7 @@ class served_map : public served_source {
   virtual void commit(const transaction& t, const once& token, commit_done done) = 0;
   virtual void session(command_kind kind, std::uint64_t id, std::chrono::milliseconds time_to_live,
                        write_done done) = 0;
-  virtual void lock(std::shared_ptr<lock_order> order) = 0;
+  virtual void lock(std::shared_ptr<lock_request> request) = 0;
 
   virtual void change_members(std::vector<member_change> changes, bool by_force, cluster_done done) = 0;
   virtual void transfer_leadership(node_id to, cluster_done done) = 0;

@@ -201,7 +201,7 @@ class server {
   // Takes ownership of the descriptor.
   CONFMAN_DECL void accept(native_socket descriptor, connection_limiter::ticket ticket);
   // Returns how long the thread must pause to stay within its CPU share. Call it between handlers.
-  [[nodiscard]] CONFMAN_DECL std::chrono::nanoseconds rest();
+  [[nodiscard]] CONFMAN_DECL std::chrono::nanoseconds throttle();
   // Stops the server from starting further operations that wait for the map.
   void end() noexcept { ended_ = true; }
   // Closes all connections, so that the executor runs out of work. The map must have answered everything.

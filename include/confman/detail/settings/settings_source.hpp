@@ -83,7 +83,7 @@ class settings_binding {
 
   [[nodiscard]] CONFMAN_DECL static settings_registry& registry_of(const settings& which) noexcept;
   // A setting of settings::of_process() that follows nothing, as a sentence for people; "" if there is none.
-  [[nodiscard]] CONFMAN_DECL static std::string left_alone();
+  [[nodiscard]] CONFMAN_DECL static std::string unattached_warning();
 
  private:
   std::shared_ptr<settings_registry> registry_;

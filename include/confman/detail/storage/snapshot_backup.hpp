@@ -31,16 +31,16 @@ namespace confman::detail {
 }
 
 // Copies the file piece by piece into a new one and syncs that.
-template <file_system FileSystem, class GoOn>
+template <file_system FileSystem, class CheckCancelled>
 [[nodiscard]] failure copy_snapshot(FileSystem& fs, snapshot_reader<FileSystem>& from, const std::string& to,
-                                    std::uint64_t sync_bytes, GoOn& go_on) {
+                                    std::uint64_t sync_bytes, CheckCancelled& check_cancelled) {
   result<typename FileSystem::file> f = fs.open_file(to, open_mode::create);
   if (!f) return f.error();
   if (failure e = fs.resize(*f, 0)) return e;
   std::string piece(confman::detail::snapshot_format::max_block_bytes, '\0');
   std::uint64_t unsynced = 0;
   for (std::uint64_t at = 0; at < from.size();) {
-    if (failure e = go_on()) return e;
+    if (failure e = check_cancelled()) return e;
     const result<std::size_t> got = from.read_raw(at, {piece.data(), piece.size()});
     if (!got) return got.error();
     if (*got == 0) return confman::detail::snapshot_format::damage(from.path(), at, "the file is truncated");
@@ -56,15 +56,15 @@ template <file_system FileSystem, class GoOn>
 
 // Copies the snapshot at `at`, verified, to `path`: aside, synced, renamed. The file is all that
 // import_snapshot() needs. One thread, the store's. Errors: bad_option (there is a file already),
-// snapshot_damaged, storage_failed, and what go_on() returns, which is asked before each block; then there is
-// no file at `path`.
-template <file_system FileSystem, class GoOn>
+// snapshot_damaged, storage_failed, and what check_cancelled() returns, which is asked before each block;
+// then there is no file at `path`.
+template <file_system FileSystem, class CheckCancelled>
 [[nodiscard]] failure export_snapshot(snapshot_store<FileSystem>& store, version at, const std::string& path,
-                                      GoOn&& go_on) {
+                                      CheckCancelled&& check_cancelled) {
   FileSystem& fs = store.system();
   result<snapshot_reader<FileSystem>> from = store.read(at);
   if (!from) return from.error();
-  if (failure f = from->verify(go_on)) return f;
+  if (failure f = from->verify(check_cancelled)) return f;
   const auto [directory, name] = detail::split_path(path);
   const result<std::vector<std::string>> names = fs.list_directory(directory);
   if (!names) return names.error();
@@ -73,7 +73,7 @@ template <file_system FileSystem, class GoOn>
                                   " exists already; specify another path, or remove the existing file"};
   // Of this call alone: several members may write to one shared folder.
   const std::string aside = path + '.' + std::to_string(std::random_device{}()) + ".new";
-  failure f = detail::copy_snapshot(fs, *from, aside, store.options().sync_bytes, go_on);
+  failure f = detail::copy_snapshot(fs, *from, aside, store.options().sync_bytes, check_cancelled);
   std::string left = aside;
   if (!f) {
     if constexpr (requires { fs.rename_new(aside, path); })

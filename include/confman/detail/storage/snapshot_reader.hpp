@@ -165,17 +165,17 @@ class snapshot_reader {
     return {};
   }
 
-  // Reads everything, then rewinds. Errors: as next_block(), and what go_on() returns, which is asked before
-  // each block.
+  // Reads everything, then rewinds. Errors: as next_block(), and what check_cancelled() returns, which is
+  // asked before each block.
   [[nodiscard]] failure verify() {
     return verify([] { return failure(); });
   }
-  template <class GoOn>
-  [[nodiscard]] failure verify(GoOn&& go_on) {
+  template <class CheckCancelled>
+  [[nodiscard]] failure verify(CheckCancelled&& check_cancelled) {
     if (failure f = rewind()) return f;
     std::string block;
     for (;;) {
-      if (failure f = go_on()) return f;
+      if (failure f = check_cancelled()) return f;
       const result<bool> more = next_block(block);
       if (!more) return more.error();
       if (!*more) return rewind();

@@ -83,9 +83,10 @@ class snapshot_receiver {
   snapshot_receiver(snapshot_store<FileSystem>& store, const snapshot_format::partial_key& key)
       : store_(&store), key_(key), path_(store.path_of(snapshot_format::partial_name(key))) {}
 
-  template <class GoOn>
+  template <class CheckCancelled>
   [[nodiscard]] static result<snapshot_receiver> begin(snapshot_store<FileSystem>& store,
-                                                       const snapshot_format::partial_key& key, GoOn& go_on) {
+                                                       const snapshot_format::partial_key& key,
+                                                       CheckCancelled& check_cancelled) {
     if (key.bytes > store.options_.max_receive_bytes)
       return failure(errc::value_too_large,
                      "a snapshot of " + std::to_string(key.bytes) +
@@ -99,7 +100,7 @@ class snapshot_receiver {
     result<file> f = store.fs_->open_file(made.path_, open_mode::create);
     if (!f) return f.error();
     made.file_ = std::move(*f);
-    if (failure bad = made.resume(go_on))
+    if (failure bad = made.resume(check_cancelled))
       return bad.code == make_error_code(errc::stopped) ? bad : made.fail(bad);
     return result<snapshot_receiver>(std::move(made));
   }
@@ -114,8 +115,8 @@ class snapshot_receiver {
   }
 
   // Finds how much of the part is sound and cuts the rest.
-  template <class GoOn>
-  [[nodiscard]] failure resume(GoOn& go_on) {
+  template <class CheckCancelled>
+  [[nodiscard]] failure resume(CheckCancelled& check_cancelled) {
     const result<std::uint64_t> size = store_->fs_->size(*file_);
     if (!size) return size.error();
     if (*size == 0) return {};
@@ -129,7 +130,7 @@ class snapshot_receiver {
       std::string stored;
       result<bool> more = true;
       while (more && *more) {
-        if (failure f = go_on()) return f;
+        if (failure f = check_cancelled()) return f;
         more = blocks.next(block, stored);
       }
       if (!more && more.error().code != make_error_code(errc::snapshot_damaged)) return more.error();

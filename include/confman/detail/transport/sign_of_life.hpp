@@ -75,14 +75,14 @@ struct send_counts {
 #if defined(_WIN32)
 // From Windows 10 1703 on. <mstcpip.h> has these names only for programs that need that version.
 [[nodiscard]] inline send_counts counts_of(tcp_socket& socket) {
-  constexpr DWORD tell_counts = 0xd8000027;  // SIO_TCP_INFO
+  constexpr DWORD tcp_info_code = 0xd8000027;  // SIO_TCP_INFO
   // TCP_INFO_v0, as words of 32 bits.
   constexpr std::size_t bytes_in_flight = 7;
   constexpr std::size_t timeout_episodes = 20;
   alignas(8) std::array<std::uint32_t, 22> words{};
   DWORD layout = 0;
   DWORD size = 0;
-  if (::WSAIoctl(socket.native_handle(), tell_counts, &layout, sizeof layout, words.data(), sizeof words,
+  if (::WSAIoctl(socket.native_handle(), tcp_info_code, &layout, sizeof layout, words.data(), sizeof words,
                  &size, nullptr, nullptr) != 0)
     return {};
   return {words[bytes_in_flight], words[timeout_episodes]};

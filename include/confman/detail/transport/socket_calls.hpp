@@ -36,7 +36,7 @@ CONFMAN_DECL void close_descriptor(native_socket descriptor) noexcept;
 [[nodiscard]] CONFMAN_DECL std::optional<std::uint64_t> descriptor_limit() noexcept;
 // Sends what the kernel takes at once, and reads as much into `bytes`: closing with unread bytes would reset
 // the connection. The socket must not block.
-CONFMAN_DECL void send_last_words(native_socket descriptor, std::string& bytes) noexcept;
+CONFMAN_DECL void send_before_close(native_socket descriptor, std::string& bytes) noexcept;
 // Ends the connection, or the listening, also where a child that this process has forked keeps the
 // descriptor: closing alone would leave it open there. Call it before close(). macOS ends no listening so.
 CONFMAN_DECL void end_for_children(native_socket descriptor) noexcept;

@@ -101,7 +101,7 @@ class stream {
   [[nodiscard]] CONFMAN_DECL std::error_code write_now(std::vector<asio::const_buffer>& buffers);
 
   // Bytes for async_finish() to send first. Precondition: no TLS handshake has begun.
-  void set_last_words(std::string bytes) noexcept { to_send_ = std::move(bytes); }
+  void set_final_bytes(std::string bytes) noexcept { to_send_ = std::move(bytes); }
   // Ends this side's half, and drops what arrives until the other side has ended, too, or has sent 1 MiB:
   // closing with unread bytes would reset the connection, and may cost the other side the last words. Then
   // close(). Precondition: nothing is pending.
@@ -121,7 +121,7 @@ class stream {
   };
 
   CONFMAN_DECL void read_later(const read_buffers& into, read_handler done);
-  void tell_kind(std::shared_ptr<security> tls, open_handler done);
+  void detect_kind(std::shared_ptr<security> tls, open_handler done);
   void shake_hands(open_handler done);
   [[nodiscard]] failure ended_in_handshake(std::error_code error) const;
   [[nodiscard]] std::error_code receive_more(std::size_t most);

@@ -82,7 +82,7 @@ class tcp_acceptor : public std::enable_shared_from_this<tcp_acceptor> {
 
   void await_connection(gate& at);
   void accept(gate& at);
-  [[nodiscard]] bool may_go_on_accepting();
+  [[nodiscard]] bool may_continue_accepting();
   void accept_after(gate& at, clock::duration pause);
   void arrive(loose_socket socket);
   void read_first(const arrival_ptr& a);

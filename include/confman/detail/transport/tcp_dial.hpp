@@ -76,7 +76,7 @@ class tcp_dial : public std::enable_shared_from_this<tcp_dial> {
   void limit(const connection_ptr& c, std::chrono::milliseconds time);
   [[nodiscard]] std::chrono::milliseconds hello_time() const;
   void fail(const connection_ptr& c, failure why);
-  void go_on();
+  void advance();
   void wait_for_names();
   [[nodiscard]] bool has(const connection_ptr& c) const;
   [[nodiscard]] std::string name(const host_port& address) const;

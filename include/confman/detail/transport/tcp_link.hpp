@@ -126,7 +126,7 @@ class tcp_link : public std::enable_shared_from_this<tcp_link> {
   void on_up(const connection_ptr& c);
   void on_failed(std::vector<failure> why);
   void on_names_late(failure why);
-  void tell_address(const tcp_connection& c, bool list_silent);
+  void report_address(const tcp_connection& c, bool list_silent);
 
   void read(const connection_ptr& c);
   void on_read(const connection_ptr& c, std::error_code error, std::size_t size);

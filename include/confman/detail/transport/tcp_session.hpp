@@ -48,7 +48,7 @@ class tcp_session : public std::enable_shared_from_this<tcp_session> {
   void on_frame(const frame& f);
   void on_hello(const frame& f);
   [[nodiscard]] bool asks_for_cluster(const hello& theirs) const;
-  void tell_cluster(const hello& theirs);
+  void send_cluster(const hello& theirs);
   void on_message_frame(const frame& f);
   void admit(hello theirs);
   [[nodiscard]] failure taken(const hello& theirs) const;

@@ -43,7 +43,7 @@ class network {
   void lose(node_id from, node_id to, loss why, counted what);
   // A process has ended: `node` learns of it as a transport does, by a connection that breaks.
   void peer_ended(node_id node, node_id ended) {
-    if (!calm_ && connected(ended, node)) tell_unreachable(node, ended);
+    if (!calm_ && connected(ended, node)) notify_unreachable(node, ended);
   }
   // The message that a deliver event brings; taken once. Nothing: it was lost with its connection.
   // errc::bad_frame when the codec can't read what it wrote, or reads what was damaged on the way.
@@ -85,7 +85,7 @@ class network {
   void send_shortened(const message& m, dice& own);
   void draw_troubles(node_id from, node_id to);
   void break_connection(node_id from, node_id to);
-  void tell_unreachable(node_id from, node_id to);
+  void notify_unreachable(node_id from, node_id to);
   failure arrive_damaged(const carried& c);
   [[nodiscard]] micros draw_delay(node_id from, node_id to);
   [[nodiscard]] dice& link(node_id from, node_id to) noexcept {

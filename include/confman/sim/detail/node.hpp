@@ -224,7 +224,7 @@ class node final : private group_owner {
   void finish_job();
   void note_published();
   void hand_over();
-  void go_on_leaving();
+  void continue_leaving();
   void check_round_trip(const map_capture& state);
   [[nodiscard]] bool open_snapshots(recovered_log& found, std::optional<snapshot_file>& newest);
   // The start fails: by a fault of the world, or the run does. Returns false.
@@ -299,8 +299,8 @@ class node final : private group_owner {
   transfer_check transfers_;
   bool snapshotting_ = false;
   log_index snapshot_begun_;
-  log_index newest_ready_;       // the newest snapshot that the group was told of
-  bool tells_of_taken_ = false;  // ... just now, one that it had taken itself
+  log_index newest_ready_;        // the newest snapshot that the group was told of
+  bool reporting_taken_ = false;  // ... just now, one that it had taken itself
   std::deque<fetch_job> fetches_;
   std::deque<job> jobs_;
   std::uint32_t wipes_ = 0;

@@ -22,7 +22,7 @@ struct replica_picture {
   std::uint64_t behind = 0;  // entries that another replica has executed, and this one hasn't
   std::size_t reserved_keys = 0;
   bool serves = false;
-  bool rests = false;
+  bool quiesced = false;
 };
 
 // A host that runs and belongs to the cluster.

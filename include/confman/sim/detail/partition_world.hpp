@@ -58,7 +58,7 @@ struct plan {
 
   // For tests of the world itself.
   bool forgetful_disks = false;  // they only say that they sync
-  unsigned patience = 40;        // election timeouts, of a call that must not fail
+  unsigned call_timeouts = 40;   // election timeouts, of a call that must not fail
 
   // No fault, so no call may fail.
   [[nodiscard]] bool gentle() const noexcept { return troubles == 0 && loss == 0; }

@@ -83,13 +83,13 @@ class backup_file {
   }
 
   [[nodiscard]] failure publish() {
-    const auto go_on = [this] {
+    const auto check_cancelled = [this] {
       return engine_->closed() ? failure(errc::stopped, "the client was destroyed") : failure();
     };
     if (failure error = disk_.sync(file_)) return error;
     auto written = snapshot_reader<native_file_system>::open(disk_, left_);
     // A build without zstd, or an older one, can't look into it; each frame had its checksum.
-    if (failure error = written ? written->verify(go_on) : written.error();
+    if (failure error = written ? written->verify(check_cancelled) : written.error();
         error.code != errc::format_unsupported)
       if (error) return error;
     if (failure error = disk_.rename_new(left_, path_)) return error;

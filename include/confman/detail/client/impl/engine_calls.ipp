@@ -108,7 +108,7 @@ CONFMAN_DECL known_member* client_engine::any_member(client_call& call, turn_sta
   if (!look.given_up) look.given_up = roster_.given_up(look.now) ? roster_.explain() : failure();
   // An answer to a write in doubt is worth the wait.
   const bool waits = call.record.in_doubt || (look.now < call.waits_until && roster_.met_any());
-  if (*look.given_up && (!waits || needs_a_person(look.given_up->code))) {
+  if (*look.given_up && (!waits || needs_operator(look.given_up->code))) {
     fail(call, *look.given_up);
     return nullptr;
   }
@@ -142,7 +142,7 @@ CONFMAN_DECL known_member* client_engine::named_member(client_call& call, turn_s
                                      : roster_.way_to(call.target.address, call.target_since, look.now);
   if (way.none) {
     // A leader that is gone has a successor soon.
-    if (call.record.kind != call_kind::change || needs_a_person(way.none.code)) {
+    if (call.record.kind != call_kind::change || needs_operator(way.none.code)) {
       fail(call, way.none);
     } else {
       call.target = {};

@@ -176,7 +176,7 @@ CONFMAN_DECL void client_engine::blame(known_member& whom, failure why, client_t
   const bool is_news = whom.breaker.failures() == 0 && !whom.breaker.pauses(now);
   roster_.failed(whom, std::move(why), now);
   const failure told = whom.last_failure();
-  if (needs_a_person(told.code)) {
+  if (needs_operator(told.code)) {
     if (was_closed) log(severity::error, told);
   } else if (was_closed && !whom.breaker.closed()) {
     log(severity::warning,

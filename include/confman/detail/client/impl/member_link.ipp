@@ -83,7 +83,7 @@ CONFMAN_DECL void member_link::broken(failure why) {
         "the server at this address is not a confman member: use the port from options.members, not an HTTP "
         "port. Details: " +
         why.what;
-  if (needs_a_person(why.code) || why.code == errc::busy) return lose(std::move(why));
+  if (needs_operator(why.code) || why.code == errc::busy) return lose(std::move(why));
   if (heard_ || member.met) return lose({errc::unreachable, why.what});
   // Once, that may be a member that is stopping.
   const std::string mute =

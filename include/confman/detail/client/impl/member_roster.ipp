@@ -75,7 +75,7 @@ CONFMAN_DECL bool member_roster::served(known_member& m) {
 }
 
 CONFMAN_DECL void member_roster::failed(known_member& m, failure why, client_time now) {
-  if (needs_a_person(why.code))
+  if (needs_operator(why.code))
     m.breaker.trip(now, times_);
   else
     m.breaker.failed(now, times_);
@@ -93,9 +93,9 @@ CONFMAN_DECL void member_roster::hear_of(const std::string& address) {
   if (!find(address) && parse_address(address)) add(address, known_member::origin::learned);
 }
 
-CONFMAN_DECL void member_roster::learn(const configuration& members, const known_member& teller,
+CONFMAN_DECL void member_roster::learn(const configuration& members, const known_member& sender,
                                        client_time now) {
-  if (!serves_all(teller)) return;  // it may be of another cluster without a name
+  if (!serves_all(sender)) return;  // it may be of another cluster without a name
   members_ = members;
   learned_at_ = now;
   for (const node_id id : members.ids()) {
@@ -109,9 +109,9 @@ CONFMAN_DECL void member_roster::learn(const configuration& members, const known
       if (!serves_all(*known)) known->from = known_member::origin::learned;
     }
     if (known && known->state != known_member::link::connected) known->id = id;
-    if (known && knows_cluster() && !teller.leaderless_since) known->ours = true;
+    if (known && knows_cluster() && !sender.leaderless_since) known->ours = true;
   }
-  if (teller.leaderless_since) return;  // its log may be old
+  if (sender.leaderless_since) return;  // its log may be old
   for (known_member& m : all_) {
     const member* const still = members.find_member(m.id);
     if (m.from == known_member::origin::learned && (!still || still->address != m.address))
@@ -253,7 +253,7 @@ CONFMAN_DECL const known_member* member_roster::refuser() const {
   const known_member* found = nullptr;
   for (const known_member& m : all_) {
     if (!serves_all(m)) continue;
-    if (needs_a_person(m.why.code))
+    if (needs_operator(m.why.code))
       found = found ? found : &m;
     else if (met_any_ || !m.why)
       return nullptr;

@@ -124,7 +124,7 @@ class client_service final : public part_of_map,
     if (map_.options_.tls) return;
     std::string bytes;
     protocol::append_answer(bytes, {0, true, why, {}});
-    send_last_words(descriptor, bytes);
+    send_before_close(descriptor, bytes);
   }
 
   void serve(asio::io_context& loop) {
@@ -135,10 +135,10 @@ class client_service final : public part_of_map,
       } catch (const std::exception&) {  // One connection was lost for lack of memory or descriptors.
         limiter_.counters().count_refusal(errc::busy);
       }
-      const std::chrono::nanoseconds rest = server_ ? server_->rest() : std::chrono::nanoseconds();
-      if (rest.count() == 0) continue;
+      const std::chrono::nanoseconds pause = server_ ? server_->throttle() : std::chrono::nanoseconds();
+      if (pause.count() == 0) continue;
       std::unique_lock lock(mutex_);
-      ending_.wait_for(lock, rest, [this] { return ended_; });
+      ending_.wait_for(lock, pause, [this] { return ended_; });
     }
   }
 
@@ -187,16 +187,16 @@ class client_service final : public part_of_map,
   }
   // Goes through the Raft thread, because the first lock starts the lock thread. That thread would otherwise
   // inherit this one's low priority, and pass it on to the application's work after an election.
-  void lock(std::shared_ptr<service::lock_order> order) override {
-    map_.node_->send_always(*new posted_task([weak = weak_from_this(), order = std::move(order)] {
+  void lock(std::shared_ptr<service::lock_request> request) override {
+    map_.node_->send_always(*new posted_task([weak = weak_from_this(), request = std::move(request)] {
       const std::shared_ptr<client_service> self = weak.lock();
       if (!self) return;
       const std::lock_guard held(self->mutex_);
       if (self->ended_) return;
       try {
-        lock_for_client(self->map_.locks(), order);
+        lock_for_client(self->map_.locks(), request);
       } catch (const std::system_error&) {
-        order->done(no_more_threads(), nullptr);
+        request->done(no_more_threads(), nullptr);
       }
     }));
   }

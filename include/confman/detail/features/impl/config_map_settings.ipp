@@ -22,10 +22,10 @@ CONFMAN_DECL void settings_of_map::begin(any_node& node) {
   const std::lock_guard lock(mutex_);
   if (std::exchange(begun_, true)) return;
   for (const auto& one : all_) one->begin();
-  if (!all_.empty() || settings_binding::left_alone().empty()) return;
+  if (!all_.empty() || settings_binding::unattached_warning().empty()) return;
   // There is time to attach them until the member has caught up.
   node.when_ready(*new ready_callback(node.executor(), [events = events_](std::error_code code) {
-    const std::string forgotten = code ? "" : settings_binding::left_alone();
+    const std::string forgotten = code ? "" : settings_binding::unattached_warning();
     if (!forgotten.empty()) events->report(failure(errc::bad_option, forgotten));
   }));
 }

@@ -158,7 +158,7 @@ CONFMAN_DECL void swim::learn(const rumour& heard, const message& in, instant no
     return;
   }
   if (known == heard) return;
-  // The teller may have been cut off itself. So a death that is only heard of is a suspicion here.
+  // The sender may have been cut off itself. So a death that is only heard of is a suspicion here.
   const bool hearsay = heard.state == health::dead && known && known->state <= health::suspect;
   const duration suspected_for = known ? now - table_.since(address) : duration(0);
   if (!table_.merge(hearsay ? rumour{known->who, heard.incarnation, health::suspect} : heard, now)) return;

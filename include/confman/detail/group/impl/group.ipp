@@ -24,7 +24,7 @@ CONFMAN_DECL group::group(const group_options& options, configuration bootstrap,
       founding_(core_, options.founding_wait),
       disk_(options.raft.election_ticks) {
   formats_.follow(map_.format(), owner_);
-  tell_stamp();
+  notify_stamp();
 }
 
 CONFMAN_DECL group::~group() {
@@ -85,7 +85,7 @@ CONFMAN_DECL std::error_code group::receive(message&& m) {
   if (!error) missed_.heard(from, now_);
   if (!error && from == core_.leader()) {
     writes_.leader_heard();
-    if (auto news = moved_.tell_leader(core_, now_)) owner_.send(core_.envelope(from, *std::move(news)));
+    if (auto news = moved_.address_report(core_, now_)) owner_.send(core_.envelope(from, *std::move(news)));
   }
   if (error == errc::history_lost) fail(lost_history());
   if (error == errc::format_unsupported)
@@ -143,7 +143,7 @@ CONFMAN_DECL void group::snapshot_received(node_id, result<received_piece> outco
   if (!replaced) return fail(replaced.error().code == errc::history_lost ? lost_history() : replaced.error());
   if (!*replaced) return;
   formats_.follow(map_.format(), owner_);
-  tell_stamp();
+  notify_stamp();
   const log_index at = core_.applied();
   writes_.jumped(at);
   writes_.visible(at);
@@ -300,7 +300,7 @@ CONFMAN_DECL void group::apply(log_index first, log_index last) {
     changes_.applied({e.term, e.index});
     writes_.applied(e, result, map_.stamps());
   });
-  tell_stamp();
+  notify_stamp();
   map_.publish();
   if (done != 0) {
     last = first + (done - 1);
@@ -316,7 +316,7 @@ CONFMAN_DECL void group::apply(log_index first, log_index last) {
 }
 
 // Before readers see the entries.
-CONFMAN_DECL void group::tell_stamp() {
+CONFMAN_DECL void group::notify_stamp() {
   if (map_.stamps().started()) owner_.on_stamp(map_.stamps().at(map_.applied().index.value()));
 }
 

@@ -35,7 +35,7 @@ CONFMAN_DECL void keep_alive::give_up_all() {
 CONFMAN_DECL bool keep_alive::any_given_up() const {
   const auto& all = *map_.live().image();
   return std::any_of(all.begin(), all.end(), [this](const detail::live_session_row& s) {
-    if (s.directory != core_.options().incarnation) return false;
+    if (s.incarnation != core_.options().incarnation) return false;
     return (!open_.contains(s.id) && !is_relied_on(s)) || needs_revocation_at_stop(s);
   });
 }
@@ -116,7 +116,7 @@ CONFMAN_DECL bool keep_alive::find_unwanted(tick_count now) {
   std::uint64_t known = ~std::uint64_t{0};
   for (const begun& b : opening_) known = std::min(known, b.after);
   for (const detail::live_session_row& s : *map_.live().image()) {
-    if (s.directory != core_.options().incarnation || s.id > known) continue;
+    if (s.incarnation != core_.options().incarnation || s.id > known) continue;
     if (open_.contains(s.id)) {
       if (needs_revocation_at_stop(s)) to_revoke_.push_back(s.id);
     } else if (replays) {

@@ -178,7 +178,7 @@ CONFMAN_DECL void lease_expiry::heard(incarnation_id incarnation,
   heard_[incarnation] = now;
   for (const std::uint64_t id : given_up) {
     const detail::live_session_row* const s = map_.live().find(id);
-    if (!s || s->directory != incarnation || ending_.contains(id)) continue;
+    if (!s || s->incarnation != incarnation || ending_.contains(id)) continue;
     given_up_.insert(id);
     next_ = now;
   }
@@ -187,7 +187,7 @@ CONFMAN_DECL void lease_expiry::heard(incarnation_id incarnation,
 CONFMAN_DECL std::vector<std::uint64_t> lease_expiry::alive(incarnation_id incarnation) const {
   std::vector<std::uint64_t> ids;
   for (const detail::live_session_row& s : *map_.live().image())
-    if (s.directory == incarnation && !s.revoked && !ending_.contains(s.id)) ids.push_back(s.id);
+    if (s.incarnation == incarnation && !s.revoked && !ending_.contains(s.id)) ids.push_back(s.id);
   return ids;
 }
 
@@ -201,7 +201,7 @@ CONFMAN_DECL tick_count lease_expiry::timeout(std::uint64_t time_to_live_ms) con
 CONFMAN_DECL void lease_expiry::follow(tick_count now) {
   seen_ = map_.live().changes();
   const auto& all = *map_.live().image();
-  for (auto s = all.rbegin(); s != all.rend() && s->id > newest_; ++s) heard_[s->directory] = now;
+  for (auto s = all.rbegin(); s != all.rend() && s->id > newest_; ++s) heard_[s->incarnation] = now;
   if (!all.empty()) newest_ = std::max(newest_, all.back().id);
   const auto gone = [this](std::uint64_t id) { return !map_.live().find(id); };
   std::erase_if(ending_, gone);
@@ -215,7 +215,7 @@ CONFMAN_DECL void lease_expiry::follow(tick_count now) {
 // A revoked session is never confirmed again, so its timer runs from the revocation.
 CONFMAN_DECL tick_count lease_expiry::last_heard(const detail::live_session_row& s) const {
   if (const auto since = revoked_.find(s.id); since != revoked_.end()) return since->second;
-  const auto spoke = heard_.find(s.directory);
+  const auto spoke = heard_.find(s.incarnation);
   return spoke == heard_.end() ? leads_since_ : spoke->second;
 }
 

@@ -182,12 +182,13 @@ CONFMAN_DECL void moved_members::heard_at(const raft_core& core, node_id peer, c
   if (const member* known = core.members().find_member(peer)) heard_[peer] = {address, known->address};
 }
 
-CONFMAN_DECL std::optional<join_response> moved_members::tell_leader(const raft_core& core, tick_count now) {
+CONFMAN_DECL std::optional<join_response> moved_members::address_report(const raft_core& core,
+                                                                        tick_count now) {
   const auto found = heard_.find(core.leader());
   const member* leader = core.members().find_member(core.leader());
   if (found == heard_.end() || !leader || !found->second.corrects(*leader)) return {};
-  if (now < next_tell_ || core.members_at() != followed_) return {};
-  next_tell_ = now + core.options().election_ticks;
+  if (now < next_report_ || core.members_at() != followed_) return {};
+  next_report_ = now + core.options().election_ticks;
   return join_response{join_status::not_leader, 0, leader->id, found->second.address};
 }
 
@@ -217,15 +218,15 @@ CONFMAN_DECL bool moved_members::due(const raft_core& core) const {
 }
 
 CONFMAN_DECL std::map<node_id, std::string> moved_members::wanted(const configuration& members) const {
-  std::map<node_id, std::string> wishes;
+  std::map<node_id, std::string> new_addresses;
   for (const auto& [id, seen] : heard_) {
     const member* known = members.find_member(id);
     if (known && known->incarnation && seen.corrects(*known) && replaced_.count({id, seen.address}) == 0)
-      wishes.emplace(id, seen.address);
+      new_addresses.emplace(id, seen.address);
   }
-  while (drop_doubles(members, wishes)) {
+  while (drop_doubles(members, new_addresses)) {
   }
-  return wishes;
+  return new_addresses;
 }
 
 CONFMAN_DECL void moved_members::follow(const configuration& members, tick_count now) {
@@ -240,16 +241,16 @@ CONFMAN_DECL void moved_members::follow(const configuration& members, tick_count
 }
 
 CONFMAN_DECL bool moved_members::drop_doubles(const configuration& members,
-                                              std::map<node_id, std::string>& wishes) {
+                                              std::map<node_id, std::string>& new_addresses) {
   const auto next = [&](node_id id) -> const std::string& {
-    const auto found = wishes.find(id);
-    return found == wishes.end() ? members.find_member(id)->address : found->second;
+    const auto found = new_addresses.find(id);
+    return found == new_addresses.end() ? members.find_member(id)->address : found->second;
   };
   std::vector<node_id> double_ones;
-  for (const auto& [id, address] : wishes)
+  for (const auto& [id, address] : new_addresses)
     for (const node_id other : members.ids())
       if (other != id && next(other) == address) double_ones.push_back(id);
-  for (const node_id id : double_ones) wishes.erase(id);
+  for (const node_id id : double_ones) new_addresses.erase(id);
   return !double_ones.empty();
 }
 

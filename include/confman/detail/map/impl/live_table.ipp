@@ -10,7 +10,7 @@
 namespace confman::detail {
 
 [[nodiscard]] inline std::uint64_t hash_of(const live_session_row& s) noexcept {
-  return hash_numbers(8, s.id, s.member.value(), s.directory.value(), s.time_to_live_ms, s.revoked);
+  return hash_numbers(8, s.id, s.member.value(), s.incarnation.value(), s.time_to_live_ms, s.revoked);
 }
 
 // Of a key in its set.

@@ -148,7 +148,7 @@ CONFMAN_DECL void state_encoder::put_fences() {
 
 CONFMAN_DECL void state_encoder::put_live(const detail::live_session_row& s) {
   put(static_cast<std::uint8_t>(detail::state_format::tag::live));
-  put(s.id), put(s.member.value()), put(s.directory.value()), put(s.time_to_live_ms);
+  put(s.id), put(s.member.value()), put(s.incarnation.value()), put(s.time_to_live_ms);
   put(static_cast<std::uint8_t>(s.revoked));
 }
 

@@ -20,7 +20,7 @@ CONFMAN_DECL failure state_loader::fail(const char* why) {
   return failed_;
 }
 
-CONFMAN_DECL failure state_loader::feed(std::string_view block) {
+CONFMAN_DECL failure state_loader::append(std::string_view block) {
   namespace format = detail::state_format;
   if (failed_) return failed_;
   if (!state_) return fail("more blocks follow the end marker");
@@ -269,7 +269,7 @@ CONFMAN_DECL const char* state_loader::read_live() {
   detail::live_session_row s;
   s.id = get<std::uint64_t>();
   s.member = node_id(get<std::uint64_t>());
-  s.directory = incarnation_id(get<std::uint64_t>());
+  s.incarnation = incarnation_id(get<std::uint64_t>());
   s.time_to_live_ms = get<std::uint64_t>();
   const auto revoked = get<std::uint8_t>();
   s.revoked = revoked == 1;

@@ -101,7 +101,7 @@ class host_node final : public any_host_node, private host_owner {
     return replicas_.retiring() || !held_.empty() || !overdue_.empty();
   }
   static void set_time(std::chrono::steady_clock::time_point) noexcept {}
-  CONFMAN_DECL void tidy_up();
+  CONFMAN_DECL void reclaim_memory();
   CONFMAN_DECL bool work();
   CONFMAN_DECL void publish();
   CONFMAN_DECL void continue_leaving();

@@ -237,7 +237,7 @@ class member_node final : public any_node, private group_owner, private request_
     monitor_.set_time(now);
     requests_.begin_turn();
   }
-  void tidy_up() {
+  void reclaim_memory() {
     collecting_ = machine_->collect(collect_per_tick) != 0;
     if (discarded_memory discarded = machine_->take_discarded(); !discarded.empty())
       runtime_.destroy(std::move(discarded));

@@ -47,7 +47,7 @@ CONFMAN_DECL hosted_replica& host_groups::start(recovered_replica&& found, confi
   ++size_;
   awake_.push_back(r.get());
   const tick_count head_start = eager ? raft().election_ticks : 0;
-  r->raft.rested(turn_at_ - head_start);
+  r->raft.skip_ticks(turn_at_ - head_start);
   busy(*r).tick(head_start);
   return *r;
 }

@@ -174,7 +174,7 @@ CONFMAN_DECL void host_groups::wake(hosted_replica& r) {
   } else if (const host_peer* const leader = peer(r.core().leader())) {
     missed = std::min({elapsed, since(leader->proved_at + grace()), 2 * tick_count{raft().election_ticks}});
   }
-  r.raft.rested(elapsed - missed);
+  r.raft.skip_ticks(elapsed - missed);
   r.raft.tick(missed);
 }
 

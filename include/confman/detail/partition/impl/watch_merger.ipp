@@ -103,7 +103,7 @@ CONFMAN_DECL std::vector<node_id> watch_merger::hosts_of(partition_id partition)
   return hosts;
 }
 
-CONFMAN_DECL bool watch_merger::can_go_on_here(partition_id partition, std::uint64_t after) const {
+CONFMAN_DECL bool watch_merger::can_resume_here(partition_id partition, std::uint64_t after) const {
   const std::shared_ptr<map_reader> map = replicas_.share(partition);
   return after != 0 && map && map->watches().floor() <= after && after <= map->revision();
 }
@@ -130,7 +130,7 @@ CONFMAN_DECL void watch_merger::ask(stream_name name, const watched& w, partitio
   to_.ask(s.host, std::move(question));
 }
 
-CONFMAN_DECL void watch_merger::go_on(stream_name name, time now) {
+CONFMAN_DECL void watch_merger::resume(stream_name name, time now) {
   watched& w = watches_.at(name.watch);
   partition_stream& s = w.streams.at(name.partition);
   if (s.next) {
@@ -138,7 +138,7 @@ CONFMAN_DECL void watch_merger::go_on(stream_name name, time now) {
     s.failures = 0;
     return ask(name, w, s, now);
   }
-  if (s.stream_id != 0 && s.host != self_ && can_go_on_here(name.partition, s.after.value_or(0))) {
+  if (s.stream_id != 0 && s.host != self_ && can_resume_here(name.partition, s.after.value_or(0))) {
     give_up_stream(s, true);
     s.host = {};
     s.failures = 0;
@@ -208,7 +208,7 @@ CONFMAN_DECL void watch_merger::take_answer(stream_name name, watch_answer&& ans
     s.after = s.after.value_or(s.exists);
     notice_beginning(name.watch, w);
     give_up_stream(s, true);
-    return go_on(name, now);
+    return resume(name, now);
   }
   std::move(page.changes.begin(), page.changes.end(), std::back_inserter(s.pages.changes));
   std::move(page.before.begin(), page.before.end(), std::back_inserter(s.pages.before));
@@ -228,14 +228,14 @@ CONFMAN_DECL void watch_merger::take_answer(stream_name name, watch_answer&& ans
   }
   if (answer.fate != stream_fate::goes_on) give_up_stream(s, false);
   if (answer.fate == stream_fate::compacted) s.compacted = true;
-  if (batch.changes.empty() && !batch.anew) return go_on(name, now);
+  if (batch.changes.empty() && !batch.anew) return resume(name, now);
   s.is = step::delivered;
   batch.through = reached(w);
   to_.deliver(name.watch, std::move(batch));
 }
 
 CONFMAN_DECL void watch_merger::taken(std::uint64_t watch, partition_id partition, time now) {
-  if (watches_.contains(watch)) go_on({watch, partition}, now);
+  if (watches_.contains(watch)) resume({watch, partition}, now);
 }
 
 CONFMAN_DECL void watch_merger::restart_if(const std::function<bool(const partition_stream&)>& pick,
@@ -248,7 +248,7 @@ CONFMAN_DECL void watch_merger::restart_if(const std::function<bool(const partit
         picked.push_back({id, partition});
       }
   for (const stream_name name : picked)
-    if (watches_.contains(name.watch)) go_on(name, now);
+    if (watches_.contains(name.watch)) resume(name, now);
 }
 
 CONFMAN_DECL void watch_merger::unreachable(node_id peer, time now) {
@@ -300,7 +300,7 @@ CONFMAN_DECL void watch_merger::check(time now) {
         s.next = c.asked;
         s.ahead = s.ahead || source == self_;
         // A local stream must first report its position, or the next one would begin too early.
-        source == self_ ? to_.ask(self_, {s.stream_id, s.turn}) : go_on({id, partition}, now);
+        source == self_ ? to_.ask(self_, {s.stream_id, s.turn}) : resume({id, partition}, now);
         continue;
       }
       const std::pair own(*position, source);

@@ -64,7 +64,7 @@ CONFMAN_DECL bool page_writer::write(std::string& page, std::size_t page_bytes) 
 CONFMAN_DECL failure page_reader::read(std::string_view page, std::size_t& budget,
                                        std::vector<change>& into) {
   bounded_reader in(page);
-  if (value_) go_on(in, into);
+  if (value_) continue_value(in, into);
   while (in.ok() && in.remaining() != 0)
     if (!read_item(in, budget, into)) return too_many_keys();
   return in.ok() ? failure() : in.error(errc::bad_frame, "a page of keys is invalid");
@@ -106,12 +106,12 @@ CONFMAN_DECL bool page_reader::read_item(bounded_reader& in, std::size_t& budget
   } else {
     origin_ = from;
     value_.emplace(key, value_bytes);
-    go_on(in, into);
+    continue_value(in, into);
   }
   return true;
 }
 
-CONFMAN_DECL void page_reader::go_on(bounded_reader& in, std::vector<change>& into) {
+CONFMAN_DECL void page_reader::continue_value(bounded_reader& in, std::vector<change>& into) {
   value_->append(in.take(std::min(in.remaining(), value_->total() - value_->filled())));
   if (value_->filled() != value_->total()) return;
   into.push_back({change_kind::put, origin_.at, map_entry::adopt(value_->seal(origin_, 1))});

@@ -113,7 +113,7 @@ CONFMAN_DECL void feed_source::on_change(instant now) {
     serve_all(now, false);
 }
 
-CONFMAN_DECL void feed_source::tell_all(instant now) {
+CONFMAN_DECL void feed_source::notify_all_readers(instant now) {
   if (!readers_.empty()) serve_all(now, true);
 }
 

@@ -90,7 +90,7 @@ CONFMAN_DECL void member_feed::on_proof(bool succeeded, instant now) {
   const std::optional<instant> began = std::exchange(proof_began_, std::nullopt);
   source_standing& standing = source_.standing();
   if (succeeded && began) standing.fresh_as_of = began;
-  if (std::exchange(standing.proving, false)) source_.tell_all(now);
+  if (std::exchange(standing.proving, false)) source_.notify_all_readers(now);
   watch_while_needed();
   prove_if_due(now);
 }

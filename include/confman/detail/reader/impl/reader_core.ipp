@@ -460,7 +460,7 @@ CONFMAN_DECL void reader_core::run_relay(instant now) {
   }
   // Two relays may take each other at the same time. The new paths go down at once, and show them the loop.
   if (std::exchange(standing.adrift, adrift) != adrift || !same_path || recovered)
-    relay_->source.tell_all(now);
+    relay_->source.notify_all_readers(now);
   else if (changed)
     relay_->source.on_change(now);
   if (mirror_.revision() != 0) run_gossip(now);

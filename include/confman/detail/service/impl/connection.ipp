@@ -23,7 +23,7 @@ inline constexpr std::size_t progress_bytes = std::size_t{256} << 10;
 // This replaces stall_timeout while other clients need the memory that the connection holds.
 inline constexpr std::chrono::seconds timeout_when_full{1};
 
-[[nodiscard]] inline std::string in_words(const char* option, std::chrono::milliseconds time) {
+[[nodiscard]] inline std::string describe_timeout(const char* option, std::chrono::milliseconds time) {
   return std::to_string(time.count()) + " ms (options.clients." + option + ")";
 }
 
@@ -154,7 +154,7 @@ CONFMAN_DECL bool connection::serve_task() {
   scheduled_.pop_front();
   if (next) {
     next->queued = false;
-    next->go_on();
+    next->resume();
   }
   return true;
 }
@@ -190,7 +190,7 @@ CONFMAN_DECL void connection::read() {
   const std::size_t size = stream_.read_now({asio::buffer(into.data(), most), {}}, error);
   if (error == asio::error::would_block) return;
   if (error) {
-    if (error.category() == confman_category()) tell_log(stream_.explain(error));
+    if (error.category() == confman_category()) report_failure(stream_.explain(error));
     return close();
   }
   if (!reader_.in_request() || (since_progress_ += size) >= progress_bytes) {
@@ -341,8 +341,8 @@ CONFMAN_DECL failure connection::overdue(clock::time_point now) const {
   const client_access& bounds = home.settings.clients;
   if (state_ != state::open) {
     if (now - since_ > bounds.hello_timeout)
-      return {errc::timed_out,
-              "it has not completed the handshake within " + in_words("hello_timeout", bounds.hello_timeout)};
+      return {errc::timed_out, "it has not completed the handshake within " +
+                                   describe_timeout("hello_timeout", bounds.hello_timeout)};
     if (state_ == state::shaking_hands && home.handshakes_wait() &&
         home.unpaused_time() - handshake_at_ > bounds.hello_timeout / 4)
       return {
@@ -353,7 +353,7 @@ CONFMAN_DECL failure connection::overdue(clock::time_point now) const {
   if (unsent_.amount() != 0 || !held_.empty()) {
     if (now - wrote_at_ > bounds.stall_timeout)
       return {errc::timed_out,
-              "it has not read its responses for " + in_words("stall_timeout", bounds.stall_timeout)};
+              "it has not read its responses for " + describe_timeout("stall_timeout", bounds.stall_timeout)};
     if (writing_ && home.full(resource::answer_bytes) && now - wrote_at_ > timeout_when_full)
       return {errc::busy,
               "it is not reading its responses, and other clients need the buffer space "
@@ -362,9 +362,10 @@ CONFMAN_DECL failure connection::overdue(clock::time_point now) const {
   }
   if (reader_.in_request() && now - heard_at_ > bounds.stall_timeout)
     return {errc::timed_out, "the rest of its request has not arrived within " +
-                                 in_words("stall_timeout", bounds.stall_timeout)};
+                                 describe_timeout("stall_timeout", bounds.stall_timeout)};
   if (now - heard_at_ > bounds.idle_timeout)
-    return {errc::timed_out, "it has sent nothing for " + in_words("idle_timeout", bounds.idle_timeout)};
+    return {errc::timed_out,
+            "it has sent nothing for " + describe_timeout("idle_timeout", bounds.idle_timeout)};
   return {};
 }
 
@@ -385,7 +386,7 @@ CONFMAN_DECL void connection::look(clock::time_point now, bool running) {
                     "(options.clients.max_request_bytes)"});
   if (const failure late = overdue(now)) {
     if (!writing_) return dismiss(late);
-    tell_log(late);
+    report_failure(late);
     std::error_code ignored;
     stream_.socket().set_option(asio::socket_base::linger(true, 0), ignored);  // frees the kernel's buffers
     return close();
@@ -398,7 +399,7 @@ CONFMAN_DECL void connection::look(clock::time_point now, bool running) {
   }
 }
 
-CONFMAN_DECL void connection::tell_log(const failure& why) {
+CONFMAN_DECL void connection::report_failure(const failure& why) {
   if (why.code == errc::stopped) return;
   const bool secure =
       why.code == errc::not_allowed || why.code == errc::bad_certificate || why.code == errc::tls_mismatch;
@@ -412,7 +413,7 @@ CONFMAN_DECL void connection::tell_log(const failure& why) {
 
 CONFMAN_DECL void connection::dismiss(const failure& why) {
   if (state_ == state::leaving || state_ == state::closed) return;
-  tell_log(why);
+  report_failure(why);
   if (!serves()) return close();
   state_ = state::leaving;
   since_ = clock::now();

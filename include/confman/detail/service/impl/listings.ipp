@@ -42,7 +42,7 @@ class listing final : public task {
     };
   }
 
-  void go_on() override {
+  void resume() override {
     if (!may_begin_ || allowed_ == 0) return;
     if (!pages_) {
       result<pager> opened = open_();
@@ -268,7 +268,7 @@ CONFMAN_DECL void handle(const request_context& o, protocol::backup&&) {
   const auto file = std::make_shared<backup_file>(home.backup_directory);
   if (failure error = file->make_directory()) return o.refuse(std::move(error));
   home.backup = file;
-  tell_of_administration(o.client, "take a backup");
+  report_administration(o.client, "take a backup");
   const auto begin = listing::prepare(
       o, [file] { return result<pager>([file](std::size_t bytes) { return file->next(bytes); }); });
   home.map().take_snapshot(file->path(), [waiting = *waits, file, begin](const failure& error, version at) {

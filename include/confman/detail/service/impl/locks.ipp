@@ -20,25 +20,25 @@ class lock_task final : public task {
  public:
   explicit lock_task(const request_context& o) : task(o.client, o.id) {}
   ~lock_task() override {
-    if (order_) order_->cancel();
+    if (request_) request_->cancel();
   }
 
   void ask(protocol::lock&& r) {
-    order_ = std::make_shared<lock_order>();
-    order_->key = std::move(r.key);
-    order_->time_to_live = to_time(r.time_to_live_ms);
-    if (r.wait_ms) order_->wait = to_time(*r.wait_ms);
+    request_ = std::make_shared<lock_request>();
+    request_->key = std::move(r.key);
+    request_->time_to_live = to_time(r.time_to_live_ms);
+    if (r.wait_ms) request_->wait = to_time(*r.wait_ms);
     // The certificate's name comes first, so that no client can pass for another.
     const std::string& actor = client_.who().actor;
-    order_->who = actor + (actor.empty() || r.who.empty() ? "" : ": ") + r.who;
-    order_->done = [executor = client_.home.executor, self = weak_from_this()](
-                       const failure& error, std::shared_ptr<client_lock> got) {
+    request_->who = actor + (actor.empty() || r.who.empty() ? "" : ": ") + r.who;
+    request_->done = [executor = client_.home.executor, self = weak_from_this()](
+                         const failure& error, std::shared_ptr<client_lock> got) {
       (void)detail::post_to_application(executor, [self, error, lock = std::move(got)] {
         const auto waiting = std::static_pointer_cast<lock_task>(self.lock());
         if (waiting) waiting->client_.guard([&] { waiting->answered(error, lock); });
       });
     };
-    client_.home.map().lock(order_);
+    client_.home.map().lock(request_);
   }
 
   // Nothing: the lock is lost, or not had yet.
@@ -73,7 +73,7 @@ class lock_task final : public task {
 
  private:
   void answered(const failure& error, std::shared_ptr<client_lock> lock) {
-    order_.reset();
+    request_.reset();
     if (error) return answer({}, true, error);
     lock_ = std::move(lock);
     first_renewal_by_ = clock::now() + lock_->time_to_live();
@@ -86,7 +86,7 @@ class lock_task final : public task {
   }
 
   const quota_guard count_ = client_.take(resource::locks, 1);
-  std::shared_ptr<lock_order> order_;  // while it waits
+  std::shared_ptr<lock_request> request_;  // while it waits
   std::shared_ptr<client_lock> lock_;
   std::shared_ptr<task> self_;  // see abandon()
   clock::time_point first_renewal_by_;

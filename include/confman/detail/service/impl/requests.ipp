@@ -189,12 +189,12 @@ inline void handle(const request_context& o, protocol::status&& r) {
 
 // --- the cluster
 
-CONFMAN_DECL void tell_of_administration(const connection& client, const std::string& what) {
+CONFMAN_DECL void report_administration(const connection& client, const std::string& what) {
   client.home.map().report({severity::info, event_kind::client, {}, client.name() + " asks to " + what});
 }
 
 // "remove node 2, make node 4 a voter"
-[[nodiscard]] inline std::string changes_in_words(const protocol::change_members& r) {
+[[nodiscard]] inline std::string describe_changes(const protocol::change_members& r) {
   using action = member_change::action;
   constexpr std::size_t named = 16;
   std::string text;
@@ -213,7 +213,7 @@ template <class Begin>
 void administer(const request_context& o, const std::string& what, Begin begin) {
   const result<call_pointer> waits = o.begin_call();
   if (!waits) return o.refuse(waits.error());
-  tell_of_administration(o.client, what);
+  report_administration(o.client, what);
   begin([waiting = *waits, what](const failure& error, version at) {
     waiting->client->guard([&] {
       const node_status now = waiting->client->home.map().status();
@@ -226,7 +226,7 @@ void administer(const request_context& o, const std::string& what, Begin begin) 
 }
 
 inline void handle(const request_context& o, protocol::change_members&& r) {
-  administer(o, "change the members: " + changes_in_words(r), [&](served_map::cluster_done done) {
+  administer(o, "change the members: " + describe_changes(r), [&](served_map::cluster_done done) {
     o.client.home.map().change_members(std::move(r.changes), r.forced, std::move(done));
   });
 }

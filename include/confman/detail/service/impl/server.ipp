@@ -49,7 +49,7 @@ CONFMAN_DECL void server::accept(native_socket descriptor, connection_limiter::t
   plan_round();
 }
 
-CONFMAN_DECL std::chrono::nanoseconds server::rest() {
+CONFMAN_DECL std::chrono::nanoseconds server::throttle() {
   const clock::time_point now = clock::now();
   // The thread's clock costs a system call.
   if (ended_ || now - settled_at_ < std::chrono::milliseconds(1)) return {};

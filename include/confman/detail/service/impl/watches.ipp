@@ -38,7 +38,7 @@ class watch_task final : public task {
     news_ = true;
   }
 
-  void go_on() override {
+  void resume() override {
     if (allowed_ == 0 || catches_up_ || put_off_ || !news_) return;
     if (!watch_ && (!attach() || catches_up_)) return;
     if (next_ == taken_.changes.size() && !take()) return;

@@ -58,7 +58,7 @@ CONFMAN_DECL setting_value& settings_registry::declare(const setting_key& key, c
     if (there->users++ == 0) {
       read_environment(*there);
       if (std::exchange(there->outdated, false)) refresh(*there, nobody);
-      if (record->values.size() > 1 || there->ignored) tell_faults(*there);
+      if (record->values.size() > 1 || there->ignored) report_faults(*there);
     }
     return *there->value;
   }
@@ -76,7 +76,7 @@ CONFMAN_DECL setting_value& settings_registry::declare(const setting_key& key, c
   read_environment(*fresh);
   refresh(*fresh, nobody);
   record->values.push_back(fresh);
-  tell_faults(*fresh);
+  report_faults(*fresh);
   return *fresh->value;
 }
 
@@ -132,17 +132,17 @@ CONFMAN_DECL std::vector<std::string> settings_registry::faults_of(const kept_va
   return all;
 }
 
-CONFMAN_DECL void settings_registry::tell_faults(const kept_value& value) {
+CONFMAN_DECL void settings_registry::report_faults(const kept_value& value) {
   if (source_ == nullptr || value.users == 0) return;
   for (const std::string& fault : faults_of(value, audience::log))
     if (told_.size() < max_told && told_.insert(fault).second) source_->tell(fault);
 }
 
-CONFMAN_DECL void settings_registry::tell_all_faults() {
+CONFMAN_DECL void settings_registry::report_all_faults() {
   std::vector<std::shared_ptr<kept_value>> all;  // the user's functions may add some
   for (const auto& [key, record] : records_)
     all.insert(all.end(), record->values.begin(), record->values.end());
-  for (const std::shared_ptr<kept_value>& value : all) tell_faults(*value);
+  for (const std::shared_ptr<kept_value>& value : all) report_faults(*value);
 }
 
 CONFMAN_DECL void settings_registry::release(const std::shared_ptr<kept_value>& value) noexcept {
@@ -343,7 +343,7 @@ CONFMAN_DECL void settings_registry::run(const calls& to_call) {
     }
     const lock guard(mutex_);
     call->fault = std::move(fault);
-    if (call->fault) tell_faults(value);
+    if (call->fault) report_faults(value);
   }
 }
 
@@ -412,7 +412,7 @@ CONFMAN_DECL setting_calls settings_registry::take_all(const settings_source* so
   calls to_call;
   const lock guard(mutex_);
   if (source == nullptr || source_ != source) return to_call;
-  if (std::exchange(origin_, origin::source) == origin::own) tell_all_faults();
+  if (std::exchange(origin_, origin::source) == origin::own) report_all_faults();
   take_from(*source_->now(), to_call);
   return to_call;
 }
@@ -422,7 +422,7 @@ CONFMAN_DECL setting_calls settings_registry::take_newer(const settings_source* 
   const lock guard(mutex_);
   if (source == nullptr || source_ != source || origin_ != origin::own) return to_call;
   origin_ = origin::newer;
-  tell_all_faults();
+  report_all_faults();
   take_from(*source_->now(), to_call);
   return to_call;
 }
@@ -451,7 +451,7 @@ CONFMAN_DECL void settings_registry::detach(const settings_source* source) noexc
   told_.clear();
 }
 
-CONFMAN_DECL std::string settings_registry::left_alone() const {
+CONFMAN_DECL std::string settings_registry::unattached_warning() const {
   const lock guard(mutex_);
   if (source_ != nullptr) return {};
   for (const auto& [key, record] : records_)
@@ -494,8 +494,8 @@ CONFMAN_DECL settings_registry& settings_binding::registry_of(const settings& wh
   return *which.registry_;
 }
 
-CONFMAN_DECL std::string settings_binding::left_alone() {
-  return registry_of(settings::of_process()).left_alone();
+CONFMAN_DECL std::string settings_binding::unattached_warning() {
+  return registry_of(settings::of_process()).unattached_warning();
 }
 
 // --- what settings call ---

@@ -179,7 +179,7 @@ class settings_registry : public std::enable_shared_from_this<settings_registry>
                                         const std::vector<std::string_view>& keys);
   CONFMAN_DECL void detach(const settings_source* source) noexcept;
   // Returns a warning about a setting that is not attached to a map, or "" if there is none.
-  [[nodiscard]] CONFMAN_DECL std::string left_alone() const;
+  [[nodiscard]] CONFMAN_DECL std::string unattached_warning() const;
   // Runs the callbacks. The caller must not hold the lock.
   CONFMAN_DECL void run(const calls& to_call);
 
@@ -202,8 +202,8 @@ class settings_registry : public std::enable_shared_from_this<settings_registry>
   // Returns one message for each mistake in how the program declares or uses `value`.
   [[nodiscard]] CONFMAN_DECL std::vector<std::string> faults_of(const kept_value& value, audience to) const;
   // Reports each fault to the source once.
-  CONFMAN_DECL void tell_faults(const kept_value& value);
-  CONFMAN_DECL void tell_all_faults();
+  CONFMAN_DECL void report_faults(const kept_value& value);
+  CONFMAN_DECL void report_all_faults();
   [[nodiscard]] CONFMAN_DECL std::string refusal(const kept_value& value, audience to) const;
   // Loads the key's current text from settings::set() or from the source.
   CONFMAN_DECL void refresh(kept_value& value, calls& to_call);

@@ -119,7 +119,7 @@ CONFMAN_DECL std::optional<std::uint64_t> descriptor_limit() noexcept {
   return files.rlim_cur;
 }
 
-CONFMAN_DECL void send_last_words(native_socket descriptor, std::string& bytes) noexcept {
+CONFMAN_DECL void send_before_close(native_socket descriptor, std::string& bytes) noexcept {
   (void)::send(descriptor, bytes.data(), bytes.size(), without_signal | MSG_DONTWAIT);
   (void)::recv(descriptor, bytes.data(), bytes.size(), MSG_DONTWAIT);
 }

@@ -71,7 +71,7 @@ CONFMAN_DECL std::optional<std::uint64_t> descriptor_limit() noexcept {
   return std::nullopt;
 }
 
-CONFMAN_DECL void send_last_words(native_socket descriptor, std::string& bytes) noexcept {
+CONFMAN_DECL void send_before_close(native_socket descriptor, std::string& bytes) noexcept {
   (void)::send(descriptor, bytes.data(), static_cast<int>(bytes.size()), 0);
   (void)::recv(descriptor, bytes.data(), static_cast<int>(bytes.size()), 0);
 }

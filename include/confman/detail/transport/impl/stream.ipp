@@ -82,19 +82,19 @@ CONFMAN_DECL void stream::async_open(const std::shared_ptr<security>& tls, std::
 
 CONFMAN_DECL void stream::async_accept(std::shared_ptr<security> tls, open_handler done) {
   asio::post(socket_.get_executor(), [this, tls = std::move(tls), done = std::move(done)]() mutable {
-    tell_kind(std::move(tls), std::move(done));
+    detect_kind(std::move(tls), std::move(done));
   });
 }
 
-CONFMAN_DECL void stream::tell_kind(std::shared_ptr<security> tls, open_handler done) {
-  constexpr std::size_t telling = 3;
+CONFMAN_DECL void stream::detect_kind(std::shared_ptr<security> tls, open_handler done) {
+  constexpr std::size_t prefix_bytes = 3;
   std::error_code error;
-  while (!error && received_.size() < telling) error = receive_more(telling - received_.size());
+  while (!error && received_.size() < prefix_bytes) error = receive_more(prefix_bytes - received_.size());
   if (error == asio::error::would_block)
     return socket_.async_wait(socket_type::wait_read, [this, tls = std::move(tls), done = std::move(done)](
                                                           std::error_code ended) mutable {
       if (ended) return done(explain(ended));
-      tell_kind(std::move(tls), std::move(done));
+      detect_kind(std::move(tls), std::move(done));
     });
   if (error) return done(explain(error));
   if (!begins_tls(received_)) {

@@ -81,7 +81,7 @@ CONFMAN_DECL void tcp_acceptor::accept(gate& at) {
     return report(
         {error, "can't accept a connection: " + with_advice(error) + ". The member keeps retrying"});
   }
-  if (may_go_on_accepting())
+  if (may_continue_accepting())
     await_connection(at);
   else
     accept_after(at, std::chrono::milliseconds(10));
@@ -90,7 +90,7 @@ CONFMAN_DECL void tcp_acceptor::accept(gate& at) {
 
 // Limits the accept rate, because a connection storm would take a whole core. A peer in the kernel's queue
 // cannot be told from the storm, so the limit is lifted while a member is disconnected.
-CONFMAN_DECL bool tcp_acceptor::may_go_on_accepting() {
+CONFMAN_DECL bool tcp_acceptor::may_continue_accepting() {
   const tcp_options& options = context_->options;
   const clock::time_point now = clock::now();
   const clock::duration pause = share_of_second(options.accepts_per_second);
@@ -276,7 +276,7 @@ CONFMAN_DECL void tcp_acceptor::refuse(const arrival_ptr& a, const failure& why)
   if (a->wire->writable()) {  // otherwise TLS has already sent the reason
     gather_buffer frame;
     append_refusal_frame(why, frame);
-    a->wire->set_last_words(frame.str());
+    a->wire->set_final_bytes(frame.str());
   }
   a->wire->async_finish([self = shared_from_this(), a](std::error_code) { self->drop(a); });
 }

@@ -20,7 +20,7 @@ CONFMAN_DECL tcp_dial::tcp_dial(std::shared_ptr<tcp_context> context, dial_plan 
 CONFMAN_DECL void tcp_dial::start() {
   if (plan_.answered) add(*plan_.answered, plan_.addresses.front());
   for (const host_port& address : plan_.addresses) begin(address);
-  go_on();
+  advance();
 }
 
 CONFMAN_DECL void tcp_dial::also(const host_port& address) {
@@ -28,7 +28,7 @@ CONFMAN_DECL void tcp_dial::also(const host_port& address) {
     return;
   plan_.addresses.push_back(address);
   begin(address);
-  go_on();
+  advance();
 }
 
 CONFMAN_DECL void tcp_dial::begin(const host_port& address) {
@@ -67,7 +67,7 @@ CONFMAN_DECL void tcp_dial::on_found(const host_port& address, const result<host
     add(*found, address);
   else
     failures_.push_back({found.error().code, name(address) + ": " + found.error().what});
-  go_on();
+  advance();
 }
 
 // The two families take turns (RFC 8305, 4): a network where one leads nowhere costs one address' time.
@@ -99,7 +99,7 @@ inline bool met_itself(const tcp_socket& socket) {
 }
 
 // Called whenever something has changed: tries what there is to try, or ends.
-CONFMAN_DECL void tcp_dial::go_on() {
+CONFMAN_DECL void tcp_dial::advance() {
   if (ended_) return;
   if (!places_.empty() && (under_way_.empty() || !timer_armed_)) {
     if (under_way_.empty()) return try_next();
@@ -148,7 +148,7 @@ CONFMAN_DECL void tcp_dial::try_next() {
   }
   timer_armed_ = false;
   timer_.cancel();
-  go_on();
+  advance();
 }
 
 CONFMAN_DECL void tcp_dial::limit(const connection_ptr& c, std::chrono::milliseconds time) {
@@ -200,7 +200,7 @@ CONFMAN_DECL void tcp_dial::fail(const connection_ptr& c, failure why) {
   }
   // Somewhere nobody is: the next address needn't wait.
   if (!places_.empty() && !greeting_) return try_next();
-  go_on();
+  advance();
 }
 
 // --- the hello ---

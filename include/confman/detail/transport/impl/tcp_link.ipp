@@ -95,7 +95,7 @@ CONFMAN_DECL void tcp_link::told(const host_port& address) {
   if (!addresses_.told(address)) return;
   if (up() && connection_->address == address) return;
   if (addresses_.all() == before) {
-    if (up()) tell_address(*connection_, false);  // it was reached before anybody knew the list
+    if (up()) report_address(*connection_, false);  // it was reached before anybody knew the list
     return;
   }
   if (answered_ != address) answered_.reset();
@@ -200,14 +200,14 @@ CONFMAN_DECL void tcp_link::on_up(const connection_ptr& c) {
   answered_ = c->address;
   answered_there_ = c->endpoint;
   last_write_ = c->up_since;
-  tell_address(*c, addresses_.in_list() && dial->silent(*addresses_.in_list()));
+  report_address(*c, addresses_.in_list() && dial->silent(*addresses_.in_list()));
   take_frames(c);
   if (c != connection_) return;
   read(c);
   flush();
 }
 
-CONFMAN_DECL void tcp_link::tell_address(const tcp_connection& c, bool list_silent) {
+CONFMAN_DECL void tcp_link::report_address(const tcp_connection& c, bool list_silent) {
   if (guest_ || context_->stray(c.welcome) || !addresses_.is_news(c.address, list_silent)) return;
   context_->found_at(peer_, to_string(c.address));
   context_->report(

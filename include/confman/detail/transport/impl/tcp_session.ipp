@@ -74,7 +74,7 @@ CONFMAN_DECL void tcp_session::on_hello(const frame& f) {
   result<hello> theirs = decode_hello(f.body);
   if (!theirs) return refuse(theirs.error());
   if (failure other = check_certified(wire_->peer(), *theirs, where_)) return refuse(other);
-  if (asks_for_cluster(*theirs)) return tell_cluster(*theirs);
+  if (asks_for_cluster(*theirs)) return send_cluster(*theirs);
   hello_expectation ours;
   ours.cluster = context_->cluster;
   ours.self = context_->options.self;
@@ -101,7 +101,7 @@ CONFMAN_DECL bool tcp_session::asks_for_cluster(const hello& theirs) const {
          theirs.to == context_->options.self && theirs.from && theirs.from != theirs.to;
 }
 
-CONFMAN_DECL void tcp_session::tell_cluster(const hello& theirs) {
+CONFMAN_DECL void tcp_session::send_cluster(const hello& theirs) {
   const std::string& name = context_->options.cluster_name;
   if (!theirs.cluster && !name.empty())
     return refuse(

@@ -30,26 +30,27 @@ class lock_of_client final : public service::client_lock {
 
 class client_lock_answer final : public completion<held_lock> {
  public:
-  explicit client_lock_answer(std::shared_ptr<service::lock_order> order) : order_(std::move(order)) {}
+  explicit client_lock_answer(std::shared_ptr<service::lock_request> request)
+      : request_(std::move(request)) {}
   void finish(failure error, held_lock lock) override {
     const std::unique_ptr<client_lock_answer> self(this);
-    order_->done(error, error ? nullptr : std::make_shared<lock_of_client>(std::move(lock)));
+    request_->done(error, error ? nullptr : std::make_shared<lock_of_client>(std::move(lock)));
   }
 
  private:
-  std::shared_ptr<service::lock_order> order_;
+  std::shared_ptr<service::lock_request> request_;
 };
 
 CONFMAN_DECL void lock_for_client(const std::shared_ptr<lock_manager>& manager,
-                                  const std::shared_ptr<service::lock_order>& order) {
+                                  const std::shared_ptr<service::lock_request>& request) {
   manager->start();
   lock_options how;
-  how.time_to_live = order->time_to_live;
-  how.wait = order->wait;
-  how.who = order->who;
+  how.time_to_live = request->time_to_live;
+  how.wait = request->wait;
+  how.who = request->who;
   const std::uint64_t number = manager->next_number();
-  manager->ask(number, order->key, std::move(how), lock_use::client, *new client_lock_answer(order), {});
-  order->on_cancel([weak = std::weak_ptr(manager), number] {
+  manager->ask(number, request->key, std::move(how), lock_use::client, *new client_lock_answer(request), {});
+  request->on_cancel([weak = std::weak_ptr(manager), number] {
     if (const std::shared_ptr<lock_manager> there = weak.lock()) there->cancel(number);
   });
 }

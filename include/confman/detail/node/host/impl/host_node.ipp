@@ -267,7 +267,7 @@ CONFMAN_DECL std::optional<std::vector<partition_id>> host_node::partitions_of(
 
 // --- the runtime's owner
 
-CONFMAN_DECL void host_node::tidy_up() {
+CONFMAN_DECL void host_node::reclaim_memory() {
   for (std::shared_ptr<map_reader>& map : replicas_.take_unread()) runtime_.destroy(std::move(map));
 }
 

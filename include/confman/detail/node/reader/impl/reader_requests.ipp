@@ -133,7 +133,7 @@ CONFMAN_DECL void reader_requests::written(std::int64_t number, std::error_code 
 CONFMAN_DECL std::string reader_requests::message_for(std::error_code code) {
   const failure last = members_.last_failure();
   if (last.code != code) return {};
-  if (needs_a_person(code)) refused_(last);
+  if (needs_operator(code)) refused_(last);
   return last.what;
 }
 
