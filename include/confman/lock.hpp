@@ -179,6 +179,7 @@ struct initiate_lock {
 // no_leader or timed_out if it was free but the cluster did not answer; key_* or bad_option for an invalid
 // key or time to live; busy, state_full and format_unsupported as for async_commit(); stopped;
 // process_forked. Cancellation of any type leaves the lock's queue and completes with operation_aborted.
+// Throws std::system_error if the map's lock thread has to start now and cannot be created.
 template <class CompletionToken>
 auto any_config_map::async_lock(std::string_view key, const lock_options& how, CompletionToken&& token) {
   return asio::async_initiate<CompletionToken, void(std::error_code, held_lock)>(
@@ -199,10 +200,7 @@ inline held_lock any_config_map::lock(std::string_view key, const lock_options& 
 }
 // Blocks until it holds the lock `key`. Throws failure_exception on an error.
 inline held_lock any_config_map::lock(std::string_view key, const lock_options& how) {
-  failure why;
-  held_lock got = lock(key, how, why);
-  if (why) detail::throw_failure(why);
-  return got;
+  return detail::or_throw([&](failure& error) { return lock(key, how, error); });
 }
 // Blocks until it holds the lock `key`, without a time limit. Throws failure_exception on an error.
 inline held_lock any_config_map::lock(std::string_view key) {
