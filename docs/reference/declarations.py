@@ -9,6 +9,7 @@ NOISE = re.compile(r'\[\[(?:nodiscard|noreturn)[^\]]*\]\]|\bCONFMAN_\w+\b(?!\()|
 SPACE = re.compile(r'\s*')
 ACCESS = re.compile(r'(public|protected|private):')
 SCOPE = re.compile(r'(namespace|class|struct|enum class|enum)\b\s*([\w:]*<?)[^;{(]*([;{])')
+MACRO = re.compile(r'CEREAL_|CONFMAN_NEXT\b')  # a call that needs no semicolon
 OPERATOR = re.compile(r'\boperator\b\s*(?:\(\)|[^(]+)')
 NAME = re.compile(r'([\w:~]+)\s*$')
 CLOSING = {'(': ')', '{': '}', '[': ']', '<': '>'}
@@ -95,8 +96,10 @@ class Header:
                             self.scope(head.end(), head[1] != 'class'))
             end = end if kind == 'namespace' else self.find(end + 1, ';')
             return Declaration(kind, head[2], start, end + 1, members=members)
-        if head or re.match(r'static_assert|friend class|extern template|CEREAL_', self.code[at:at + 20]):
-            return Declaration('other', '', start, self.find(at, '\n' if self.code[at] == 'C' else ';') + 1)
+        if macro := MACRO.match(self.code, at):
+            return Declaration('other', '', start, self.find(macro.end(), '\n') + 1)
+        if head or re.match(r'static_assert|friend class|extern template', self.code[at:at + 20]):
+            return Declaration('other', '', start, self.find(at, ';') + 1)
         stop = self.find_parameters(at)
         operator = OPERATOR.search(self.code, at, stop + 1)
         if self.code.startswith('using ', at) or not (operator or self.code[stop] == '('):
@@ -130,7 +133,7 @@ class Header:
         """The runs of comment lines between two places, as (place, lines, whether a blank line follows)."""
         runs = []
         for place in (p for p in self.comments if start <= p < end and self.own_line(p)):
-            if not runs or '\n\n' in self.text[runs[-1][2]:place]:
+            if not runs or '\n\n' in self.text[runs[-1][2]:place] or self.code[runs[-1][2]:place].strip():
                 runs.append([place, [], place])
             runs[-1][1].append(self.comments[place])
             runs[-1][2] = place

@@ -10,8 +10,7 @@ What a comment documents:
   - `// --- title ---` in a class begins a group; a comment that stands alone right after it holds for each
     function of the group;
   - a function without a comment has that of the overload before it, or else of its asynchronous form;
-  - a comment that begins with "The same" comes with the text that it refers to. It serves the overloads and
-    the blocking forms that follow it;
+  - a comment inside a concept: the requirement on the next line;
   - a comment that begins with "These" serves all functions up to the next comment or blank line;
   - `using Base::function;` refers to the base, and has the comment above its run of such lines.
 Asynchronous operations link to their class, as do all functions of a class that is "Part of" another.
@@ -95,12 +94,10 @@ class Entry:
         return markup(self.lines) + markup([] if is_quoted else self.shared)
 
     def text(self):
-        quoted, first = '', self
-        while first.base:
-            first = first.base
-            quoted = first.own_text() + quoted
-        heading = f'<p><em>Of {first.name.split("::")[-1]}():</em></p>'
-        return (f'<blockquote>{heading}{quoted}</blockquote>' if quoted else '') + self.own_text()
+        if not self.base:
+            return self.own_text()
+        heading = f'<p><em>Of {self.base.name.split("::")[-1]}():</em></p>'
+        return f'<blockquote>{heading}{self.base.own_text()}</blockquote>{self.own_text()}'
 
 
 class Functions:
@@ -110,25 +107,20 @@ class Functions:
         self.entries = []
         self.run = None  # the last comment, as long as nothing has come between
 
-    def relative(self, entry, fits):
-        """The last of the earlier forms of this function whose parameters are most like its own."""
-        forms = [form for form in self.entries[::-1] if stem(form.name) == stem(entry.name) and fits(form)]
+    def asynchronous_form(self, entry):
+        """The last of this function's earlier asynchronous forms whose parameters are most like its own."""
+        forms = [e for e in self.entries[::-1] if stem(e.name) == stem(entry.name) and is_async(e.name)]
         return min(forms, key=lambda form: len(form.words ^ entry.words), default=None)
 
     def describe(self, entry, lines):
         """Fills the entry in; False: nothing is said of it."""
         run = self.run = lines or self.run
         before = self.entries[-1] if self.entries else None
-        same = run and run[0].startswith('The same')
-        relative = self.relative(entry, lambda form: form.lines is not run)
         if lines:
-            earlier = (e for e in self.entries[::-1] if is_async(e.name) or not is_async(entry.name))
-            entry.lines, entry.base = lines, (relative or next(earlier, None)) if same else None
-        elif same and relative and is_async(before.name) == is_async(entry.name):
-            entry.lines, entry.base = run, relative
+            entry.lines = lines
         elif run and before.name == entry.name:
-            entry.lines, entry.base = before.lines, before.base
-        elif not is_async(entry.name) and (relative := self.relative(entry, lambda e: is_async(e.name))):
+            entry.lines = before.lines
+        elif not is_async(entry.name) and (relative := self.asynchronous_form(entry)):
             entry.lines, entry.base = [f'The blocking form of {relative.name}().'], relative
             self.run = None
         elif run and run[0].startswith('These '):
@@ -242,6 +234,9 @@ class Filter:
         functions.run = None
         if d.kind == 'value' and owner and owner.kind == 'enum' and lines and behind:
             self.insert(d.start, f'/** <p><em>{inline(" ".join(lines))}</em></p>{markup(behind)} */ ')
+        elif lines and re.search(r'\bconcept\b', self.signature(d)):
+            self.insert(d.start, rf'/** \brief {first_sentence(lines)} '
+                                 rf'\details {markup(lines)}{self.requirements(d)} */ ')
         elif d.kind == 'value' and lines + behind:
             text = rf'/** \brief {inline(" ".join(lines + behind))} */ '
             self.insert(d.start, text)
@@ -258,6 +253,14 @@ class Filter:
         if d.members:
             inside = self.header.code.index('{', d.start)
             self.scope(d.members, inside, None if d.kind == 'namespace' else d)
+
+    def requirements(self, concept):
+        """The expressions of a concept that have a comment, each with that comment."""
+        text = ''
+        for place, lines, _ in self.header.blocks(concept.start, concept.end):
+            expression = re.compile(r'[\s{]*([^};]*)').match(self.header.code, place)[1].strip()
+            text += f'<li><p><tt>{escape(expression)}</tt></p>{markup(lines)}</li>'
+        return f'<ul>{text}</ul>' if text else ''
 
     def function(self, d, owner, entry):
         text = entry.text()

@@ -31,7 +31,6 @@ class NAME {
   // TEXT Errors: busy.
   template <class CompletionToken>
   auto async_put(CompletionToken&& token) { return '}'; }
-  // The same with a number.
   template <class CompletionToken>
   auto async_put(int number, CompletionToken&& token);
   void put();
@@ -45,6 +44,16 @@ class NAME {
 
  private:
   void hidden();
+  CONFMAN_NEXT(int marker = 7;)
+};
+
+// A sized type.
+template <class T>
+concept NAME_like = requires(T& t) {
+  // Removes the keys.
+  t.clear();
+  // Counts the keys.
+  { t.size() } -> std::same_as<int>;
 };
 }  // namespace confman
 '''.replace('TEXT', TEXT)
@@ -85,10 +94,14 @@ def expectations(folder):
     texts = [' '.join(''.join(member.itertext()).split()) for member in members]
     places = [(member.findtext('name'), int(member.find('location').get('line'))) for member in members]
     yield (f'what is public is there, on its line: {places}',
-           places == [('async_put', 18), ('async_put', 21), ('put', 22), ('size', 27), ('limit', 29)])
+           places == [('async_put', 18), ('async_put', 20), ('put', 21), ('size', 26), ('limit', 28)])
     yield f'text stays text, for all overloads: {texts}', all(TEXT in text for text in texts[:3])
     yield 'a comment serves no more than it should', 'Signature' not in texts[3] and 'busy' not in texts[3]
     yield 'a field has the comment behind it', 'of keys' in texts[4]
+    concept = ElementTree.parse(os.path.join(folder, 'xml/conceptconfman_1_1good__like.xml'))
+    described = ' '.join(''.join(concept.find('.//detaileddescription').itertext()).split())
+    yield (f'each requirement has its comment: {described}',
+           't.clear() Removes the keys. t.size() Counts the keys.' in described)
     yield 'titles are groups', {header.text for header in good.iter('header')} == {'Writes', 'Reads'}
     yield 'detail is left out', not any('hidden' in name for name in os.listdir(os.path.join(folder, 'xml')))
     yield 'no operation at all is a finding', bool(check(folder)[0])
