@@ -352,7 +352,8 @@ class any_config_map : public past_reads<any_config_map>,
   // --- locks, ephemeral keys and leases ---
 
   // Acquires the distributed lock `key`. Include confman/lock.hpp to use this or any other function for locks
-  // and ephemeral keys.
+  // and ephemeral keys. Signature: void(std::error_code, held_lock). Errors: lock_taken if others held the
+  // lock until `how.wait` had passed; lock.hpp lists the rest.
   template <class CompletionToken>
   auto async_lock(std::string_view key, const lock_options& how, CompletionToken&& token);
   template <class CompletionToken>

@@ -93,7 +93,7 @@ enum class errc {
 }
 
 // A failure holds an error code and a message that says what went wrong, where, and what to do. It converts
-// to true if it is an error. It has the thread safety and lifetime of a std::string.
+// to true if it is an error. Threads and lifetime: It is a value type, like std::string.
 struct failure {
   std::error_code code;
   std::string what;
@@ -110,8 +110,8 @@ struct failure {
   explicit operator bool() const noexcept { return static_cast<bool>(code); }
 };
 
-// This exception carries a failure's code and message. It has the thread safety and lifetime of a
-// std::system_error.
+// This exception carries a failure's code and message. Threads and lifetime: The rules of std::system_error
+// apply.
 class failure_exception : public std::system_error {
  public:
   // Takes the code and the message from `error`.
@@ -133,7 +133,7 @@ namespace detail {
 
 }  // namespace detail
 
-// A result holds either a value or a failure. It has the thread safety and lifetime of a std::optional<T>.
+// A result holds either a value or a failure. Threads and lifetime: The rules of std::optional<T> apply.
 template <class T>
 class result {
  public:

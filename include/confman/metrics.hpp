@@ -15,7 +15,7 @@
 
 namespace confman {
 
-// A histogram counts durations in fixed buckets. It has the thread safety and lifetime of a std::string.
+// A histogram counts durations in fixed buckets. Threads and lifetime: It is a value type, like std::string.
 struct histogram {
   // The inclusive upper limits of the buckets. One further bucket counts all longer durations.
   static constexpr std::array<std::chrono::microseconds, 17> bounds = [] {
@@ -143,8 +143,8 @@ struct refused_connections {
 
 // These are one member's metrics. The fields may be sampled at slightly different times, but a request is
 // counted before its caller receives the result. Counters and histograms start at 0 when the map is created,
-// and keep their values after it has stopped. Later versions add fields, so access them by name. The struct
-// has the thread safety and lifetime of a std::string.
+// and keep their values after it has stopped. Later versions add fields, so access them by name. Threads and
+// lifetime: It is a value type, like std::string.
 struct metrics {
   // --- the cluster ---
   node_id id;

@@ -38,8 +38,8 @@ class event_gate;
 [[nodiscard]] CONFMAN_DECL failure validate(const options& o, const partitioning& how);
 
 // This handle owns a watch of a partitioned_map. Destroying it ends the watch: no further callback starts,
-// but one that is running on another thread may still finish. Only one thread may use the handle at a time.
-// It may outlive the map, but must be destroyed before the context of the callback's executor.
+// but one that is running on another thread may still finish. Threads: one at a time. Lifetime: the handle
+// may outlive the map, but must be destroyed before the context of the callback's executor.
 class partitioned_watch {
  public:
   partitioned_watch() noexcept = default;
@@ -171,8 +171,8 @@ class partitioned_map {
 
   // --- writes ---
 
-  // A write succeeds when it is durable on a majority of the partition's replicas. The class comment lists
-  // the errors. The signature of each asynchronous form is void(std::error_code, partitioned_write_result).
+  // A write succeeds when it is durable on a majority of the partition's replicas. Signature of each
+  // asynchronous form: void(std::error_code, partitioned_write_result). Errors: those of every write.
 
   // Writes the value, whether or not the key exists.
   template <class CompletionToken>
@@ -331,7 +331,7 @@ class partitioned_map {
   // Reads a key. `local` reads any replica, preferably this host's, and is monotonic like get(key).
   // `linearizable` sees every write that any host acknowledged before the call. at_least() sees the given
   // versions. Signature: void(std::error_code, std::optional<map_entry>). If the key is absent, there is
-  // neither an entry nor an error.
+  // neither an entry nor an error. Errors: those of every read.
   template <class CompletionToken>
   auto async_get(std::string_view key, partitioned_consistency freshness, CompletionToken&& token) const {
     return call<std::optional<map_entry>>(reading(detail::route_kind::get, key, std::move(freshness)),
@@ -369,7 +369,8 @@ class partitioned_map {
   }
 
   // Lists the entries whose key begins with `prefix`, or one page of them. It reads each partition
-  // separately, with the given freshness. Signature: void(std::error_code, partitioned_list).
+  // separately, with the given freshness. Signature: void(std::error_code, partitioned_list). Errors: those
+  // of every read.
   template <class CompletionToken>
   auto async_list(key_prefix prefix, partitioned_consistency freshness, CompletionToken&& token) const {
     return async_list(prefix, {}, std::move(freshness), std::forward<CompletionToken>(token));
@@ -409,7 +410,7 @@ class partitioned_map {
   }
 
   // Waits until this host's replicas have the given freshness. Afterwards get(key) is that fresh wherever
-  // is_local(key). Signature: void(std::error_code).
+  // is_local(key). Signature: void(std::error_code). Errors: those of every read.
   template <class CompletionToken>
   auto async_read_barrier(partitioned_consistency freshness, CompletionToken&& token) const {
     return call(reading(detail::route_kind::barrier, {}, std::move(freshness)),
@@ -454,8 +455,8 @@ class partitioned_map {
   // --- cluster changes ---
 
   // Any host can make these changes while the cluster keeps serving. A new host joins through options.join.
-  // An asynchronous form completes when the replicas have moved, with the signature void(std::error_code).
-  // Cancellation ends the wait, not the change. A blocking form returns a failure with a message. Errors:
+  // An asynchronous form completes when the replicas have moved. A blocking form returns a failure with a
+  // message. Signature: void(std::error_code). Cancellation ends the wait, not the change. Errors:
   // - Nothing has changed: bad_change, not_a_member, already_a_member, change_in_flight, last_voter,
   //   no_leader, busy, stopped.
   // - The shard map may have the change: outcome_unknown.

@@ -72,8 +72,8 @@ struct transaction_branch {
 
 inline constexpr std::int64_t never = std::numeric_limits<std::int64_t>::max();
 
-// One operation of a history. Fields that do not apply to its kind or outcome keep their defaults. It is a
-// value type, with the thread safety of std::string.
+// One operation of a history. Fields that do not apply to its kind or outcome keep their defaults. Threads
+// and lifetime: It is a value type, like std::string.
 struct operation {
   std::size_t line = 0;  // the line in the file, from 1, or any number that identifies it in a report
   std::uint64_t client = 0;

@@ -10,7 +10,7 @@
 
 namespace confman::conformance {
 
-// A requirement that a policy failed. It is a value type, with the thread safety of std::string.
+// A requirement that a policy failed. Threads and lifetime: It is a value type, like std::string.
 struct finding {
   std::string rule;      // the name of the check, which is the same in every run
   std::string expected;  // the required behaviour

@@ -19,7 +19,7 @@ inline void a_key_has_at_most_512_bytes() {}
 }  // namespace detail
 
 // A key is either a literal such as "/billing/timeout", which is checked at compile time, or comes from
-// dynamic(). Any thread may use it. It only needs to live as an argument, because a setting copies the text.
+// dynamic(). Threads: any. Lifetime: it may be a temporary, because a setting copies the text.
 class setting_key {
  public:
   // Takes a literal. An invalid key does not compile.
@@ -45,7 +45,7 @@ class setting_key {
 
   // Returns the key. The view is valid as long as this object.
   [[nodiscard]] constexpr std::string_view text() const noexcept { return {text_, bytes_}; }
-  // file() and line() return the source location at which the key was written.
+  // These functions return the source location at which the key was written.
   [[nodiscard]] constexpr const char* file() const noexcept { return file_; }
   [[nodiscard]] constexpr int line() const noexcept { return line_; }
   // Returns false if the key came from dynamic().

@@ -23,12 +23,12 @@ using namespace confman::detail;
 namespace confman::sim {
 
 // The interface from an application to the member in which it runs. The simulator implements it, and
-// examples/simulation/config_map_host.hpp implements it over config_map. It outlives the application.
+// examples/simulation/config_map_host.hpp implements it over config_map.
 //
-// All calls and callbacks run on the member's thread or event loop. No callback runs inside the call that
-// requested it, or after the application is destroyed. Calls copy their keys and values. In a simulation, an
-// exception from the application propagates out of world::run(), and run_seeds() reports the seed. In a real
-// process, the implementation decides what happens to it.
+// Lifetime: it outlives the application. Threads: all calls and callbacks run on the member's thread or event
+// loop. No callback runs inside the call that requested it, or after the application is destroyed. Calls copy
+// their keys and values. In a simulation, an exception from the application propagates out of world::run(),
+// and run_seeds() reports the seed. In a real process, the implementation decides what happens to it.
 class application_host {
  public:
   // Receives the result of a write. On success the write is durable on a majority, and `revision` is its
@@ -76,9 +76,9 @@ class application_host {
   [[nodiscard]] virtual std::uint64_t random() = 0;
 };
 
-// The user's code in one process. It runs on the member's thread, starts its work in its constructor and is
-// destroyed when the process ends. Only the data in the map survives a crash or power loss. The destructor
-// must not call any function of the application_host except self().
+// The user's code in one process. Only the data in the map survives a crash or power loss. Threads: it runs
+// on the member's thread. Lifetime: it starts its work in its constructor, and is destroyed when the process
+// ends. The destructor must not call any function of the application_host except self().
 class application {
  public:
   application() = default;

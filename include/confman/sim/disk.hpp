@@ -28,14 +28,15 @@ enum class survival : std::uint8_t {
 // the names in a directory. Both cost time in proportion to the change, not to the size of the file.
 //
 // Each call counts as one effect of the effect_fuse. Once the fuse has blown, all calls fail with
-// errc::storage_failed until power_off(). The disk is deterministic, is not thread-safe, and must outlive its
-// files.
+// errc::storage_failed until power_off(). The disk is deterministic. Threads: one at a time. Lifetime: it
+// must outlive its files.
 class disk {
  public:
   static constexpr std::size_t sector_bytes = 512;
   // A block is larger than a sector, so that the log pads its frames as on a real disk.
   static constexpr std::size_t block_bytes = 2 * sector_bytes;
 
+  // An open file. Threads and lifetime: Use it only on the thread of its disk, which must outlive it.
   class file {
    public:
     file() noexcept = default;
@@ -57,6 +58,7 @@ class disk {
       if (disk_ && locked_) disk_->unlock(*this);
     }
 
+    // Returns the path with which the file was opened.
     [[nodiscard]] const std::string& path() const noexcept { return path_; }
 
    private:
@@ -133,6 +135,7 @@ class disk {
   // Simulates a full disk: the next `refusals` calls that create a file or write past its end fail. Existing
   // data can still be overwritten.
   void fill_up(std::uint64_t refusals) noexcept { full_left_ = refusals; }
+  // Cancels the pending failures of fail_after(), fail_calls() and fill_up().
   void stop_failing() noexcept {
     error_armed_ = false;
     bad_left_ = full_left_ = 0;
@@ -168,7 +171,7 @@ class disk {
   // Copies the durable data to `other`, as a power loss with survival::none would leave it.
   void copy_durable_to(disk& other) const;
 
-  [[nodiscard]] const counters& counted() const noexcept { return counted_; }
+  [[nodiscard]] const counters& counted() const noexcept { return counted_; }  // Returns the event counters.
   // Returns the number of names in all directories, as the running process sees them.
   [[nodiscard]] std::size_t files() const noexcept { return names_.size(); }
 

@@ -6,7 +6,8 @@
 namespace confman::sim {
 
 // A countdown of a member's effects, each of which calls burn(). Once the armed fuse has blown, nothing that
-// the member does takes effect until the simulator has crashed the member and reset the fuse.
+// the member does takes effect until the simulator has crashed the member and reset the fuse. Threads and
+// lifetime: It is a value type, like std::string.
 class effect_fuse {
  public:
   enum class spark : std::uint8_t {
@@ -21,12 +22,13 @@ class effect_fuse {
     performed_ = performed;
     armed_ = true;
   }
-  void disarm() noexcept { armed_ = false; }
-  void reset() noexcept { armed_ = blown_ = false; }
+  void disarm() noexcept { armed_ = false; }          // Stops the countdown. A blown fuse stays blown.
+  void reset() noexcept { armed_ = blown_ = false; }  // Stops the countdown, and repairs a blown fuse.
 
-  [[nodiscard]] bool armed() const noexcept { return armed_; }
-  [[nodiscard]] bool blown() const noexcept { return blown_; }
+  [[nodiscard]] bool armed() const noexcept { return armed_; }  // Returns whether a countdown is running.
+  [[nodiscard]] bool blown() const noexcept { return blown_; }  // Returns whether the power is lost.
 
+  // Counts one effect, and returns whether it happens and whether the power is lost.
   spark burn() noexcept {
     if (blown_) return spark::before;
     if (!armed_) return spark::none;

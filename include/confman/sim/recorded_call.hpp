@@ -15,6 +15,7 @@ using namespace confman::detail;
 
 namespace confman::sim {
 
+// One request of a simulated client, and its result.
 struct recorded_call {
   enum class ending : std::uint8_t { open, answered, refused, unknown };
 

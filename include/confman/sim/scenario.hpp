@@ -43,8 +43,8 @@ struct fault {
 
 inline constexpr unsigned most_nodes = 15;
 
-// The parameters of one run. Times are in virtual microseconds, and rates are per 1,000. It is a value type,
-// with the thread safety of std::string: change its fields to study one behaviour in isolation.
+// The parameters of one run. Times are in virtual microseconds, and rates are per 1,000. Change its fields to
+// study one behaviour in isolation. Threads and lifetime: It is a value type, like std::string.
 struct scenario {
   std::uint64_t seed = 1;
 

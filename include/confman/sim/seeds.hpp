@@ -11,7 +11,7 @@
 
 namespace confman::sim {
 
-// The options of run_seeds(). It is a value type, with the thread safety of std::string.
+// The options of run_seeds(). Threads and lifetime: It is a value type, like std::string.
 struct seed_range {
   std::uint64_t first = 1;
   std::uint64_t count = 500;

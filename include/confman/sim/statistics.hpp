@@ -342,8 +342,10 @@ static_assert(std::size(names_of_counted) == static_cast<std::size_t>(counted::c
 
 }  // namespace detail
 
+// A counter for each value of `counted`. Threads and lifetime: It is a value type, like std::string.
 class statistics {
  public:
+  // Adds `n` to a counter.
   void add(counted what, std::uint64_t n = 1) noexcept { values_[static_cast<std::size_t>(what)] += n; }
   [[nodiscard]] std::uint64_t operator[](counted what) const noexcept {
     return values_[static_cast<std::size_t>(what)];
@@ -358,6 +360,7 @@ class statistics {
   [[nodiscard]] static constexpr const char* name(std::size_t i) noexcept {
     return detail::names_of_counted[i];
   }
+  // Returns the value of counter `i`, which must be less than `size`.
   [[nodiscard]] std::uint64_t value(std::size_t i) const noexcept { return values_[i]; }
 
  private:

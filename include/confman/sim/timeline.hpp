@@ -12,13 +12,16 @@ namespace confman::sim {
 using micros = std::uint64_t;
 
 // A virtual clock with an event queue. Events of the same microsecond are taken in the order in which they
-// were scheduled, so a run is deterministic. `Event` should be cheap to move. The class is not thread-safe.
+// were scheduled, so a run is deterministic. `Event` should be cheap to move. Threads and lifetime: The rules
+// of std::vector<Event> apply.
 template <class Event>
 class timeline {
  public:
-  [[nodiscard]] micros now() const noexcept { return now_; }
-  [[nodiscard]] bool empty() const noexcept { return heap_.empty(); }
+  [[nodiscard]] micros now() const noexcept { return now_; }           // Returns the virtual time.
+  [[nodiscard]] bool empty() const noexcept { return heap_.empty(); }  // Returns whether no event is queued.
+  // Returns the number of queued events.
   [[nodiscard]] std::size_t size() const noexcept { return heap_.size(); }
+  // Returns how often take() was called.
   [[nodiscard]] std::uint64_t taken() const noexcept { return taken_; }
   // Returns the time of the next event. The queue must not be empty.
   [[nodiscard]] micros next_at() const noexcept { return heap_.front().at; }

@@ -41,6 +41,7 @@ enum class invariant : int {
   application = 100,    // The checks of the application_suite pass.
 };
 
+// Returns the invariant's name, as a static string.
 [[nodiscard]] constexpr const char* name_of(invariant i) noexcept {
   switch (i) {
     case invariant::harness:
@@ -103,7 +104,8 @@ enum class invariant : int {
   return "unknown";
 }
 
-// The exception that reports a violated invariant. It has the thread safety of std::runtime_error.
+// The exception that reports a violated invariant. Threads and lifetime: The rules of std::runtime_error
+// apply.
 class violation : public std::runtime_error {
  public:
   // Creates a violation at virtual time `at`. `what` describes the observation.

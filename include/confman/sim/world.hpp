@@ -39,8 +39,9 @@ struct outcome {
 //   confman::sim::world world(confman::sim::scenario::draw(42));
 //   world.run();   // throws confman::sim::violation
 //
-// A world copies its scenario, runs once and is not thread-safe. Its constructors throw std::invalid_argument
-// for a scenario that cannot run, such as one without clients. With `echo` it prints every trace record.
+// The constructors throw std::invalid_argument for a scenario that cannot run, such as one without clients.
+// With `echo` a world prints every trace record. Threads: one at a time. Lifetime: a world copies its
+// scenario, and runs once.
 class world {
  public:
   // Creates a world that draws its decisions from the scenario's seed.

@@ -24,17 +24,21 @@ namespace detail {
 }  // namespace detail
 
 // The default, durable storage. It wraps a log<native_file_system>, so that programs need not compile that
-// template. It follows the contract in storage/concepts.hpp; storage/log.hpp lists each function's errors.
+// template. Threads: one at a time. Lifetime: it keeps its directory locked until it is destroyed.
 class file_storage {
  public:
+  // Opens or creates the log in `directory`, and replays it into `recovered`. log::open() lists the errors.
   [[nodiscard]] static CONFMAN_DECL result<std::unique_ptr<file_storage>> open(const std::string& directory,
                                                                                const log_options& options,
                                                                                recovered_log& recovered);
+  // Takes ownership of an open log.
   CONFMAN_DECL explicit file_storage(std::unique_ptr<log<native_file_system>> own) noexcept;
   file_storage(const file_storage&) = delete;
   file_storage& operator=(const file_storage&) = delete;
   CONFMAN_DECL ~file_storage();
 
+  // These functions implement the storage concept by calling the functions of confman::log with the same
+  // names.
   [[nodiscard]] CONFMAN_DECL failure append(const write_batch& batch);
   [[nodiscard]] CONFMAN_DECL failure sync();
   [[nodiscard]] CONFMAN_DECL result<std::vector<entry>> read(log_index from, log_index last,

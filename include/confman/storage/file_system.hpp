@@ -43,13 +43,16 @@ concept file_system =
   // Makes creations, renames and removals in the directory durable. If it fails in a locked directory, every
   // later call fails until the lock is taken again, because a retry could succeed although names were lost.
   { fs.sync_directory(path) } -> std::same_as<failure>;
+  // Opens a file for reading and writing.
   { fs.open_file(path, mode) } -> std::same_as<result<typename F::file>>;
   // rename(from, to) atomically replaces `to` if it exists.
   { fs.rename(path, path) } -> std::same_as<failure>;
+  // Removes a file. It fails if there is none.
   { fs.remove(path) } -> std::same_as<failure>;
   // Creates the file if needed, and locks it until the result is destroyed or the process ends. It fails with
   // directory_in_use if the lock is taken.
   { fs.lock(path) } -> std::same_as<result<typename F::file>>;
+  // Returns the file's size.
   { fs.size(file) } -> std::same_as<result<std::uint64_t>>;
   // Reads at an offset, and returns the byte count. It fills the buffer unless the file ends first.
   { fs.read(file, bytes, into) } -> std::same_as<result<std::size_t>>;
@@ -57,6 +60,7 @@ concept file_system =
   { fs.write(file, bytes, pieces) } -> std::same_as<failure>;
   // zero_fill(file, offset, bytes) writes real blocks, not a hole, so later writes change no metadata.
   { fs.zero_fill(file, bytes, bytes) } -> std::same_as<failure>;
+  // Truncates the file, or extends it with zeros.
   { fs.resize(file, bytes) } -> std::same_as<failure>;
   // Makes the file's content and size durable. After a failure the content is undefined, so never retry. If
   // other files may have lost data too, all syncs in a locked directory fail until its lock is taken again.
@@ -64,12 +68,14 @@ concept file_system =
 };
 
 // While this guard lives, opening a file on this thread waits for a free descriptor instead of failing, so
-// that a temporary shortage does not count as a disk failure.
+// that a temporary shortage does not count as a disk failure. Threads and lifetime: Destroy guards on the
+// thread that created them, in reverse order.
 class descriptor_timeout {
  public:
   // A callback that sleeps briefly and returns whether to retry. It must outlive the guard.
   using waiting = std::function<bool(const failure& why)>;
 
+  // Makes `wait` this thread's callback until the guard is destroyed.
   explicit descriptor_timeout(const waiting& wait) noexcept : before_(std::exchange(current(), &wait)) {}
   descriptor_timeout(const descriptor_timeout&) = delete;
   descriptor_timeout& operator=(const descriptor_timeout&) = delete;
@@ -88,22 +94,25 @@ class descriptor_timeout {
 
 #if defined(_WIN32)
 
-// The file_system of Windows. One instance may serve any number of logs and threads; all users of a directory
-// must share one instance. Paths are UTF-8, of any length, with either kind of slash. Other paths, and a
-// colon in a name, fail with bad_option. A call waits up to five seconds for a file that another program,
-// such as a virus scanner, holds. Only NTFS guarantees that sync_directory() makes names durable.
+// The file_system of Windows. All users of a directory must share one instance. Paths are UTF-8, of any
+// length, with either kind of slash. Other paths, and a colon in a name, fail with bad_option. A call waits
+// up to five seconds for a file that another program, such as a virus scanner, holds. Only NTFS guarantees
+// that sync_directory() makes names durable.
 //
 // Only this process's user, the system and the administrators can access new files. lock() restricts the
-// library's existing files in its directory likewise, where it can; their owners keep access.
+// library's existing files in its directory likewise, where it can; their owners keep access. Threads: one
+// instance may serve any number of logs and threads. Lifetime: it must outlive its logs.
 class windows_file_system {
  public:
   // The page size. A partial write of an uncached page first reads that page from the disk.
   static constexpr std::size_t block_bytes = 4096;
 
-  // Owns a HANDLE, and keeps its path for error messages.
+  // Owns a HANDLE, and keeps its path for error messages. Threads and lifetime: The rules of std::unique_ptr
+  // apply.
   class file {
    public:
     file() noexcept = default;
+    // Takes ownership of `handle`.
     file(void* handle, std::string path) noexcept : handle_(handle), path_(std::move(path)) {}
     file(file&& other) noexcept { *this = std::move(other); }
     file& operator=(file&& other) noexcept {
@@ -115,6 +124,7 @@ class windows_file_system {
     }
     CONFMAN_DECL ~file();
 
+    // These accessors return the HANDLE, which the file still owns, and the path.
     [[nodiscard]] void* handle() const noexcept { return handle_; }
     [[nodiscard]] const std::string& path() const noexcept { return path_; }
 
@@ -126,17 +136,20 @@ class windows_file_system {
     std::wstring place_;                     // that directory's path, with links resolved
   };
 
+  // These functions implement the file_system concept.
   [[nodiscard]] CONFMAN_DECL failure make_directory(const std::string& path);
   [[nodiscard]] CONFMAN_DECL result<std::vector<std::string>> list_directory(const std::string& path);
   [[nodiscard]] CONFMAN_DECL failure sync_directory(const std::string& path);
   [[nodiscard]] CONFMAN_DECL result<file> open_file(const std::string& path, open_mode mode);
   // Renames a file. On FAT and on network shares it fails if `to` stays open.
   [[nodiscard]] CONFMAN_DECL failure rename(const std::string& from, const std::string& to);
+  // Removes a file, as the file_system concept describes.
   [[nodiscard]] CONFMAN_DECL failure remove(const std::string& path);
   // Takes the lock, waiting up to a second because an ended process's lock may linger. While it is held,
   // nobody can rename or remove the file or its directory, and operations on the directory's files stay in
   // that directory even if a link on its path changes.
   [[nodiscard]] CONFMAN_DECL result<file> lock(const std::string& path);
+  // These functions implement the file_system concept.
   [[nodiscard]] CONFMAN_DECL result<std::uint64_t> size(file& f);
   [[nodiscard]] CONFMAN_DECL result<std::size_t> read(file& f, std::uint64_t offset, std::span<char> into);
   [[nodiscard]] CONFMAN_DECL failure write(file& f, std::uint64_t offset,
@@ -165,21 +178,24 @@ using native_file_system = windows_file_system;
 
 #else
 
-// The file_system of Linux and macOS. One instance may serve any number of logs and threads; all users of a
-// directory must share one instance. A locked directory stays open, so syncing it needs no free descriptor,
-// and operations on its files stay in it even if its path now leads to another process's directory.
+// The file_system of Linux and macOS. All users of a directory must share one instance. A locked directory
+// stays open, so syncing it needs no free descriptor, and operations on its files stay in it even if its path
+// now leads to another process's directory.
 //
 // New files have mode 0600. lock() removes group and other permissions from the library's files in its
-// directory, where it can.
+// directory, where it can. Threads: one instance may serve any number of logs and threads. Lifetime: it must
+// outlive its logs.
 class posix_file_system {
  public:
   // The block size. A partial write of an uncached block first reads that block from the disk.
   static constexpr std::size_t block_bytes = 4096;
 
-  // Owns a descriptor, and keeps its path for error messages.
+  // Owns a descriptor, and keeps its path for error messages. Threads and lifetime: The rules of
+  // std::unique_ptr apply.
   class file {
    public:
     file() noexcept = default;
+    // Takes ownership of `descriptor`.
     file(int descriptor, std::string path) noexcept : descriptor_(descriptor), path_(std::move(path)) {}
     file(file&& other) noexcept
         : descriptor_(std::exchange(other.descriptor_, -1)),
@@ -197,6 +213,7 @@ class posix_file_system {
     }
     CONFMAN_DECL ~file();
 
+    // These accessors return the descriptor, which the file still owns, and the path.
     [[nodiscard]] int descriptor() const noexcept { return descriptor_; }
     [[nodiscard]] const std::string& path() const noexcept { return path_; }
 
@@ -209,6 +226,7 @@ class posix_file_system {
     int locked_by_ = 0;                      // the process that holds the lock
   };
 
+  // These functions implement the file_system concept.
   [[nodiscard]] CONFMAN_DECL failure make_directory(const std::string& path);
   [[nodiscard]] CONFMAN_DECL result<std::vector<std::string>> list_directory(const std::string& path);
   [[nodiscard]] CONFMAN_DECL failure sync_directory(const std::string& path);

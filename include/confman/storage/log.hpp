@@ -20,8 +20,9 @@
 
 namespace confman {
 
-// A journal of write batches in its own directory (docs/format/log.md). It has no thread and no clock. All
-// I/O goes through FileSystem, which must outlive the log. Threads: one at a time, except where noted.
+// A journal of write batches in its own directory (docs/format/log.md). It has no thread and no clock.
+// Lifetime: the FileSystem, which does all I/O, must outlive the log. Threads: one at a time, except where
+// noted.
 //
 // Invariants:
 //   1. After a crash a batch is either complete or absent. After a successful sync() it is complete.
@@ -123,18 +124,19 @@ class log {
     return !prepared_beside_ && directory_.spares().prepare() != detail::preparation::nothing_to_do;
   }
 
-  // ---- Any one thread may call these functions concurrently with the log's thread.
+  // --- functions that one other thread may call concurrently with the log's thread ---
 
   // Fills a small part of the next segment. Call it continually while it lags the writes, and occasionally
   // while it is ahead. Otherwise the batch that needs the segment waits for its creation.
   detail::preparation prepare() { return directory_.spares().prepare(); }
   // Returns and clears the last failure of prepare(), an early sign of a full disk or lost permissions.
   [[nodiscard]] failure take_trouble() { return directory_.spares().take_trouble(); }
+  // Returns whether prepare() has work to do.
   [[nodiscard]] bool wants_preparation() const noexcept { return directory_.spares().wanted(); }
   // Fails with directory_lost if the directory is gone. Writes to its open files would still succeed.
   [[nodiscard]] failure check_place() const { return directory_.check_place(); }
 
-  // ---- Only the log's thread may call these functions.
+  // --- functions that only the log's thread may call ---
 
   // Declares that another thread calls prepare(), so that maintain() no longer does.
   void prepare_beside() noexcept { prepared_beside_ = true; }
@@ -162,8 +164,10 @@ class log {
     return {};
   }
 
+  // These functions return the index range of the entries. In an empty log, the last is the first minus 1.
   [[nodiscard]] log_index first_index() const noexcept { return start_.at.index + 1; }
   [[nodiscard]] log_index last_index() const noexcept { return start_.at.index + hashes_.size(); }
+  // Returns the number of segments, excluding the spares.
   [[nodiscard]] std::size_t segment_count() const noexcept { return segments_.size(); }
   // Returns the size of the segments, excluding the unused part of the last one and the spares.
   [[nodiscard]] std::uint64_t stored_bytes() const noexcept {

@@ -10,6 +10,7 @@
 
 namespace confman {
 
+// The identity and the limits of a log. A map fills them in and passes them to its storage.
 struct log_options {
   // The owner of the log. Only `group` may be 0. An existing directory must match all three ids.
   cluster_id cluster;

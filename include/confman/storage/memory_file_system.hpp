@@ -16,10 +16,11 @@
 
 namespace confman {
 
-// A file_system that is NOT DURABLE: its files vanish with the object. A removed or replaced file stays
-// readable while it is open. Threads: one at a time.
+// A file_system that is NOT DURABLE. Lifetime: its files vanish with the object, but an open file stays
+// readable, even after it is removed or replaced. Threads: one at a time.
 class memory_file_system {
  public:
+  // An open file. Threads and lifetime: It shares ownership of the content. Use one thread at a time.
   class file {
    public:
     file() = default;
@@ -32,6 +33,7 @@ class memory_file_system {
     std::shared_ptr<std::string> bytes_;
   };
 
+  // These functions implement the file_system concept. Directories are implicit, and lock() excludes nobody.
   [[nodiscard]] failure make_directory(const std::string&) { return {}; }
   [[nodiscard]] result<std::vector<std::string>> list_directory(const std::string& path) {
     std::vector<std::string> names;

@@ -11,7 +11,7 @@
 
 namespace confman {
 
-// A storage that is NOT DURABLE: its contents vanish with the object. Threads: one at a time.
+// A storage that is NOT DURABLE. Lifetime: its contents vanish with the object. Threads: one at a time.
 class memory_storage {
  public:
   // Applies the batch in memory. Errors: storage_failed if the batch does not continue the log.

@@ -13,7 +13,8 @@ namespace confman {
 class memory_file_system;
 class memory_storage;
 
-// The traits of a log on disk, which gets its own thread and keeps snapshots in the data directory.
+// The traits of a log on disk, which gets its own thread and keeps snapshots in the data directory. Threads
+// and lifetime: It has only static members, which any thread may use.
 struct storage_on_disk {
   static constexpr bool blocks = true;
   using file_system = native_file_system;
@@ -28,8 +29,10 @@ struct storage_on_disk {
 //   static std::shared_ptr<file_system> make_file_system();
 //   static result<std::unique_ptr<Storage>> open(const std::string& directory, const log_options&,
 //                                                recovered_log&);
+// Threads and lifetime: It has only static members, which any thread may use.
 template <class Storage>
 struct storage_traits : storage_on_disk {
+  // Opens the storage by calling Storage::open().
   static result<std::unique_ptr<Storage>> open(const std::string& directory, const log_options& options,
                                                recovered_log& recovered) requires openable_storage<Storage> {
     return Storage::open(directory, options, recovered);

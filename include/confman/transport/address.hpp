@@ -13,6 +13,7 @@
 
 namespace confman {
 
+// A parsed "host:port" address.
 struct host_port {
   std::string host;  // a name or a numeric address, without brackets
   std::uint16_t port = 0;

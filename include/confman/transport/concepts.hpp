@@ -32,6 +32,7 @@ concept flushable_transport = transport<T> && requires(T& t) {
   { t.flush() } -> std::same_as<void>;
 };
 
+// Calls t.flush() if the transport has that function.
 template <transport T>
 void flush_if_possible(T& t) {
   if constexpr (flushable_transport<T>) t.flush();

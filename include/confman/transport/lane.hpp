@@ -21,6 +21,7 @@ inline constexpr std::size_t lane_count = 3;
 template <class T>
 using per_lane = std::array<T, lane_count>;
 
+// Returns the lane's number, which is its index in a per_lane array.
 [[nodiscard]] constexpr std::size_t number(lane l) noexcept {
   return static_cast<std::size_t>(l);
 }

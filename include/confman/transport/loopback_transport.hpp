@@ -78,6 +78,7 @@ class loopback_network {
 // handlers and must run one at a time. Lifetime: the executor's context must outlive this object.
 class loopback_transport {
  public:
+  // Creates the transport of the node `self`, which receives nothing until start().
   CONFMAN_DECL loopback_transport(loopback_network& network, node_id self, asio::any_io_executor executor);
   loopback_transport(loopback_transport&&) = delete;
   CONFMAN_DECL ~loopback_transport();  // Calls stop().

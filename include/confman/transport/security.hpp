@@ -43,7 +43,8 @@ enum class tls_stage : std::uint8_t {
 };
 
 // One end of a TLS connection. Each call consumes bytes from the front of `received` and appends output to
-// `to_send`. Send that output even after a failure, because it tells the peer why. It is not thread-safe.
+// `to_send`. Send that output even after a failure, because it tells the peer why. Threads: one at a time.
+// Lifetime: it may outlive the `security` object that created it.
 //
 // Errors: bad_certificate (for either side, and also later if the peer's certificate expires or its CA is
 // withdrawn); tls_mismatch (the peer does not speak TLS 1.3); bad_frame (damaged bytes). The messages call

@@ -25,6 +25,7 @@ class host_addresses;  // transport/host_addresses.hpp
 // indefinitely. That thread may outlive the transport.
 using host_lookup = std::function<result<host_addresses>(const std::string& host)>;
 
+// The identity, addresses and limits of a tcp_transport.
 struct tcp_options {
   node_id self{};
   std::string listen{};                    // the "host:port" to listen at; port 0 picks a free port

@@ -34,6 +34,7 @@ class tcp_engine;
 // propagates from run(); then stop the transport. An Asio strand can then stall, so a map uses none.
 class tcp_transport {
  public:
+  // Creates a transport, which opens no socket yet.
   CONFMAN_DECL tcp_transport(asio::any_io_executor executor, tcp_options options);
   tcp_transport(tcp_transport&&) = delete;
   CONFMAN_DECL ~tcp_transport();  // Calls stop().

@@ -19,7 +19,7 @@
 namespace confman {
 
 // Holds the encoded bytes of one or more frames. clear() keeps the memory, so a reused buffer does not
-// allocate. It is not thread-safe.
+// allocate. Threads: one at a time. Lifetime: it must outlive any write that uses its pieces.
 class gather_buffer {
  public:
   // Payloads of at least this size are referenced. For smaller ones, a copy is cheaper than another iovec.
@@ -34,19 +34,21 @@ class gather_buffer {
     std::size_t slices = 0;  // the number of referenced payloads before the position
   };
 
+  // Appends a copy of the bytes to the contiguous part.
   void append(const char* bytes, std::size_t size) {
     if (size > capacity_ - filled_) grow(size);
     if (size != 0) std::memcpy(small_.get() + filled_, bytes, size);
     filled_ += size;
     size_ += size;
   }
+  // Appends the bytes. It shares their ownership if there are at least reference_from, or else copies them.
   void append_shared(const shared_bytes& bytes) {
     if (bytes.size() < reference_from) return append(bytes.data(), bytes.size());
     slices_.push_back({filled_, bytes});
     size_ += bytes.size();
   }
 
-  [[nodiscard]] mark here() const noexcept { return {filled_, slices_.size()}; }
+  [[nodiscard]] mark here() const noexcept { return {filled_, slices_.size()}; }  // Returns the end position.
 
   // Replaces bytes of the contiguous part that were appended before. Precondition: they exist.
   void overwrite(std::size_t at, std::string_view bytes) noexcept {
@@ -66,8 +68,8 @@ class gather_buffer {
     if (filled_ > at) f(std::string_view(small_.get() + at, filled_ - at));
   }
 
-  [[nodiscard]] std::size_t size() const noexcept { return size_; }
-  [[nodiscard]] bool empty() const noexcept { return size_ == 0; }
+  [[nodiscard]] std::size_t size() const noexcept { return size_; }  // Returns the total number of bytes.
+  [[nodiscard]] bool empty() const noexcept { return size_ == 0; }   // Returns whether there are no bytes.
   // Returns an upper bound of the number of pieces.
   [[nodiscard]] std::size_t pieces() const noexcept { return 2 * slices_.size() + 1; }
 
@@ -79,6 +81,7 @@ class gather_buffer {
     return all;
   }
 
+  // Empties the buffer, and releases the referenced payloads.
   void clear() noexcept {
     filled_ = 0;
     slices_.clear();

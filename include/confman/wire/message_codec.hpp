@@ -1,4 +1,14 @@
 // The serialization of messages. docs/format/protocol.md specifies the layout.
+//
+// A transport that negotiates passes `format`, the newest that both ends of the connection read, to the
+// functions of this header. Other transports omit it. The encoder then writes the oldest format that holds
+// all fields of the message that are not zero, but none newer than message::reads. A map prepares each
+// message so that its receiver can read the result
+// (docs/format/protocol.md#transports-that-do-not-negotiate).
+//
+// The decoder accepts every format up to `format`, or up to newest_format if it is omitted. It sets
+// message::reads to the format that the bytes show. If they are valid in several formats, it chooses the one
+// closest to 2. A transport that knows the sender's newest format overwrites the field.
 #pragma once
 
 #include <cstddef>
@@ -29,15 +39,6 @@ inline constexpr unsigned announcement_shift = 56;
 inline constexpr std::uint64_t announcement_bits = std::uint64_t{0x7f} << announcement_shift;
 
 }  // namespace detail
-
-// A transport that negotiates passes `format`, the newest that both ends of the connection read, to each
-// function below. Other transports omit it. The encoder then writes the oldest format that holds all fields
-// of the message that are not zero, but none newer than message::reads. A map prepares each message so that
-// its receiver can read the result (docs/format/protocol.md#transports-that-do-not-negotiate).
-//
-// The decoder accepts every format up to `format`, or up to newest_format if it is omitted. It sets
-// message::reads to the format that the bytes show. If they are valid in several formats, it chooses the one
-// closest to 2. A transport that knows the sender's newest format overwrites the field.
 
 // Returns the format that introduced this type of message. A peer that reads only older ones cannot get it.
 [[nodiscard]] CONFMAN_DECL format_number format_of(const message& m) noexcept;

@@ -26,7 +26,7 @@ using log_reset = log_place;
 
 // One write to storage, which applies its parts in this order: reset, truncation, entries, hard state.
 // Storage completes batches in the order of `seq`. Completing a batch promises that it and all earlier
-// batches survive a crash.
+// batches survive a crash. Threads and lifetime: It is a value type, like std::string.
 struct write_batch {
   write_seq seq;
   std::optional<log_index> truncate_from;  // the first index to discard
@@ -38,6 +38,7 @@ struct write_batch {
   // Storage may free the entries before this index at any time, because a durable snapshot contains them.
   std::optional<log_index> release_before;
 
+  // Returns whether the batch changes nothing.
   [[nodiscard]] bool empty() const noexcept {
     return !reset && !truncate_from && entries.empty() && !state && !release_before;
   }
@@ -51,7 +52,8 @@ struct left_entries {
   std::vector<entry> configurations;  // the configuration entries, which are needed before the replay
 };
 
-// The state that storage recovered when it opened, from which a member restarts.
+// The state that storage recovered when it opened, from which a member restarts. Threads and lifetime: It is
+// a value type, like std::string.
 struct recovered_log {
   hard_state state;
   std::vector<entry> entries;  // the entries from before().at.index + 1 on, with verified hashes

@@ -16,6 +16,7 @@ struct pre_vote_request {
   term_t campaign_term;
   version last;  // the position of the candidate's last entry
 };
+// Answers a pre_vote_request, and repeats its `campaign_term`.
 struct pre_vote_response {
   term_t campaign_term;
   bool granted = false;
@@ -27,6 +28,7 @@ struct vote_request {
   // Whether the leader asked for this election, so that leader stickiness does not apply (thesis, 4.2.3).
   bool transfer = false;
 };
+// Answers a vote_request.
 struct vote_response {
   bool granted = false;
   incarnation_id candidate = {};  // the data directory that asked; only it may count this vote
@@ -60,6 +62,7 @@ struct heartbeat {
   std::int64_t clock = 0;
   CONFMAN_NEXT(std::uint64_t marker = 7;)
 };
+// Answers a heartbeat, and repeats its `round`.
 struct heartbeat_response {
   std::uint64_t round = 0;
   std::int64_t clock = 0;  // the sender's wall clock in microseconds since 1970, or 0
@@ -73,6 +76,7 @@ struct commit_notice {
 struct read_index_request {
   std::uint64_t context = 0;
 };
+// Answers a read_index_request with the index that the reader must apply first.
 struct read_index_response {
   std::uint64_t context = 0;
   log_index index;
@@ -110,6 +114,7 @@ enum class join_status : std::uint8_t {
   not_leader = 1,  // the sender should ask `leader` at `leader_address`, if they are set
   refused = 2,     // `code` holds the reason, as an errc
 };
+// Answers a join_request.
 struct join_response {
   join_status status = join_status::refused;
   std::uint16_t code = 0;
@@ -139,6 +144,7 @@ enum class forward_status : std::uint8_t {
   unknown = 2,
   busy = 3,  // the write was certainly not applied, because the leader is overloaded
 };
+// Answers the forward_request with the number `request`.
 struct forward_response {
   std::uint64_t request = 0;
   forward_status status = forward_status::unknown;
@@ -171,6 +177,7 @@ using message_body =
                  snapshot_piece, snapshot_piece_response, join_request, join_response, live_request,
                  live_response, host_message>;
 
+// A message body in its envelope, which is the unit that a transport carries.
 struct message {
   cluster_id cluster;
   group_id group;

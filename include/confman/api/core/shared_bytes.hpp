@@ -11,7 +11,8 @@
 namespace confman {
 
 // A slice of an immutable, reference-counted block. Copying a slice costs one atomic increment, never an
-// allocation. Thread safety: distinct objects may be used from any thread, as with shared_ptr.
+// allocation. Thread safety: distinct objects may be used from any thread, as with shared_ptr. Lifetime: the
+// block lives as long as any slice of it.
 class shared_bytes {
   struct block {
     std::atomic<std::size_t> references;
@@ -20,7 +21,7 @@ class shared_bytes {
   };
 
  public:
-  // A block that its only owner is still writing. `std::move(b).freeze()` makes it immutable.
+  // A block that its only owner is still writing. Threads and lifetime: The rules of std::unique_ptr apply.
   class builder {
    public:
     // Allocates `size` uninitialised bytes. Throws std::bad_alloc.
@@ -32,8 +33,10 @@ class shared_bytes {
     builder& operator=(builder&&) = delete;
     ~builder() { release(block_); }
 
+    // These functions return the writable bytes and their number. An empty block has a null pointer.
     [[nodiscard]] char* data() noexcept { return block_ ? block_->bytes() : nullptr; }
     [[nodiscard]] std::size_t size() const noexcept { return size_; }
+    // Returns the block as immutable bytes without copying it, and leaves the builder empty.
     [[nodiscard]] shared_bytes freeze() && noexcept {
       shared_bytes result;
       result.block_ = std::exchange(block_, nullptr);
@@ -48,9 +51,11 @@ class shared_bytes {
   };
 
   // Packs small byte strings into shared blocks. A block lives as long as any string in it, so this suits
-  // strings that are freed in about the order of their creation. Only one thread at a time may use a packer.
+  // strings that are freed in about the order of their creation. Threads: one at a time. Lifetime: the
+  // strings may outlive the packer.
   class packer {
    public:
+    // Creates a packer whose blocks hold `block_bytes` bytes each.
     explicit packer(std::size_t block_bytes) noexcept : block_bytes_(block_bytes) {}
     packer(const packer&) = delete;
     packer& operator=(const packer&) = delete;
@@ -98,6 +103,7 @@ class shared_bytes {
   }
   ~shared_bytes() { release(block_); }
 
+  // Copies `bytes` into a new block. Throws std::bad_alloc.
   [[nodiscard]] static shared_bytes copy(std::string_view bytes) {
     builder b(bytes.size());
     if (!bytes.empty()) std::memcpy(b.data(), bytes.data(), bytes.size());
@@ -112,6 +118,7 @@ class shared_bytes {
     return result;
   }
 
+  // These accessors describe the bytes. A pointer or view is valid as long as any slice of the block.
   [[nodiscard]] const char* data() const noexcept { return data_; }
   [[nodiscard]] std::size_t size() const noexcept { return size_; }
   [[nodiscard]] bool empty() const noexcept { return size_ == 0; }

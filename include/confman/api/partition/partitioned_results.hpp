@@ -75,7 +75,7 @@ struct partitioned_list {
 };
 
 // The freshness that a read of a partitioned map requires: confman::local, confman::linearizable, or
-// at_least() of a version_vector. It has the thread safety and lifetime of a std::vector.
+// at_least() of a version_vector. Threads and lifetime: It is a value type, like std::string.
 struct partitioned_consistency {
   // Converts local or linearizable. A read with at_least() of a single version fails with bad_option, because
   // that version names no partition.

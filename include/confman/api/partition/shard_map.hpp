@@ -58,7 +58,7 @@ struct shard_replica {
   friend bool operator==(const shard_replica&, const shard_replica&) = default;
 };
 
-// The placement of one partition. It has the thread safety and lifetime of a std::string.
+// The placement of one partition. Threads and lifetime: It is a value type, like std::string.
 struct shard {
   std::vector<shard_replica> replicas;  // The replicas, on distinct hosts. At least one is not leaving.
   node_id leader;                       // The preferred leader, whose replica is not leaving.
@@ -75,7 +75,7 @@ struct shard {
   friend bool operator==(const shard&, const shard&) = default;
 };
 
-// The hosts and partitions of a cluster. It has the thread safety and lifetime of a std::string.
+// The hosts and partitions of a cluster. Threads and lifetime: It is a value type, like std::string.
 struct shard_map {
   std::uint32_t replicas = 0;     // The intended replicas per partition, if there are enough hosts.
   std::vector<shard_host> hosts;  // The hosts, sorted by id.
