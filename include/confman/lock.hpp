@@ -264,7 +264,7 @@ inline failure any_config_map::announce(std::string_view key, std::string_view v
   if (!wrong) wrong = check_time_to_live(settle_time_to_live(time_to_live));
   if (wrong) {
     wrong.what = "announce(" + detail::quoted(key) + "): " + wrong.what;
-    detail::tell_application(*node_, events_, wrong);  // few callers look at what this returns
+    detail::report_to_application(*node_, events_, wrong);  // few callers look at what this returns
     return wrong;
   }
   if (locks()->forked()) return failure(errc::process_forked);
@@ -278,7 +278,8 @@ inline failure any_config_map::announce(std::string_view key, std::string_view v
 // Erases a key that announce() created, and returns at once. An invalid key is reported to on_event.
 inline void any_config_map::withdraw(std::string_view key) {
   if (const failure wrong = validate_key(key))
-    return detail::tell_application(*node_, events_, {wrong.code, "withdraw() had no effect: " + wrong.what});
+    return detail::report_to_application(*node_, events_,
+                                         {wrong.code, "withdraw() had no effect: " + wrong.what});
   locks()->withdraw(std::string(key));
 }
 

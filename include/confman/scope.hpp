@@ -371,7 +371,7 @@ class map_scope {
 
 inline map_scope any_config_map::scope(std::string_view prefix) {
   if (const failure wrong = validate_key(prefix))
-    detail::tell_application(
+    detail::report_to_application(
         *node_, events_,
         {wrong.code, "scope(" + detail::quoted(prefix) + ") can never contain a key: " + wrong.what});
   return {*this, prefix};

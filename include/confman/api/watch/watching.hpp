@@ -24,8 +24,8 @@ namespace detail {
 class event_gate;
 
 // Reports a usage error to on_event and on_log, for a call that cannot return one.
-CONFMAN_DECL void tell_application(const any_node& node, const std::shared_ptr<event_gate>& events,
-                                   failure mistake);
+CONFMAN_DECL void report_to_application(const any_node& node, const std::shared_ptr<event_gate>& events,
+                                        failure mistake);
 
 // Returns the function that tells on_event and on_log when the watch `name` ends with an error. It does
 // nothing after an orderly stop, or once the map has destroyed `quota`.
@@ -111,7 +111,7 @@ class watching {
   }
   void report_bad_prefix(std::string_view prefix) const {
     if (failure mistake = detail::doubt_prefix(prefix))
-      detail::tell_application(*self().node_, self().events_, std::move(mistake));
+      detail::report_to_application(*self().node_, self().events_, std::move(mistake));
   }
   // A prefix without a leading '/' needs no report, because it ends this kind of watch with an error.
   void report_bad_prefix(const watch_options& what) const {

@@ -28,8 +28,8 @@ namespace detail {
   });
 }
 
-CONFMAN_DECL void tell_application(const any_node& node, const std::shared_ptr<event_gate>& events,
-                                   failure mistake) {
+CONFMAN_DECL void report_to_application(const any_node& node, const std::shared_ptr<event_gate>& events,
+                                        failure mistake) {
   if (node.forked()) return;
   (void)post_to_application(node.executor(),
                             [events, mistake = std::move(mistake)] { events->report_mistake(mistake); });
