@@ -66,7 +66,7 @@ struct connection_counters;
 // basic_config_map, and pass it as any_config_map& to code that should work with any of them.
 //
 // Thread safety: Any thread may call any function concurrently, except the constructor, the destructor and
-// start(). Call start() once, before wait().
+// start(). Call start() before wait(), and again only if it could not create a thread.
 //
 // Lifetime: The executor's context must outlive the map. Entries, snapshots and watches may outlive the map,
 // but a read_guard must not.
@@ -79,9 +79,10 @@ struct connection_counters;
 // `terminal` and `partial`, and may still take effect. They ignore `total`.
 //
 // A blocking read or write waits for up to options.request_timeout, or that long for each piece of a large
-// value. It does not need the application's executor to run. On one of the map's own threads it fails with
-// would_deadlock. On a thread of your executor it delays other handlers, so prefer the asynchronous form
-// there. The last parameter selects how the call reports an error:
+// value. It does not need the application's executor to run. On the map's Raft thread or callback thread it
+// fails with would_deadlock. On a thread of your executor it delays other handlers, so prefer the
+// asynchronous form there. The last parameter selects how the call reports an error, and some functions offer
+// only the first form:
 //
 //   std::error_code& error   receives the code, and is cleared on success
 //   failure& error           receives the code and a message, and is cleared on success
@@ -95,7 +96,7 @@ struct connection_counters;
 //   bad_command, format_unsupported        the members run different versions
 //   bad_option                             a `once` token or a duration is invalid
 //   upload_expired                         the pieces of a large value arrived too slowly
-//   would_deadlock                         a blocking form was called on one of the map's threads
+//   would_deadlock                         a blocking form was called on the Raft or callback thread
 //   the errors of async_run()              this member failed before it sent the write
 //
 // After outcome_unknown or asio::error::operation_aborted, the write may or may not have been applied. A
@@ -104,7 +105,7 @@ struct connection_counters;
 // A child process may use the map if fork() was called before the Raft thread started (see the constructors
 // of basic_config_map). After a later fork(), the child can read the state that it inherited, and everything
 // else fails there with process_forked. The parent is not affected. An asynchronous call in the child
-// completes only if its executor still runs, which that of asio::use_future does not. A program that a
+// completes only if its executor still runs, so with asio::use_future it never completes. A program that a
 // callback starts inherits the signal mask of the map's threads: reset it with posix_spawnattr_setsigmask().
 class any_config_map : public past_reads<any_config_map>,
                        public watching<any_config_map>,
@@ -282,8 +283,9 @@ class any_config_map : public past_reads<any_config_map>,
   // --- sessions for exactly-once writes ---
 
   // Opens a session. Pass its id, result.revision, to a client_session. The session expires after it has been
-  // idle for `time_to_live` (1 ms to 7 days) of cluster time, or when 65,536 newer sessions are in use. If
-  // the outcome is unknown, a session may have been opened, and it then expires by itself.
+  // idle for `time_to_live` (1 ms to 7 days) of cluster time, or when a new session needs its place as the
+  // least recently used of 65,536. If the outcome is unknown, a session may have been opened, and it then
+  // expires by itself.
   // Signature: void(std::error_code, write_result). Errors: Those of every write.
   template <class CompletionToken>
   auto async_open_session(std::chrono::milliseconds time_to_live, CompletionToken&& token) {
@@ -314,8 +316,8 @@ class any_config_map : public past_reads<any_config_map>,
   // Signature: void(std::error_code, commit_result).
   // Errors: Those of every write, and transaction::problem(). bad_option also means that more than
   // max_transaction_keys keys would change. format_unsupported means that some members are not known to
-  // support transactions, and result.what names those to upgrade or start. That check ends with the cluster's
-  // first transaction.
+  // support transactions, and result.what names those to upgrade or start. This cannot happen after the
+  // cluster's first transaction.
   template <class CompletionToken>
   auto async_commit(const transaction& t, CompletionToken&& token) {
     return async_commit(t, once{}, std::forward<CompletionToken>(token));
@@ -418,7 +420,7 @@ class any_config_map : public past_reads<any_config_map>,
   // Reads `key` with the consistency `freshness`, on any member. `local` reads the local state.
   // `linearizable` reflects every write that was acknowledged anywhere before the call, and costs a round
   // trip to a quorum through the leader. at_least(version) waits until this member has applied that version,
-  // which must come from a write or read of this cluster. Only its index is compared. A missing key yields
+  // which must come from a write or read of this cluster. The version's term is ignored. A missing key yields
   // std::nullopt without an error. A read is always safe to retry.
   // Signature: void(std::error_code, std::optional<map_entry>).
   // Errors: key_* (the key is invalid), timed_out (no majority answered, or the version was not reached in
@@ -470,8 +472,9 @@ class any_config_map : public past_reads<any_config_map>,
   [[nodiscard]] configuration members() const { return node_->status().members; }
 
   // Adds, removes, promotes or demotes members without a restart, using joint consensus where necessary. Call
-  // it on the leader. A new voter stays a learner until it has caught up, and then all `changes` take effect
-  // together. The operation completes when the new configuration is committed.
+  // it on the leader. A new voter stays a learner until it has caught up, which must take at most
+  // options.request_timeout. All `changes` then take effect together. The operation completes when the new
+  // configuration is committed.
   // Signature: void(std::error_code, version).
   // Errors: The change is refused with not_leader (see status().leader), change_in_flight, bad_change,
   // bad_address, already_a_member, not_a_member, last_voter, majority_at_risk, busy or stopped. After
@@ -496,8 +499,9 @@ class any_config_map : public past_reads<any_config_map>,
   // The operation completes when the new leader has taken over, or after an election timeout. Writes wait in
   // the meantime.
   // Signature: void(std::error_code).
-  // Errors: not_leader, not_a_member (also if `to` is 0 and no other voter has been heard from yet), busy,
-  // stopped, transfer_failed (this member still leads), outcome_unknown (no leader was seen in time).
+  // Errors: not_leader, not_a_member (`to` is not a voter, or it is 0 and no other voter has been heard from
+  // yet), busy, stopped, transfer_failed (the leadership did not pass to `to`), outcome_unknown (no leader
+  // was seen in time).
   // Cancellation: It ends only the wait, and the transfer continues.
   template <class CompletionToken>
   auto async_transfer_leadership(std::uint64_t to, CompletionToken&& token);
