@@ -160,7 +160,7 @@ TEST_CASE(
     for (unsigned survivors = 0; survivors < 4; ++survivors) {
       crash_file_system fs = exported();
       fs.dies_at = fs.effects + step;
-      (void)import_snapshot(fs, "safe/backup", "restored", new_identity(), new_members());
+      (void)confman::detail::import_snapshot(fs, "safe/backup", "restored", new_identity(), new_members());
       unsigned at = survivors;
       fs.lose_power([&] { return survivors != 0 && (survivors == 3 || at++ % 2 == 1); });
       const bool nothing = names_with(fs, "restored/").empty();

@@ -1,5 +1,6 @@
 // Streams and transports on sockets: TLS, the stages, the hand-over of clients, and crowds at the port.
 #include "certificates.hpp"
+#include "confman/detail/transport/connection_counters.hpp"
 
 #include <asio/read.hpp>
 #include <asio/write.hpp>
