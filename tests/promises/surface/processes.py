@@ -125,5 +125,11 @@ class Processes:
                 f"--request-timeout-ms {PATIENCE}000 {flags}",
             )
         for i in FOUNDERS:
+            self.wait_for(i, "/readyz")
+        # Another member may win the first election, and would hand over only after ten election timeouts.
+        code, _, errors = self.run("confman", "leader", "1")
+        if code != 0:
+            raise CannotObserve(f"Member 1 did not become the leader: {errors}")
+        for i in FOUNDERS:
             self.wait_for(i, "/readyz", lambda ready: ready.get("leader") == 1)
         self.wait_for(1, "/v1/lag", followers_are_healthy)
