@@ -33,7 +33,7 @@ void limit_processor_time(long seconds) {
 
 void end_process_after(unsigned seconds) {
   std::signal(SIGALRM, SIG_DFL);
-  alarm(seconds);
+  ::alarm(seconds);
 }
 
 bool write_at_once(std::string_view text) {

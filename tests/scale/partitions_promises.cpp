@@ -14,6 +14,7 @@ namespace {
 using namespace confman;
 using namespace confman::detail;
 using namespace confman::sim::detail::partitions;
+using confman::sim::detail::partitions::judge;
 
 constexpr node_id one{1}, two{2}, three{3};
 

@@ -5,7 +5,6 @@
 #include "snapshot_samples.hpp"
 
 using namespace confman_test;
-namespace format = confman::detail::snapshot_format;
 
 namespace {
 

@@ -14,6 +14,8 @@ using confman::errc;
 using confman::shared_bytes;
 using confman::detail::command_kind;
 using confman::detail::command_view;
+using confman::detail::decode;
+using confman::detail::encode;
 
 shared_bytes encoded_example() {
   command_view command;

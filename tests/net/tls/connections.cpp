@@ -1,11 +1,11 @@
 // Streams and transports on sockets: TLS, the stages, the hand-over of clients, and crowds at the port.
 #include "certificates.hpp"
-#include "confman/detail/transport/connection_counters.hpp"
 
 #include <asio/read.hpp>
 #include <asio/write.hpp>
 #include <optional>
 
+#include "confman/detail/transport/connection_counters.hpp"
 #include "confman/detail/transport/framing.hpp"
 #include "confman/detail/transport/stream.hpp"
 #include "net/transport_harness.hpp"
