@@ -41,7 +41,7 @@ bool writes(config_map& map, const std::string& key) {
 }  // namespace
 
 TEST_CASE("members that all come back at other addresses find each other, and the list is corrected") {
-  temporary_directory directory;
+  temporary_directory directory(place_without_stalls());
   const auto all = places(6);
   std::map<std::uint64_t, std::string> before, after;
   for (std::uint64_t id = 1; id <= 3; ++id) {
@@ -67,7 +67,7 @@ TEST_CASE("members that all come back at other addresses find each other, and th
 }
 
 TEST_CASE("a cluster without a name takes in newcomers, and is named later, one member after the other") {
-  temporary_directory directory;
+  temporary_directory directory(place_without_stalls());
   const auto members = places(3);
   const auto member = [&](std::uint64_t id, std::uint64_t count) {
     options o = quick_options(id, {}, directory / std::to_string(id));

@@ -256,7 +256,11 @@ TEST_CASE("watches come and go from many threads while changes arrive") {
     });
   std::error_code error;
   for (int i = 0; i < 300; ++i) (void)c[1].put("/w/a", std::to_string(i), error);
-  CHECK(eventually([&] { return delivered > 0; }));
+  // A watch gets only the changes of its own short life, so the writes continue until one has been delivered.
+  CHECK(eventually([&] {
+    if (!error) (void)c[1].put("/w/a", "more", error);
+    return delivered > 0;
+  }));
   done = true;
   for (std::thread& t : watchers) t.join();
   CHECK_FALSE(error);
@@ -339,6 +343,7 @@ TEST_CASE(
   tcp_cluster c(3, [](options& o) { o.request_timeout = 700ms; });
   REQUIRE_FALSE(c.start_all());
   const std::uint64_t survivor = c.leader();
+  REQUIRE_FALSE(c[survivor].wait_until_ready(15s));  // The first commit must not use up the write's time.
   c[survivor].put("/a", "1");
   for (std::uint64_t id = 1; id <= 3; ++id)
     if (id != survivor) CHECK_FALSE(c.stop(id));

@@ -34,7 +34,7 @@ std::string large_value(std::size_t bytes, std::uint64_t seed) {
 
 void slow_elections(options& o) {
   o.heartbeat_interval = 50ms;
-  o.election_timeout = 500ms;
+  o.election_timeout = CONFMAN_SLOWED_DOWN ? 800ms : 500ms;
   o.request_timeout = 60s;
   o.segment_bytes = 8 << 20;
 }

@@ -314,7 +314,7 @@ TEST_CASE("changes that make no sense are refused with a reason, and nothing cha
 
 TEST_CASE("a member may listen elsewhere than where its peers reach it") {
   const std::vector<std::uint16_t> ports = free_ports(2);
-  temporary_directory directory;
+  temporary_directory directory(place_without_stalls());
   std::vector<std::unique_ptr<config_map>> maps;
   for (std::uint64_t id = 1; id <= 2; ++id) {
     options o = quick_options(

@@ -181,6 +181,7 @@ TEST_CASE("a new member joins by snapshot where the log was cut") {
   REQUIRE(eventually([&] { return c[leader].status().first.value() > 1000; }));
   REQUIRE_FALSE(c.start(c.joining_options(4, c.follower())));
   CHECK(eventually([&] { return c[4].members().is_voter(node_id(4)); }));
+  REQUIRE_FALSE(c[4].wait_until_ready(15s));  // members() follows the log, which may not be applied yet.
   CHECK(c[4].list("/k/").size() == 3000);
   CHECK_FALSE(c.stop(4));
   REQUIRE_FALSE(c.start(c.joining_options(4, c.follower())));

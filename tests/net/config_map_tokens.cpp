@@ -203,8 +203,7 @@ TEST_CASE("cancelling a coroutine ends the operation that it waits for") {
       f.io, [] { return false; }, 20ms);
   CHECK_FALSE(result);
   signal.emit(asio::cancellation_type::terminal);
-  REQUIRE(run_until(
-      f.io, [&] { return result.has_value(); }, 2s));
+  REQUIRE(run_until(f.io, [&] { return result.has_value(); }));
   CHECK(*result == aborted);
 }
 #endif
@@ -307,8 +306,7 @@ TEST_CASE("a cancelled write or read ends with operation_aborted, and the others
   read_signal.emit(asio::cancellation_type::total);
   version_signal.emit(asio::cancellation_type::terminal);
   CHECK_FALSE(write);
-  REQUIRE(run_until(
-      f.io, [&] { return write && read && version_read; }, 2s));
+  REQUIRE(run_until(f.io, [&] { return write && read && version_read; }));
   CHECK(*write == aborted);
   CHECK(*read == aborted);
   CHECK(*version_read == aborted);

@@ -303,7 +303,7 @@ TEST_CASE("guests are bounded in number and leave when they ask nothing") {
   asio::io_context io;
   tcp_options options;
   options.max_guests = 3;
-  options.guest_timeout = std::chrono::milliseconds(300);
+  options.guest_timeout = std::chrono::milliseconds(1200);  // The first guest must outlast five hellos.
   listening member(io, 1, options);
   member.start();
   std::vector<std::unique_ptr<raw_guest>> guests;

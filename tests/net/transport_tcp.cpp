@@ -357,6 +357,7 @@ TEST_CASE("after stop with traffic in flight no handler is called, and the conte
   REQUIRE(run_until(io, [&] { return pair->a.received.size() > 100; }));
   pair->a.transport.stop();
   const std::size_t received = pair->a.received.size();
+  CHECK(run_until(io, [&] { return !pair->b.transport.connected(node_id(1)); }));
   run_until(
       io, [] { return false; }, std::chrono::milliseconds(50));
   CHECK(pair->a.received.size() == received);

@@ -210,14 +210,14 @@ TEST_CASE("client: locks share one queue with those of the map") {
   client c(patient({cluster.address(1)}));
   failure why;
 
-  client_lock mine = c.lock("/lock", {.time_to_live = 2s, .who = "the client"});
+  client_lock mine = c.lock("/lock", {.time_to_live = 2750ms, .who = "the client"});
   CHECK((mine.still_held() && value_of(c.holder("/lock")) == "the client"));
   transaction t;
   c.commit(t.expect(mine).put("/guarded", "1"));
   CHECK(!c.lock("/lock", {.wait = 0ms}, why));
   CHECK_ENDS(why, errc::lock_taken);
   auto theirs = cluster[1].async_lock("/lock", asio::use_future);
-  CHECK(theirs.wait_for(2500ms) == std::future_status::timeout);
+  CHECK(theirs.wait_for(3450ms) == std::future_status::timeout);
   CHECK(mine.still_held());  // so it was renewed
 
   const std::uint64_t fence = mine.fence();

@@ -210,6 +210,8 @@ struct replaced_member {
     REQUIRE_GOOD(change_through(asked, {member_change::action::remove, {node_id(1), {}, ""}}));
     REQUIRE(eventually([&] { return cluster[2].status().role == role::leader; }, 60s));
     cluster.destroy(1);
+    // A write on the dead connection would stay in doubt, because member 2 refuses the session of member 1.
+    CHECK(value_of(c.get("/k")) == "1");
     c.put("/k", "2");
     REQUIRE(told.reaches(2));
   }
@@ -248,6 +250,7 @@ TEST_CASE_FIXTURE(replaced_member, "client: it still knows its cluster after it 
   start_second();
   REQUIRE_GOOD(c.status().error());
   remove_first_and_write(remover);
+  CHECK(value_of(remover.get("/other")) == "1");
   CHECK(remover.put("/other", "2").revision > seen);
 }
 

@@ -227,12 +227,12 @@ TEST_CASE("client: watches that end before they begin, or with their connection,
 }
 
 TEST_CASE("client: with nothing but a quiet watch it isn't taken for idle") {
-  served_cluster cluster(1, [](options& o) { o.clients.idle_timeout = 1200ms; });
+  served_cluster cluster(1, [](options& o) { o.clients.idle_timeout = 2100ms; });
   faulty_relay relay(cluster.address(1));
   client c(behind(relay));
   watch_reader reader = c.watch(watch_options{.keys = {"/k"}});
   auto next = reader.next(asio::use_future);
-  CHECK(next.wait_for(1800ms) == std::future_status::timeout);
+  CHECK(next.wait_for(2700ms) == std::future_status::timeout);
   c.put("/k", "1");
   CHECK((next.get().changes.size() == 1 && relay.connections() == 1));
 }
@@ -314,7 +314,7 @@ TEST_CASE("client: it names a member that opens no session, or speaks a later pr
     client(o).put("/k", "1", why);
     return why;
   };
-  const failure mute = put_at(protocol::pong{}, 1s);
+  const failure mute = put_at(protocol::pong{}, 1900ms);
   CHECK_HAS(mute.what, "could not open a session");
   CHECK_ENDS(put_at(protocol::welcome{.version = 9}, 40s), errc::protocol_mismatch);
 }

@@ -198,7 +198,7 @@ TEST_CASE("client: it leaves neither session nor lock behind, wherever it is des
   CHECK(later == errc::stopped);
 
   // An unused session is closed before it could expire; the question here would keep it alive.
-  o.session_time_to_live = 1s;
+  o.session_time_to_live = 2800ms;
   client idle(o);
   const write_result second = idle.put("/k", "2");
   CHECK(eventually([&] { return !is_open(second); }));

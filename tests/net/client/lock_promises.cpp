@@ -42,7 +42,8 @@ TEST_CASE("client: a margin that it has promised outlasts the client") {
 }
 
 TEST_CASE("a margin that a member has promised outlasts stop() and a restart, but its announcements do not") {
-  served_cluster cluster;
+  // stop() has one election timeout to end the announcement. This is the longest that lease_time allows.
+  served_cluster cluster(3, [](options& o) { o.election_timeout = lease_time / 10; });
   const std::uint64_t at = cluster.follower();
   config_map& other = cluster[at % 3 + 1];
   REQUIRE_FALSE(cluster[at].announce("/here", "", 10min));
@@ -62,7 +63,8 @@ TEST_CASE("a margin that a member has promised outlasts stop() and a restart, bu
 }
 
 TEST_CASE("stop() passes a lock on at once after its release, and keeps one whose holder expects a warning") {
-  served_cluster cluster;
+  // stop() has one election timeout to pass the lock on.
+  served_cluster cluster(3, [](options& o) { o.election_timeout += 450ms; });
   const std::uint64_t at = cluster.follower();
   config_map& other = cluster[at % 3 + 1];
   held_lock released = cluster[at].lock("/released", {.time_to_live = 10min});

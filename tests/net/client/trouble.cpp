@@ -111,7 +111,7 @@ TEST_CASE("client: a write whose answer is lost has one effect, or an outcome th
     CHECK(map.get("/k")->key_version() == 2);
   }
   SUBCASE("no member answers any more") {
-    o.request_timeout = 3s;
+    o.request_timeout = 3900ms;
     o.close_timeout = 1ms;
     client c(o);
     c.put("/k", "1");

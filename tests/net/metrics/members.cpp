@@ -287,7 +287,8 @@ TEST_CASE("a leader sees a follower go, lag and catch up, while another thread r
   const std::uint64_t leads = cluster.leader(), gone = cluster.follower(), other = 6 - leads - gone;
   config_map& leader = cluster[leads];
   const auto follower = [&] { return *leader.metrics().peer(node_id(gone)); };
-  leader.put("/a", "1");
+  const log_index first = leader.put("/a", "1").at.index;
+  REQUIRE(eventually([&] { return follower().match >= first; }));  // a lag that has just begun is 0 ms, too
   REQUIRE(eventually([&] { return leader.metrics().failure_tolerance == 1 && follower().lag == 0ms; }));
   CHECK(eventually([&] { return follower().round_trip.count() > 0; }));
   CHECK(follower().connected);

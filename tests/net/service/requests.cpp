@@ -10,7 +10,8 @@ using namespace confman::detail;
 using namespace confman::testing;
 
 TEST_CASE("a client reads and writes at any member, and a session's write happens once") {
-  served_cluster c({}, 3);
+  // The leader must stay, and a transfer must end within one election timeout.
+  served_cluster c([](options& o) { o.election_timeout = std::max(o.election_timeout, 600ms); }, 3);
   const std::uint64_t leader = c.members.leader(), follower = c.members.follower();
   greeted_client one(c.members.address(follower)), other(c.members.address(leader));
   CHECK(one.welcome.member == node_id(follower));
@@ -276,7 +277,8 @@ TEST_CASE("nobody gets a client's lock before its lease is over, whatever become
 }
 
 TEST_CASE("a member that stops takes its own keys along at once, and leaves a client its lease") {
-  served_cluster c({}, 3);
+  // A member that stops has one election timeout to remove its keys.
+  served_cluster c([](options& o) { o.election_timeout = std::max(o.election_timeout, 500ms); }, 3);
   const std::uint64_t at = c.members.follower();
   config_map& stays = c.members[at % 3 + 1];
   CHECK_FALSE(c.members[at].announce("/here", "1", 10min));
@@ -323,12 +325,14 @@ TEST_CASE("a map ends under its clients, and tells them") {
     c.members.destroy(1);
   }
   SUBCASE("by its destructor within a callback") {
-    std::promise<void> destroyed;
+    std::promise<void> returned, destroyed;
+    const std::future<void> has_returned = returned.get_future();
     c.map().async_put("/b", "", [&](std::error_code, const write_result&) {
-      std::this_thread::sleep_for(50ms);  // until the call has returned
+      has_returned.wait();
       c.members.destroy(1);
       destroyed.set_value();
     });
+    returned.set_value();
     destroyed.get_future().wait();
   }
   CHECK(says(idle.next(), errc::stopped, "another"));

@@ -33,7 +33,12 @@ void with_roles(options& o) {
 }  // namespace
 
 TEST_CASE("a certificate's role decides what its client may do") {
-  served_cluster c(with_roles, 3);
+  served_cluster c(
+      [](options& o) {
+        with_roles(o);
+        o.election_timeout = std::max(o.election_timeout, 600ms);  // an election would raise the revision
+      },
+      3);
   CHECK(says(raw_client(c.address()).greet(), errc::tls_mismatch, "certificate"));
   CHECK(says(raw_client(c.address()).greet(certificate_of("client-guest").get()), errc::not_allowed,
              "'guest'"));

@@ -115,7 +115,7 @@ class authority {
     X509_free(c);
   }
 
-  temporary_directory directory_;
+  temporary_directory directory_{place_without_stalls()};  // some certificates last only seconds
 };
 
 // Events of any thread.

@@ -110,6 +110,7 @@ TEST_CASE("large values, a snapshot and a newcomer over TLS") {
       [&](options& o) {
         o.tls = ca.member(o.self);
         o.log_tail_bytes = o.log_tail_entries = 0;
+        o.election_timeout = std::max(o.election_timeout, 400ms);  // the leader must outlast the large write
       },
       1);
   REQUIRE_FALSE(cluster.start_all());

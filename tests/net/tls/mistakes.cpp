@@ -272,6 +272,8 @@ TEST_CASE("mistake: a cluster's first lock is asked for while a member is down")
   tcp_cluster cluster(3, [](options& o) {
     o.first_election_by_majority = true;
     o.request_timeout = 1s;
+    // The first call must end within two election timeouts after the election.
+    o.election_timeout = std::max(o.election_timeout, 400ms);
   });
   REQUIRE_FALSE(cluster.start(1));
   REQUIRE_FALSE(cluster.start(2));
