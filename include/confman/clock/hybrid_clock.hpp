@@ -1,5 +1,5 @@
-// A hybrid logical clock (Kulkarni and others, 2014). Its timestamps are close to the time of day, and order
-// causes before their effects regardless of clock skew.
+// A hybrid logical clock (Kulkarni and others, 2014) issues timestamps that are close to the time of day, and
+// order causes before their effects regardless of clock skew.
 #pragma once
 
 #include <algorithm>
@@ -16,7 +16,7 @@
 
 namespace confman {
 
-// A timestamp of a hybrid clock, in microseconds since 1970 (UTC). Two clocks may return equal timestamps;
+// A hybrid clock's timestamp counts microseconds since 1970 (UTC). Two clocks may return equal timestamps;
 // break ties by server id. Threads and lifetime: it is a plain value, like an integer.
 class hybrid_time {
  public:
@@ -50,8 +50,9 @@ class hybrid_time {
 // Formats a timestamp as "2026-12-23T06:10:24.000001Z", or as microseconds outside the years 0 to 9999.
 [[nodiscard]] CONFMAN_DECL std::string to_text(hybrid_time stamp);
 
-// Timestamps the events of one server. Call now() for each event, and attach the send event's timestamp to
-// each message. The receiver passes it to observe(). An event then has a later timestamp than all its causes.
+// A hybrid_clock timestamps the events of one server. Call now() for each event, and attach the send event's
+// timestamp to each message. The receiver passes it to observe(). An event then has a later timestamp than
+// all its causes.
 //
 // Timestamps follow the machine's clock. They run ahead of it while a peer's clock is ahead, after the
 // machine's clock is set back, and while now() is called more than a million times a second.
@@ -117,7 +118,7 @@ class hybrid_clock {
   const std::int64_t max_ahead_;
   const machine_clock machine_;
   std::atomic<std::int64_t> correction_{0};
-  std::atomic<std::int64_t> last_{0};  // the latest stamp given or observed
+  std::atomic<std::int64_t> last_{0};  // It holds the latest timestamp that was returned or observed.
 };
 
 // Returns the lower median of simultaneous clock readings that share an epoch, or 0 if there are none. Given

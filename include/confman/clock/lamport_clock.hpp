@@ -1,4 +1,4 @@
-// A Lamport clock (1978): a counter that orders causes before their effects, without the time of day.
+// A Lamport clock (1978) is a counter that orders causes before their effects, without the time of day.
 #pragma once
 
 #include <atomic>
@@ -8,9 +8,9 @@
 
 namespace confman {
 
-// Numbers the events of one server. Call tick() for each event, and attach the send event's number to each
-// message. The receiver passes it to observe(). An event then has a higher number than all its causes. The
-// converse does not hold, and two servers may return equal numbers; break ties by server id.
+// A lamport_clock numbers the events of one server. Call tick() for each event, and attach the send event's
+// number to each message. The receiver passes it to observe(). An event then has a higher number than all its
+// causes. The converse does not hold, and two servers may return equal numbers; break ties by server id.
 //
 // Thread safety: any thread may call any function, and none takes a lock. Lifetime: keep one clock for as
 // long as the server runs, because a new one counts from the start.

@@ -9,7 +9,7 @@
 
 namespace confman {
 
-// The causal relation of one version to another.
+// A causality says how one version relates causally to another.
 enum class causality : std::uint8_t {
   equal,
   before,      // The other version includes this one, and has more changes.
@@ -17,12 +17,13 @@ enum class causality : std::uint8_t {
   concurrent,  // Each has changes that the other lacks, so the application must resolve the conflict.
 };
 
-// Counts, for each writer, the changes that a version of some data includes. A writer calls increment() with
-// its own id when it changes the data, and merge() when it incorporates another version. Entries are never
-// removed, so use ids that survive a restart. Threads and lifetime: the rules of std::vector apply.
+// A version_vector counts, for each writer, the changes that a version of some data includes. A writer calls
+// increment() with its own id when it changes the data, and merge() when it incorporates another version.
+// Entries are never removed, so use ids that survive a restart. Threads and lifetime: the rules of
+// std::vector apply.
 class version_vector {
  public:
-  // The number of one writer's changes that a version includes.
+  // An entry counts the changes of one writer that a version includes.
   struct entry {
     std::uint64_t writer = 0;
     std::uint64_t changes = 0;

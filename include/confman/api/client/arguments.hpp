@@ -19,7 +19,7 @@
 
 namespace confman {
 
-// The last argument of a blocking call, which receives the error. Pass a std::error_code, or a failure to get
+// A blocking call stores its error in this last argument. Pass a std::error_code, or a failure to get
 // the message too. The call clears it on success. If you omit it, the call throws failure_exception. Threads
 // and lifetime: an error_out is a reference to your variable.
 class error_out {
@@ -45,8 +45,8 @@ class error_out {
   failure* why_ = nullptr;
 };
 
-// Selects a member by id, or by an address that need not be in client_options.addresses. The default lets the
-// client choose. Threads and lifetime: it is a value, like std::string.
+// A which_member selects a member by id, or by an address that need not be in client_options.addresses. The
+// default lets the client choose. Threads and lifetime: it is a value, like std::string.
 struct which_member {
   which_member() = default;
   // Selects the member with this id.
@@ -66,42 +66,42 @@ struct which_member {
 
 // These options select the keys that client::list() returns, and their revision.
 struct list_options {
-  std::string prefix{};  // The prefix of the keys. An empty prefix selects all keys.
+  std::string prefix{};  // Only keys with this prefix are listed. An empty prefix selects all keys.
   // The listing starts after this key or, with one_level, after this directory. It need not exist.
   std::string start_after{};
-  std::uint64_t limit = 0;  // The limit on entries and directories together, or 0 for no limit.
+  std::uint64_t limit = 0;  // It limits entries and directories together; 0 means no limit.
   bool keys_only = false;   // The entries are returned with empty values.
   bool one_level = false;   // Keys with another '/' after the prefix are grouped into directories.
-  std::optional<std::uint64_t> revision{};  // A past revision, which must still be in a member's history.
+  std::optional<std::uint64_t> revision{};  // A member's history must still hold this past revision.
   consistency freshness = linearizable;
 };
 
 // A listing holds keys from one revision. It is the result of client::list(), or one page of list_pages().
 struct listing {
-  std::vector<map_entry> entries{};          // The entries, in key order.
-  std::vector<std::uint64_t> value_bytes{};  // With keys_only, the size of each entry's value.
-  std::vector<std::string> directories{};    // With one_level, the sorted full paths, which end in '/'.
-  version at{};                              // The version that was read. Start a watch after at.index.
+  std::vector<map_entry> entries{};          // The entries are in key order.
+  std::vector<std::uint64_t> value_bytes{};  // With keys_only, it holds the size of each entry's value.
+  std::vector<std::string> directories{};    // With one_level, it holds sorted full paths that end in '/'.
+  version at{};                              // This version was read. Start a watch after at.index.
   bool truncated = false;                    // The limit was reached, and more keys follow.
 };
 
-// The status that one member reports about itself.
+// A member reports this status about itself.
 struct member_status {
-  node_status node{};     // The Raft state. Incarnations are 0 unless the client may administer.
-  std::string address{};  // The address at which the client reached the member.
-  std::string cluster{};  // The member's options.cluster.
-  std::string build{};    // The member's version of confman.
-  bool ready = false;     // The value of config_map::ready() on the member.
-  // A hash of the map at hash_revision, which is equal on all members. It is 0 unless the client may
+  node_status node{};     // It holds the Raft state. Incarnations are 0 unless the client may administer.
+  std::string address{};  // The client reached the member at this address.
+  std::string cluster{};  // The member has this name in options.cluster.
+  std::string build{};    // The member runs this version of confman.
+  bool ready = false;     // config_map::ready() returns this value on the member.
+  // The map has this hash at hash_revision on all members. The field is 0 unless the client may
   // administer or read all keys.
   std::uint64_t state_hash = 0;
   std::uint64_t hash_revision = 0;
-  std::uint64_t keys = 0;             // The number of keys at hash_revision.
-  std::uint64_t oldest_revision = 0;  // The oldest revision in the member's history.
+  std::uint64_t keys = 0;             // The map has this many keys at hash_revision.
+  std::uint64_t oldest_revision = 0;  // The member's history begins at this revision.
   confman::metrics metrics{};
 };
 
-// Receives the bytes written so far and the total. `done` goes back if a failover restarts the backup.
+// The callback receives the bytes written and the total. `done` goes back if a failover restarts the backup.
 using backup_progress = std::function<void(std::uint64_t done, std::uint64_t total)>;
 
 }  // namespace confman

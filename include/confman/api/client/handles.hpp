@@ -19,10 +19,10 @@ struct client_lease;
 
 }  // namespace detail
 
-// Owns a watch, and counts as work of the callback's executor. Destroying the handle ends the watch. No
-// callback starts after that, but one that is running on another thread may still finish. Lifetime: the
-// handle may outlive the client, but not the context of the callback's executor. Thread safety: concurrent
-// calls are safe only if all of them are const.
+// A client_watch owns a watch, and counts as work of the callback's executor. Destroying the handle ends the
+// watch. No callback starts after that, but one that is running on another thread may still finish. Lifetime:
+// the handle may outlive the client, but not the context of the callback's executor. Thread safety:
+// concurrent calls are safe only if all of them are const.
 class client_watch {
  public:
   client_watch() noexcept = default;
@@ -48,9 +48,9 @@ class client_watch {
   std::shared_ptr<detail::watch_stream> stream_;
 };
 
-// Owns a lock that a client has acquired. Use its fencing token as you would that of a held_lock. One member
-// holds the lock for the client, so it is also lost if that member or the connection fails. The client then
-// calls at_risk, and still_held() stays true until the last lease expires.
+// A client_lock owns a lock that a client has acquired. Use its fencing token as you would that of a
+// held_lock. One member holds the lock for the client, so it is also lost if that member or the connection
+// fails. The client then calls at_risk, and still_held() stays true until the last lease expires.
 //
 // Lifetime: the handle may outlive the client, whose destructor releases the lock. If at_risk is set, or
 // still_held() has returned true for a margin, that destructor lets the lock expire instead. Thread safety:

@@ -1,4 +1,4 @@
-// These are the options of a confman::client. The defaults suit a cluster in the same data centre.
+// This header declares the options of confman::client. The defaults suit a cluster in the same data centre.
 #pragma once
 
 #include <chrono>
@@ -15,28 +15,29 @@
 
 namespace confman {
 
-// The options of a client. Every duration must be between 1 ms and one day.
+// These options configure a client. Every duration must be between 1 ms and one day.
 struct client_options {
-  // One or more member addresses, as "host:port" or "[ipv6]:port". Names are resolved for each connection.
+  // The client dials these members (at least one), given as "host:port" or "[ipv6]:port". It resolves names
+  // for each connection.
   std::vector<std::string> addresses{};
   // The client also uses the other members, at the addresses that the cluster reports. Set this to false to
   // use only `addresses`, for example behind NAT or a proxy.
   bool learn_members = true;
-  // The expected options.cluster. Members of other clusters reject the client. If it is empty, the client
+  // Members whose options.cluster differs from this name reject the client. If it is empty, the client
   // adopts the name that the first member reports.
   std::string cluster{};
-  // The client's certificate: see confman/tls.hpp. A client that has one never uses plain text.
+  // The client presents this certificate (see confman/tls.hpp). A client that has one never uses plain text.
   std::shared_ptr<security> tls{};
 
-  // The deadline of a call, including retries. A large request gets one more second per MiB. A list, history,
-  // diff or backup gets this time for each page.
+  // A call may take this long, including retries. A large request gets one more second per MiB. A list,
+  // history, diff or backup gets this time for each page.
   std::chrono::milliseconds request_timeout{10'000};
-  // The deadline for resolving, connecting to and handshaking with one member. After 250 ms the client tries
-  // the next member in parallel.
+  // Resolving, connecting to and handshaking with one member may take this long. After 250 ms the client
+  // tries the next member in parallel.
   std::chrono::milliseconds connect_timeout{3000};
   // The client fails over if its member is silent for this long, or has no leader for half as long.
   std::chrono::milliseconds silence_timeout{2000};
-  // The time that the destructor may wait for the cluster to close the session and release the locks.
+  // The destructor waits at most this long for the cluster to close the session and release the locks.
   std::chrono::milliseconds close_timeout{1000};
 
   // The pause after a failure doubles from backoff_min up to backoff_max. Jitter shortens it by up to half.
@@ -46,22 +47,22 @@ struct client_options {
   // once per backoff_max. Calls fail at once while all breakers are open.
   unsigned breaker_failures = 5;
 
-  // The limits on pending calls, watches and locks, and on the bytes of their values. Further calls fail with
-  // errc::busy. A single value may exceed max_pending_bytes.
+  // These fields limit the pending calls, watches and locks, and the bytes of their values. Further calls
+  // fail with errc::busy. A single value may exceed max_pending_bytes.
   std::size_t max_pending_requests = 4096;
   std::size_t max_pending_bytes = std::size_t{256} << 20;
-  // The size limit of one list, history, diff or watch resync. A larger result fails with value_too_large.
+  // One list, history, diff or watch resync has at most this size. A larger one fails with value_too_large.
   std::size_t max_result_bytes = std::size_t{1} << 30;
   // The cluster discards the session of a dead client after this time. Within it, the client can safely
   // resend a write whose response was lost.
   std::chrono::milliseconds session_time_to_live{300'000};
 
-  // Receives an event when a member fails or recovers, and when the cluster was bootstrapped again. It also
-  // gets a warning when a watch ends with an error, or has had no member for request_timeout. It runs on the
-  // client's executor, one call at a time, and never after the destructor has returned. Events are dropped
-  // while 1,024 are queued.
+  // This callback receives an event when a member fails or recovers, and when the cluster was bootstrapped
+  // again. It also gets a warning when a watch ends with an error, or has had no member for request_timeout.
+  // It runs on the client's executor, one call at a time, and never after the destructor has returned. Events
+  // are dropped while 1,024 are queued.
   std::function<void(const event&)> on_log{};
-  // The resolver for host names. If it is empty, the client uses getaddrinfo().
+  // This function resolves host names. If it is empty, the client uses getaddrinfo().
   host_lookup look_up{};
 };
 

@@ -1,4 +1,4 @@
-// The membership of a cluster, as a value type.
+// These value types describe the membership of a cluster.
 #pragma once
 
 #include <algorithm>
@@ -12,16 +12,16 @@
 
 namespace confman {
 
-// The maximum length of a member's address in bytes, in the log and in messages.
+// A member's address has at most this many bytes, in the log and in messages.
 inline constexpr std::size_t max_address_bytes = 512;
 
-// A voter or a learner of a cluster.
+// A member is a voter or a learner of a cluster.
 struct member {
   node_id id;
-  // The data directory to which this id is bound, or 0 until a leader has bound one. After that, no other
+  // The id is bound to this data directory. The field is 0 until a leader binds one. After that, no other
   // data directory's votes or acknowledgements count, because a wiped disk has forgotten its promises.
   incarnation_id incarnation;
-  // The address at which peers reach the member. If it is empty, the transport uses its configured address.
+  // Peers reach the member at this address. If it is empty, the transport uses its configured address.
   std::string address{};
   // Of the voters that have caught up, the one with the highest priority should lead. A voter with priority 0
   // campaigns only after two election timeouts without a leader. It waits for only one if it has rejected a
@@ -43,13 +43,14 @@ struct member {
   return all;
 }
 
-// The voters and learners of a cluster. Threads and lifetime: as std::string.
+// A configuration lists a cluster's voters and learners. Threads and lifetime: It is a value, like
+// std::string.
 //
-// Invariants:
+// These invariants hold:
 //   1. `incoming` is not empty once a cluster runs; each list is sorted by id, without duplicates.
 //   2. `outgoing` is empty, and `auto_leave` is false, unless the configuration is joint (thesis, 4.3). In a
 //      joint configuration, each decision needs a majority of `incoming` and a majority of `outgoing`.
-//   3. a learner is in neither voter list; an id has one incarnation, address and priority in all lists.
+//   3. A learner is in neither voter list; an id has one incarnation, address and priority in all lists.
 //   4. `learners_next` is empty unless the configuration is joint. It holds the outgoing voters, none of them
 //      in `incoming`, that become learners when the joint phase ends.
 struct configuration {
@@ -57,7 +58,7 @@ struct configuration {
   std::vector<member> outgoing;
   std::vector<member> learners;
   std::vector<member> learners_next;
-  bool auto_leave = false;  // whether the leader ends the joint phase as soon as it is committed
+  bool auto_leave = false;  // If this is true, the leader ends the joint phase as soon as it is committed.
 
   // Returns whether a change is in its joint phase, in which the old and the new voters decide together.
   [[nodiscard]] bool joint() const noexcept { return !outgoing.empty(); }

@@ -1,4 +1,4 @@
-// One entry of the replicated log.
+// The replicated log consists of these entries.
 #pragma once
 
 #include <cstdint>
@@ -10,14 +10,14 @@
 namespace confman {
 
 enum class entry_type : std::uint8_t {
-  noop = 0,           // a new leader's first entry, which commits its term (paper, 8)
-  command = 1,        // a command for the state machine
-  configuration = 2,  // an encoded configuration, effective as soon as it is appended (thesis, 4.1)
+  noop = 0,           // A new leader appends this entry first, to commit its term (paper, 8).
+  command = 1,        // The entry holds a command for the state machine.
+  configuration = 2,  // The encoded configuration takes effect as soon as it is appended (thesis, 4.1).
 };
 
-// Invariant: hash == extend_chain(the previous entry's hash, term, type, payload). Entries with equal index
-// and term have equal hashes on all replicas (log matching, paper 5.3), unless a member forgets its vote.
-// Members check this property.
+// Every entry has hash == extend_chain(the previous entry's hash, term, type, payload). Entries with equal
+// index and term have equal hashes on all replicas (log matching, paper 5.3), unless a member forgets its
+// vote. Members check this property.
 struct entry {
   term_t term;
   log_index index;

@@ -13,9 +13,9 @@
 
 namespace confman {
 
-// The version of the encoding of messages, commands and snapshots. A build reads every format from
-// oldest_format to newest_format. Each message, field, command and snapshot item belongs to the format that
-// introduced it, and is written only if all its readers know that format. Messages follow the receiver's
+// A format number identifies the encoding of messages, commands and snapshots. A build reads every format
+// from oldest_format to newest_format. Each message, field, command and snapshot item belongs to the format
+// that introduced it, and is written only if all its readers know that format. Messages follow the receiver's
 // format, and everything else follows the format on which the cluster has agreed (docs/format/README.md).
 using format_number = std::uint16_t;
 

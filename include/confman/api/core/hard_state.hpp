@@ -1,4 +1,4 @@
-// The state that a member must recover after a crash (paper, figure 2), and the writes that persist it.
+// A member must recover this state after a crash (paper, figure 2), and these writes persist it.
 #pragma once
 
 #include <optional>
@@ -21,16 +21,16 @@ struct hard_state {
   friend bool operator==(const hard_state&, const hard_state&) = default;
 };
 
-// The former name of log_place, which custom storages may still use.
+// Custom storages may still use this former name of log_place.
 using log_reset = log_place;
 
-// One write to storage, which applies its parts in this order: reset, truncation, entries, hard state.
+// Storage applies the parts of a write_batch in this order: reset, truncation, entries, hard state.
 // Storage completes batches in the order of `seq`. Completing a batch promises that it and all earlier
 // batches survive a crash. Threads and lifetime: It is a value type, like std::string.
 struct write_batch {
   write_seq seq;
-  std::optional<log_index> truncate_from;  // the first index to discard
-  std::vector<entry> entries;              // the entries to append, with consecutive indices
+  std::optional<log_index> truncate_from;  // Storage discards the entries from this index on.
+  std::vector<entry> entries;              // Storage appends these entries, whose indices are consecutive.
   std::optional<hard_state> state;
   // If this is set, storage discards the whole log, which a durable snapshot replaces. The next entry has the
   // index `at.index + 1`.
@@ -44,31 +44,31 @@ struct write_batch {
   }
 };
 
-// A prefix of the log that recovery has left on disk instead of loading it. Its entries and the next one are
+// Recovery has left this prefix of the log on disk instead of loading it. Its entries and the next one are
 // committed, so they only have to be applied, in order and in small batches.
 struct left_entries {
-  log_place end;                      // the last entry of the prefix
-  std::vector<version> terms;         // the first position of each term in the prefix
-  std::vector<entry> configurations;  // the configuration entries, which are needed before the replay
+  log_place end;                      // The prefix ends with this entry.
+  std::vector<version> terms;         // The terms in the prefix begin at these positions.
+  std::vector<entry> configurations;  // These configuration entries are needed before the replay.
 };
 
-// The state that storage recovered when it opened, from which a member restarts. Threads and lifetime: It is
+// A member restarts from this state, which storage recovered when it opened. Threads and lifetime: It is
 // a value type, like std::string.
 struct recovered_log {
   hard_state state;
-  std::vector<entry> entries;  // the entries from before().at.index + 1 on, with verified hashes
-  // The number of starts of this data directory, 1 at the first. Storage makes it durable before open()
+  std::vector<entry> entries;  // The entries begin at before().at.index + 1, and have verified hashes.
+  // This number counts the data directory's starts, from 1. Storage makes it durable before open()
   // returns, so that request numbers derived from it never repeat.
   std::uint64_t boot = 0;
   incarnation_id incarnation;
   cluster_id cluster;
-  // The position just before the first entry, which is 0:0 until entries are released.
+  // The first entry directly follows this position, which is 0:0 until entries are released.
   version base;
   chain_hash base_hash;
-  // The newest durable snapshot, which is required unless `base` is 0:0. It may be far behind the log's end,
+  // The newest durable snapshot is required unless `base` is 0:0. It may be far behind the log's end,
   // or ahead of it after a crash between the snapshot's installation and the log's reset.
   std::optional<snapshot_meta> snapshot;
-  // The entries between `base` and `entries`. The member applies them before it starts Raft.
+  // These entries lie between `base` and `entries`. The member applies them before it starts Raft.
   std::optional<left_entries> left;
 
   // Returns the position just before `entries`.

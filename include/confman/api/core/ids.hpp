@@ -1,4 +1,4 @@
-// Strongly typed integers, so that a term cannot be passed where an index is expected.
+// These integers are strongly typed, so that a term cannot be passed where an index is expected.
 #pragma once
 
 #include <compare>
@@ -9,7 +9,8 @@
 
 namespace confman {
 
-// An integer that does not convert implicitly to any other type. Threads and lifetime: as an integer.
+// A tagged integer does not convert implicitly to any other type. Threads and lifetime: It is a plain value,
+// like an integer.
 template <class Tag>
 class tagged {
  public:
@@ -41,17 +42,17 @@ class tagged {
   rep value_ = 0;
 };
 
-using term_t = tagged<struct term_tag>;                 // a Raft term; 0 is before the first election
-using log_index = tagged<struct log_index_tag>;         // a log position, from 1; 0 means none
-using node_id = tagged<struct node_id_tag>;             // a member's id; 0 means none
-using group_id = tagged<struct group_id_tag>;           // a Raft group's id; a process may run many groups
-using cluster_id = tagged<struct cluster_id_tag>;       // a random id that keeps two clusters from mixing
-using incarnation_id = tagged<struct incarnation_tag>;  // a data directory's id; a wiped disk gets a new one
-using write_seq = tagged<struct write_seq_tag>;         // the sequence number of a storage write
-using read_id = tagged<struct read_id_tag>;             // the id of a read request in the Raft core
-using chain_hash = tagged<struct chain_hash_tag>;       // the hash of the log through one entry
+using term_t = tagged<struct term_tag>;                 // A Raft term is 0 before the first election.
+using log_index = tagged<struct log_index_tag>;         // Log positions start at 1; 0 means none.
+using node_id = tagged<struct node_id_tag>;             // It identifies a member; 0 means none.
+using group_id = tagged<struct group_id_tag>;           // It identifies a Raft group; a process may run many.
+using cluster_id = tagged<struct cluster_id_tag>;       // This random id keeps two clusters from mixing.
+using incarnation_id = tagged<struct incarnation_tag>;  // It names a data directory; wiping one changes it.
+using write_seq = tagged<struct write_seq_tag>;         // It numbers the writes to storage in sequence.
+using read_id = tagged<struct read_id_tag>;             // It identifies a read request in the Raft core.
+using chain_hash = tagged<struct chain_hash_tag>;       // This hash covers the log through one entry.
 
-// The log position of a write. Versions are ordered as Raft orders logs: by term, then index (paper, 5.4.1).
+// A version is a write's log position. Raft orders versions by term, then index (paper, 5.4.1).
 struct version {
   term_t term;
   log_index index;
@@ -64,7 +65,7 @@ struct version {
   }
 };
 
-// The highest index that a snapshot from a peer or from disk may have, so that a corrupt or forged index
+// A snapshot from a peer or from disk may have at most this index, so that a corrupt or forged index
 // cannot cause an overflow. A log that grows by a million entries per second reaches it in 2,000 years.
 inline constexpr log_index highest_index{(std::uint64_t{1} << 56) - 1};
 

@@ -1,4 +1,4 @@
-// Membership changes, and the pure functions that compute the next configuration (thesis, chapter 4):
+// These pure functions compute the next configuration for a membership change (thesis, chapter 4):
 //   - change_one changes at most one voter, so every old majority overlaps every new majority (4.1);
 //   - enter_joint, then leave_joint, makes any change; in between, decisions need both majorities (4.3).
 // enter_joint and change_one reject a change that has no effect, as the caller's mistake. Their lenient forms
@@ -13,24 +13,25 @@
 
 namespace confman {
 
-// A change to one member, for async_change_members().
+// A member_change tells async_change_members() how to change one member.
 struct member_change {
   enum class action : std::uint8_t {
-    add_voter,    // adds a voter, or promotes a learner
-    add_learner,  // adds a learner, or demotes a voter
+    add_voter,    // It adds a voter, or promotes a learner.
+    add_learner,  // It adds a learner, or demotes a voter.
     remove,
-    update,  // sets the priority, and the address unless it is empty; keeps the role and the incarnation
+    update,  // It sets the priority, and the address unless that is empty. Role and incarnation remain.
   };
 
   action what = action::add_voter;
-  // The member to change. A new member gets all these fields, even if a removed member had the same id; an
-  // incarnation of 0 leaves it unbound. Promotion and demotion use only the id, and keep the other fields.
+  // The change applies to this member. A new member gets all these fields, even if a removed member had the
+  // same id; an incarnation of 0 leaves it unbound. Promotion and demotion use only the id, and keep the
+  // other fields.
   member who;
 
   friend bool operator==(const member_change&, const member_change&) = default;
 };
 
-// A tag that forces a membership change although too few voters would be reachable after it. It is for an
+// This tag forces a membership change although too few voters would be reachable after it. It is for an
 // operator who repairs a cluster and knows that the unreachable voters will return.
 struct forced_t {
   explicit forced_t() = default;
@@ -73,14 +74,15 @@ namespace detail {
 [[nodiscard]] CONFMAN_DECL configuration apply_changes(configuration base,
                                                        std::span<const member_change> changes);
 
-// Works as enter_joint without check_changes. Errors: bad_change if `current` is joint or has no voter;
-// last_voter.
+// Returns the joint configuration for `changes`, without calling check_changes. Errors: bad_change if
+// `current` is joint or has no voter; last_voter.
 [[nodiscard]] CONFMAN_DECL result<configuration> enter_joint_leniently(const configuration& current,
                                                                        std::span<const member_change> changes,
                                                                        bool auto_leave);
 
-// Works as change_one without check_changes. `current` may have no voters, as before the first member is
-// added. Errors: bad_change if `current` is joint or more than one voter would change; last_voter.
+// Returns the configuration after `changes`, without a joint phase or check_changes. `current` may have no
+// voters, as before the first member is added. Errors: bad_change if `current` is joint or more than one
+// voter would change; last_voter.
 [[nodiscard]] CONFMAN_DECL result<configuration> change_one_leniently(const configuration& current,
                                                                       std::span<const member_change> changes);
 

@@ -1,4 +1,4 @@
-// The Raft role that a member has in its current term.
+// A member has one of these Raft roles in its current term.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// Immutable bytes with shared ownership: the log, its messages and its writes share one copy of a payload.
+// These immutable bytes have shared ownership, so the log, its messages and its writes share each payload.
 #pragma once
 
 #include <atomic>
@@ -10,18 +10,19 @@
 
 namespace confman {
 
-// A slice of an immutable, reference-counted block. Copying a slice costs one atomic increment, never an
-// allocation. Thread safety: distinct objects may be used from any thread, as with shared_ptr. Lifetime: the
-// block lives as long as any slice of it.
+// A shared_bytes is a slice of an immutable, reference-counted block. Copying a slice costs one atomic
+// increment, never an allocation. Thread safety: distinct objects may be used from any thread, as with
+// shared_ptr. Lifetime: the block lives as long as any slice of it.
 class shared_bytes {
   struct block {
     std::atomic<std::size_t> references;
-    // the bytes follow
+    // The bytes follow this header.
     [[nodiscard]] char* bytes() noexcept { return reinterpret_cast<char*>(this + 1); }
   };
 
  public:
-  // A block that its only owner is still writing. Threads and lifetime: The rules of std::unique_ptr apply.
+  // A builder owns a block exclusively while it is written. Threads and lifetime: The rules of
+  // std::unique_ptr apply.
   class builder {
    public:
     // Allocates `size` uninitialised bytes. Throws std::bad_alloc.
@@ -50,9 +51,9 @@ class shared_bytes {
     std::size_t size_ = 0;
   };
 
-  // Packs small byte strings into shared blocks. A block lives as long as any string in it, so this suits
-  // strings that are freed in about the order of their creation. Threads: one at a time. Lifetime: the
-  // strings may outlive the packer.
+  // A packer packs small byte strings into shared blocks. A block lives as long as any string in it, so this
+  // suits strings that are freed in about the order of their creation. Threads: only one thread may use it at
+  // a time. Lifetime: the strings may outlive the packer.
   class packer {
    public:
     // Creates a packer whose blocks hold `block_bytes` bytes each.
@@ -83,7 +84,7 @@ class shared_bytes {
     std::size_t block_bytes_;
     block* block_ = nullptr;
     std::size_t used_ = 0;
-    std::size_t last_ = 0;  // where the last copy begins
+    std::size_t last_ = 0;  // The last copy begins at this offset.
   };
 
   shared_bytes() noexcept = default;

@@ -1,4 +1,4 @@
-// Declares the functions of a map that attach and write typed settings.
+// This header declares the functions of a map that attach and write typed settings.
 #pragma once
 
 #include <cstdint>
@@ -26,8 +26,8 @@ namespace detail {
 template <class T>
 class setting_writer;
 
-// A planned write of a setting. change(std::optional<std::string_view>) returns a result<edit>. It is never
-// called if `refused` holds an error.
+// A setting_write holds a planned write. change(std::optional<std::string_view>) returns a result<edit>. It
+// is never called if `refused` holds an error.
 template <class Change>
 struct setting_write {
   std::string key;
@@ -37,11 +37,11 @@ struct setting_write {
 
 }  // namespace detail
 
-// Part of any_config_map that attaches and writes typed settings. You can write a setting only if its
-// `settings` object is attached to this map. A write stores human-readable text, and preserves the fields of
-// a document that this program does not know. The setting takes the new value shortly after the write
-// completes: on this member, no later than the end of the next wait_until_ready() or async_ready().
-// Environment variables and overrides still take precedence.
+// Part of any_config_map is this base class, which attaches and writes typed settings. You can write a
+// setting only if its `settings` object is attached to this map. A write stores human-readable text, and
+// preserves the fields of a document that this program does not know. The setting takes the new value shortly
+// after the write completes: on this member, no later than the end of the next wait_until_ready() or
+// async_ready(). Environment variables and overrides still take precedence.
 //
 // Cancellation: `terminal` and `partial` complete a write with operation_aborted, but it may still be
 // applied. Threads: Any thread may call these functions. Lifetime: The setting may be destroyed before the
@@ -162,7 +162,7 @@ auto live_settings<Map>::begin_write(detail::setting_write<Change> write, Comple
   Map& map = self();
   struct early_refusal {
     failure why;
-    bool is_certain;  // false while the refusal may stem from a stale local value; see edit::keep()
+    bool is_certain;  // It is false while the refusal may stem from a stale local value; see edit::keep().
   };
   const auto refused = std::make_shared<early_refusal>(early_refusal{{}, static_cast<bool>(write.refused)});
   const std::string key = std::move(write.key);

@@ -1,4 +1,4 @@
-// The commands that log entries carry and their results, both encoded in a fixed little-endian layout.
+// Log entries carry these commands. The commands and their results have a fixed little-endian encoding.
 #pragma once
 
 #include <cstddef>
@@ -21,49 +21,49 @@ namespace detail {
 enum class command_kind : std::uint8_t {
   put = 1,
   erase = 2,
-  compare_exchange = 3,  // put, if the key's modify revision is the expected one
-  compare_erase = 4,     // erase, if the key's modify revision is the expected one
-  session_open = 5,      // the result's revision is the new session's id
+  compare_exchange = 3,  // It puts if the key's modify revision is the expected one.
+  compare_erase = 4,     // It erases if the key's modify revision is the expected one.
+  session_open = 5,      // The result's revision is the new session's id.
   session_close = 6,
   session_keep_alive = 7,
-  upload_piece = 8,  // a part of a large value, which a later put or compare_exchange refers to
-  raise_format = 9,  // every member reads `format`, so the cluster may write it from now on
-  transaction = 10,  // atomic expectations and changes; `value` holds the transaction items
-  live_open = 11,    // the result has the lease's id, and the fencing token base as previous_revision
-  live_end = 12,     // ends the leases that `value` lists, and erases their keys
-  live_revoke = 13,  // marks the lease in `value` for expiry
-  time = 14,         // sets the cluster's time to `timestamp`; see entry_stamps
-  CONFMAN_NEXT(count = 15, )  // adds expected_revision to a number that is part of the state
+  upload_piece = 8,  // It carries a part of a large value for a later put or compare_exchange.
+  raise_format = 9,  // Every member reads `format`, so the cluster may write it from now on.
+  transaction = 10,  // It applies the expectations and changes in `value` atomically.
+  live_open = 11,    // The result has the lease's id, and the fencing token base as previous_revision.
+  live_end = 12,     // It ends the leases that `value` lists, and erases their keys.
+  live_revoke = 13,  // It marks the lease in `value` for expiry.
+  time = 14,         // It sets the cluster's time to `timestamp`; see entry_stamps.
+  CONFMAN_NEXT(count = 15, )  // It adds expected_revision to a number that is part of the state.
 };
 
-// A command that refers to bytes owned by the caller of encode(), or to the payload given to decode().
+// A command_view refers to bytes owned by the caller of encode(), or to the payload given to decode().
 struct command_view {
   command_kind kind = command_kind::put;
   std::string_view key;
-  std::string_view value;               // empty for the erasing kinds
-  std::uint64_t expected_revision = 0;  // comparing kinds only; 0 = "the key must not exist"
-  std::int64_t timestamp = 0;           // microseconds since the epoch, by the proposer's clock
-  node_id author;                       // the member that proposed the command
+  std::string_view value;               // The erasing kinds leave it empty.
+  std::uint64_t expected_revision = 0;  // Only comparing kinds use it; 0 means that the key must not exist.
+  std::int64_t timestamp = 0;           // The proposer's clock gives it, in microseconds since the epoch.
+  node_id author;                       // This member proposed the command.
 
-  // The client session of a write, session_close or session_keep_alive, or 0. Only writes have a sequence.
+  // A write, session_close or session_keep_alive names its client session, or 0. Only writes have a sequence.
   std::uint64_t session = 0;
-  // The write's number in its session, from 1. A retry has the same number, and no other write ever does.
+  // A session numbers its writes from 1. A retry repeats the number, and no other write ever does.
   std::uint64_t sequence = 0;
   // The client has received the results of all sequences below this one. It must not exceed `sequence`.
   std::uint64_t acknowledged = 0;
-  // The idle timeout: 1 to max_session_ttl_ms in session_open, and 1 to max_live_ttl_ms in live_open.
+  // The idle timeout is 1 to max_session_ttl_ms in session_open, and 1 to max_live_ttl_ms in live_open.
   std::uint64_t time_to_live_ms = 0;
 
-  // Identifies an upload together with `author`, who never reuses a number, even after a restart. It is not 0
-  // in upload_piece. In put, compare_exchange and transaction it replaces `value`, which is then empty.
+  // This number and `author` identify an upload. An author never reuses a number, even after a restart. It is
+  // not 0 in upload_piece. In put, compare_exchange and transaction it replaces `value`, which is then empty.
   std::uint64_t upload = 0;
-  std::uint64_t total_bytes = 0;  // upload_piece: the size of the whole value
-  std::uint64_t offset = 0;       // upload_piece: the offset of `value` within the whole value
+  std::uint64_t total_bytes = 0;  // In upload_piece, the whole value has this size.
+  std::uint64_t offset = 0;       // In upload_piece, `value` begins at this offset of the whole value.
 
-  format_number format = 0;  // raise_format: the new format, at least 2
+  format_number format = 0;  // raise_format sets this format, which is at least 2.
 
-  // Marks a session's write to a partitioned map. The write respects intents, and its entry's timestamp is
-  // not before `timestamp`.
+  // This flag marks a session's write to a partitioned map. The write respects intents, and its entry's
+  // timestamp is not before `timestamp`.
   bool guarded = false;
 
   friend bool operator==(const command_view&, const command_view&) = default;
@@ -71,18 +71,18 @@ struct command_view {
 
 }  // namespace detail
 
-// The result of applying a log entry. Every replica computes the same result.
+// Applying a log entry produces an apply_result. Every replica computes the same result.
 struct apply_result {
-  // The error, if any: compare_failed, bad_command, session_expired, busy, upload_expired, or bad_option for
-  // a transaction that would change too many keys.
+  // The error, if any, is compare_failed, bad_command, session_expired, busy, upload_expired, or bad_option
+  // for a transaction that would change too many keys.
   std::error_code code;
-  version at;                  // the log position of the entry that took effect
-  std::uint64_t revision = 0;  // the value of at.index, as a plain number
-  // The key's modify revision before this entry, or 0 if the key did not exist. For a transaction, the field
-  // encodes the outcome instead.
+  version at;                  // The entry that took effect has this log position.
+  std::uint64_t revision = 0;  // It equals at.index, as a plain number.
+  // The key had this modify revision before the entry; 0 means that it did not exist. For a transaction, the
+  // field encodes the outcome instead.
   std::uint64_t previous_revision = 0;
-  bool existed = false;   // whether previous_revision is not 0
-  bool replayed = false;  // whether the session already had this result; this field is not encoded
+  bool existed = false;   // This is true if previous_revision is not 0.
+  bool replayed = false;  // This is true if the session already had this result. It is not encoded.
 
   friend bool operator==(const apply_result&, const apply_result&) = default;
 };

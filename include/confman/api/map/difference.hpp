@@ -1,4 +1,4 @@
-// The diff of two versions of the map, computed by walking both tries and skipping shared subtrees.
+// These functions compute the diff of two map versions by walking both tries and skipping shared subtrees.
 #pragma once
 
 #include <cstddef>
@@ -14,11 +14,12 @@
 
 namespace confman {
 
-// A key that differs between two versions. Threads and lifetime: the rules of map_entry apply.
+// A difference describes a key that differs between two versions. Threads and lifetime: the rules of
+// map_entry apply.
 struct difference {
-  map_entry before;  // the earlier record; empty if the key did not exist
-  map_entry after;   // the later record; empty if the key was erased
-  // The metadata of an erase, as an entry without a key or a value. Only config_map::diff() sets it.
+  map_entry before;  // It holds the earlier record, and is empty if the key did not exist.
+  map_entry after;   // It holds the later record, and is empty if the key was erased.
+  // This entry holds the metadata of an erase, and has no key or value. Only config_map::diff() sets it.
   map_entry erasure{};
 
   // Returns the key. The view is valid as long as the entries.
@@ -40,8 +41,8 @@ struct difference {
 
 namespace detail {
 
-// Yields the differences one by one, in key order. Both tries must stay readable meanwhile. It keeps an
-// explicit stack instead of recursing, because a path may have 513 nodes.
+// The walk yields the differences one by one, in key order. Both tries must stay readable meanwhile. It keeps
+// an explicit stack instead of recursing, because a path may have 513 nodes.
 class difference_walk {
  public:
   struct found {
@@ -60,11 +61,11 @@ class difference_walk {
   [[nodiscard]] std::uint64_t steps() const noexcept { return steps_; }
 
  private:
-  // The subtrees at one position of both tries. Either may be empty.
+  // A place holds the subtrees at one position of both tries. Either may be empty.
   struct place {
     trie_ref before;
     trie_ref after;
-    std::size_t agreed;  // the length of the prefix that both sides' keys are known to share
+    std::size_t agreed;  // The keys of both sides are known to share a prefix of this length.
   };
 
   CONFMAN_DECL void push(trie_ref before, trie_ref after, std::size_t agreed);
@@ -76,7 +77,7 @@ class difference_walk {
   CONFMAN_DECL void push_children(trie_ref before, trie_ref after);
   CONFMAN_DECL void push_into(trie_ref shallow, trie_ref deep, bool shallow_is_before);
 
-  std::vector<place> left_;  // the stack of pairs that remain to be compared
+  std::vector<place> left_;  // This stack holds the pairs that remain to be compared.
   std::uint64_t steps_ = 0;
 };
 
@@ -86,7 +87,7 @@ class difference_walk {
 // `prefix` ("" matches all), in byte order, until it returns false. A pointer is null if that version lacks
 // the key, and valid as long as the version. A key that was rewritten differs even if its value is equal.
 // Both versions must come from one cluster. The time is proportional to the writes between them. Throws
-// std::bad_alloc. Threads: any.
+// std::bad_alloc. Threads: Any thread may call it.
 template <class Visitor>
 void for_each_difference(const map_view& before, const map_view& after, key_prefix prefix, Visitor&& visit) {
   detail::difference_walk walk(root_of(before), root_of(after), prefix);

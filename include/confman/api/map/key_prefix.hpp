@@ -1,4 +1,4 @@
-// The type of an argument that is a key prefix.
+// Functions take a key prefix as an argument of this type.
 #pragma once
 
 #include <concepts>
@@ -8,9 +8,9 @@
 
 namespace confman {
 
-// A view of one string of any type that converts to std::string_view. It rejects two strings in braces, as in
-// `map.watch({"/a", "/b"}, f)`, at compile time; std::string_view would take them for a pair of iterators.
-// Threads and lifetime: the rules of std::string_view apply.
+// A key_prefix views one string of any type that converts to std::string_view. It rejects two strings in
+// braces, as in `map.watch({"/a", "/b"}, f)`, at compile time; std::string_view would take them for a pair of
+// iterators. Threads and lifetime: the rules of std::string_view apply.
 class key_prefix {
  public:
   constexpr key_prefix() noexcept = default;

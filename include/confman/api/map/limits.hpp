@@ -1,4 +1,4 @@
-// The map's limits. Keys and values are validated before they are proposed, so a refusal changes nothing.
+// These limits apply to the map. Keys and values are validated before proposal, so a refusal changes nothing.
 #pragma once
 
 #include <cstddef>
@@ -11,49 +11,50 @@
 
 namespace confman {
 
-// The maximum key size. It is fixed because it limits the trie's depth, which sizes each traversal's stack.
+// Keys have a fixed size limit, because it limits the trie's depth, which sizes each traversal's stack.
 inline constexpr std::size_t max_key_bytes = 512;
 
-// The maximum value size, regardless of the options.
+// No value may exceed this size, regardless of the options.
 inline constexpr std::size_t max_large_value_bytes = std::size_t{128} << 20;
 
-// The default of options.max_value_bytes.
+// options.max_value_bytes defaults to this size.
 inline constexpr std::size_t default_max_value_bytes = max_large_value_bytes;
 
-// The maximum size of one piece of a large value. Its log entry stays below 256 KiB, so heartbeats and small
+// A piece of a large value has at most this size. Its log entry stays below 256 KiB, so heartbeats and small
 // writes can pass between the pieces.
 inline constexpr std::size_t max_piece_bytes = (std::size_t{256} << 10) - 1024;
 
-// The maximum number and total size of concurrent uploads. A new upload evicts the longest-idle ones.
+// Concurrent uploads are limited in number and total size. A new upload evicts the longest-idle ones.
 inline constexpr std::size_t max_uploads = 64;
 inline constexpr std::uint64_t max_upload_bytes = std::uint64_t{1} << 30;
 // An upload is dropped when it gets no piece for this many log entries, or microseconds of log time.
 inline constexpr std::uint64_t max_upload_idle_entries = 1'000'000;
 inline constexpr std::int64_t max_upload_idle_time = 60'000'000;
 
-// The maximum number of client sessions. Opening another closes the least recently used one. The limit is
+// At most this many client sessions exist. Opening another closes the least recently used one. The limit is
 // fixed because members with different limits would return different results.
 inline constexpr std::size_t max_sessions = 65'536;
-// The maximum number of unacknowledged results in a session. At the limit, a write fails with errc::busy.
+// A session keeps at most this many unacknowledged results. At the limit, a write fails with errc::busy.
 inline constexpr std::size_t max_kept_answers = 1024;
 inline constexpr std::uint64_t max_session_ttl_ms = 7ull * 24 * 60 * 60 * 1000;
 
-// The maximum number of leases (live sessions); opening another fails with errc::busy. One log entry erases
+// At most this many leases (live sessions) exist; opening another fails with errc::busy. One log entry erases
 // all keys of a lease, so a lease owns at most as many keys as a transaction can change.
 inline constexpr std::size_t max_live_sessions = 65'536;
 inline constexpr std::size_t max_owned_keys = 4096;
 inline constexpr std::uint64_t max_live_ttl_ms = 10ull * 60 * 1000;
 
-// The maximum number of expectations and changes in a transaction, over all its branches. The transaction
+// A transaction has at most this many expectations and changes over all its branches. The transaction
 // limits keep its time on the Raft thread below about 20 ms. They are fixed because replicas must agree.
 inline constexpr std::size_t max_transaction_items = 4096;
-inline constexpr std::size_t max_transaction_bytes = std::size_t{16} << 20;  // keys, values, 8 for each item
+// Each item counts its key, its value and 8 more bytes.
+inline constexpr std::size_t max_transaction_bytes = std::size_t{16} << 20;
 inline constexpr std::size_t max_transaction_branches = 16;
-// The maximum number of keys that a transaction changes, including those that erase_below() finds.
+// A transaction changes at most this many keys, including those that erase_below() finds.
 inline constexpr std::size_t max_transaction_keys = 4096;
-// The maximum number of keys that its erase_below() calls examine, in the map and among earlier changes.
+// A transaction's erase_below() calls examine at most this many keys, in the map and among earlier changes.
 inline constexpr std::size_t max_transaction_lookups = 16384;
-// The maximum sizes of a note's actor and comment.
+// A note's actor and comment have at most these sizes.
 inline constexpr std::size_t max_actor_bytes = 256;
 inline constexpr std::size_t max_comment_bytes = 512;
 

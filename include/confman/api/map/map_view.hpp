@@ -1,4 +1,4 @@
-// Reads of one version of the map, through a short-lived guard or a long-lived snapshot.
+// A short-lived guard or a long-lived snapshot reads one version of the map.
 #pragma once
 
 #include <cstdint>
@@ -25,9 +25,10 @@ class map_history;
 class past_version;
 }  // namespace detail
 
-// The lookups that guards and snapshots share. Every call sees the same version of the whole map, and none
-// allocates. A guard finds most keys by hash; other lookups take one step per branch on the key's path in the
-// trie. Threads and lifetime: the rules of the derived read_guard or map_snapshot apply.
+// A map_view provides the lookups that guards and snapshots share. Every call sees the same version of the
+// whole map, and none allocates. A guard finds most keys by hash; other lookups take one step per branch on
+// the key's path in the trie. Threads and lifetime: the rules of the derived read_guard or map_snapshot
+// apply.
 class map_view {
  public:
   // Returns the record of `key`, or nullptr. The pointer is valid as long as the guard or snapshot, so a call
@@ -82,12 +83,13 @@ class map_view {
   // Returns the root, for code that walks the trie itself.
   [[nodiscard]] friend detail::trie_ref root_of(const map_view& view) noexcept { return view.state_->root; }
 
-  bool guarded_;  // whether this view may use the record_index
+  bool guarded_;  // This is true if the view may use the record_index.
 };
 
-// A view of the current version, meant for a few lookups: while a guard lives, the map cannot free replaced
-// data. A guard costs two stores to a cache line of its thread. Guards may be nested. Threads: only the
-// creating thread may use it, so do not keep it across a co_await. Lifetime: it must not outlive the map.
+// A read_guard views the current version. Keep it only for a few lookups: while a guard lives, the map cannot
+// free replaced data. A guard costs two stores to a cache line of its thread. Guards may be nested. Threads:
+// only the creating thread may use it, so do not keep it across a co_await. Lifetime: it must not outlive the
+// map.
 class read_guard : public map_view {
  public:
   read_guard(const read_guard&) = delete;
@@ -103,9 +105,9 @@ class read_guard : public map_view {
   detail::reader_slot* slot_;
 };
 
-// One version of the map. Keeping it costs at most one extra copy of the state, and copying it costs two
-// atomic increments. Lifetime: it may outlive the map. Thread safety: any number of threads may read one
-// snapshot; otherwise it follows the rules of std::shared_ptr.
+// A map_snapshot holds one version of the map. Keeping it costs at most one extra copy of the state, and
+// copying it costs two atomic increments. Lifetime: it may outlive the map. Thread safety: any number of
+// threads may read one snapshot; otherwise it follows the rules of std::shared_ptr.
 class map_snapshot : public map_view {
  public:
   map_snapshot(const map_snapshot& other) noexcept : map_view(other.state_), core_(other.core_) { pin(); }

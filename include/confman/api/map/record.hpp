@@ -1,4 +1,4 @@
-// A key with its value and metadata in one allocation, and the handle that keeps it alive.
+// A record stores a key, its value and its metadata in one allocation. A map_entry keeps it alive.
 #pragma once
 
 #include <atomic>
@@ -20,19 +20,20 @@ class record_builder;
 
 }  // namespace detail
 
-// An immutable key with its value and metadata. Thread safety: any thread may read a record that it reached
-// through a guard, a snapshot or a map_entry. Lifetime: the record is valid as long as that object lives.
+// A record holds a key, its value and its metadata, and never changes. Thread safety: any thread may read a
+// record that it reached through a guard, a snapshot or a map_entry. Lifetime: the record is valid as long as
+// that object lives.
 class record {
  public:
-  // The metadata of a record.
+  // An origin holds the metadata of a record.
   struct origin {
-    std::uint64_t create_revision = 0;  // the revision that created the key
-    version at;                         // the entry that wrote this value
-    std::uint64_t key_version = 1;      // the number of writes to the key; 1 at creation
-    std::int64_t timestamp = 0;         // microseconds since 1970, see record::timestamp()
-    node_id author;                     // the member that proposed the write
-    const record* note = nullptr;       // the audit metadata; the new record takes a reference
-    std::uint64_t owner = 0;            // the lease that owns the key, or 0
+    std::uint64_t create_revision = 0;  // This revision created the key.
+    version at;                         // This log entry wrote the value.
+    std::uint64_t key_version = 1;      // It counts the writes to the key, and is 1 at creation.
+    std::int64_t timestamp = 0;         // record::timestamp() returns it, in microseconds since 1970.
+    node_id author;                     // This member proposed the write.
+    const record* note = nullptr;       // The new record takes a reference to this audit metadata.
+    std::uint64_t owner = 0;            // This lease owns the key; 0 means that none does.
   };
 
   record(const record&) = delete;
@@ -134,7 +135,7 @@ class record {
   static constexpr std::size_t extra_bytes = extra_numbers * sizeof(std::uint64_t) + note_pointer_bytes;
   static constexpr std::uint64_t wide_mark = 1024;
   static constexpr std::uint64_t max_key_version = (std::uint64_t{1} << 21) - 1;
-  static constexpr std::uint64_t max_short = 0xffffffff;  // the largest term, author and revision distance
+  static constexpr std::uint64_t max_short = 0xffffffff;  // It limits term, author and revision distance.
 
   friend class detail::record_builder;
 
@@ -179,14 +180,14 @@ class record {
   std::uint32_t value_bytes_;
   std::uint64_t modify_revision_;
   std::int64_t timestamp_;
-  std::uint64_t origin_;  // unless wide: term and author, 32 bits each
-  // Modify minus create revision (32 bits), key version (21), wide_mark, key bytes (10).
+  std::uint64_t origin_;  // Unless the record is wide, it holds the term and the author in 32 bits each.
+  // It packs modify minus create revision (32 bits), key version (21), wide_mark and key bytes (10).
   std::uint64_t counters_;
 };
 
 static_assert(sizeof(record) == 40);
 
-// A handle that keeps one record alive. Copying it costs one atomic increment. Lifetime: it may outlive
+// A map_entry keeps one record alive. Copying it costs one atomic increment. Lifetime: it may outlive
 // guards, snapshots and the map. Thread safety: it follows the rules of std::shared_ptr.
 class map_entry {
  public:

@@ -1,4 +1,4 @@
-// The options that select a watch's keys and its starting revision.
+// This header declares the options that select a watch's keys and its starting revision.
 #pragma once
 
 #include <cstdint>
@@ -8,16 +8,16 @@
 
 namespace confman {
 
-// What a watch reports. Give at least one key or prefix.
+// These options select what a watch reports. Give at least one key or prefix.
 struct watch_options {
-  std::vector<std::string> keys{};      // the keys to match exactly
-  std::vector<std::string> prefixes{};  // the key prefixes to match; "/" matches every key
-  // The revision to resume after: the `through` of the last batch that you processed, also on another member
-  // or before a restart. If empty, the watch starts now. On a map or a reader, a watch with `after` and
-  // without every_change resumes when its buffer overflows, so it never fails with watch_lagged.
+  std::vector<std::string> keys{};      // The watch matches these keys exactly.
+  std::vector<std::string> prefixes{};  // The watch matches these key prefixes; "/" matches every key.
+  // The watch resumes after this revision. Pass the `through` of the last batch that you processed, also on
+  // another member or before a restart. If empty, the watch starts now. On a map or a reader, a watch with
+  // `after` and without every_change resumes when its buffer overflows, so it never fails with watch_lagged.
   std::optional<std::uint64_t> after{};
-  // Whether the watch needs every single change, as an audit does. If the history no longer has the changes,
-  // such a watch fails with compacted, whereas other watches receive a diff and continue.
+  // Set this if the watch needs every single change, as an audit does. If the history no longer has the
+  // changes, such a watch fails with compacted, whereas other watches receive a diff and continue.
   bool every_change = false;
 };
 

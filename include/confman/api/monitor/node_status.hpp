@@ -11,18 +11,19 @@ namespace confman {
 struct node_status {
   node_id id;
   confman::role role = confman::role::follower;
-  node_id leader;  // The leader, or 0 if none is known.
+  node_id leader;  // The field names the leader, or is 0 if none is known.
   term_t term;
-  log_index last;     // The last entry in the log.
-  log_index stable;   // The last entry that is durable on this member.
-  log_index commit;   // The last entry that is known to be committed.
-  log_index applied;  // The last entry that reads can see.
+  log_index last;     // The log ends at this index.
+  log_index stable;   // Entries up to this index are durable on this member.
+  log_index commit;   // Entries up to this index are known to be committed.
+  log_index applied;  // Reads can see the entries up to this index.
   bool running = false;
-  log_index first;                // The oldest log entry that is in memory.
-  log_index snapshot;             // The last entry in the newest durable snapshot, or 0 if there is none.
-  configuration members;          // The effective configuration, which may not be committed yet.
+  log_index first;                // The log in memory begins at this index.
+  log_index snapshot;             // The newest durable snapshot ends at this index; 0 means there is none.
+  configuration members;          // This configuration is in effect, but may not be committed yet.
   bool change_under_way = false;  // A membership change is in progress.
-  node_id refused_by;             // A member that says this id is bound to another data directory, or 0.
+  // This peer says that `id` is bound to another data directory; 0 means none.
+  node_id refused_by;
 };
 
 }  // namespace confman

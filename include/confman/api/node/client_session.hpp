@@ -1,4 +1,4 @@
-// Declares the tokens that make writes exactly-once, and the class that issues them.
+// This header declares the tokens that make writes exactly-once, and the class that issues them.
 #pragma once
 
 #include <cstdint>
@@ -7,17 +7,17 @@
 
 namespace confman {
 
-// A token that lets the cluster apply a write at most once, however often it is sent (Raft thesis, section
+// A `once` token lets the cluster apply a write at most once, however often it is sent (Raft thesis, section
 // 6.3). The cluster keeps the result of each sequence number until it is acknowledged. A retry must repeat
 // the same write with the same token.
 struct once {
-  std::uint64_t session = 0;   // the id that async_open_session() returned
-  std::uint64_t sequence = 0;  // the write's number, which starts at 1 and is unique within the session
+  std::uint64_t session = 0;   // async_open_session() returned this id.
+  std::uint64_t sequence = 0;  // This number identifies the write within its session, and starts at 1.
   // The results of all sequence numbers below this one have arrived. It must not exceed `sequence`.
   std::uint64_t acknowledged = 0;
 };
 
-// Issues the `once` tokens for the writes of one session.
+// A client_session issues the `once` tokens for the writes of one session.
 //
 //   client_session session(id);                  // The id comes from async_open_session().
 //   const once token = session.begin();

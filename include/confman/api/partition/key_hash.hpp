@@ -8,7 +8,7 @@
 
 namespace confman {
 
-// The number of a partition, counted from 0.
+// Partitions are numbered from 0.
 using partition_id = std::uint32_t;
 
 namespace detail {

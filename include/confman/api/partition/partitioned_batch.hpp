@@ -14,11 +14,11 @@ namespace confman {
 
 // These options select what a watch of a partitioned map reports. Give at least one key or prefix.
 struct partitioned_watch_options {
-  std::vector<std::string> keys{};      // The keys to match exactly.
-  std::vector<std::string> prefixes{};  // The key prefixes to match; "/" matches every key.
-  // The position to resume after: the `versions` of a list, or the `through` of the last batch that you
-  // processed, even on another host or before a restart. A partition that it omits is reported from its
-  // beginning, so an empty vector delivers all keys first. Without a value, the watch starts now.
+  std::vector<std::string> keys{};      // The watch matches these keys exactly.
+  std::vector<std::string> prefixes{};  // The watch matches these key prefixes; "/" matches every key.
+  // The watch resumes after this position. Pass the `versions` of a list, or the `through` of the last batch
+  // that you processed, even on another host or before a restart. A partition that it omits is reported from
+  // its beginning, so an empty vector delivers all keys first. Without a value, the watch starts now.
   std::optional<version_vector> after{};
   // If this is true, the watch fails with compacted when no replica still has the individual changes.
   // Otherwise it continues with batch.anew or batch.from_snapshot.
@@ -28,11 +28,11 @@ struct partitioned_watch_options {
 // A batch holds changes of one partition.
 struct partitioned_batch {
   partition_id partition = 0;
-  // The changes, ordered by the partition's revisions. change::timestamp() is a hybrid time, which orders the
-  // changes of different partitions.
+  // The changes are ordered by the partition's revisions. change::timestamp() is a hybrid time, which orders
+  // the changes of different partitions.
   std::vector<change> changes;
-  std::vector<map_entry> before;  // The entry that the key of changes[i] had before, as in watch_batch.
-  // The position in all partitions up to which this batch and the earlier ones have every change. Pass it as
+  std::vector<map_entry> before;  // before[i] is the previous entry of changes[i]'s key, as in watch_batch.
+  // This batch and the earlier ones have every change up to this position in all partitions. Pass it as
   // `after` to resume.
   version_vector through;
   // If this is true, the changes are a diff or a part of one: they are in key order, and omit the
@@ -41,8 +41,8 @@ struct partitioned_batch {
   // If this is true, a full resync begins: discard what you know of this partition's watched keys. This batch
   // and the partition's next ones contain all that exist, which may be none.
   bool anew = false;
-  // The reason why the watch ended: stopped, process_forked, compacted, bad_option or key_*. Only the last
-  // batch has one, and that batch has no changes.
+  // This error says why the watch ended: stopped, process_forked, compacted, bad_option or key_*. Only the
+  // last batch has one, and that batch has no changes.
   failure error;
 };
 

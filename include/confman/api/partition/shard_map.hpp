@@ -41,7 +41,7 @@ enum class host_state : std::uint8_t {
   leaving = 2,   // The host gives its partitions away, and is then removed from the cluster.
 };
 
-// A host of the cluster. partitioned_status::hosts has its address.
+// A shard_host describes one host of the cluster. partitioned_status::hosts has its address.
 struct shard_host {
   node_id id;
   host_state state = host_state::active;
@@ -49,7 +49,7 @@ struct shard_host {
   friend bool operator==(const shard_host&, const shard_host&) = default;
 };
 
-// A replica of a partition.
+// A shard_replica places one replica of a partition on a host.
 struct shard_replica {
   node_id host;
   std::uint32_t generation = 0;  // It distinguishes the replica from earlier ones on the same host.
@@ -58,11 +58,11 @@ struct shard_replica {
   friend bool operator==(const shard_replica&, const shard_replica&) = default;
 };
 
-// The placement of one partition. Threads and lifetime: It is a value type, like std::string.
+// A shard says where one partition is placed. Threads and lifetime: It is a value type, like std::string.
 struct shard {
-  std::vector<shard_replica> replicas;  // The replicas, on distinct hosts. At least one is not leaving.
-  node_id leader;                       // The preferred leader, whose replica is not leaving.
-  std::uint32_t generations = 0;        // The highest generation assigned so far.
+  std::vector<shard_replica> replicas;  // The replicas are on distinct hosts. At least one is not leaving.
+  node_id leader;                       // This host is the preferred leader. Its replica is not leaving.
+  std::uint32_t generations = 0;        // No higher generation has been assigned so far.
   bool moving = false;                  // This is true until the group is known to have these members.
 
   // Returns the replica on `host`, or null. The pointer is valid until the shard changes.
@@ -75,12 +75,12 @@ struct shard {
   friend bool operator==(const shard&, const shard&) = default;
 };
 
-// The hosts and partitions of a cluster. Threads and lifetime: It is a value type, like std::string.
+// A shard_map lists a cluster's hosts and partitions. Threads and lifetime: It is a value, like std::string.
 struct shard_map {
-  std::uint32_t replicas = 0;     // The intended replicas per partition, if there are enough hosts.
-  std::vector<shard_host> hosts;  // The hosts, sorted by id.
-  std::vector<shard> shards;      // The shards, indexed by partition. There are none before bootstrap.
-  // The ids and incarnations of the hosts that bootstrapped the cluster. They never change, because they
+  std::uint32_t replicas = 0;     // Each partition should have this many replicas, given enough hosts.
+  std::vector<shard_host> hosts;  // The hosts are sorted by id.
+  std::vector<shard> shards;      // The shards are indexed by partition. There are none before bootstrap.
+  // These hosts bootstrapped the cluster. Their ids and incarnations here never change, because they
   // determine each partition's configuration before its first log entry.
   std::vector<member> founders;
 
@@ -96,7 +96,7 @@ struct shard_map {
 
 namespace detail {
 
-// An operator's change to the shard map.
+// A shard_change describes an operator's change to the shard map.
 struct shard_change {
   enum class action : std::uint8_t {
     move,       // The replica of `partition` on `host` moves to `to`.

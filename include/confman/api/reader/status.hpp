@@ -11,18 +11,18 @@
 
 namespace confman {
 
-// Describes a reader for operators and health checks. The fields may be sampled at slightly different times.
+// The status serves operators and health checks. Its fields may be sampled at slightly different times.
 struct reader_status {
   bool running = false;
-  bool ready = false;      // the result of reader::ready()
+  bool ready = false;      // reader::ready() returns this value.
   bool from_disk = false;  // The state was loaded from disk, and no source has confirmed it.
   std::uint64_t revision = 0;
-  std::optional<std::chrono::milliseconds> age{};  // the result of reader::age()
-  std::string source{};                            // the source's address, or empty if there is no source
-  std::uint32_t depth = 0;                         // the hops to a member, or 0 if there is no source
-  failure problem{};                               // the reason, if the reader has no fresh source
-  std::string address{};                           // the address at which other readers reach this relay
-  std::size_t readers = 0;                         // the number of readers that this relay feeds
+  std::optional<std::chrono::milliseconds> age{};  // reader::age() returns this value.
+  std::string source{};                            // The source has this address. It is empty without one.
+  std::uint32_t depth = 0;                         // A member is this many hops away; 0 means no source.
+  failure problem{};                               // This error says why there is no fresh source, if so.
+  std::string address{};                           // Other readers reach this relay at this address.
+  std::size_t readers = 0;                         // This relay feeds this many readers.
 };
 
 }  // namespace confman

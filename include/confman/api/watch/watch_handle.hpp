@@ -1,4 +1,4 @@
-// Declares watch_handle, which owns a watch that has a callback.
+// This header declares watch_handle, which owns a watch that has a callback.
 #pragma once
 
 #include <cstdint>
@@ -16,7 +16,7 @@
 
 namespace confman {
 
-// The tag of a watch that continues after a snapshot transfer: `map.watch(prefix, across_snapshots, f)`.
+// The tag in `map.watch(prefix, across_snapshots, f)` makes the watch continue after a snapshot transfer.
 struct across_snapshots_t {
   explicit across_snapshots_t() = default;
 };
@@ -31,8 +31,8 @@ using watch_end_function = std::function<void(const change_batch& last)>;
 
 }  // namespace detail
 
-// Owns a watch, and ends it on destruction. No call of the callback begins after that, but one may still be
-// running on another thread, so whatever the callback uses must outlive that call.
+// A watch_handle owns a watch, and ends it on destruction. No call of the callback begins after that, but one
+// may still be running on another thread, so whatever the callback uses must outlive that call.
 // Threads: Only one thread may use a handle at a time. Lifetime: The handle may outlive the map, but must be
 // destroyed before the context of the callback's executor.
 class watch_handle {
@@ -55,7 +55,7 @@ class watch_handle {
   [[nodiscard]] explicit operator bool() const noexcept { return watch_ != nullptr; }
 
  private:
-  std::shared_ptr<void> context_;  // the map's callback thread, if any; it must outlive the watch
+  std::shared_ptr<void> context_;  // The map's callback thread, if any, must outlive the watch.
   std::shared_ptr<detail::calling_watch> watch_;
 };
 

@@ -1,4 +1,4 @@
-// Declares watch_reader, a watch from which you request each batch instead of receiving callbacks.
+// A watch_reader is a watch from which you request each batch instead of receiving callbacks.
 #pragma once
 
 #include <asio/any_io_executor.hpp>
@@ -24,7 +24,7 @@ namespace detail {
 class waiting_call;
 class pulled_watch;
 
-// A pending call of next().
+// A batch_wait represents a pending call of next().
 class batch_wait {
  public:
   struct discarder {
@@ -51,7 +51,7 @@ class batch_wait {
   virtual void discard() noexcept = 0;
 };
 
-// The task that serves a batch_wait on its handler's executor. Dropping the task destroys the handler.
+// This task serves a batch_wait on its handler's executor. Dropping the task destroys the handler.
 class waiting_call {
  public:
   waiting_call(batch_wait::pointer who, std::shared_ptr<pulled_watch> watch) noexcept
@@ -65,8 +65,8 @@ class waiting_call {
   batch_wait::pointer who_;
 };
 
-// The watch behind a watch_reader of a map or a client. It allows one pending batch_wait. It takes a batch
-// only just before it calls the handler, so a cancelled wait loses no changes.
+// A pulled_watch implements the watch_reader of a map or a client. It allows one pending batch_wait. It takes
+// a batch only just before it calls the handler, so a cancelled wait loses no changes.
 class pulled_watch {
  public:
   [[nodiscard]] virtual asio::any_io_executor executor() const noexcept = 0;
@@ -129,8 +129,8 @@ struct initiate_next {
 
 }  // namespace detail
 
-// A watch without a callback, which `map.watch(watch_options)` returns. Destroying the reader ends the watch,
-// and completes a pending next() with operation_aborted.
+// `map.watch(watch_options)` returns a watch_reader, which is a watch without a callback. Destroying the
+// reader ends the watch, and completes a pending next() with operation_aborted.
 // Threads: Only one thread may call next() or the destructor at a time. Lifetime: The reader may outlive the
 // map, but must be destroyed before the context of its executor.
 class watch_reader {
@@ -172,7 +172,7 @@ class watch_reader {
   }
 
  private:
-  std::shared_ptr<detail::owned_context> own_;  // the map's callback thread, if any; it must outlive watch_
+  std::shared_ptr<detail::owned_context> own_;  // The map's callback thread, if any, must outlive watch_.
   std::shared_ptr<detail::pulled_watch> watch_;
 };
 

@@ -1,4 +1,4 @@
-// Declares the functions of a map that watch keys for changes.
+// This header declares the functions of a map that watch keys for changes.
 #pragma once
 
 #include <concepts>
@@ -36,9 +36,10 @@ CONFMAN_DECL void report_to_application(const any_node& node, const std::shared_
 
 }  // namespace detail
 
-// Part of any_config_map that watches keys. A watch delivers changes in order, without gaps or duplicates,
-// until its handle is destroyed. A batch with an error is the last one. on_event and on_log then also receive
-// a warning (at most 20 per minute), except after an orderly stop or in a forked child.
+// Part of any_config_map is this base class, which watches keys. A watch delivers changes in order, without
+// gaps or duplicates, until its handle is destroyed. A batch with an error is the last one. on_event and
+// on_log then also receive a warning (at most 20 per minute), except after an orderly stop or in a forked
+// child.
 //
 // A callback runs on its associated executor, by default the map's, one call at a time. It must not throw.
 // If it does, the exception propagates to the application's executor, or goes to on_event if the map has its
@@ -87,7 +88,7 @@ class watching {
   // Errors in the last batch: watch_lagged (only without `after`, or with every_change), bad_option, key_*,
   // stopped, process_forked. With every_change, the watch can also fail with compacted, or with
   // revision_in_future if the cluster has never had the revision.
-  template <class OnChange, std::same_as<watch_options> What = watch_options>  // so that {} is still a prefix
+  template <class OnChange, std::same_as<watch_options> What = watch_options>  // {} remains a prefix.
   // NOLINTNEXTLINE(performance-unnecessary-value-param): the signature is public
   [[nodiscard]] watch_handle watch(What what, OnChange on_change) const {
     report_bad_prefix(what);
