@@ -1,4 +1,4 @@
-// Defines the version and the build configuration for every layer. It includes no other confman header.
+// This header defines the version and the build configuration. It includes no other confman header.
 #pragma once
 
 // A compiler continues after #error, and hundreds of further errors would hide it. A missing file stops it.

@@ -1,4 +1,4 @@
-// Declares config_map, a replicated key-value map that runs inside your process.
+// This header declares config_map, a replicated key-value map that runs inside your process.
 #pragma once
 
 // This comes before Asio. Asio 1.22 allocates differently if no standard header precedes it, and a program
@@ -46,8 +46,8 @@
 
 namespace confman {
 
-// The result of a write. `at` is the write's version, and `previous_revision` is the key's modify revision
-// before the write, or 0 if the key did not exist.
+// A write_result describes a completed write. `at` is the write's version, and `previous_revision` is the
+// key's modify revision before the write, or 0 if the key did not exist.
 using write_result = apply_result;
 
 class map_scope;      // Include confman/scope.hpp to use it.
@@ -61,9 +61,10 @@ struct connection_counters;
 
 }  // namespace detail
 
-// The operations of a replicated map, independent of its transport and storage. Each map is one member of a
-// Raft cluster and holds a full copy of the data, its local state. Construct a config_map or another
-// basic_config_map, and pass it as any_config_map& to code that should work with any of them.
+// An any_config_map has the operations of a replicated map, independent of its transport and storage. Each
+// map is one member of a Raft cluster and holds a full copy of the data, its local state. Construct a
+// config_map or another basic_config_map, and pass it as any_config_map& to code that should work with any of
+// them.
 //
 // Thread safety: Any thread may call any function concurrently, except the constructor, the destructor and
 // start(). Call start() before wait(), and again only if it could not create a thread.
@@ -614,19 +615,19 @@ class any_config_map : public past_reads<any_config_map>,
 
   const std::shared_ptr<detail::event_gate> events_;
   const options options_;
-  std::shared_ptr<detail::owned_context> owned_;  // the callback thread; null with an application's executor
+  std::shared_ptr<detail::owned_context> owned_;  // It runs callbacks, or is null with your own executor.
   std::shared_ptr<detail::any_node> node_;
-  const detail::map_reader* map_ = nullptr;       // the node's state, cached to save each read an indirection
-  std::shared_ptr<detail::blocking_read> ended_;  // the outcome that wait() returns; set by start()
+  const detail::map_reader* map_ = nullptr;       // It caches the node's state, to save reads an indirection.
+  std::shared_ptr<detail::blocking_read> ended_;  // start() sets it, and wait() returns its outcome.
   std::shared_ptr<detail::settings_of_map> settings_;
   std::once_flag locks_made_;
   std::shared_ptr<detail::part_of_map> locks_;
-  std::shared_ptr<detail::part_of_map> clients_;  // null with a custom transport, as is connections_
+  std::shared_ptr<detail::part_of_map> clients_;  // It and connections_ are null with a custom transport.
   std::shared_ptr<detail::connection_counters> connections_;
 };
 
-// A replicated configuration map with a choice of transport and storage. any_config_map declares its
-// operations.
+// A basic_config_map is a replicated configuration map with a choice of transport and storage. any_config_map
+// declares its operations.
 //
 //   Transport   carries messages between members: tcp_transport, loopback_transport, or your own
 //   Storage     stores the log: file_storage, memory_storage (not durable), or your own
@@ -665,7 +666,7 @@ class basic_config_map : public any_config_map {
 class tcp_transport;
 class file_storage;
 
-// The map that most applications use. Its members communicate over TCP, and each keeps a write-ahead log in
+// Most applications use config_map. Its members communicate over TCP, and each keeps a write-ahead log in
 // its data directory.
 using config_map = basic_config_map<tcp_transport, file_storage>;
 

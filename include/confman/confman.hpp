@@ -1,4 +1,4 @@
-// The main header of confman, a replicated configuration map that runs inside your process.
+// Include this main header to use confman, a replicated configuration map that runs inside your process.
 #pragma once
 
 #include "confman/config.hpp"

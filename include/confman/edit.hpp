@@ -1,4 +1,4 @@
-// Declares `edit`, which tells update() what to do with a key.
+// This header declares `edit`, which tells update() what to do with a key.
 #pragma once
 
 #include <cstdint>
@@ -7,7 +7,7 @@
 
 namespace confman {
 
-// The decision that the callback of update() returns, as in `return confman::edit::put("3");`.
+// The callback of update() returns its decision as an edit, as in `return confman::edit::put("3");`.
 // Threads and lifetime: It is a value type, like std::string.
 class edit {
  public:

@@ -59,8 +59,8 @@ template <std::size_t Count, class Enum>
 struct event {
   confman::severity severity = confman::severity::info;
   event_kind kind = event_kind::life;
-  std::error_code code{};  // The error, if the event reports one.
-  std::string what{};      // A one-line message for an operator.
+  std::error_code code{};  // The code is set if the event reports an error.
+  std::string what{};      // The message is one line, written for an operator.
 };
 
 }  // namespace confman

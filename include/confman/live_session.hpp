@@ -18,7 +18,7 @@ namespace detail {
 class lock_manager_impl;
 struct lock_place;
 
-// The state that all copies of a live_session share.
+// All copies of a live_session share one live_hold.
 class live_hold {
  public:
   // `wake` tells the Raft thread that the lease was given up.
@@ -39,17 +39,18 @@ class live_hold {
   const std::shared_ptr<lease_state> lease_;
   const std::function<void()> wake_;
   const fork_mark process_;
-  margin_promise promise_;  // of live_session::alive()
+  margin_promise promise_;  // live_session::alive() records its positive answers here.
 };
 
 }  // namespace detail
 
 class elected;
 
-// A handle to a lease, which config_map::async_open_live() opens. When the lease ends, the cluster erases all
-// keys that transactions have put with owned_by(), in one revision. It ends when a handle is closed or the
-// last one is destroyed, when the map stops, or when this process has been silent for the time to live
-// because it was killed, paused or cut off from the majority. Locks, elections and announce() use leases.
+// A live_session is a handle to a lease, which config_map::async_open_live() opens. When the lease ends, the
+// cluster erases all keys that transactions have put with owned_by(), in one revision. It ends when a handle
+// is closed or the last one is destroyed, when the map stops, or when this process has been silent for the
+// time to live because it was killed, paused or cut off from the majority. Locks, elections and announce()
+// use leases.
 //
 // Thread safety: any thread may call any function. Lifetime: a handle may outlive the map. In the child of a
 // fork(), alive() is false, because the lease belongs to the parent.

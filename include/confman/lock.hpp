@@ -1,4 +1,4 @@
-// Distributed locks, leader election and ephemeral keys (announcements). Include this header to use them.
+// Include this header to use distributed locks, leader election and ephemeral keys (announcements).
 //
 //   const confman::held_lock lock = map.lock("/locks/import");            // blocks until it is free
 //   import_all(lock.fence());                                             // passes the fencing token
@@ -38,13 +38,13 @@ namespace detail {
 
 class lock_of_client;
 
-// A place that has reached the head of a lock's queue, and so holds the lock.
+// A lock_place has reached the head of a lock's queue, and so holds the lock.
 struct lock_place {
   live_session session;
-  std::string key;  // the key that represents the place
+  std::string key;  // This key represents the place in the queue.
   std::uint64_t revision = 0;
   std::weak_ptr<lock_manager> manager;
-  std::thread::id taker;  // the thread whose blocking call got it, if any
+  std::thread::id taker;  // This thread got the lock with a blocking call, if any did.
   std::atomic<bool> released{false};
   mutable std::atomic<bool> margin_told{false};
   mutable margin_promise promise;
@@ -58,11 +58,11 @@ struct lock_place {
   [[nodiscard]] std::shared_ptr<void> begin_work() const { return session.begin_work(); }
 };
 
-// Decides which live session a lock shares, and who relies on that session.
+// The lock_use decides which live session a lock shares, and who relies on that session.
 enum class lock_use : std::uint8_t {
-  plain,     // shares its session with the application's other locks
-  election,  // has a session of its own, under which work runs: see lease_state::begin_work()
-  client,    // has a session of its own, on which a client relies
+  plain,     // The lock shares its session with the application's other locks.
+  election,  // The lock has its own session, under which work runs: see lease_state::begin_work().
+  client,    // The lock has its own session, on which a client relies.
 };
 
 // Returns whether the place's lease is valid for `margin` more. Reports once to on_event if the margin is not
@@ -71,16 +71,16 @@ enum class lock_use : std::uint8_t {
 
 }  // namespace detail
 
-// A distributed lock that this process holds until it is released, destroyed or lost. It is lost when its
+// A held_lock owns a distributed lock until that lock is released, destroyed or lost. It is lost when its
 // lease expires. Waiters, including threads of one process, acquire a lock in the order of their requests.
 // Locks are not recursive: a thread that requests a lock twice deadlocks, and on_event reports that after the
 // time to live.
 //
 // No other process can acquire the lock before still_held() is false here. But a thread can be paused for any
 // time after the check, so protect a resource with the fencing token too, or with a transaction that expects
-// the lock (docs/develop/locks.md). Thread safety: as std::string. Many threads may call still_held() and
-// fence() at once, but not while one releases, moves or destroys the lock. Lifetime: the object may outlive
-// the map. The lock is then lost, at the latest when its lease expires.
+// the lock (docs/develop/locks.md). Thread safety: the rules of std::string apply. Many threads may call
+// still_held() and fence() at once, but not while one releases, moves or destroys the lock. Lifetime: the
+// object may outlive the map. The lock is then lost, at the latest when its lease expires.
 class held_lock {
  public:
   held_lock() noexcept = default;
@@ -126,7 +126,7 @@ class held_lock {
 
 namespace detail {
 
-// Manages a map's locks and ephemeral keys on the lock thread. Any thread may call it.
+// The lock_manager manages a map's locks and ephemeral keys on the lock thread. Any thread may call it.
 class lock_manager : public part_of_map {
  public:
   // start() starts the lock thread now, and start_with_application() when the application's executor runs.
@@ -283,8 +283,8 @@ inline void any_config_map::withdraw(std::string_view key) {
   locks()->withdraw(std::string(key));
 }
 
-// One period of leadership, which `elected` passes to its work function. Lifetime: copies may outlive the
-// leadership. Thread safety: any thread may call it.
+// A term_of_office represents one period of leadership, and `elected` passes it to its work function.
+// Lifetime: copies may outlive the leadership. Thread safety: any thread may call it.
 class term_of_office {
  public:
   // Returns whether this process leads now and for at least `margin` more, by the rules of
@@ -312,11 +312,12 @@ class term_of_office {
   std::uint64_t fence_;
 };
 
-// A candidate in a leader election, which runs `work` in one process of the cluster at a time. `work` runs on
-// a dedicated thread, and may continue for as long as the leadership lasts. No other process is elected until
-// `work` has returned or this process's lease has expired. One second after `work` returns, this process
-// becomes a candidate again. Exceptions from `work` go to on_event. The map's holder() and watch_holder()
-// tell who leads. Thread safety: any thread may call in_office(). Lifetime: the map must outlive this object.
+// An `elected` is a candidate in a leader election. It runs `work` in one process of the cluster at a time.
+// `work` runs on a dedicated thread, and may continue for as long as the leadership lasts. No other process
+// is elected until `work` has returned or this process's lease has expired. One second after `work` returns,
+// this process becomes a candidate again. Exceptions from `work` go to on_event. The map's holder() and
+// watch_holder() tell who leads. Thread safety: any thread may call in_office(). Lifetime: the map must
+// outlive this object.
 class elected {
  public:
   using work_function = std::function<void(const term_of_office&)>;

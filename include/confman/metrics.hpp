@@ -17,7 +17,7 @@ namespace confman {
 
 // A histogram counts durations in fixed buckets. Threads and lifetime: It is a value type, like std::string.
 struct histogram {
-  // The inclusive upper limits of the buckets. One further bucket counts all longer durations.
+  // The buckets have these inclusive upper limits. One further bucket counts all longer durations.
   static constexpr std::array<std::chrono::microseconds, 17> bounds = [] {
     using us = std::chrono::microseconds;
     return std::array{us(50),      us(100),       us(250),       us(500),       us(1'000),     us(2'500),
@@ -25,7 +25,7 @@ struct histogram {
                       us(500'000), us(1'000'000), us(2'500'000), us(5'000'000), us(10'000'000)};
   }();
 
-  std::array<std::uint64_t, bounds.size() + 1> buckets{};  // The count of each bucket, not cumulative.
+  std::array<std::uint64_t, bounds.size() + 1> buckets{};  // The counts are not cumulative.
   double sum_seconds = 0;
 
   // Adds `times` samples of the duration `time`. A negative duration counts as 0.
@@ -76,13 +76,13 @@ inline constexpr std::size_t write_outcome_count = 10;
 // events, and the others refuse requests with errc::busy. options.max_pending_requests limits each of the
 // first four. Later versions add values at the end.
 enum class queue_kind : std::uint8_t {
-  mailbox,              // The requests that the Raft thread has not yet taken.
-  writes,               // The writes that wait for their outcome.
-  reads,                // The reads that wait until the state is fresh enough.
-  uncommitted_entries,  // The uncommitted entries in the leader's log.
-  uncommitted_bytes,    // The bytes of those entries, up to options.max_uncommitted_bytes.
-  state,                // The bytes of the map, up to options.max_state_bytes.
-  events,               // The events that wait for on_event and on_log.
+  mailbox,              // These requests wait for the Raft thread to take them.
+  writes,               // These writes wait for their outcome.
+  reads,                // These reads wait until the state is fresh enough.
+  uncommitted_entries,  // These entries of the leader's log are not yet committed.
+  uncommitted_bytes,    // options.max_uncommitted_bytes limits the bytes of those entries.
+  state,                // options.max_state_bytes limits the bytes of the map.
+  events,               // These events wait for on_event and on_log.
 };
 inline constexpr std::size_t queue_kind_count = 7;
 
@@ -102,7 +102,7 @@ inline constexpr std::size_t queue_kind_count = 7;
 // This struct says how much of a limit is in use, in the unit of its queue_kind.
 struct queue_use {
   std::uint64_t used = 0;
-  std::uint64_t bound = 0;  // The limit, or 0 if there is none.
+  std::uint64_t bound = 0;  // The limit is 0 if the resource is unlimited.
 
   friend bool operator==(const queue_use&, const queue_use&) = default;
 };
@@ -111,23 +111,23 @@ struct queue_use {
 struct peer_metrics {
   node_id id;
   bool voter = false;
-  // The state and the traffic of this member's connection to the peer; see metrics::counts_connections.
+  // These two fields describe this member's connection to the peer; see metrics::counts_connections.
   bool connected = false;
   std::uint64_t sent_bytes = 0;
-  // The round-trip times of heartbeats, measured while this member was the leader.
+  // This member measures the round-trip times of heartbeats while it is the leader.
   histogram round_trip;
 
   // Only the leader knows the remaining fields. On other members they are 0 or false.
   bool healthy = false;  // The peer answers and is not lagging.
   bool lagging = false;  // It is true from a lag of ten election timeouts until the peer has caught up.
   bool needs_snapshot = false;
-  log_index match;                // The last log entry that the peer is known to have.
-  std::uint64_t lag_entries = 0;  // The number of committed entries after `match`.
-  // The time since the first entry after `match` was committed, but at most since this member was elected, or
-  // 0 if there is no such entry. For a peer that does not answer, it is at least `silence`.
+  log_index match;                // The peer is known to have the log up to this entry.
+  std::uint64_t lag_entries = 0;  // This many committed entries follow `match`.
+  // The lag is the time since the first entry after `match` was committed, but at most since this member was
+  // elected, or 0 if there is no such entry. For a peer that does not answer, it is at least `silence`.
   std::chrono::milliseconds lag{0};
-  // The time since the peer's last message, or since this member was elected if that is shorter. The leader
-  // asks an idle follower for an answer every 1.5 election timeouts.
+  // The silence is the time since the peer's last message, or since this member was elected if that is
+  // shorter. The leader asks an idle follower for an answer every 1.5 election timeouts.
   std::chrono::milliseconds silence{0};
 
   friend bool operator==(const peer_metrics&, const peer_metrics&) = default;
@@ -135,7 +135,7 @@ struct peer_metrics {
 
 // This struct counts the connections that this member has refused for one reason.
 struct refused_connections {
-  std::string reason;  // One of the words that docs/reference/metrics.md lists.
+  std::string reason;  // The reason is one of the words that docs/reference/metrics.md lists.
   std::uint64_t count = 0;
 
   friend bool operator==(const refused_connections&, const refused_connections&) = default;
@@ -149,57 +149,58 @@ struct metrics {
   // --- the cluster ---
   node_id id;
   bool running = false;
-  node_id leader;  // The leader, or 0 if none is known.
+  node_id leader;  // The id is 0 if no leader is known.
   term_t term;
   std::uint64_t voters = 0;
   std::uint64_t learners = 0;
-  // The number of further voters that may fail, negative if no majority is healthy. It is 0 on a non-leader.
+  // This many more voters may fail. The number is negative if no majority is healthy, and 0 on a non-leader.
   std::int64_t failure_tolerance = 0;
-  std::uint64_t leader_changes = 0;  // The terms in which this member has seen a leader, including the first.
-  std::uint64_t elections_won = 0;   // The elections that this member has won. Pre-votes do not count.
+  std::uint64_t leader_changes = 0;  // This member has seen a leader in this many terms, the first included.
+  std::uint64_t elections_won = 0;   // This member has won this many elections. Pre-votes do not count.
   std::uint64_t elections_lost = 0;
-  std::vector<peer_metrics> peers;  // The other members, sorted by id.
+  std::vector<peer_metrics> peers;  // The list holds the other members, sorted by id.
 
   // --- requests that were made on this member ---
-  std::array<std::uint64_t, write_outcome_count> writes{};  // The counts by outcome; a transaction is one.
-  // The latencies of writes that ended as ok or compare_failed, and of successful linearizable reads. They
-  // run from the call until the member has the result, and exclude the handler's wait for your executor.
+  std::array<std::uint64_t, write_outcome_count> writes{};  // Each outcome has a count; a transaction is one.
+  // These histograms time writes that ended as ok or compare_failed, and successful linearizable reads. A
+  // sample runs from the call until the member has the result, and excludes the wait for your executor.
   histogram write_duration;
   histogram linearizable_read_duration;
-  std::array<queue_use, queue_kind_count> queues{};  // The use of each limit, indexed by queue_kind.
+  std::array<queue_use, queue_kind_count> queues{};  // The queue_kind selects each limit's use.
 
   // --- log and disk ---
   log_index last_index;
   log_index commit_index;
   log_index applied_index;
-  histogram disk_sync_duration;  // The time to write one batch to the log and sync it.
+  histogram disk_sync_duration;  // Each sample is the time to write one batch to the log and sync it.
   // It is true from a slow-disk warning until 100 election timeouts have passed without a slow write.
   bool disk_is_slow = false;
-  std::uint64_t log_bytes = 0;  // The log's size without preallocated space; 0 without stored_bytes().
-  log_index snapshot_index;     // The last entry in the newest snapshot, or 0 if there is no snapshot.
+  std::uint64_t log_bytes = 0;  // The log size excludes preallocated space. It is 0 without stored_bytes().
+  log_index snapshot_index;     // The newest snapshot ends with this entry. It is 0 without a snapshot.
   std::uint64_t snapshot_bytes = 0;
-  std::chrono::seconds snapshot_time{0};  // The Unix time when it was stored here; 0 if none or unknown.
+  // The newest snapshot was stored here at this Unix time, which is 0 if there is none or it is unknown.
+  std::chrono::seconds snapshot_time{0};
 
   // --- the map ---
   std::uint64_t keys = 0;
   std::uint64_t sessions = 0;
   std::uint64_t live_sessions = 0;
   std::uint64_t watches = 0;
-  std::uint64_t watches_lagged = 0;  // The watches that have ended with errc::watch_lagged.
+  std::uint64_t watches_lagged = 0;  // This many watches have ended with errc::watch_lagged.
 
   // --- memory, in bytes; the histories share values with the map and with each other ---
-  std::uint64_t map_bytes = 0;            // The size that options.max_state_bytes limits.
-  std::uint64_t log_cache_bytes = 0;      // The size of the log entries in memory.
-  std::uint64_t history_bytes = 0;        // The size that options.history_bytes limits.
-  std::uint64_t watch_history_bytes = 0;  // The size that options.watch_history_bytes limits.
+  std::uint64_t map_bytes = 0;            // options.max_state_bytes limits this size.
+  std::uint64_t log_cache_bytes = 0;      // The log entries in memory have this size.
+  std::uint64_t history_bytes = 0;        // options.history_bytes limits this size.
+  std::uint64_t watch_history_bytes = 0;  // options.watch_history_bytes limits this size.
 
   // --- connections ---
   // It is false with a custom transport. This section, `connected` and `sent_bytes` are then empty or 0.
   bool counts_connections = false;
   std::uint64_t member_connections = 0;
   std::uint64_t client_connections = 0;
-  std::vector<refused_connections> connections_refused;  // The count for every reason, even if it is 0.
-  // The Unix times of expiry of this member's certificate and of the CA that expires first; 0 without TLS.
+  std::vector<refused_connections> connections_refused;  // Every reason is listed, even with a count of 0.
+  // These Unix times say when this member's certificate and the earliest CA expire. Both are 0 without TLS.
   std::chrono::seconds certificate_expiry{0};
   std::chrono::seconds authority_expiry{0};
 

@@ -38,8 +38,9 @@ class event_gate;
 [[nodiscard]] CONFMAN_DECL failure validate(const options& o, const partitioning& how);
 
 // This handle owns a watch of a partitioned_map. Destroying it ends the watch: no further callback starts,
-// but one that is running on another thread may still finish. Threads: one at a time. Lifetime: the handle
-// may outlive the map, but must be destroyed before the context of the callback's executor.
+// but one that is running on another thread may still finish. Threads: one thread may use it at a time.
+// Lifetime: the handle may outlive the map, but must be destroyed before the context of the callback's
+// executor.
 class partitioned_watch {
  public:
   partitioned_watch() noexcept = default;

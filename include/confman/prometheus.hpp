@@ -15,7 +15,7 @@ namespace confman {
 // Each label is a name and a value.
 using metric_labels = std::vector<std::pair<std::string, std::string>>;
 
-// The Content-Type of an HTTP response whose body comes from to_prometheus().
+// Send this Content-Type with an HTTP response whose body comes from to_prometheus().
 inline constexpr std::string_view prometheus_content_type = "text/plain; version=0.0.4; charset=utf-8";
 
 // Returns the response to a scrape in the Prometheus text format, whatever the locale. Any thread may call
@@ -27,8 +27,8 @@ inline constexpr std::string_view prometheus_content_type = "text/plain; version
 // This struct holds one series as data, for your own metrics library; see examples/metrics.
 struct metric_series {
   metric_labels labels;
-  double value = 0;  // The value of a counter or a gauge.
-  histogram times;   // The value of a histogram.
+  double value = 0;  // A counter or a gauge has its value here.
+  histogram times;   // A histogram has its value here.
 };
 // A family holds all series that have one name.
 struct metric_family {

@@ -44,7 +44,7 @@ class initiate_fresh : public initiation<any_node> {
   }
 };
 
-// Gives a reader access to the private parts of its base, any_config_map.
+// This class gives a reader access to the private parts of its base, any_config_map.
 class reader_access {
  public:
   [[nodiscard]] static const std::shared_ptr<any_node>& node_that_calls(const any_config_map& map) {
@@ -122,7 +122,8 @@ class reader : private any_config_map {
   // The result is empty if the age is unknown, as for a saved state. The call never blocks.
   [[nodiscard]] CONFMAN_DECL std::optional<std::chrono::milliseconds> age() const noexcept;
   // Waits, without a deadline, until the reader is ready and age() is at most `max_age`. Signature:
-  // void(std::error_code). Errors: stopped, busy, process_forked; operation_aborted. Cancellation: any type.
+  // void(std::error_code). Errors: stopped, busy, process_forked; operation_aborted. Cancellation: every type
+  // is supported.
   template <class CompletionToken>
   auto async_fresh(std::chrono::milliseconds max_age, CompletionToken&& token) {
     return asio::async_initiate<CompletionToken, void(std::error_code)>(

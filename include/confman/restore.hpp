@@ -1,4 +1,4 @@
-// Declares offline disaster recovery, which creates a new cluster from a backup or from one surviving member.
+// These offline functions create a new cluster after a disaster, from a backup or from one surviving member.
 #pragma once
 
 #include <cstdint>
@@ -25,18 +25,18 @@ namespace confman {
 // o.directory may hold partial data, from which no map starts. Remove it and call restore() again.
 [[nodiscard]] CONFMAN_DECL failure restore(const std::string& backup, const options& o);
 
-// The confirmation that recover_lost_majority() requires, because it can lose acknowledged writes.
+// recover_lost_majority() requires this confirmation, because it can lose acknowledged writes.
 enum class lost_writes : std::uint8_t {
   must_not_happen,
   i_know_that_acknowledged_writes_may_be_lost,
 };
 
-// Describes the state that recover_lost_majority() has recovered.
+// A recovery_report describes the state that recover_lost_majority() has recovered.
 struct recovery_report {
-  version last;               // the survivor's last log entry, after which the new cluster begins
-  log_index known_committed;  // the last index known to be committed; later ones may be unacknowledged
-  std::uint64_t keys = 0;     // the number of keys in the recovered state
-  std::string what;           // a readable summary, which includes what may be lost
+  version last;               // The new cluster begins after this entry, the last in the survivor's log.
+  log_index known_committed;  // The log is known to be committed up to here; the rest may be unacknowledged.
+  std::uint64_t keys = 0;     // The recovered state has this many keys.
+  std::string what;           // This readable summary includes what may be lost.
 };
 
 // Creates a new cluster from one surviving member, as a last resort when a majority of the voters is

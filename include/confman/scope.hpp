@@ -1,4 +1,4 @@
-// Declares map_scope, a view of the keys below a prefix, for code that should not know where its keys are
+// A map_scope is a view of the keys below a prefix, for code that should not know where its keys are
 // stored. confman.hpp does not include this header.
 //
 //   const confman::map_scope billing = map.scope("/prod/billing");
@@ -33,7 +33,7 @@ namespace confman {
 
 class settings;
 
-// A map_entry whose key is relative to a scope. All other functions are those of map_entry.
+// A scoped_entry is a map_entry whose key is relative to a scope. Its other functions are map_entry's.
 // Threads and lifetime: The rules of map_entry apply.
 class scoped_entry : private map_entry {
  public:
@@ -58,7 +58,8 @@ class scoped_entry : private map_entry {
   std::size_t hidden_ = 0;
 };
 
-// A `change` whose key is relative to a scope. Threads and lifetime: The rules of map_entry apply.
+// A scoped_change is a `change` whose key is relative to a scope. Threads and lifetime: The rules of
+// map_entry apply.
 struct scoped_change : private change {
   scoped_change() = default;
   // Wraps `whole`, and hides the first `hidden` bytes of its key.
@@ -76,10 +77,10 @@ struct scoped_change : private change {
   using change::timestamp;
 };
 
-// A watch_batch whose keys are relative to a scope. watch_batch and change_batch describe the fields.
+// A scoped_batch has the fields of watch_batch and change_batch, but its keys are relative to a scope.
 struct scoped_batch {
   std::vector<scoped_change> changes;
-  std::vector<scoped_entry> before;  // the previous entries, for a watch that was started with watch_options
+  std::vector<scoped_entry> before;  // A watch started with watch_options gets the previous entries here.
   std::uint64_t first = 0;
   std::uint64_t last = 0;
   std::uint64_t through = 0;
@@ -92,7 +93,8 @@ struct scoped_batch {
 
 namespace detail {
 
-// Removes the scope's prefix from a commit's failed_key. The key of a lock may be outside the scope.
+// This functor removes the scope's prefix from a commit's failed_key. The key of a lock may be outside the
+// scope.
 struct commit_in_scope {
   std::string prefix;
 
@@ -102,7 +104,7 @@ struct commit_in_scope {
   }
 };
 
-// Converts entries and batches of the map to their scoped forms.
+// This functor converts entries and batches of the map to their scoped forms.
 struct seen_in_scope {
   std::size_t hidden;
 
@@ -140,7 +142,8 @@ struct seen_in_scope {
 
 }  // namespace detail
 
-// A watch_reader whose keys are relative to a scope. Threads and lifetime: The rules of watch_reader apply.
+// A scoped_reader is a watch_reader whose keys are relative to a scope. Threads and lifetime: The rules of
+// watch_reader apply.
 class scoped_reader {
  public:
   using executor_type = watch_reader::executor_type;
@@ -164,10 +167,10 @@ class scoped_reader {
   detail::seen_in_scope seen_;
 };
 
-// A view of the keys below a prefix of a map. Each function forwards to the any_config_map function of the
-// same name, and has its arguments and errors. The keys that you pass and receive are relative: they begin
-// with the '/' after the prefix. Only error messages show full keys, as the logs of other processes do. If
-// the prefix and a key together are too long, the call fails with key_too_long.
+// A map_scope is a view of the keys below a prefix of a map. Each function forwards to the any_config_map
+// function of the same name, and has its arguments and errors. The keys that you pass and receive are
+// relative: they begin with the '/' after the prefix. Only error messages show full keys, as the logs of
+// other processes do. If the prefix and a key together are too long, the call fails with key_too_long.
 //
 // The prefix may end in '/' or not. The scope "/billing" does not contain "/billing2/x", and the scope "/"
 // contains the whole map. If the prefix is empty or does not begin with '/', every key fails with
@@ -342,7 +345,7 @@ class map_scope {
   [[nodiscard]] watch_handle watch(key_prefix prefix, across_snapshots_t, OnChange on_change) const {
     return map_->watch(keys_.whole_prefix(prefix), across_snapshots, changing(std::move(on_change)));
   }
-  template <class OnChange, std::same_as<watch_options> What = watch_options>  // so that {} is still a prefix
+  template <class OnChange, std::same_as<watch_options> What = watch_options>  // {} still means a prefix.
   [[nodiscard]] watch_handle watch(What what, OnChange on_change) const {
     return map_->watch(keys_.whole(std::move(what)), changing(std::move(on_change)));
   }

@@ -144,9 +144,9 @@ setting(const setting_key&, const char*, const setting_rules<std::string>&)->set
 setting(settings&, const setting_key&, const char*)->setting<std::string>;
 setting(settings&, const setting_key&, const char*, const setting_rules<std::string>&)->setting<std::string>;
 
-// Overrides a setting in this process until the scope ends, regardless of the map and of the setting's rules.
-// It is meant for tests. The most recent override wins. Thread safety: any thread may create one, and all
-// threads see its value. Lifetime: the setting may be destroyed before the override.
+// A setting_override overrides a setting in this process until the scope ends, regardless of the map and of
+// the setting's rules. It is meant for tests. The most recent override wins. Thread safety: any thread may
+// create one, and all threads see its value. Lifetime: the setting may be destroyed before the override.
 template <class T>
 class [[nodiscard]] setting_override {
  public:

@@ -1,4 +1,5 @@
-// TLS for members and clients, using OpenSSL. Link confman::tls (CONFMAN_TLS); see docs/operate/security.md.
+// This header adds TLS for members and clients, using OpenSSL. Link confman::tls (CONFMAN_TLS); see
+// docs/operate/security.md.
 //
 //   auto tls = confman::load_tls({"member-1.crt", "member-1.key", "ca.crt"});
 //   if (!tls) return complain(tls.error().what);
@@ -23,16 +24,16 @@
 
 namespace confman {
 
-// The files that load_tls() reads, and how it monitors them.
+// The tls_options name the files that load_tls() reads, and say how it monitors them.
 struct tls_options {
-  // The paths of PEM files, which may be one file. Relative paths are resolved when load_tls() is called.
-  std::string certificate{};  // the member's or client's certificate, then those of intermediate CAs
-  std::string key{};          // the private key, without a passphrase
-  std::string authority{};    // the certificates of all trusted CAs; the system's CAs are not trusted
+  // These paths name PEM files, and may all name one file. load_tls() resolves relative paths when called.
+  std::string certificate{};  // The file holds the member's or client's certificate, then intermediate CAs.
+  std::string key{};          // The file holds the private key, without a passphrase.
+  std::string authority{};    // The file holds all trusted CA certificates. System CAs are not trusted.
 
-  // The stage of a member whose cluster is migrating from plain text. A client always uses TLS.
+  // A member passes through the stages while its cluster migrates from plain text. A client always uses TLS.
   tls_stage stage = tls_stage::only;
-  // The interval at which a background thread checks whether the files have changed or the certificate
+  // At this interval, a background thread checks whether the files have changed or the certificate
   // expires soon. With 0 there is no thread, and only security::reload() makes these checks.
   std::chrono::milliseconds check_interval{10'000};
   // A daily warning begins this long before the certificate or its CA expires, or in the last quarter of its
@@ -42,9 +43,10 @@ struct tls_options {
 
 // Reads and verifies the three files, and returns the value for `options.tls`. The certificate determines
 // whether it serves a member or a client; several clients may share it. Its reload() reads the files again.
-// Threads: any; the call blocks on disk I/O. Errors: bad_certificate (a file is unreadable, encrypted or not
-// PEM; the key does not match; the certificate is not valid now, is not from a trusted CA, or names no member
-// or client); bad_option (a path is empty, a duration is negative, or check_interval exceeds a day).
+// Threads: any thread may call it; it blocks on disk I/O. Errors: bad_certificate (a file is unreadable,
+// encrypted or not PEM; the key does not match; the certificate is not valid now, is not from a trusted CA,
+// or names no member or client); bad_option (a path is empty, a duration is negative, or check_interval
+// exceeds a day).
 [[nodiscard]] CONFMAN_IN_TLS_LIBRARY result<std::shared_ptr<security>> load_tls(tls_options options);
 
 // Parses "accept", "dial" or "only" from a flag or a configuration file. Errors: bad_option.

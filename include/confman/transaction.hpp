@@ -1,4 +1,4 @@
-// Declares transactions, which change many keys atomically. This header does not need Asio.
+// A transaction changes many keys atomically. This header does not need Asio.
 #pragma once
 
 #include <cstddef>
@@ -27,7 +27,7 @@ class scope_keys;
 
 }  // namespace detail
 
-// A list of changes that are applied in one revision if all of its expectations hold.
+// A transaction lists changes that are applied in one revision if all of its expectations hold.
 //
 //   confman::transaction t;
 //   t.expect("/billing/rate", revision).put("/billing/rate", "3").erase("/billing/old");
@@ -111,29 +111,28 @@ class transaction {
   }
   void check_bounds();
 
-  std::string note_;    // the encoded note of the first branch
-  std::string owner_;   // the encoded owner of the first branch
-  std::string items_;   // the encoded expectations and changes of the first branch
-  std::string others_;  // the encoded branches that otherwise() has added
-  // The key and revision of each lock that a branch expects. A scope does not add its prefix to these keys.
+  std::string note_;    // This string encodes the note of the first branch.
+  std::string owner_;   // This string encodes the owner of the first branch.
+  std::string items_;   // This string encodes the expectations and changes of the first branch.
+  std::string others_;  // This string encodes the branches that otherwise() has added.
+  // The branches expect these locks, given by key and revision. A scope does not add its prefix to the keys.
   std::vector<std::pair<std::string, std::uint64_t>> locks_;
   std::size_t count_ = 0;
   std::size_t branches_ = 1;
   failure problem_;
 };
 
-// The result of a commit.
+// A commit_result says what a commit applied, or why it failed.
 struct commit_result {
-  version at;                  // the version of the log entry that applied the transaction
-  std::uint64_t revision = 0;  // at.index, which is the modify revision of every key that was put
-  // The branch that was applied: 0 for the transaction itself, and 1 or more for those of otherwise(), in
-  // order.
+  version at;                  // The log entry with this version applied the transaction.
+  std::uint64_t revision = 0;  // It equals at.index, and is the modify revision of every key that was put.
+  // This branch was applied: 0 is the transaction itself, and those of otherwise() count from 1, in order.
   std::size_t branch = 0;
-  // The zero-based position of the first expectation of branch 0 that failed. It is set after compare_failed,
-  // and when another branch was applied.
+  // The first expectation of branch 0 that failed has this zero-based position. It is set after
+  // compare_failed, and when another branch was applied.
   std::optional<std::size_t> failed;
-  std::string failed_key;  // the key of that expectation
-  std::string what;        // the error message, if the commit failed
+  std::string failed_key;  // The failed expectation concerns this key.
+  std::string what;        // This message explains the error if the commit failed.
 };
 
 namespace detail {

@@ -7,18 +7,18 @@
 
 namespace confman::files {
 
-// Holds one key and its value as text. A list is a single value, written as JSON without spaces: ["a","b"].
+// A file_entry holds one key and its value as text. A list is one value, in JSON without spaces: ["a","b"].
 struct file_entry {
-  std::string key;    // the whole path, such as "/billing/timeout_ms"
-  std::string value;  // the text, in UTF-8
+  std::string key;    // The key is a full path, such as "/billing/timeout_ms".
+  std::string value;  // The value is text in UTF-8.
 
   friend bool operator==(const file_entry&, const file_entry&) = default;
 };
 
-// Holds the keys of a file, and the directory of the map that the file corresponds to.
+// A file_tree holds the keys of a file, and the directory of the map that the file corresponds to.
 struct file_tree {
   std::vector<file_entry> entries{};  // The keys are unique and sorted bytewise.
-  // The directory that contains all keys. Names in the file are relative to it, and an import erases nothing
+  // This directory contains all keys. Names in the file are relative to it, and an import erases nothing
   // outside it. "/prod" and "/prod/" are equivalent; reading returns the latter.
   std::string prefix = "/";
 
@@ -26,13 +26,13 @@ struct file_tree {
 };
 
 enum class file_format {
-  json,        // .json, .jsonc: comments and trailing commas are allowed
-  yaml,        // .yaml, .yml
-  toml,        // .toml
-  env,         // .env, and names such as .env.local
-  properties,  // .properties: names such as a.b.c are paths
-  ini,         // .ini
-  directory,   // a directory: each file is a key, and its content is the value
+  json,        // Files end in .json or .jsonc. Comments and trailing commas are allowed.
+  yaml,        // Files end in .yaml or .yml.
+  toml,        // Files end in .toml.
+  env,         // Files end in .env, or have a name such as .env.local.
+  properties,  // Files end in .properties. Names such as a.b.c are paths.
+  ini,         // Files end in .ini.
+  directory,   // Each file in a directory is a key, and its content is the value.
 };
 
 }  // namespace confman::files

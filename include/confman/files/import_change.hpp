@@ -11,20 +11,20 @@
 
 namespace confman::files {
 
-// Describes the change of one key. `before` is empty for a new key, and `after` is empty for an erased one.
+// An import_change changes one key. `before` is empty for a new key, and `after` is empty for an erased one.
 struct import_change {
   std::string key;
   std::optional<std::string> before{};
   std::optional<std::string> after{};
-  // The key's modify revision at the comparison, or 0 for a new key. A write that expects this revision
+  // The key had this modify revision at the comparison; a new key has 0. A write that expects this revision
   // cannot overwrite a newer value.
   std::uint64_t revision = 0;
 
   friend bool operator==(const import_change&, const import_change&) = default;
 };
 
-// Selects what happens to keys below the tree's prefix that the map has and the tree lacks. Locks and
-// announcements (ephemeral keys) are never erased.
+// This choice decides what happens to keys below the tree's prefix that the map has and the tree lacks. Locks
+// and announcements (ephemeral keys) are never erased.
 enum class missing_keys { keep, erase };
 
 // Returns the changes that make the map match `wanted`, sorted by key. `current` is a snapshot or a guard of

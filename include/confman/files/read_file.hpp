@@ -1,5 +1,4 @@
-// These functions read JSON, YAML, TOML, .env, .properties and INI files, and directories with a file per
-// key.
+// This header reads JSON, YAML, TOML, .env, .properties and INI files, and directories with a file per key.
 #pragma once
 
 #include <cstddef>
@@ -12,19 +11,19 @@
 
 namespace confman::files {
 
-// Controls how a file is read, and where its keys go.
+// The read_options control how a file is read, and where its keys go.
 struct read_options {
-  // The directory for the keys: with "/prod/", the name "a" becomes "/prod/a".
+  // The keys go into this directory: with "/prod/", the name "a" becomes "/prod/a".
   std::string prefix = "/";
-  // The format, which is needed only if the file's name does not imply it.
+  // You need to set the format only if the file's name does not imply it.
   std::optional<file_format> format{};
-  // The encoding of text without a byte order mark, as an iconv name ("windows-1252"). Empty means UTF-8.
+  // Text without a byte order mark has this encoding, an iconv name ("windows-1252"). Empty means UTF-8.
   std::string encoding{};
-  // The name of the input in the error messages of from_text(). read_file() uses the path instead.
+  // The error messages of from_text() call the input by this name. read_file() uses the path instead.
   std::string name{};
-  // The size limit for a file, for all files of a directory together, and for YAML after alias expansion.
+  // This size limit covers a file, all files of a directory together, and YAML after alias expansion.
   std::size_t max_bytes = std::size_t{16} << 20;
-  // The maximum number of keys and list items. For a directory, it counts files and subdirectories.
+  // The input may have this many keys and list items. In a directory, files and subdirectories count.
   std::size_t max_keys = 100'000;
 };
 

@@ -9,12 +9,12 @@
 
 namespace confman::files {
 
-// Controls how a tree of keys is written.
+// The write_options control how a tree of keys is written.
 struct write_options {
-  // The format, which is needed only if the file's name does not imply it.
+  // You need to set the format only if the file's name does not imply it.
   std::optional<file_format> format{};
-  // Writes numbers, true and false without quotes in JSON, YAML and TOML, for programs that require it. Such
-  // a program may then read the text "1.10" as 1.1.
+  // This option writes numbers, true and false without quotes in JSON, YAML and TOML, for programs that
+  // require it. Such a program may then read the text "1.10" as 1.1.
   bool bare_numbers = false;
 };
 

@@ -19,7 +19,8 @@ inline void a_key_has_at_most_512_bytes() {}
 }  // namespace detail
 
 // A key is either a literal such as "/billing/timeout", which is checked at compile time, or comes from
-// dynamic(). Threads: any. Lifetime: it may be a temporary, because a setting copies the text.
+// dynamic(). Threads: any thread may use it. Lifetime: it may be a temporary, because a setting copies the
+// text.
 class setting_key {
  public:
   // Takes a literal. An invalid key does not compile.

@@ -20,24 +20,24 @@ class settings_binding;
 
 }  // namespace detail
 
-// Names the origin of a setting's value. A later layer takes precedence over the earlier ones.
+// A layer is the origin of a setting's value. A later layer takes precedence over the earlier ones.
 enum class setting_layer : std::uint8_t {
-  initial,      // the default in the declaration
-  replicated,   // the map, or settings::set()
-  environment,  // the environment variable that setting_rules names
-  overridden,   // a setting_override in this process
+  initial,      // The value is the default in the declaration.
+  replicated,   // The value comes from the map, or from settings::set().
+  environment,  // The value comes from the environment variable that setting_rules names.
+  overridden,   // The value comes from a setting_override in this process.
 };
 
-// Describes a setting's current value and its origin.
+// An explanation describes a setting's current value and its origin.
 struct explanation {
-  std::string value;  // the value as text, or "(secret)" if the setting is secret
+  std::string value;  // The value appears as text, or as "(secret)" if the setting is secret.
   setting_layer layer = setting_layer::initial;
-  std::uint64_t revision = 0;  // the map's revision, if the value comes from the map
-  std::string refused;         // the key's current text and why it was rejected, or "" if it was not
+  std::uint64_t revision = 0;  // If the value comes from the map, it has this revision there.
+  std::string refused;         // It gives the key's current text and why it was rejected, or else is "".
 };
 
-// Groups the settings that follow one map, or no map. Lifetime: the settings may outlive this object, and
-// then keep their last values. Thread safety: all functions may be called from any thread.
+// A `settings` object groups the settings that follow one map, or no map. Lifetime: the settings may outlive
+// this object, and then keep their last values. Thread safety: all functions may be called from any thread.
 class settings {
  public:
   // Creates an empty group that is not attached to a map.

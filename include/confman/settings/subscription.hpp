@@ -13,7 +13,7 @@ namespace detail {
 class setting_value;
 class followed_call;
 
-// Erases the type of the user's callback.
+// This interface erases the type of the user's callback.
 class setting_follower {
  public:
   setting_follower() = default;
@@ -26,9 +26,9 @@ class setting_follower {
 
 }  // namespace detail
 
-// Keeps a setting's callback registered until it is destroyed. Thread safety: one thread may use it at a
-// time. Lifetime: declare it after everything that the callback uses, and do not destroy it while you hold a
-// lock that the callback takes.
+// A subscription keeps a setting's callback registered while it lives. Thread safety: one thread may use it
+// at a time. Lifetime: declare it after everything that the callback uses, and do not destroy it while you
+// hold a lock that the callback takes.
 class subscription {
  public:
   subscription() noexcept = default;

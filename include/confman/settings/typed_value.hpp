@@ -20,7 +20,7 @@ namespace confman {
 
 namespace detail {
 
-// Replaces T as the type of `min` and `max` if T has no order.
+// no_limit replaces T as the type of `min` and `max` if T has no order.
 class no_limit {
   no_limit() = default;
 };
@@ -29,36 +29,36 @@ using limit_of = std::conditional_t<a_scalar<T> && !std::is_enum_v<T> && !std::s
 
 }  // namespace detail
 
-// Constrains the values of a setting, and says whether it is secret or has an environment variable.
+// The rules constrain a setting's values, and say whether it is secret or has an environment variable.
 template <class T>
 struct setting_rules {
-  // The inclusive limits, which are available for numbers, durations, bytes and strings.
+  // These limits are inclusive. They are available for numbers, durations, bytes and strings.
   std::optional<detail::limit_of<T>> min{}, max{};
-  // A validator that returns the reason for rejecting a value, or "" to accept it. It may be a function, or a
+  // This validator returns the reason for rejecting a value, or "" to accept it. It may be a function, or a
   // lambda without captures that returns std::string. It is called on any thread, one call at a time, and
   // must not wait for other threads.
   std::string (*check)(const T&) = nullptr;
-  // The name of an environment variable that takes precedence over the map. It is read when the setting is
+  // The environment variable with this name takes precedence over the map. It is read when the setting is
   // constructed, unless an identical declaration is already in use.
   const char* environment = nullptr;
-  // Hides the value, the default and refused texts in events, errors, explain() and problems(). The texts of
-  // `check`, of parsers and of exceptions are hidden too, because they may quote the value. One secret
-  // declaration hides the key for all settings of the same `settings` object. The map still stores the value
-  // as it is, and get() returns it.
+  // This flag hides the value, the default and refused texts in events, errors, explain() and problems(). The
+  // texts of `check`, of parsers and of exceptions are hidden too, because they may quote the value. One
+  // secret declaration hides the key for all settings of the same `settings` object. The map still stores the
+  // value as it is, and get() returns it.
   bool secret = false;
 };
 
 namespace detail {
 
-// Holds the value of one layer.
+// A setting_content holds the value of one layer.
 template <class T>
 struct setting_content final : pinnable {
   explicit setting_content(T v) : value(std::move(v)) {}
   T value;
 };
 
-// Tells whether one atomic word can hold a T. std::atomic<T> is avoided, because clang 14 does not assume
-// that a struct in it is aligned, and emits a library call.
+// This trait tells whether one atomic word can hold a T. std::atomic<T> is avoided, because clang 14 does not
+// assume that a struct in it is aligned, and emits a library call.
 template <class T>
 inline constexpr bool is_atomic = std::is_trivially_copyable_v<T>&& std::copy_constructible<T> &&
                                   (sizeof(T) == 1 || sizeof(T) == 2 || sizeof(T) == 4 || sizeof(T) == 8);
@@ -68,7 +68,8 @@ using word_for =
                        std::conditional_t<sizeof(T) == 4, std::uint32_t,
                                           std::conditional_t<sizeof(T) == 2, std::uint16_t, std::uint8_t>>>;
 
-// Stores a small value in one atomic word. Other values stay in place, and reading threads pin them.
+// A typed_value stores a small value in one atomic word. Other values stay in place, and reading threads pin
+// them.
 template <class T>
 class typed_value final : public setting_value {
  public:

@@ -30,7 +30,7 @@
 
 namespace confman {
 
-// Holds a size in bytes. Its text has a unit: "100 B", "64 MiB", "10 GB".
+// A `bytes` value is a size in bytes. Its text has a unit: "100 B", "64 MiB", "10 GB".
 struct bytes {
   std::uint64_t count = 0;
   friend constexpr auto operator<=>(const bytes&, const bytes&) = default;
@@ -75,7 +75,7 @@ template <class T>
 concept an_integer = std::integral<T> && !std::same_as<T, bool> && !a_character<T> && sizeof(T) <= 8;
 template <class T>
 concept a_real = std::same_as<T, float> || std::same_as<T, double>;
-// Recognizes std::chrono::duration by its members, because <chrono> is slow to compile.
+// This concept recognizes std::chrono::duration by its members, because <chrono> is slow to compile.
 template <class T>
 concept a_duration = std::is_class_v<T> && an_integer<typename T::rep> && requires(const T& t) {
   { t.count() } -> std::same_as<typename T::rep>;
