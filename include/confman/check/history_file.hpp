@@ -1,5 +1,5 @@
-// Reads and writes histories as JSON lines (docs/format/history.md). These functions need RapidJSON. Without
-// it, the confman::check library omits them, and this header does not compile in header-only mode.
+// These functions read and write histories as JSON lines (docs/format/history.md). They need RapidJSON.
+// Without it, the confman::check library omits them, and this header does not compile in header-only mode.
 #pragma once
 
 #include <iosfwd>

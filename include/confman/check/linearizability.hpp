@@ -1,4 +1,4 @@
-// Checks linearizability by searching for an order of the operations that explains their results.
+// This header checks linearizability by searching for an order of the operations that explains their results.
 #pragma once
 
 #include <cstddef>
@@ -17,10 +17,10 @@ enum class register_model : std::uint8_t {
   revision
 };
 
-// The limits at which check_linearizability() stops with verdict::undecided.
+// check_linearizability() stops with verdict::undecided when it reaches one of these limits.
 struct search_limits {
-  std::uint64_t max_steps = 50'000'000;          // the total over all keys
-  std::size_t max_bytes = std::size_t{1} << 30;  // the memo size for one group of connected keys
+  std::uint64_t max_steps = 50'000'000;          // The steps for all keys count towards this limit.
+  std::size_t max_bytes = std::size_t{1} << 30;  // It limits the memo of one group of connected keys.
 };
 
 // Checks the puts, erases, cas operations, transactions and linearizable gets of a history. Use

@@ -1,4 +1,4 @@
-// Checks a history without a search, by ordering its operations by the log positions in their results.
+// check_witness() needs no search: it orders the operations by the log positions in their results.
 #pragma once
 
 #include <cstddef>
@@ -8,13 +8,13 @@
 
 namespace confman::check {
 
-// The options of check_witness().
+// These options configure check_witness().
 struct witness_options {
-  // Requires that no client gets a result from an older state than one that it saw before the call. confman
-  // guarantees this only to a client that reads from a single process, or that passes its newest version as
-  // at_least, because a member may acknowledge a forwarded write before it has applied it.
+  // If this is set, no client may get a result from an older state than one that it saw before the call.
+  // confman guarantees this only to a client that reads from a single process, or that passes its newest
+  // version as at_least, because a member may acknowledge a forwarded write before it has applied it.
   bool monotonic_clients = false;
-  std::size_t max_findings = 10;  // the number of findings at which the check stops
+  std::size_t max_findings = 10;  // The check stops after this many findings.
 };
 
 // Replays the writes in revision order and compares every result with the replayed state at its log position.

@@ -1,4 +1,4 @@
-// Merges the retries in a history, so that each write appears once.
+// writes_of() merges the retries in a history, so that each write appears once.
 #pragma once
 
 #include <cstddef>
@@ -10,11 +10,12 @@
 
 namespace confman::check {
 
-// A write and its retries, which are the operations with the same session and sequence. It can take effect
-// from the first call that was not refused, and has taken effect when the first result arrives.
+// A logical_write merges a write with its retries, which are the operations with the same session and
+// sequence. It can take effect from the first call that was not refused, and has taken effect when the first
+// result arrives.
 struct logical_write {
-  std::size_t operation = 0;       // the first answered attempt, else the first that was not refused, if any
-  std::vector<std::size_t> lines;  // the history indices of all attempts
+  std::size_t operation = 0;  // It indexes the first answered attempt, else the first unrefused one, if any.
+  std::vector<std::size_t> lines;  // The attempts have these indices in the history.
   outcome end = outcome::unknown;
   std::int64_t called = 0;
   std::int64_t returned = never;

@@ -10,12 +10,13 @@
 
 namespace confman::conformance {
 
-// A requirement that a policy failed. Threads and lifetime: It is a value type, like std::string.
+// A finding names a requirement that a policy failed. Threads and lifetime: It is a value type, like
+// std::string.
 struct finding {
-  std::string rule;      // the name of the check, which is the same in every run
-  std::string expected;  // the required behaviour
-  std::string happened;  // the observed behaviour
-  std::string why;       // the consequence for a cluster
+  std::string rule;      // The check has this name in every run.
+  std::string expected;  // The check requires this behaviour.
+  std::string happened;  // The check observed this behaviour.
+  std::string why;       // The failure has this consequence for a cluster.
 
   // Returns the four fields, one per line.
   [[nodiscard]] std::string text() const {

@@ -1,4 +1,4 @@
-// Checks that a storage policy meets confman's requirements (docs/develop/custom-policies.md).
+// This suite checks that a storage policy meets confman's requirements (docs/develop/custom-policies.md).
 #pragma once
 
 #include <filesystem>
@@ -50,18 +50,20 @@ namespace confman::conformance {
   return found;
 }
 
-// Describes the storage under test and the faults that the suite may inject. The functions run on the thread
-// that called check_storage(), or while that thread waits. The checks of an empty fault function are skipped.
+// This struct describes the storage under test and the faults that the suite may inject. The functions run on
+// the thread that called check_storage(), or while that thread waits. The checks of an empty fault function
+// are skipped.
 template <storage Storage>
 struct storage_under_test {
-  // An existing empty directory, in which the suite creates data directories and leaves them. A storage that
-  // uses no files may treat their paths as names.
+  // The suite creates data directories in this existing empty directory, and leaves them there. A storage
+  // that uses no files may treat their paths as names.
   std::string folder;
   // Opens the storage as a map does.
   std::function<result<std::unique_ptr<Storage>>(const std::string& directory, const log_options& options,
                                                  recovered_log& found)>
       open = detail::usual_open<Storage>();
-  // Whether data survives closing the storage. If not, as with memory_storage, restarts are not checked.
+  // Set this if data survives closing the storage. Otherwise, as with memory_storage, restarts are not
+  // checked.
   bool durable = true;
 
   // Simulates a power loss while the storage in `directory` is open. Returns another directory that holds all

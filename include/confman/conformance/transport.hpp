@@ -1,4 +1,4 @@
-// Checks that a transport policy meets confman's requirements (docs/develop/custom-policies.md).
+// This suite checks that a transport policy meets confman's requirements (docs/develop/custom-policies.md).
 #pragma once
 
 // This header must precede Asio's headers.
@@ -18,7 +18,7 @@
 
 namespace confman::conformance {
 
-// Describes the transport under test and the faults that the suite may inject.
+// This struct describes the transport under test and the faults that the suite may inject.
 template <map_transport Transport>
 struct transport_under_test {
   // Creates the transport of member 1, 2 or 3, which must know the other two. It is called on the member's
@@ -30,9 +30,9 @@ struct transport_under_test {
   std::function<void(node_id member)> isolate;
   std::function<void()> heal;
 
-  // The timeout for one step, such as reconnecting to a peer. Only a failing check waits this long.
+  // One step, such as reconnecting to a peer, times out after this long. Only a failing check waits so long.
   std::chrono::milliseconds patience{10'000};
-  // A number of messages, of 1 kB on average, that overflows the transport's queue for one peer.
+  // This many messages, of 1 kB on average, must overflow the transport's queue for one peer.
   std::size_t too_many = 100'000;
 };
 

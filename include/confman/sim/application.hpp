@@ -1,4 +1,4 @@
-// Defines an application that runs unchanged in the members of a real or a simulated cluster.
+// This header defines an application that runs unchanged in the members of a real or a simulated cluster.
 #pragma once
 
 #include <chrono>
@@ -22,7 +22,7 @@ using namespace confman::detail;
 
 namespace confman::sim {
 
-// The interface from an application to the member in which it runs. The simulator implements it, and
+// An application uses this interface to call the member in which it runs. The simulator implements it, and
 // examples/simulation/config_map_host.hpp implements it over config_map.
 //
 // Lifetime: it outlives the application. Threads: all calls and callbacks run on the member's thread or event
@@ -31,12 +31,13 @@ namespace confman::sim {
 // and run_seeds() reports the seed. In a real process, the implementation decides what happens to it.
 class application_host {
  public:
-  // Receives the result of a write. On success the write is durable on a majority, and `revision` is its
-  // revision. With compare_failed, `revision` is the key's current revision, or 0 if the key is missing.
-  // Other errors are those of config_map. After outcome_unknown or timed_out the write may still take effect.
+  // A write_handler receives the result of a write. On success the write is durable on a majority, and
+  // `revision` is its revision. With compare_failed, `revision` is the key's current revision, or 0 if the
+  // key is missing. Other errors are those of config_map. After outcome_unknown or timed_out the write may
+  // still take effect.
   using write_handler = std::function<void(std::error_code code, std::uint64_t revision)>;
   using read_handler = std::function<void(std::error_code code)>;
-  // Receives the changes of a watch. A batch with an error ends the watch.
+  // A watch_handler receives the changes of a watch. A batch with an error ends the watch.
   using watch_handler = std::function<void(const change_batch& batch)>;
 
   application_host() = default;
@@ -76,9 +77,10 @@ class application_host {
   [[nodiscard]] virtual std::uint64_t random() = 0;
 };
 
-// The user's code in one process. Only the data in the map survives a crash or power loss. Threads: it runs
-// on the member's thread. Lifetime: it starts its work in its constructor, and is destroyed when the process
-// ends. The destructor must not call any function of the application_host except self().
+// An application holds the user's code in one process. Only the data in the map survives a crash or power
+// loss. Threads: it runs on the member's thread. Lifetime: it starts its work in its constructor, and is
+// destroyed when the process ends. The destructor must not call any function of the application_host except
+// self().
 class application {
  public:
   application() = default;
@@ -87,8 +89,8 @@ class application {
   virtual ~application() = default;
 };
 
-// The application that a simulation runs in each member, and its invariants. Keys that begin with "/k" are
-// reserved for the simulator's own clients.
+// A suite defines the application that a simulation runs in each member, and its invariants. Keys that begin
+// with "/k" are reserved for the simulator's own clients.
 struct application_suite {
   // Creates the application when a member's process starts. `host` outlives the application.
   std::function<std::unique_ptr<application>(application_host& host)> start;

@@ -1,4 +1,4 @@
-// An in-memory `file_system` that loses unsynced data and injects faults.
+// The simulated disk is an in-memory `file_system` that loses unsynced data and injects faults.
 #pragma once
 
 #include <cstdint>
@@ -15,7 +15,7 @@
 
 namespace confman::sim {
 
-// Selects which unsynced writes survive a power loss or the end of a process.
+// A survival mode selects which unsynced writes survive a power loss or the end of a process.
 enum class survival : std::uint8_t {
   none,    // Only synced data survives.
   all,     // All data survives.
@@ -23,9 +23,10 @@ enum class survival : std::uint8_t {
   cached,  // The process was killed: unsynced data stays visible, but does not become durable.
 };
 
-// A simulated disk. Each file and directory has a volatile image, which the process sees, and a durable one.
-// A write changes the volatile image. sync() makes a file's content and size durable, and sync_directory()
-// the names in a directory. Both cost time in proportion to the change, not to the size of the file.
+// On a simulated disk, each file and directory has a volatile image, which the process sees, and a durable
+// one. A write changes the volatile image. sync() makes a file's content and size durable, and
+// sync_directory() the names in a directory. Both cost time in proportion to the change, not to the size of
+// the file.
 //
 // Each call counts as one effect of the effect_fuse. Once the fuse has blown, all calls fail with
 // errc::storage_failed until power_off(). The disk is deterministic. Threads: one at a time. Lifetime: it
@@ -36,7 +37,8 @@ class disk {
   // A block is larger than a sector, so that the log pads its frames as on a real disk.
   static constexpr std::size_t block_bytes = 2 * sector_bytes;
 
-  // An open file. Threads and lifetime: Use it only on the thread of its disk, which must outlive it.
+  // A `file` is an open file. Threads and lifetime: Use it only on the thread of its disk, which must
+  // outlive it.
   class file {
    public:
     file() noexcept = default;
@@ -65,38 +67,38 @@ class disk {
     friend class disk;
     disk* disk_ = nullptr;
     std::uint32_t inode_ = 0;
-    std::uint32_t powered_ = 0;  // the power cycle in which the file was opened
+    std::uint32_t powered_ = 0;  // The file was opened in this power cycle.
     bool locked_ = false;
     std::string path_;
   };
 
-  // Counts the events since the disk was created.
+  // The disk counts these events since the disk was created.
   struct counters {
     std::uint64_t calls = 0;
     std::uint64_t syncs = 0;
-    std::uint64_t losses = 0;        // the calls of power_off() that lost data
-    std::uint64_t sectors_lost = 0;  // the unsynced sectors that were lost
+    std::uint64_t losses = 0;        // This many calls of power_off() lost data.
+    std::uint64_t sectors_lost = 0;  // This many unsynced sectors were lost.
     std::uint64_t sectors_torn = 0;
     std::uint64_t names_lost = 0;
-    std::uint64_t errors = 0;  // the injected errors, including those that are counted below
+    std::uint64_t errors = 0;  // The disk injected this many errors, including those counted below.
     std::uint64_t failed_reads = 0;
     std::uint64_t failed_writes = 0;
-    std::uint64_t failed_syncs = 0;       // the failed syncs of files
-    std::uint64_t failed_name_syncs = 0;  // the failed syncs of directories
-    std::uint64_t lasting = 0;            // the errors caused by fail_calls()
-    std::uint64_t no_space = 0;           // the errors caused by fill_up()
+    std::uint64_t failed_syncs = 0;       // This many syncs of files failed.
+    std::uint64_t failed_name_syncs = 0;  // This many syncs of directories failed.
+    std::uint64_t lasting = 0;            // fail_calls() caused this many errors.
+    std::uint64_t no_space = 0;           // fill_up() caused this many errors.
     std::uint64_t misdirected = 0;
-    std::uint64_t damages = 0;        // the bytes that were corrupted
-    std::uint64_t damaged_reads = 0;  // the reads that returned corrupted bytes
-    std::uint64_t lost_writes = 0;    // the sectors that were reverted to their previous content
+    std::uint64_t damages = 0;        // This many bytes were corrupted.
+    std::uint64_t damaged_reads = 0;  // This many reads returned corrupted bytes.
+    std::uint64_t lost_writes = 0;    // This many sectors reverted to their previous content.
   };
 
-  // `fuse` must outlive the disk.
+  // Creates an empty disk that draws its faults from `seed`. `fuse` must outlive the disk.
   disk(std::uint64_t seed, effect_fuse& fuse) : dice_(seed), fuse_(&fuse) { inodes_.resize(1); }
   disk(const disk&) = delete;
   disk& operator=(const disk&) = delete;
 
-  // These functions implement the file_system concept of storage/file_system.hpp.
+  // These functions implement the file_system concept.
   [[nodiscard]] failure make_directory(const std::string& path);
   [[nodiscard]] result<std::vector<std::string>> list_directory(const std::string& path);
   [[nodiscard]] failure sync_directory(const std::string& path);
@@ -178,41 +180,41 @@ class disk {
  private:
   struct dirty_sector {
     std::uint32_t sector;
-    bool absent;  // was beyond the durable end: reads as zeros
-    bool doomed;  // a sync of it has failed: it never gets to the platter by itself
+    bool absent;  // The sector was beyond the durable end, so it reads as zeros.
+    bool doomed;  // Its sync has failed, so it never becomes durable by itself.
   };
-  // What a sector held before a sync.
+  // An old_sector keeps what a sector held before a sync.
   struct old_sector {
     std::uint64_t offset = 0;
-    std::vector<char> bytes;  // empty: none
+    std::vector<char> bytes;  // It is empty if no sector is kept.
   };
   struct inode {
-    std::vector<char> bytes;  // the volatile image, at least `size` and `durable_size` long
+    std::vector<char> bytes;  // The volatile image is at least `size` and `durable_size` long.
     std::uint64_t size = 0;
     std::uint64_t durable_size = 0;
-    std::vector<dirty_sector> dirty;         // in order of their first change since the last sync
-    std::vector<char> before;                // the durable content of each of them
-    std::vector<std::uint32_t> dirty_place;  // per sector: 1 + place in `dirty`, 0 if clean
+    std::vector<dirty_sector> dirty;         // They are ordered by their first change since the last sync.
+    std::vector<char> before;                // It holds the durable content of each dirty sector.
+    std::vector<std::uint32_t> dirty_place;  // Each sector has 1 + its index in `dirty`, or 0 if it is clean.
     bool locked = false;
-    std::uint64_t written_from = ~std::uint64_t{0};  // the lowest offset written since the last sync
-    std::uint64_t written_to = 0;                    // the end of the highest one
-    std::uint64_t settled = 0;                       // what lies before was synced before the last sync
-    std::uint64_t tail = 0;                          // the end of what the last sync brought
-    old_sector replaced;                             // one of those that the last sync brought
-    old_sector replaced_before;                      // ... and the sync before it
+    std::uint64_t written_from = ~std::uint64_t{0};  // The writes since the last sync begin at this offset.
+    std::uint64_t written_to = 0;                    // The highest of those writes ends here.
+    std::uint64_t settled = 0;                       // Earlier bytes were synced before the last sync.
+    std::uint64_t tail = 0;                          // The data of the last sync ends here.
+    old_sector replaced;                             // The last sync replaced this sector, among others.
+    old_sector replaced_before;                      // The sync before the last replaced this sector.
   };
-  // A byte that was damaged.
+  // A hurt_byte records a corrupted byte.
   struct hurt_byte {
     std::uint64_t offset;
     char was;
     char is;
-    bool overwritten = false;  // but maybe not durably
+    bool overwritten = false;  // The overwrite may not be durable yet.
   };
-  // A change of names that a directory sync would make durable; all or nothing. Inode 0: no such name.
+  // A directory sync makes a name_change durable atomically. Inode 0 means that the name does not exist.
   struct name_change {
     std::string directory;
     std::vector<std::pair<std::string, std::uint32_t>> names;
-    bool doomed = false;  // a sync of the directory has failed: it never gets to the platter
+    bool doomed = false;  // A sync of the directory has failed, so the change never becomes durable.
   };
 
   [[nodiscard]] static failure no_power(const char* operation, const std::string& path);
@@ -244,22 +246,22 @@ class disk {
 
   detail::dice dice_;
   effect_fuse* fuse_;
-  std::vector<inode> inodes_;  // 0 is none
+  std::vector<inode> inodes_;  // Inode 0 stands for no file.
   std::map<std::string, std::uint32_t> names_;
   std::map<std::string, std::uint32_t> durable_names_;
   std::vector<name_change> changes_;
-  std::set<std::string> lost_names_;  // directories whose last sync has failed
+  std::set<std::string> lost_names_;  // The last sync of these directories has failed.
   std::map<std::string, bool> directories_;
   std::uint32_t powered_ = 1;
-  bool lost_power_ = false;  // in the last power_off()
+  bool lost_power_ = false;  // It says whether the last power_off() was a power loss.
   std::uint64_t error_left_ = 0;
   bool error_armed_ = false;
   call bad_kind_ = call::other;
   std::uint64_t bad_left_ = 0;
   std::uint64_t full_left_ = 0;
-  std::vector<hurt_byte> hurt_;  // all in one file
+  std::vector<hurt_byte> hurt_;  // All these bytes are in one file.
   std::uint32_t hurt_inode_ = 0;
-  std::uint32_t last_synced_ = 0;  // the file of the very last sync
+  std::uint32_t last_synced_ = 0;  // This file was synced last.
   counters counted_;
 };
 

@@ -1,13 +1,13 @@
-// Cuts a member's power at an exact effect: the k-th write, sync, rename, send or apply from now.
+// A fuse cuts a member's power at an exact effect: the k-th write, sync, rename, send or apply from now.
 #pragma once
 
 #include <cstdint>
 
 namespace confman::sim {
 
-// A countdown of a member's effects, each of which calls burn(). Once the armed fuse has blown, nothing that
-// the member does takes effect until the simulator has crashed the member and reset the fuse. Threads and
-// lifetime: It is a value type, like std::string.
+// An effect_fuse counts down a member's effects, each of which calls burn(). Once the armed fuse has blown,
+// nothing that the member does takes effect until the simulator has crashed the member and reset the fuse.
+// Threads and lifetime: It is a value type, like std::string.
 class effect_fuse {
  public:
   enum class spark : std::uint8_t {

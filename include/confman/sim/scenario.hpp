@@ -1,4 +1,4 @@
-// Defines the parameters of a simulation run: cluster size, speeds, limits, and fault kinds and rates.
+// A scenario sets a simulation run's cluster size, speeds, limits, and fault kinds and rates.
 #pragma once
 
 #include <cstdint>
@@ -9,7 +9,7 @@
 
 namespace confman::sim {
 
-// The kinds of fault that a scenario can enable, as bits of a set.
+// A scenario can enable these kinds of fault, each of which is one bit of a set.
 struct fault {
   using set = std::uint32_t;
   static constexpr set crash = 1 << 0;           // A member loses power at a random time.
@@ -43,18 +43,19 @@ struct fault {
 
 inline constexpr unsigned most_nodes = 15;
 
-// The parameters of one run. Times are in virtual microseconds, and rates are per 1,000. Change its fields to
-// study one behaviour in isolation. Threads and lifetime: It is a value type, like std::string.
+// A scenario holds the parameters of one run. Times are in virtual microseconds, and rates are per 1,000.
+// Change its fields to study one behaviour in isolation. Threads and lifetime: It is a value type, like
+// std::string.
 struct scenario {
   std::uint64_t seed = 1;
 
   // the cluster
-  unsigned nodes = 3;  // the initial members; with the spares, from 1 to most_nodes
+  unsigned nodes = 3;  // The cluster starts with this many members; with the spares, it has 1 to most_nodes.
   micros tick = 10'000;
   std::uint32_t heartbeat_ticks = 3;
   std::uint32_t election_ticks = 15;
-  unsigned drift = 0;     // the maximum rate by which a member's clock is fast or slow
-  micros pump_delay = 0;  // the time during which inputs are batched for the event loop
+  unsigned drift = 0;     // A member's clock is fast or slow by at most this rate.
+  micros pump_delay = 0;  // Inputs for the event loop are batched for this long.
   std::size_t max_append_entries = 4096;
   std::size_t max_append_bytes = 1 << 20;
   std::size_t max_window_appends = 256;
@@ -63,23 +64,23 @@ struct scenario {
   std::size_t max_window_bytes = 16 << 20;
   std::size_t max_uncommitted_bytes = 256 << 20;
 
-  bool mixed = false;       // whether each member draws its own limits
-  unsigned slow_nodes = 0;  // the rate of members that are ten times slower
-  // The maximum error, in milliseconds, of the wall clocks that timestamp commands.
+  bool mixed = false;       // If set, each member draws its own limits.
+  unsigned slow_nodes = 0;  // Members are ten times slower at this rate.
+  // The wall clocks that timestamp commands are wrong by at most this many milliseconds.
   std::uint64_t skew_ms = 0;
 
   // the network
   micros latency = 500;
   micros jitter = 500;
-  bool in_order = true;  // whether each link delivers in order, as TCP does
-  bool encode = true;    // whether messages pass through the real codec
+  bool in_order = true;  // If set, each link delivers in order, as TCP does.
+  bool encode = true;    // If set, messages pass through the real codec.
   unsigned loss = 0;
   unsigned duplication = 0;
-  unsigned replay = 0;      // the rate of messages that are redelivered up to many election timeouts later
-  unsigned flips = 0;       // the rate of frames with a bit flip, if `encode` is set
-  unsigned cut_frames = 0;  // the rate of frames cut off by a broken connection, if `encode` is set
-  unsigned storms = 0;      // the rate of messages that start a reconnect storm on their link
-  unsigned spikes = 0;      // the rate of messages that start a delay spike on their link
+  unsigned replay = 0;      // At this rate, messages are redelivered up to many election timeouts later.
+  unsigned flips = 0;       // At this rate, frames get a bit flip, if `encode` is set.
+  unsigned cut_frames = 0;  // At this rate, a broken connection cuts off a frame, if `encode` is set.
+  unsigned storms = 0;      // At this rate, a message starts a reconnect storm on its link.
+  unsigned spikes = 0;      // At this rate, a message starts a delay spike on its link.
 
   // the disks
   micros append_time = 50;
@@ -87,67 +88,68 @@ struct scenario {
   std::uint64_t segment_bytes = 64 << 10;
   std::size_t recycled_segments = 2;
   bool prepare_ahead = true;
-  bool maintain = true;  // whether an idle log runs its maintenance
-  // How long the event loop of a follower, or of a leader with one writer, blocks on a disk write before a
-  // standby thread takes over: between this time and twice this time. With 0 the loop never blocks.
+  bool maintain = true;  // If set, an idle log runs its maintenance.
+  // The event loop of a follower, or of a leader with one writer, blocks on a disk write for between this
+  // time and twice this time before a standby thread takes over. With 0 the loop never blocks.
   micros disk_wait = 0;
 
   // the snapshots
-  std::uint64_t snapshot_entries = 0;  // the applied entries between snapshots, or 0 for no snapshots
-  std::uint64_t tail_entries = 1000;   // the entries that stay in the log after a snapshot
-  std::size_t cached_bytes = std::size_t{64} << 20;  // the size of the entry cache
+  std::uint64_t snapshot_entries = 0;  // A snapshot follows this many applied entries; 0 disables snapshots.
+  std::uint64_t tail_entries = 1000;   // This many entries stay in the log after a snapshot.
+  std::size_t cached_bytes = std::size_t{64} << 20;  // The entry cache holds this many bytes.
   std::size_t piece_bytes = std::size_t{256} << 10;
   std::size_t piece_window = 4;
   std::size_t transfer_bytes_per_tick = 0;
   std::uint64_t snapshot_sync_bytes = 4 << 20;
-  unsigned round_trips = 50;  // the rate of snapshots that are checked by loading and saving them
+  unsigned round_trips = 50;  // At this rate, snapshots are checked by loading and saving them.
 
   // the members
-  bool founded_by_majority = false;  // whether a majority of the initial members can bootstrap
-  unsigned spares = 0;               // the nodes that can join later
-  micros churn_interval = 0;         // the mean time between administrative actions, or 0 for none
+  bool founded_by_majority = false;  // If set, a majority of the initial members can bootstrap.
+  unsigned spares = 0;               // This many nodes can join later.
+  micros churn_interval = 0;         // Administrative actions are this far apart on average; 0 disables them.
   std::uint64_t promotion_lag = 256;
   std::uint32_t priority_check_ticks = 0;
 
   // the clients
   unsigned clients = 3;
   unsigned keys = 4;
-  micros think_time = 50'000;  // the mean time between the turns of a client
-  unsigned burst = 1;          // the most operations that a client starts in one turn
+  micros think_time = 50'000;  // A client's turns are this far apart on average.
+  unsigned burst = 1;          // A client starts at most this many operations in one turn.
   std::size_t max_value_bytes = 64;
-  unsigned reads = 400;                 // the rate of operations that are reads
-  unsigned sessions = 0;                // the rate of writes that belong to a session
-  unsigned uploads = 0;                 // the rate of writes that send a large value in pieces
-  unsigned transactions = 0;            // the rate of writes that are transactions
-  unsigned expectations = 0;            // the rate of expectations that test a value or presence
-  unsigned notes = 0;                   // the rate of transaction branches with audit metadata
-  std::uint64_t session_ttl_ms = 1000;  // a session's time to live in log time; each call takes 1 ms
-  std::size_t max_sessions = 65'536;    // the map's session limit, which is equal on all members
-  unsigned cancellations = 20;          // the rate of client turns that cancel an operation
+  unsigned reads = 400;                 // Operations are reads at this rate.
+  unsigned sessions = 0;                // Writes belong to a session at this rate.
+  unsigned uploads = 0;                 // Writes send a large value in pieces at this rate.
+  unsigned transactions = 0;            // Writes are transactions at this rate.
+  unsigned expectations = 0;            // Expectations test a value or presence at this rate.
+  unsigned notes = 0;                   // Transaction branches have audit metadata at this rate.
+  std::uint64_t session_ttl_ms = 1000;  // A session lives this long in log time; each call takes 1 ms.
+  std::size_t max_sessions = 65'536;    // Every member's map allows this many sessions.
+  unsigned cancellations = 20;          // Client turns cancel an operation at this rate.
 
   // the watchers
   unsigned watchers = 0;
-  micros watch_interval = 1'000'000;  // the mean time until a watcher considers another member
-  micros watch_delay = 10'000;        // the longest delay from a notification to taking the changes
+  micros watch_interval = 1'000'000;  // On average, a watcher considers another member after this time.
+  micros watch_delay = 10'000;        // A watcher takes its changes at most this long after a notification.
   std::size_t watch_buffer_changes = 4096;
   std::size_t watch_buffer_bytes = std::size_t{4} << 20;
   std::size_t watch_history_changes = 8192;
   std::size_t watch_history_bytes = std::size_t{16} << 20;
-  unsigned followers = 0;  // the watchers that keep a copy of the map, even across snapshots
+  unsigned followers = 0;  // This many watchers keep a copy of the map, even across snapshots.
 
   // the past
-  std::size_t replaced_bytes = 0;  // the value of history_limits::replaced_bytes
-  unsigned past_reads = 0;         // the rate of client turns that read an earlier revision or a setting
+  std::size_t replaced_bytes = 0;  // It sets history_limits::replaced_bytes.
+  unsigned past_reads = 0;         // Client turns read an earlier revision or a setting at this rate.
 
   // the locks
-  unsigned lockers = 0;  // the number of processes that take locks
+  unsigned lockers = 0;  // This many processes take locks.
 
   // the faults
   fault::set faults = 0;
-  bool ruin = false;  // whether all disks are corrupted at the end; no member may run without its data
+  bool ruin = false;  // If set, all disks are corrupted at the end; no member may run without its data.
   micros fault_interval = 500'000;
-  micros down_time = 300'000;  // the usual maximum downtime after a crash; some last up to 6 times that
-  micros safety = 15'000'000;  // the duration of the fault phase, after which the cluster is healed
+  // Downtime after a crash is usually at most this, sometimes up to 6 times this.
+  micros down_time = 300'000;
+  micros safety = 15'000'000;  // The fault phase lasts this long, and then the cluster is healed.
 
   // Draws a scenario from `seed`. Equal seeds give equal scenarios.
   [[nodiscard]] static scenario draw(std::uint64_t seed);

@@ -1,4 +1,4 @@
-// Converts a simulation run, which is a scenario and its decisions, to and from readable text for replay.
+// These functions convert a simulation run (a scenario and its decisions) to and from text for replay.
 #pragma once
 
 #include <string>
@@ -12,7 +12,7 @@
 
 namespace confman::sim {
 
-// The input of a world that replays decisions instead of drawing them. It is a value type.
+// A world can replay a script's decisions instead of drawing its own. A script is a value type.
 struct script {
   scenario plan;
   std::vector<detail::decision> decisions;

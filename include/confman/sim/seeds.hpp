@@ -1,4 +1,4 @@
-// Runs an application in many simulation runs (worlds), one for each seed.
+// run_seeds() runs an application in many simulation runs (worlds), one for each seed.
 #pragma once
 
 #include <cstdint>
@@ -11,21 +11,22 @@
 
 namespace confman::sim {
 
-// The options of run_seeds(). Threads and lifetime: It is a value type, like std::string.
+// A seed_range tells run_seeds() what to run. Threads and lifetime: It is a value type, like std::string.
 struct seed_range {
   std::uint64_t first = 1;
   std::uint64_t count = 500;
-  bool trace = false;   // whether to print every event
-  bool shrink = false;  // whether to minimize the failure of seed `first` instead of running the range
-  std::string script;   // the path of a script, as written by shrinking, to run instead of the range
+  bool trace = false;   // If set, the run prints every event.
+  bool shrink = false;  // If set, run_seeds() minimizes the failure of seed `first` and skips the range.
+  std::string script;   // The script at this path, as written by shrinking, runs instead of the range.
 
   // Parses and removes "--seeds N", "--first S", "--trace", "--shrink S" and "--script FILE" from
   // `arguments`, and leaves all others. Returns false if a value is missing or is not a valid number.
   [[nodiscard]] bool take_arguments(std::vector<std::string>& arguments);
 };
 
-// Creates a fresh suite for each world, so that no state carries over. It may change the scenario that a seed
-// has drawn. Changes are ignored for a script and for the trials of shrinking, which already include them.
+// This callback creates a fresh suite for each world, so that no state carries over. It may change the
+// scenario that a seed has drawn. Changes are ignored for a script and for the trials of shrinking, which
+// already include them.
 using make_suite = std::function<application_suite(scenario& plan)>;
 
 // Runs one world for each seed, on the calling thread, until one violates an invariant of confman or the

@@ -1,4 +1,4 @@
-// Counts the events of a simulation run, so that a test can check which situations the run has covered.
+// A simulation run counts its events, so that a test can check which situations the run has covered.
 #pragma once
 
 #include <array>
@@ -146,9 +146,9 @@ enum class counted : std::uint8_t {
   uploads,
   uploads_expired,
   transactions,
-  transactions_elsewhere,  // the transactions that applied a branch other than the first
+  transactions_elsewhere,  // These transactions applied a branch other than the first.
   transactions_in_pieces,
-  notes,  // the applied transactions with audit metadata
+  notes,  // These applied transactions had audit metadata.
   watches,
   watched_changes,
   watches_resumed,
@@ -156,20 +156,20 @@ enum class counted : std::uint8_t {
   watches_compacted,
   watches_lagged,
   watches_stopped,
-  watches_bridged,  // the diffs that watches delivered after a snapshot was installed
+  watches_bridged,  // Watches delivered these diffs after a snapshot was installed.
   past_reads,
   past_compacted,
-  past_histories,    // the reads of one key's history
-  past_differences,  // the diffs between two versions
+  past_histories,    // These reads asked for one key's history.
+  past_differences,  // These reads asked for the diff between two versions.
   settings_read,
-  settings_refused,  // the values that a setting rejected as invalid
+  settings_refused,  // A setting rejected these values as invalid.
   live_sessions,
   live_sessions_ended,
   live_sessions_revoked,
   locks_granted,
   locks_released,
-  locks_lost,  // the locks that were lost with their holder's lease
-  fenced_off,  // the writes of former holders that a resource rejected
+  locks_lost,  // These locks were lost with their holder's lease.
+  fenced_off,  // A resource rejected these writes of former lock holders.
   count_,
 };
 
@@ -342,7 +342,8 @@ static_assert(std::size(names_of_counted) == static_cast<std::size_t>(counted::c
 
 }  // namespace detail
 
-// A counter for each value of `counted`. Threads and lifetime: It is a value type, like std::string.
+// A statistics object holds a counter for each value of `counted`. Threads and lifetime: It is a value type,
+// like std::string.
 class statistics {
  public:
   // Adds `n` to a counter.

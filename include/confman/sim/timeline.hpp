@@ -1,4 +1,4 @@
-// Provides virtual time and the queue of future events.
+// This header provides virtual time and the queue of future events.
 #pragma once
 
 #include <algorithm>
@@ -8,12 +8,12 @@
 
 namespace confman::sim {
 
-// A virtual time or duration in microseconds. Times count from the start of the run, not from a real clock.
+// Virtual times and durations are in microseconds. Times count from the run's start, not from a real clock.
 using micros = std::uint64_t;
 
-// A virtual clock with an event queue. Events of the same microsecond are taken in the order in which they
-// were scheduled, so a run is deterministic. `Event` should be cheap to move. Threads and lifetime: The rules
-// of std::vector<Event> apply.
+// A timeline is a virtual clock with an event queue. Events of the same microsecond are taken in the order in
+// which they were scheduled, so a run is deterministic. `Event` should be cheap to move.
+// Threads and lifetime: The rules of std::vector<Event> apply.
 template <class Event>
 class timeline {
  public:

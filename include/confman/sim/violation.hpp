@@ -1,4 +1,4 @@
-// Defines the invariants that a simulation checks, and the exception that reports a violation.
+// This header defines the invariants that a simulation checks, and the exception that reports a violation.
 #pragma once
 
 #include <stdexcept>
@@ -9,7 +9,7 @@
 
 namespace confman::sim {
 
-// The invariants that a simulation checks. Their numbers are stable, and appear in failures and documents.
+// A simulation checks these invariants. Their numbers are stable, and appear in failures and documents.
 enum class invariant : int {
   harness = 0,                // The simulator's own assumptions hold, for example that a log reopens.
   one_leader = 1,             // A term has at most one leader.
@@ -104,8 +104,8 @@ enum class invariant : int {
   return "unknown";
 }
 
-// The exception that reports a violated invariant. Threads and lifetime: The rules of std::runtime_error
-// apply.
+// A simulation throws this exception when an invariant is violated. Threads and lifetime: The rules of
+// std::runtime_error apply.
 class violation : public std::runtime_error {
  public:
   // Creates a violation at virtual time `at`. `what` describes the observation.

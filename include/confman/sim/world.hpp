@@ -1,4 +1,4 @@
-// Simulates a cluster with its clients and faults, on one thread and in virtual time.
+// This header simulates a cluster with its clients and faults, on one thread and in virtual time.
 #pragma once
 
 #include <cstdint>
@@ -22,16 +22,17 @@
 
 namespace confman::sim {
 
-// The result of a successful run.
+// A successful run returns an outcome.
 struct outcome {
   statistics counts;
-  std::uint64_t trace_hash = 0;  // a hash of the trace, which is equal for equal runs
+  std::uint64_t trace_hash = 0;  // Equal runs have equal hashes of their traces.
   std::uint64_t trace_count = 0;
 };
 
-// One simulation run. It first injects faults while it checks the safety invariants. It then heals a quorum,
-// which must elect a leader, write and read. Finally it heals all members, which must converge. A scenario
-// always gives the same run: nothing depends on memory addresses, real clocks or an unspecified order.
+// A world is one simulation run. It first injects faults while it checks the safety invariants. It then heals
+// a quorum, which must elect a leader, write and read. Finally it heals all members, which must converge. A
+// scenario always gives the same run: nothing depends on memory addresses, real clocks or an unspecified
+// order.
 //
 // The world records each fault and administrative action as a decision. Replaying the decisions with the
 // scenario reproduces the run, and replaying a subset gives a valid run with fewer faults.
@@ -78,7 +79,7 @@ class world {
   class read_call;
   class change_call;
   class late_write;
-  // A write of a session whose outcome the client doesn't know.
+  // A client retries this write of a session, because it does not know the outcome.
   struct write_again {
     std::uint64_t call = 0;
     std::uint64_t session = 0;
@@ -87,12 +88,12 @@ class world {
     unsigned attempts = 0;
   };
   struct client {
-    detail::dice own{0};        // what it draws changes nothing for the others
-    std::uint32_t open = 0;     // calls under way
-    std::uint64_t token = 0;    // the newest index it was told
-    std::uint64_t session = 0;  // 0: none
+    detail::dice own{0};        // Its draws do not affect the other clients.
+    std::uint32_t open = 0;     // This many calls are in progress.
+    std::uint64_t token = 0;    // The client has seen no newer index.
+    std::uint64_t session = 0;  // 0 means that the client has no session.
     std::uint64_t sequence = 0;
-    std::vector<std::uint64_t> waiting;  // sequences without an answer
+    std::vector<std::uint64_t> waiting;  // These sequences have no answer yet.
     std::deque<write_again> again;
   };
 
@@ -123,7 +124,7 @@ class world {
 
   // decisions
   static constexpr micros never = ~micros{0};
-  // What a loss of power that is still to come leaves, and for how long.
+  // An aftermath says which data survives a coming power loss, and how long the node stays down.
   struct aftermath {
     survival survive = survival::some;
     micros down = 0;
@@ -200,8 +201,8 @@ class world {
   // the end
   [[nodiscard]] std::string describe_nodes() const;
   [[nodiscard]] std::string describe_addresses();
-  static constexpr std::uint64_t most_pieces = 100'000;  // of snapshots, that count as progress
-  // Whether some node's configuration has it as a voter.
+  static constexpr std::uint64_t most_pieces = 100'000;  // This many snapshot pieces count as progress.
+  // Returns whether some node's configuration has `id` as a voter.
   [[nodiscard]] bool votes_somewhere(node_id id) const;
   [[nodiscard]] bool sufficient(const std::vector<bool>& healed) const;
   void heal_network();
@@ -242,18 +243,18 @@ class world {
   void check_history(bool forked, bool replaced);
 
   detail::environment shared_;
-  detail::dice dice_;  // of the decisions only
+  detail::dice dice_;  // Only the decisions draw from it.
   std::vector<client> clients_;
-  std::vector<detail::decision> decisions_;  // carried out
-  const bool replays_;                       // carries out script_ instead of drawing
-  std::vector<detail::decision> script_;     // without that of the quorum
+  std::vector<detail::decision> decisions_;  // These decisions have taken effect.
+  const bool replays_;                       // If set, the world runs script_ instead of drawing.
+  std::vector<detail::decision> script_;     // It excludes the decision that picks the quorum.
   std::optional<detail::decision> quorum_script_;
-  std::size_t next_ = 0;                  // in script_
-  std::deque<detail::decision> pending_;  // drawn in answer to something, due a moment later
+  std::size_t next_ = 0;                  // It indexes script_.
+  std::deque<detail::decision> pending_;  // These reactions to events are due a moment later.
   micros trouble_at_ = never;
   micros admin_at_ = never;
   std::uint32_t partitions_ = 0;
-  std::vector<std::unique_ptr<detail::node>> nodes_;  // [i] has id i + 1
+  std::vector<std::unique_ptr<detail::node>> nodes_;  // Element i has id i + 1.
   detail::watchers watchers_{shared_, nodes_};
   detail::past_readers past_{shared_, nodes_};
   detail::setting_readers settings_{shared_, nodes_};
@@ -268,19 +269,19 @@ class world {
   std::vector<change_call*> free_changes_;
   std::list<late_write> late_writes_;
   std::uint64_t changes_asked_ = 0;
-  std::pair<term_t, log_index> seen_change_{};   // the last joint configuration that was seen to begin
-  std::vector<term_t> led_;                      // the last term in which each node was seen to lead
-  std::vector<std::optional<aftermath>> armed_;  // by id: of the loss of power that a decision prepared
-  std::vector<aftermath> stops_;                 // by id: of the end of a process that leaves
-  std::vector<std::uint64_t> pause_seeds_;       // by id
-  std::vector<bool> fell_;     // by id: the last crash was one of a running process, not of a recovery
-  std::vector<bool> in_use_;   // by id: somebody has started it, and will again
-  std::vector<bool> removed_;  // by id: its removal was asked for since
+  std::pair<term_t, log_index> seen_change_{};   // This joint configuration was last seen to begin.
+  std::vector<term_t> led_;                      // Each node was last seen to lead in this term.
+  std::vector<std::optional<aftermath>> armed_;  // A decision has prepared these power losses, by id.
+  std::vector<aftermath> stops_;                 // These apply when a stopping process ends, by id.
+  std::vector<std::uint64_t> pause_seeds_;       // The node's id is the index.
+  std::vector<bool> fell_;     // By id, it says whether the last crash hit a running process, not a recovery.
+  std::vector<bool> in_use_;   // By id, it says whether the node was started and will be restarted.
+  std::vector<bool> removed_;  // By id, it says whether the node's removal was requested since then.
   std::vector<node_id> quorum_;
-  micros healed_at_ = 0;                   // when the last of the quorum was
-  micros behind_at_ = 0;                   // when one of it was last seen to need a snapshot
-  node_id hidden_;                         // the one of it that doesn't hear the leader
-  std::pair<term_t, log_index> judged_{};  // the leader and configuration that it was last compared with
+  micros healed_at_ = 0;                   // The quorum's last member was healed at this time.
+  micros behind_at_ = 0;                   // A quorum member was last seen to need a snapshot then.
+  node_id hidden_;                         // This quorum member does not hear the leader.
+  std::pair<term_t, log_index> judged_{};  // The quorum was last compared with this leader and configuration.
   bool troubled_ = true;
   bool clients_active_ = true;
   std::uint64_t acknowledged_ = 0;

@@ -1,5 +1,5 @@
-// The contract of a storage policy, which holds one member's log, term and vote. See
-// docs/develop/custom-policies.md for a guide, and conformance/storage.hpp for tests of your class.
+// A storage policy holds one member's log, term and vote. See docs/develop/custom-policies.md for a guide,
+// and conformance/storage.hpp for tests of your class.
 #pragma once
 
 #include <concepts>
@@ -14,10 +14,11 @@
 
 namespace confman {
 
-// A durable Raft log. Calls come one at a time, possibly from different threads, and may block. They return
-// errors instead of throwing. After append() or sync() has failed, both must always return storage_failed: a
-// retried sync can succeed although data was lost. The map also calls two optional functions: `result<bool>
-// maintain()` when the log is idle (true asks for another call soon), and `std::uint64_t stored_bytes()`.
+// A storage is a durable Raft log. Calls come one at a time, possibly from different threads, and may block.
+// They return errors instead of throwing. After append() or sync() has failed, both must always return
+// storage_failed: a retried sync can succeed although data was lost. The map also calls two optional
+// functions: `result<bool> maintain()` when the log is idle (true asks for another call soon), and
+// `std::uint64_t stored_bytes()`.
 template <class S>
 concept storage = requires(S& s, const write_batch& batch, log_index index, std::size_t bytes) {
   // Applies reset, truncate_from, entries, state and release_before, in that order. The batch may be
@@ -31,7 +32,7 @@ concept storage = requires(S& s, const write_batch& batch, log_index index, std:
   { s.read(index, index, bytes) } -> std::same_as<result<std::vector<entry>>>;
 };
 
-// A storage that needs no specialization of storage_traits. open() creates or recovers the log, fills
+// An openable_storage needs no specialization of storage_traits. open() creates or recovers the log, fills
 // `found`, durably increments its boot count, and locks the directory until the storage is destroyed. It may
 // discard only an incomplete last batch. Errors: directory_in_use, wrong_cluster, wrong_node, log_damaged.
 template <class S>

@@ -1,4 +1,4 @@
-// The storage of config_map: a segmented write-ahead log in a directory.
+// config_map stores its data in a segmented write-ahead log in a directory.
 #pragma once
 
 #include <cstddef>
@@ -23,8 +23,9 @@ namespace detail {
 
 }  // namespace detail
 
-// The default, durable storage. It wraps a log<native_file_system>, so that programs need not compile that
-// template. Threads: one at a time. Lifetime: it keeps its directory locked until it is destroyed.
+// file_storage is the durable default storage. It wraps a log<native_file_system>, so that programs need not
+// compile that template. Threads: one at a time. Lifetime: it keeps its directory locked until it is
+// destroyed.
 class file_storage {
  public:
   // Opens or creates the log in `directory`, and replays it into `recovered`. log::open() lists the errors.
@@ -37,8 +38,7 @@ class file_storage {
   file_storage& operator=(const file_storage&) = delete;
   CONFMAN_DECL ~file_storage();
 
-  // These functions implement the storage concept by calling the functions of confman::log with the same
-  // names.
+  // These functions implement the storage concept by forwarding each call to confman::log.
   [[nodiscard]] CONFMAN_DECL failure append(const write_batch& batch);
   [[nodiscard]] CONFMAN_DECL failure sync();
   [[nodiscard]] CONFMAN_DECL result<std::vector<entry>> read(log_index from, log_index last,

@@ -1,4 +1,4 @@
-// The file system policy, through which storage does all disk I/O, so that the simulator can replace it.
+// A storage does all disk I/O through a file system policy, so that the simulator can replace the disk.
 #pragma once
 
 #include <atomic>
@@ -21,13 +21,13 @@
 namespace confman {
 
 enum class open_mode {
-  existing,  // fails when there is no such file
-  create,    // creates a missing file, and keeps the content of an existing one
+  existing,  // Opening fails if there is no such file.
+  create,    // Opening creates a missing file, and keeps the content of an existing one.
 };
 
-// The operations that storage needs from a disk. Every call is synchronous. Offsets and sizes are in bytes. A
-// failure has the code storage_failed, and its message names the operation, the path, the offset, the
-// system's reason and a remedy. `file` is move-only and closes itself.
+// A file_system provides the operations that a storage needs from a disk. Every call is synchronous. Offsets
+// and sizes are in bytes. A failure has the code storage_failed, and its message names the operation, the
+// path, the offset, the system's reason and a remedy. `file` is move-only and closes itself.
 //
 // After a crash, any subset of a write's 512-byte sectors may survive, until sync(file) has succeeded. The
 // file's size is equally uncertain. A creation, rename or removal is durable only after sync_directory().
@@ -72,7 +72,7 @@ concept file_system =
 // thread that created them, in reverse order.
 class descriptor_timeout {
  public:
-  // A callback that sleeps briefly and returns whether to retry. It must outlive the guard.
+  // This callback sleeps briefly and returns whether to retry. It must outlive the guard.
   using waiting = std::function<bool(const failure& why)>;
 
   // Makes `wait` this thread's callback until the guard is destroyed.
@@ -94,21 +94,21 @@ class descriptor_timeout {
 
 #if defined(_WIN32)
 
-// The file_system of Windows. All users of a directory must share one instance. Paths are UTF-8, of any
-// length, with either kind of slash. Other paths, and a colon in a name, fail with bad_option. A call waits
-// up to five seconds for a file that another program, such as a virus scanner, holds. Only NTFS guarantees
-// that sync_directory() makes names durable.
+// This class implements file_system on Windows. All users of a directory must share one instance. Paths are
+// UTF-8, of any length, with either kind of slash. Other paths, and a colon in a name, fail with bad_option.
+// A call waits up to five seconds for a file that another program, such as a virus scanner, holds. Only NTFS
+// guarantees that sync_directory() makes names durable.
 //
 // Only this process's user, the system and the administrators can access new files. lock() restricts the
 // library's existing files in its directory likewise, where it can; their owners keep access. Threads: one
 // instance may serve any number of logs and threads. Lifetime: it must outlive its logs.
 class windows_file_system {
  public:
-  // The page size. A partial write of an uncached page first reads that page from the disk.
+  // A page has this size. A partial write of an uncached page first reads that page from the disk.
   static constexpr std::size_t block_bytes = 4096;
 
-  // Owns a HANDLE, and keeps its path for error messages. Threads and lifetime: The rules of std::unique_ptr
-  // apply.
+  // A `file` owns a HANDLE, and keeps its path for error messages. Threads and lifetime: The rules of
+  // std::unique_ptr apply.
   class file {
    public:
     file() noexcept = default;
@@ -132,8 +132,8 @@ class windows_file_system {
     friend windows_file_system;
     void* handle_ = nullptr;
     std::string path_;
-    std::shared_ptr<const file> directory_;  // the directory of a lock file
-    std::wstring place_;                     // that directory's path, with links resolved
+    std::shared_ptr<const file> directory_;  // A lock file keeps its directory open.
+    std::wstring place_;                     // That directory has this path, with links resolved.
   };
 
   // These functions implement the file_system concept.
@@ -178,19 +178,19 @@ using native_file_system = windows_file_system;
 
 #else
 
-// The file_system of Linux and macOS. All users of a directory must share one instance. A locked directory
-// stays open, so syncing it needs no free descriptor, and operations on its files stay in it even if its path
-// now leads to another process's directory.
+// This class implements file_system on Linux and macOS. All users of a directory must share one instance. A
+// locked directory stays open, so syncing it needs no free descriptor, and operations on its files stay in it
+// even if its path now leads to another process's directory.
 //
 // New files have mode 0600. lock() removes group and other permissions from the library's files in its
 // directory, where it can. Threads: one instance may serve any number of logs and threads. Lifetime: it must
 // outlive its logs.
 class posix_file_system {
  public:
-  // The block size. A partial write of an uncached block first reads that block from the disk.
+  // A block has this size. A partial write of an uncached block first reads that block from the disk.
   static constexpr std::size_t block_bytes = 4096;
 
-  // Owns a descriptor, and keeps its path for error messages. Threads and lifetime: The rules of
+  // A `file` owns a descriptor, and keeps its path for error messages. Threads and lifetime: The rules of
   // std::unique_ptr apply.
   class file {
    public:
@@ -221,9 +221,9 @@ class posix_file_system {
     friend posix_file_system;
     int descriptor_ = -1;
     std::string path_;
-    std::shared_ptr<const file> directory_;  // the directory of a lock file
-    std::shared_ptr<const file> root_;       // the directory at which a lock file's path begins
-    int locked_by_ = 0;                      // the process that holds the lock
+    std::shared_ptr<const file> directory_;  // A lock file keeps its directory open.
+    std::shared_ptr<const file> root_;       // A lock file's path begins at this directory.
+    int locked_by_ = 0;                      // This process holds the lock.
   };
 
   // These functions implement the file_system concept.
@@ -254,9 +254,9 @@ class posix_file_system {
 
  private:
   [[nodiscard]] CONFMAN_DECL failure make_directory(const std::string& path, unsigned mode);
-  // The arguments of openat() and related calls.
+  // A place holds the arguments of openat() and related calls.
   struct place {
-    std::shared_ptr<const file> directory;  // keeps `at` open
+    std::shared_ptr<const file> directory;  // It keeps `at` open.
     int at;
     std::string name;
   };
@@ -265,7 +265,7 @@ class posix_file_system {
   detail::locked_directories<file> locked_;
 };
 
-// The default file system: windows_file_system on Windows, and posix_file_system elsewhere.
+// The default file system is windows_file_system on Windows, and posix_file_system elsewhere.
 using native_file_system = posix_file_system;
 
 #endif

@@ -1,4 +1,4 @@
-// A member's synchronous write-ahead log, whose segments are preallocated and recycled.
+// A member writes to a synchronous write-ahead log, whose segments are preallocated and recycled.
 #pragma once
 
 #include <algorithm>
@@ -20,9 +20,9 @@
 
 namespace confman {
 
-// A journal of write batches in its own directory (docs/format/log.md). It has no thread and no clock.
-// Lifetime: the FileSystem, which does all I/O, must outlive the log. Threads: one at a time, except where
-// noted.
+// A log keeps a journal of write batches in its own directory (docs/format/log.md). It has no thread and no
+// clock. Lifetime: the FileSystem, which does all I/O, must outlive the log. Threads: one at a time, except
+// where noted.
 //
 // Invariants:
 //   1. After a crash a batch is either complete or absent. After a successful sync() it is complete.
@@ -179,12 +179,12 @@ class log {
  private:
   using file = typename FileSystem::file;
 
-  static constexpr std::size_t copy_limit = 512;  // smaller payloads are copied
+  static constexpr std::size_t copy_limit = 512;  // Smaller payloads are copied.
 
   struct segment_info {
     std::uint64_t sequence = 0;
     std::uint64_t capacity = 0;
-    log_place base;            // the last entry before the segment
+    log_place base;            // This entry is the last one before the segment.
     bool can_be_first = true;  // A replay can begin here: no record from here on voids an earlier entry.
   };
 
@@ -474,27 +474,27 @@ class log {
   log_options options_;
   detail::log_directory<FileSystem> directory_;
   detail::log_reader<FileSystem> reader_;
-  std::optional<file> file_;            // the active segment's file
-  std::vector<segment_info> segments_;  // the last one is active
-  std::uint64_t offset_ = 0;            // where the next frame goes
+  std::optional<file> file_;            // It holds the active segment.
+  std::vector<segment_info> segments_;  // The last segment is active.
+  std::uint64_t offset_ = 0;            // The next frame goes to this offset.
   std::uint64_t next_frame_ = 1;
-  std::uint64_t synced_ = 0;         // frames up to this one are durable
-  std::uint64_t vouched_ = 0;        // the disk records that frames up to this one are durable
-  std::uint64_t content_frame_ = 0;  // the last frame with records
-  std::uint32_t link_ = 0;           // checksum of the frame (or segment header) before
-  std::uint64_t release_to_ = 0;     // segments before this one are freed by the next sync; 0: none
-  log_index later_release_;          // entries before this one may go after the next sync
+  std::uint64_t synced_ = 0;         // Frames up to this one are durable.
+  std::uint64_t vouched_ = 0;        // The disk records that frames up to this one are durable.
+  std::uint64_t content_frame_ = 0;  // This frame is the last one with records.
+  std::uint32_t link_ = 0;           // The previous frame (or segment header) has this checksum.
+  std::uint64_t release_to_ = 0;     // The next sync frees the segments before this one; 0 frees none.
+  log_index later_release_;          // Entries before this one may be released after the next sync.
   bool unsynced_ = false;
   bool prepared_beside_ = false;
   failure failed_;
 
   hard_state state_;
-  log_place start_;                 // just before the oldest entry kept
-  std::vector<chain_hash> hashes_;  // the hashes of the retained entries
-  detail::term_runs terms_;         // the terms of the retained entries
-  detail::frame_index places_;      // the positions of frames with entries
+  log_place start_;                 // This position precedes the oldest retained entry.
+  std::vector<chain_hash> hashes_;  // The retained entries have these hashes.
+  detail::term_runs terms_;         // The retained entries have these terms.
+  detail::frame_index places_;      // It locates the frames that hold entries.
 
-  std::string buffer_;  // frame header, record heads and small payloads of one batch
+  std::string buffer_;  // It holds the frame header, record heads and small payloads of one batch.
   std::vector<std::string_view> pieces_;
   std::uint64_t frame_bytes_ = 0;
   std::uint32_t records_ = 0;

@@ -1,4 +1,4 @@
-// The options with which a storage opens its log.
+// A storage opens its log with these options.
 #pragma once
 
 #include <cstddef>
@@ -10,28 +10,28 @@
 
 namespace confman {
 
-// The identity and the limits of a log. A map fills them in and passes them to its storage.
+// These options set the identity and the limits of a log. A map fills them in and passes them to its storage.
 struct log_options {
-  // The owner of the log. Only `group` may be 0. An existing directory must match all three ids.
+  // These ids name the log's owner. Only `group` may be 0. An existing directory must match all three ids.
   cluster_id cluster;
   node_id node;
   group_id group;
-  // The incarnation of a new directory, drawn at random. An existing directory keeps its own.
+  // A new directory gets this incarnation, which is drawn at random. An existing directory keeps its own.
   incarnation_id fresh_incarnation;
-  // The position after which a new log begins. The snapshot of the earlier entries must already be in the
+  // A new log begins after this position. The snapshot of the earlier entries must already be in the
   // directory (import_snapshot()). An existing log ignores this field.
   std::optional<log_place> begin_at{};
-  // The size of a segment file, from 1 KiB to 1 GiB. A larger batch gets a segment of its own size.
+  // A segment file has this size, from 1 KiB to 1 GiB. A larger batch gets a segment of its own size.
   std::uint64_t segment_bytes = std::uint64_t{16} << 20;
-  // The largest payload that append() accepts, at most 4 GiB - 1 KiB. It does not limit reads.
+  // append() accepts payloads up to this size, which is at most 4 GiB - 1 KiB. It does not limit reads.
   std::uint64_t max_entry_bytes = std::uint64_t{128} << 20;
-  // The number of freed segments that are kept for reuse. If it covers what one snapshot frees, a log under
+  // The log keeps this many freed segments for reuse. If that covers what one snapshot frees, a log under
   // steady load allocates no new segments.
   std::size_t recycled_segments = 6;
-  // The total cost() of the newest committed entries that open() loads. Older ones stay on disk (see
+  // open() loads the newest committed entries up to this total cost(). Older ones stay on disk (see
   // recovered_log::left), because the whole log may need more memory than the state that it produces.
   std::size_t committed_bytes = ~std::size_t{0};
-  // Whether log::prepare() and maintain() create the next segment in advance, so that switching is cheap.
+  // If set, log::prepare() and maintain() create the next segment in advance, so that switching is cheap.
   bool prepare_ahead = true;
 };
 

@@ -1,4 +1,4 @@
-// An in-memory file system, which holds the snapshots of a member without a data directory.
+// An in-memory file system holds the snapshots of a member that has no data directory.
 #pragma once
 
 #include <algorithm>
@@ -16,11 +16,12 @@
 
 namespace confman {
 
-// A file_system that is NOT DURABLE. Lifetime: its files vanish with the object, but an open file stays
+// This file_system is NOT DURABLE. Lifetime: its files vanish with the object, but an open file stays
 // readable, even after it is removed or replaced. Threads: one at a time.
 class memory_file_system {
  public:
-  // An open file. Threads and lifetime: It shares ownership of the content. Use one thread at a time.
+  // A `file` is an open file. Threads and lifetime: It shares ownership of the data. Use one thread at a
+  // time.
   class file {
    public:
     file() = default;

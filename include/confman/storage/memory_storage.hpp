@@ -1,4 +1,4 @@
-// An in-memory storage for tests and benchmarks.
+// memory_storage keeps the log in memory, for tests and benchmarks.
 #pragma once
 
 #include <algorithm>
@@ -11,7 +11,7 @@
 
 namespace confman {
 
-// A storage that is NOT DURABLE. Lifetime: its contents vanish with the object. Threads: one at a time.
+// This storage is NOT DURABLE. Lifetime: its contents vanish with the object. Threads: one at a time.
 class memory_storage {
  public:
   // Applies the batch in memory. Errors: storage_failed if the batch does not continue the log.
@@ -86,7 +86,7 @@ class memory_storage {
   }
 
   hard_state state_;
-  log_place base_;  // the position just before the first entry
+  log_place base_;  // This position precedes the first entry.
   std::vector<entry> entries_;
   std::uint64_t boot_ = 0;
 };

@@ -1,4 +1,4 @@
-// The traits that tell a map how to open a storage, and whether its calls block.
+// The storage traits tell a map how to open a storage, and whether its calls block.
 #pragma once
 
 #include <memory>
@@ -13,8 +13,8 @@ namespace confman {
 class memory_file_system;
 class memory_storage;
 
-// The traits of a log on disk, which gets its own thread and keeps snapshots in the data directory. Threads
-// and lifetime: It has only static members, which any thread may use.
+// These traits describe a log on disk, which gets its own thread and keeps snapshots in the data directory.
+// Threads and lifetime: It has only static members, which any thread may use.
 struct storage_on_disk {
   static constexpr bool blocks = true;
   using file_system = native_file_system;
@@ -24,8 +24,8 @@ struct storage_on_disk {
 };
 
 // By default, a storage blocks and has a static function open(). Otherwise specialize this template with:
-//   static constexpr bool blocks;   false: append and sync never wait for a device, and need no thread
-//   using file_system = ...;        where snapshots are kept
+//   static constexpr bool blocks;   If false, append and sync never wait for a device, and need no thread.
+//   using file_system = ...;        This file system keeps the snapshots.
 //   static std::shared_ptr<file_system> make_file_system();
 //   static result<std::unique_ptr<Storage>> open(const std::string& directory, const log_options&,
 //                                                recovered_log&);
@@ -39,7 +39,7 @@ struct storage_traits : storage_on_disk {
   }
 };
 
-// The traits of memory_storage. A restarted member has lost its state, so its peers refuse its old id.
+// memory_storage never blocks. A restarted member has lost its state, so its peers refuse its old id.
 template <>
 struct storage_traits<memory_storage> {
   static constexpr bool blocks = false;

@@ -1,4 +1,4 @@
-// Parsing and validation of "host:port" addresses.
+// These functions parse and validate "host:port" addresses.
 #pragma once
 
 #include <algorithm>
@@ -13,9 +13,9 @@
 
 namespace confman {
 
-// A parsed "host:port" address.
+// A host_port holds a parsed "host:port" address.
 struct host_port {
-  std::string host;  // a name or a numeric address, without brackets
+  std::string host;  // The host is a name or a numeric address, without brackets.
   std::uint16_t port = 0;
 
   friend bool operator==(const host_port&, const host_port&) = default;

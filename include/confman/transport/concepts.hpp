@@ -1,5 +1,5 @@
-// The contract of a transport policy, which carries messages between members. See
-// docs/develop/custom-policies.md for a guide, and conformance/transport.hpp for tests of your class.
+// A transport policy carries messages between members. See docs/develop/custom-policies.md for a guide, and
+// conformance/transport.hpp for tests of your class.
 #pragma once
 
 #include <concepts>
@@ -25,8 +25,8 @@ concept transport = requires(T& t, message&& m) {
   { t.send(std::move(m)) } -> std::same_as<void>;
 };
 
-// A transport that batches the messages since the last flush() into one write. flush() only reduces latency:
-// without the call, the transport flushes when the executor runs its next handler.
+// A flushable_transport batches the messages since the last flush() into one write. flush() only reduces
+// latency: without the call, the transport flushes when the executor runs its next handler.
 template <class T>
 concept flushable_transport = transport<T> && requires(T& t) {
   { t.flush() } -> std::same_as<void>;
@@ -38,7 +38,7 @@ void flush_if_possible(T& t) {
   if constexpr (flushable_transport<T>) t.flush();
 }
 
-// A transport whose bulk lane has its own limit. bulk_room(peer) returns how many bytes of bulk messages
+// A paced_transport limits its bulk lane separately. bulk_room(peer) returns how many bytes of bulk messages
 // send() would accept for this peer now, or 0 if the peer is unreachable. A snapshot piece needs up to 128
 // bytes more than it carries. The map does not call bulk_room().
 template <class T>
@@ -55,7 +55,7 @@ template <transport T>
     return std::numeric_limits<std::size_t>::max();
 }
 
-// The callbacks that a transport invokes. A map sets all of them; confman's transports accept empty ones.
+// A transport invokes these callbacks. A map sets all of them; confman's transports accept empty ones.
 struct transport_handlers {
   // Delivers a message for this node. The message must come from the peer that it names as its sender.
   std::function<void(message&&)> on_message;
@@ -75,9 +75,9 @@ struct transport_handlers {
   std::function<void(node_id)> on_other_cluster{};
 };
 
-// A transport that listens at an address and admits only members of one cluster. The map calls listen(), then
-// start(). stop() may be called from a handler, before start(), or twice. After it returns, the transport
-// must not invoke handlers or use the executor.
+// A listening_transport listens at an address and admits only members of one cluster. The map calls listen(),
+// then start(). stop() may be called from a handler, before start(), or twice. After it returns, the
+// transport must not invoke handlers or use the executor.
 template <class T>
 concept listening_transport = transport<T> &&
     requires(T& t, cluster_id cluster, incarnation_id self, transport_handlers handlers) {
@@ -86,14 +86,14 @@ concept listening_transport = transport<T> &&
   t.stop();
 };
 
-// A transport whose start() needs only the handlers. Its stop() follows the rules of listening_transport.
+// A plain_transport needs only the handlers to start. Its stop() follows the rules of listening_transport.
 template <class T>
 concept plain_transport = transport<T> && requires(T& t, transport_handlers handlers) {
   t.start(std::move(handlers));
   t.stop();
 };
 
-// The transports that basic_config_map accepts. tcp_transport documents the optional functions.
+// basic_config_map accepts any map_transport. tcp_transport documents the optional functions.
 template <class T>
 concept map_transport = listening_transport<T> || plain_transport<T>;
 

@@ -1,4 +1,4 @@
-// The result of resolving a host name.
+// A host name resolves to a list of addresses.
 #pragma once
 
 #include <asio/ip/address.hpp>
@@ -9,7 +9,7 @@
 
 namespace confman {
 
-// The addresses of one host, best first.
+// host_addresses lists the addresses of one host, best first.
 class host_addresses : public std::vector<asio::ip::address> {
  public:
   using vector::vector;

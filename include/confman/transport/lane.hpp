@@ -1,4 +1,4 @@
-// The priority lanes of the messages to one peer.
+// The messages to one peer travel in lanes of different priority.
 #pragma once
 
 #include <array>
@@ -12,9 +12,9 @@ namespace confman {
 
 // Messages in one lane keep their order between two nodes. A lane with a lower number overtakes the others.
 enum class lane : std::uint8_t {
-  urgent = 0,    // small messages that elections, reads or writers wait for
-  ordinary = 1,  // log entries and forwarded writes
-  bulk = 2,      // snapshot pieces, which get the spare bandwidth and at least a small share
+  urgent = 0,    // This lane carries small messages that elections, reads or writers wait for.
+  ordinary = 1,  // This lane carries log entries and forwarded writes.
+  bulk = 2,  // This lane carries snapshot pieces. It gets the spare bandwidth, and at least a small share.
 };
 inline constexpr std::size_t lane_count = 3;
 
@@ -26,7 +26,7 @@ using per_lane = std::array<T, lane_count>;
   return static_cast<std::size_t>(l);
 }
 
-// The default limit of the bytes that are queued for one peer in the bulk lane.
+// By default, the bulk lane queues at most this many bytes for one peer.
 inline constexpr std::size_t default_max_bulk_bytes = std::size_t{8} << 20;
 
 // Returns a message's lane. Raft tolerates any order (paper, 5.5), so lanes affect only latency. All appends

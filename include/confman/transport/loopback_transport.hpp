@@ -1,4 +1,4 @@
-// An in-process transport without sockets, for tests and examples.
+// The loopback transport carries messages within one process, without sockets, for tests and examples.
 #pragma once
 
 #include <asio/any_io_executor.hpp>
@@ -19,8 +19,8 @@ namespace confman {
 
 namespace detail {
 
-// One node's end of the network, shared by its transport, the network and pending deliveries. Thread safety:
-// any thread may call post(); the handlers are used only on `executor`.
+// An endpoint is one node's end of the network. Its transport, the network and pending deliveries share it.
+// Thread safety: any thread may call post(); the handlers are used only on `executor`.
 class loopback_endpoint : public std::enable_shared_from_this<loopback_endpoint> {
  public:
   static constexpr std::size_t max_queued_messages = 16384;
@@ -41,18 +41,18 @@ class loopback_endpoint : public std::enable_shared_from_this<loopback_endpoint>
   void deliver();
 
   asio::any_io_executor executor_;
-  std::shared_ptr<const transport_handlers> handlers_;  // touched on the executor only; empty when stopped
+  std::shared_ptr<const transport_handlers> handlers_;  // Only the executor uses it. stop() empties it.
   std::mutex mutex_;
-  std::vector<message> queue_;                 // guarded by mutex_
-  std::map<node_id, std::size_t> bulk_bytes_;  // guarded by mutex_: the bytes in queue_, per sender
-  std::set<node_id> unreachable_;              // guarded by mutex_
-  bool scheduled_ = false;                     // guarded by mutex_: a delivery is on its way
-  bool open_ = false;                          // guarded by mutex_
+  std::vector<message> queue_;                 // mutex_ guards this field and all below.
+  std::map<node_id, std::size_t> bulk_bytes_;  // It counts the bulk bytes in queue_, per sender.
+  std::set<node_id> unreachable_;
+  bool scheduled_ = false;  // It is set while a delivery is pending.
+  bool open_ = false;
 };
 
 }  // namespace detail
 
-// Connects loopback_transport objects. Threads: any. Lifetime: it must outlive its transports.
+// A network connects loopback_transport objects. Threads: any. Lifetime: it must outlive its transports.
 class loopback_network {
  public:
   // Drops every message from `from` to `to`, until heal().
@@ -74,8 +74,8 @@ class loopback_network {
   std::set<node_id> isolated_;
 };
 
-// A transport over a loopback_network. Threads: call every function on `executor`, which also runs the
-// handlers and must run one at a time. Lifetime: the executor's context must outlive this object.
+// This transport sends over a loopback_network. Threads: call every function on `executor`, which also runs
+// the handlers and must run one at a time. Lifetime: the executor's context must outlive this object.
 class loopback_transport {
  public:
   // Creates the transport of the node `self`, which receives nothing until start().

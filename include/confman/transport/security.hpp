@@ -1,4 +1,4 @@
-// The TLS interface that the transport uses, free of I/O and OpenSSL. load_tls() returns an implementation.
+// The transport uses TLS through this interface, which is free of I/O and OpenSSL. load_tls() implements it.
 #pragma once
 
 #include <cstddef>
@@ -15,13 +15,13 @@
 
 namespace confman {
 
-// The identity in a certificate: confman://CLUSTER/member/ID or confman://CLUSTER/client/ROLE[/NAME]. Each
+// A certificate names its owner as confman://CLUSTER/member/ID or confman://CLUSTER/client/ROLE[/NAME]. Each
 // string has at most 128 bytes and no control characters.
 struct tls_identity {
   std::string cluster{};
-  node_id member{};    // the member's id, or 0 for a client
-  std::string role{};  // a client's role
-  std::string name{};  // a client's name for audit metadata; it may be empty
+  node_id member{};    // A member has this id; a client has 0.
+  std::string role{};  // A client has this role.
+  std::string name{};  // Audit metadata records a client under this name, which may be empty.
 
   friend bool operator==(const tls_identity&, const tls_identity&) = default;
 };
@@ -34,17 +34,17 @@ struct tls_identity {
                           who.role + "'" + of);
 }
 
-// The stages in which a running cluster migrates from plain text to TLS. All members must reach one stage
-// before any enters the next. A member never falls back to plain text after TLS has failed.
+// A running cluster migrates from plain text to TLS in these stages. All members must reach one stage before
+// any enters the next. A member never falls back to plain text after TLS has failed.
 enum class tls_stage : std::uint8_t {
   accept,  // The member accepts plain text and TLS, and dials in plain text.
   dial,    // The member accepts plain text and TLS, and dials with TLS.
   only,    // The member refuses plain text from members and clients.
 };
 
-// One end of a TLS connection. Each call consumes bytes from the front of `received` and appends output to
-// `to_send`. Send that output even after a failure, because it tells the peer why. Threads: one at a time.
-// Lifetime: it may outlive the `security` object that created it.
+// A secure_channel is one end of a TLS connection. Each call consumes bytes from the front of `received` and
+// appends output to `to_send`. Send that output even after a failure, because it tells the peer why. Threads:
+// one at a time. Lifetime: it may outlive the `security` object that created it.
 //
 // Errors: bad_certificate (for either side, and also later if the peer's certificate expires or its CA is
 // withdrawn); tls_mismatch (the peer does not speak TLS 1.3); bad_frame (damaged bytes). The messages call
@@ -74,20 +74,20 @@ class secure_channel {
   virtual void end(std::string& to_send) noexcept = 0;
 };
 
-// A certificate, its key and the trusted CAs. Thread safety: any thread may call any function at any time.
-// Lifetime: each map or client that has it in its options shares ownership.
+// A security object holds a certificate, its key and the trusted CAs. Thread safety: any thread may call any
+// function at any time. Lifetime: each map or client that has it in its options shares ownership.
 class security {
  public:
   enum class side : std::uint8_t {
-    dials,    // the peer must be a member
-    accepts,  // the peer may be a member or a client
+    dials,    // The peer must be a member.
+    accepts,  // The peer may be a member or a client.
     // A reader dials. The peer may also be a relay: a client whose certificate allows it to serve.
     dials_source,
   };
-  // The expiry times, in seconds since 1970.
+  // The expiry times are in seconds since 1970.
   struct expiry_times {
     std::int64_t certificate = 0;
-    std::int64_t authority = 0;  // the earliest expiry among the CAs in the certificate's chain
+    std::int64_t authority = 0;  // The first CA in the certificate's chain to expire does so at this time.
   };
 
   virtual ~security() = default;

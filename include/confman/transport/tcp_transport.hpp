@@ -1,4 +1,4 @@
-// The default transport, which carries messages over TCP.
+// The default transport carries messages over TCP.
 #pragma once
 
 #include <asio/any_io_executor.hpp>
@@ -23,7 +23,7 @@ class tcp_engine;
 
 }  // namespace detail
 
-// Sends on one outgoing connection per peer, and receives on the connections that the peers open.
+// A tcp_transport sends on one outgoing connection per peer, and receives on those that the peers open.
 //
 // Thread safety: call every function on `executor`, which also runs the handlers and must run one at a time.
 // Each name lookup has a thread, which stop(), the destructor and process exit do not wait for. With

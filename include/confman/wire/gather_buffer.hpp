@@ -1,4 +1,4 @@
-// A buffer for one gather write, which copies small fields and references large payloads.
+// A gather_buffer prepares one gather write. It copies small fields and references large payloads.
 #pragma once
 
 #include <algorithm>
@@ -18,8 +18,8 @@
 
 namespace confman {
 
-// Holds the encoded bytes of one or more frames. clear() keeps the memory, so a reused buffer does not
-// allocate. Threads: one at a time. Lifetime: it must outlive any write that uses its pieces.
+// A gather_buffer holds the encoded bytes of one or more frames. clear() keeps the memory, so a reused buffer
+// does not allocate. Threads: one at a time. Lifetime: it must outlive any write that uses its pieces.
 class gather_buffer {
  public:
   // Payloads of at least this size are referenced. For smaller ones, a copy is cheaper than another iovec.
@@ -28,10 +28,10 @@ class gather_buffer {
   gather_buffer() = default;
   gather_buffer(gather_buffer&&) = delete;  // Pending writes point into the buffer.
 
-  // A position in the buffer.
+  // A mark identifies a position in the buffer.
   struct mark {
-    std::size_t small = 0;   // the offset in the contiguous part
-    std::size_t slices = 0;  // the number of referenced payloads before the position
+    std::size_t small = 0;   // The position has this offset in the contiguous part.
+    std::size_t slices = 0;  // This many referenced payloads precede the position.
   };
 
   // Appends a copy of the bytes to the contiguous part.
@@ -90,7 +90,7 @@ class gather_buffer {
 
  private:
   struct slice {
-    std::size_t at;  // the offset in small_ that this slice precedes
+    std::size_t at;  // The slice precedes this offset in small_.
     shared_bytes bytes;
   };
 

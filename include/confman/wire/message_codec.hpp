@@ -1,4 +1,4 @@
-// The serialization of messages. docs/format/protocol.md specifies the layout.
+// These functions serialize messages. docs/format/protocol.md specifies the layout.
 //
 // A transport that negotiates passes `format`, the newest that both ends of the connection read, to the
 // functions of this header. Other transports omit it. The encoder then writes the oldest format that holds
@@ -23,16 +23,16 @@
 
 namespace confman {
 
-// The largest snapshot piece that decode_message() accepts. The slack leaves room for a future header.
+// decode_message() accepts snapshot pieces up to this size. The slack leaves room for a future header.
 inline constexpr std::size_t max_snapshot_piece_bytes = (std::size_t{256} << 10) + 4096;
 
-// The size of the block that small decoded entries share when decode_message() copies them.
+// When decode_message() copies small entries, they share a block of this size.
 inline constexpr std::size_t shared_block_bytes = 4096;
 
 namespace detail {
 
 inline constexpr format_number format_not_given = 0;
-// This is the format of 0.2.0, the last release that announces nothing.
+// Release 0.2.0 has this format, and is the last release that does not announce its format.
 inline constexpr format_number last_unannounced_format = 2;
 // A map with a custom transport announces its newest format in bits 56 to 62 of a heartbeat's round.
 inline constexpr unsigned announcement_shift = 56;

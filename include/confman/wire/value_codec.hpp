@@ -1,4 +1,4 @@
-// The encoding of typed values, which cell<T> and the typed forms of put and get store.
+// cell<T> and the typed forms of put and get store each type in this encoding:
 //
 //   std::string          its bytes
 //   bool                 true, false
@@ -26,12 +26,12 @@
 
 namespace confman {
 
-// The default size limit of decode_value(), which refuses larger inputs before it decodes anything.
+// By default, decode_value() refuses inputs above this size before it decodes anything.
 inline constexpr std::size_t default_max_typed_value_bytes = std::size_t{64} << 20;
 
 namespace detail {
 
-inline constexpr std::uint8_t little_endian_flag = 1;  // first byte of cereal's portable binary form
+inline constexpr std::uint8_t little_endian_flag = 1;  // cereal's portable binary form begins with this byte.
 
 template <class T>
 void to_little_endian(T* values, std::size_t count) noexcept {
@@ -41,7 +41,7 @@ void to_little_endian(T* values, std::size_t count) noexcept {
   }
 }
 
-// Writes what cereal::PortableBinaryOutputArchive writes, to a string instead of a stream.
+// This archive writes what cereal::PortableBinaryOutputArchive writes, to a string instead of a stream.
 class value_writer : public cereal::OutputArchive<value_writer, cereal::AllowEmptyClassElision> {
  public:
   explicit value_writer(std::string& out) : OutputArchive(this), out_(out) {
@@ -65,9 +65,9 @@ class value_writer : public cereal::OutputArchive<value_writer, cereal::AllowEmp
   std::string& out_;
 };
 
-// Reads untrusted bytes. cereal's own archive allocates for a length before it finds the bytes missing; this
-// one requires each length to fit the remaining bytes, and limits nesting. It throws cereal::Exception, as
-// cereal's containers expect, and decode_value() catches that.
+// This archive reads untrusted bytes. cereal's own archive allocates for a length before it finds the bytes
+// missing; this one requires each length to fit the remaining bytes, and limits nesting. It throws
+// cereal::Exception, as cereal's containers expect, and decode_value() catches that.
 class value_reader : public cereal::InputArchive<value_reader, cereal::AllowEmptyClassElision> {
  public:
   static constexpr int max_depth = 1000;
@@ -179,7 +179,7 @@ template <class T>
     return value;
   } catch (const std::exception& e) {
     return failure(errc::bad_value, what + e.what() + "; was it written as another type?");
-  } catch (...) {  // the user's own serialize() may throw anything
+  } catch (...) {  // The user's own serialize() may throw anything.
     return failure(errc::bad_value, what + "its type's serialization code threw an unknown exception");
   }
 }
