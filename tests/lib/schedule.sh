@@ -72,7 +72,10 @@ start_if_ready() {  # name
   state[$1]=running
   rm -f "$build/logs/$1.end"
   (
-    if [ "${kind_of[$1]}" = compute ]; then renice -n 19 -p "$BASHPID" >/dev/null; fi
+    if [ "${kind_of[$1]}" = compute ]; then
+      renice -n 19 -p "$BASHPID" >/dev/null
+      export GLIBC_TUNABLES=$COMPUTE_TUNABLES
+    fi
     perform_stage "$1"
   ) &
   running[$!]=$1

@@ -82,7 +82,7 @@ rm -rf "$TMPDIR" "$work/results" && mkdir -p "$TMPDIR" "$work/results"
 quietly "$work/programs.log" cmake -G Ninja -S "$kit" -B "$work/programs" -DCMAKE_PREFIX_PATH="$prefix" \
   -DCMAKE_CXX_COMPILER_LAUNCHER="$launcher" || { fail "the kit's programs can't be configured"; finish; exit 1; }
 rm -f "$work"/programs/ran.*
-cmake --build "$work/programs" -- -k 0 > "$work/programs.log" 2>&1
+GLIBC_TUNABLES=${COMPUTE_TUNABLES:-} cmake --build "$work/programs" -- -k 0 > "$work/programs.log" 2>&1
 
 # Prints one line, also for the count in the end.
 run() {

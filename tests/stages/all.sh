@@ -12,7 +12,7 @@ stage_release_promises() {
   # shellcheck disable=SC2034  # the next two functions read it
   prefix=$PWD/$build/release-prefix
   install_build release
-  stage_promises
+  check_promises
 }
 
 stage_more_seeds() {

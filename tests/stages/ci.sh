@@ -69,7 +69,7 @@ stage_python() {
 # This builds the API reference and the site that includes it. A warning is an error.
 stage_reference() { ./docs/site.sh; }
 
-# --- the installed libraries, used by programs that g++ compiles ---
+# --- the installed libraries, used by other programs ---
 
 prefix=$PWD/$build/prefix
 
@@ -135,12 +135,15 @@ stage_pkg_config() {
 
 # --- compatibility with the releases (tests/promises/README.md) ---
 
-stage_promises() {
+check_promises() {
   link_quickly
   # As many at once as there are processors: some of them give a member three seconds.
   PROMISES_PREFIX=$prefix PROMISES_WORK=$prefix-promises PROMISES_JOBS=$(nproc) \
     run_counted check ./tests/promises/check.sh .
 }
+
+# clang takes half of g++'s time here. The stage `release_promises` uses g++.
+stage_promises() { CXX=clang++ CXXFLAGS=-DASIO_HAS_CO_AWAIT check_promises; }
 
 stage_surface() {
   run_counted check tests/promises/surface/check.py "$prefix" "$build/test/examples/cluster/confmand"
