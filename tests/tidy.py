@@ -65,6 +65,8 @@ STANDING_APART = {'sim': SIM_SEES, 'check': set(), 'files': {'platform', 'wire',
 CHECK_LIBRARIES = {'fmt', 'rapidjson', 'cereal'}
 ASIO_LAYERS = {'transport', 'conformance', 'async', 'monitor', 'disk', 'node', 'node/member', 'watch',
                'client', 'service', 'features', 'node/reader', 'node/host'}
+# Of the top-level headers only these may include Asio themselves, because it takes seconds to compile.
+ASIO_FRONTS = {'client', 'config_map', 'lock', 'options', 'partitioned_map', 'reader'}
 
 STANDARD_HEADERS = set('''
 algorithm any array atomic barrier bit bitset cassert cctype cerrno cfenv cfloat charconv chrono cinttypes
@@ -156,6 +158,8 @@ def check_foreign_include(report, path, number, layer, target):
         report.check(layer == 'wire', path, number, 'only wire/ may include cereal')
     if library == 'asio':
         report.check(layer in ASIO_LAYERS, path, number, f'{layer} may not include Asio: it does no I/O')
+        if front := re.fullmatch(r'include/confman/(\w+)\.hpp', path):
+            report.check(front[1] in ASIO_FRONTS, path, number, 'this top-level header may not include Asio')
 
 
 def check_includes(report, path, lines):
