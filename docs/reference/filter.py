@@ -13,7 +13,7 @@ What a comment documents:
   - a comment inside a concept: the requirement on the next line;
   - a comment that begins with "These" serves all functions up to the next comment or blank line;
   - `using Base::function;` refers to the base, and has the comment above its run of such lines.
-Asynchronous operations link to their class, as do all functions of a class that is "Part of" another.
+Asynchronous operations link to their class, as do all functions of a class that is "a base class of" another.
 Lines that are indented keep their layout. Everything else is text, with `code` in backticks.
 """
 
@@ -248,7 +248,7 @@ class Filter:
             self.insert(d.start, NOTHING)
         if d.kind == 'namespace':
             self.namespace = d.name
-        if lines and lines[0].startswith('Part of '):
+        if lines and ' is a base class of ' in lines[0]:
             self.parts.add(d.name)
         if d.members:
             inside = self.header.code.index('{', d.start)

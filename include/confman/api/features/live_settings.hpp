@@ -37,11 +37,11 @@ struct setting_write {
 
 }  // namespace detail
 
-// Part of any_config_map is this base class, which attaches and writes typed settings. You can write a
-// setting only if its `settings` object is attached to this map. A write stores human-readable text, and
-// preserves the fields of a document that this program does not know. The setting takes the new value shortly
-// after the write completes: on this member, no later than the end of the next wait_until_ready() or
-// async_ready(). Environment variables and overrides still take precedence.
+// This is a base class of any_config_map that attaches and writes typed settings. You can write a setting
+// only if its `settings` object is attached to this map. A write stores human-readable text, and preserves
+// the fields of a document that this program does not know. The setting takes the new value shortly after the
+// write completes: on this member, no later than the end of the next wait_until_ready() or async_ready().
+// Environment variables and overrides still take precedence.
 //
 // Cancellation: `terminal` and `partial` complete a write with operation_aborted, but it may still be
 // applied. Threads: Any thread may call these functions. Lifetime: The setting may be destroyed before the

@@ -20,9 +20,9 @@
 
 namespace confman {
 
-// Part of any_config_map is this base class, which reads earlier revisions. Each member keeps its own
-// history, limited by options.history_bytes. After a restart or a snapshot transfer, the history begins at
-// that snapshot. These functions are local reads, which never wait for another member or a writer. Call
+// This is a base class of any_config_map that reads earlier revisions. Each member keeps its own history,
+// limited by options.history_bytes. After a restart or a snapshot transfer, the history begins at that
+// snapshot. These functions are local reads, which never wait for another member or a writer. Call
 // async_read_barrier() first if you need a linearizable result.
 //
 // Threads: Any thread may call them. Lifetime: Their results may outlive the map.

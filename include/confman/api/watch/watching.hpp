@@ -36,10 +36,9 @@ CONFMAN_DECL void report_to_application(const any_node& node, const std::shared_
 
 }  // namespace detail
 
-// Part of any_config_map is this base class, which watches keys. A watch delivers changes in order, without
-// gaps or duplicates, until its handle is destroyed. A batch with an error is the last one. on_event and
-// on_log then also receive a warning (at most 20 per minute), except after an orderly stop or in a forked
-// child.
+// This is a base class of any_config_map that watches keys. A watch delivers changes in order, without gaps
+// or duplicates, until its handle is destroyed. A batch with an error is the last one. on_event and on_log
+// then also receive a warning (at most 20 per minute), except after an orderly stop or in a forked child.
 //
 // A callback runs on its associated executor, by default the map's, one call at a time. It must not throw.
 // If it does, the exception propagates to the application's executor, or goes to on_event if the map has its
