@@ -93,7 +93,7 @@ if(CONFMAN_SIM)
   confman_suite(confman_sim sim 900)
   confman_batches(confman_sim "sim/oracle_*_test.cpp sim/damage_test.cpp" "sim/report.cpp sim/workers.cpp"
                   "sim/disk_test.cpp sim/network_test.cpp sim/memory_test.cpp"
-                  "sim/disk_wait_test.cpp sim/fence_test.cpp sim/last_words_test.cpp"
+                  "sim/disk_wait_test.cpp sim/fence_test.cpp sim/crash_reporter_test.cpp"
                   "sim/operator_test.cpp sim/[pr]*_test.cpp sim/s[ht]*_test.cpp sim/[tu]*_test.cpp")
   target_link_libraries(confman_sim PRIVATE confman::sim)
   target_compile_definitions(confman_sim PRIVATE SIM_SCRIPTS="${CMAKE_CURRENT_SOURCE_DIR}/sim/scripts")

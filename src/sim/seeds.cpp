@@ -5,7 +5,7 @@
 #include <optional>
 #include <utility>
 
-#include "confman/sim/detail/last_words.hpp"
+#include "confman/sim/detail/crash_reporter.hpp"
 #include "confman/sim/detail/shrink.hpp"
 #include "confman/sim/script.hpp"
 #include "confman/sim/seeds.hpp"
@@ -46,11 +46,11 @@ class world_runner {
  public:
   // `replay`: the lines that show a seed again.
   explicit world_runner(std::function<std::string(std::uint64_t seed)> replay)
-      : replay_(std::move(replay)), words_(replay_) {}
+      : replay_(std::move(replay)), reporter_(replay_) {}
 
   // `expected`: what the same seed did before, or null. Nothing: it failed.
   std::optional<outcome> run(world& simulated, application_suite suite, const outcome* expected) {
-    words_.begin(simulated.plan().seed, simulated);
+    reporter_.begin(simulated.plan().seed, simulated);
     std::optional<outcome> end;
     try {
       simulated.host(std::move(suite));
@@ -65,7 +65,7 @@ class world_runner {
       end.reset();
       print(simulated, e.what(), simulated.log().now());
     }
-    words_.end();
+    reporter_.end();
     return end;
   }
 
@@ -80,7 +80,7 @@ class world_runner {
   }
 
   std::function<std::string(std::uint64_t seed)> replay_;
-  last_words words_;
+  crash_reporter reporter_;
 };
 
 inline std::optional<outcome> run_seed(world_runner& runner, std::uint64_t seed, bool echo,

@@ -12,7 +12,7 @@
 #define DOCTEST_CONFIG_IMPLEMENT
 #include <doctest/doctest.h>
 
-#include "confman/sim/detail/last_words.hpp"
+#include "confman/sim/detail/crash_reporter.hpp"
 #include "confman/sim/detail/partition_world.hpp"
 #include "confman/sim/detail/shrink.hpp"
 #include "confman/sim/script.hpp"
@@ -30,7 +30,7 @@ namespace {
 using confman::sim::outcome;
 using confman::sim::scenario;
 using confman::sim::world;
-using confman::sim::detail::last_words;
+using confman::sim::detail::crash_reporter;
 
 struct settings {
   std::uint64_t seeds = confman_test::effort(200u);
@@ -57,12 +57,12 @@ std::string replay_of(std::uint64_t seed) {
 }
 
 // Runs one seed; false after printing what is wrong with it.
-bool run_seed(std::uint64_t seed, const settings& options, last_words& words,
+bool run_seed(std::uint64_t seed, const settings& options, crash_reporter& reporter,
               confman::sim::statistics& total) {
   scenario plan = scenario::draw(seed);
   plan.ruin = plan.ruin || ruin_all;
   world simulated(plan, options.trace);
-  words.begin(seed, simulated);
+  reporter.begin(seed, simulated);
   bool good = true;
   try {
     const outcome first = simulated.run();
@@ -84,7 +84,7 @@ bool run_seed(std::uint64_t seed, const settings& options, last_words& words,
     std::printf("seed %" PRIu64 ": %s\n%s", seed, v.what(), replay_of(seed).c_str());
     std::fflush(stdout);
   }
-  words.end();
+  reporter.end();
   return good;
 }
 
@@ -95,9 +95,9 @@ bool run_script(const settings& options) {
     std::printf("%s\n", read.error().what.c_str());
     return false;
   }
-  last_words words(replay_of);
+  crash_reporter reporter(replay_of);
   world simulated(read->plan, read->decisions, options.trace);
-  words.begin(0, simulated);
+  reporter.begin(0, simulated);
   try {
     const outcome end = simulated.run();
     std::printf("passed: %zu of %zu decisions, trace %016" PRIx64 "\n", simulated.decisions().size(),
@@ -127,10 +127,10 @@ bool shrink_seed(std::uint64_t seed) {
 // Runs one seed and writes what its clients asked and were answered.
 bool run_recorded(const settings& options) {
 #if defined(CONFMAN_SIM_HISTORIES)
-  last_words words(replay_of);
+  crash_reporter reporter(replay_of);
   std::vector<confman::sim::recorded_call> calls;
   world simulated(scenario::draw(options.first), options.trace);
-  words.begin(options.first, simulated);
+  reporter.begin(options.first, simulated);
   simulated.record(calls);
   bool good = true;
   try {
@@ -175,11 +175,11 @@ bool print_digests(const settings& options) {
 }
 
 bool run_share(unsigned share, const settings& options, report::share& result) {
-  last_words words(replay_of);
+  crash_reporter reporter(replay_of);
   marks::reset();
   bool good = true;
   for (std::uint64_t i = share; i < options.seeds && (good || options.keep_going); i += options.jobs) {
-    if (!run_seed(options.first + i, options, words, result.counts)) {
+    if (!run_seed(options.first + i, options, reporter, result.counts)) {
       good = false;
       ++result.failures;
     }

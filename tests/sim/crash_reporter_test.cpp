@@ -1,5 +1,5 @@
 // What ends a simulated process, and doesn't throw, names its seed, too.
-#include "confman/sim/detail/last_words.hpp"
+#include "confman/sim/detail/crash_reporter.hpp"
 
 #include <doctest/doctest.h>
 

@@ -22,13 +22,13 @@ namespace detail {
 // after five seconds; the seed is printed first). The handlers that were there before come back
 // afterwards. At most one at a time in a process, used by the thread that runs the worlds. On Windows that
 // must be the main thread, and another one watches its time.
-class last_words {
+class crash_reporter {
  public:
   // `replay` returns what shows a seed again, in whole lines.
-  explicit last_words(std::function<std::string(std::uint64_t seed)> replay);
-  last_words(const last_words&) = delete;
-  last_words& operator=(const last_words&) = delete;
-  ~last_words();
+  explicit crash_reporter(std::function<std::string(std::uint64_t seed)> replay);
+  crash_reporter(const crash_reporter&) = delete;
+  crash_reporter& operator=(const crash_reporter&) = delete;
+  ~crash_reporter();
 
   // The world that runs from now on; its time begins. 0: it has no seed.
   void begin(std::uint64_t seed, const world& simulated);
@@ -38,7 +38,7 @@ class last_words {
  private:
   static void on_signal(int signal);
 
-  inline static last_words* only_ = nullptr;
+  inline static crash_reporter* only_ = nullptr;
   std::function<std::string(std::uint64_t seed)> replay_;
   std::shared_ptr<void> caught_;  // the signals
   std::uint64_t seed_ = 0;

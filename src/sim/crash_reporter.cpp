@@ -3,7 +3,7 @@
 #include <cstdlib>
 #include <utility>
 
-#include "confman/sim/detail/last_words.hpp"
+#include "confman/sim/detail/crash_reporter.hpp"
 #include "confman/sim/world.hpp"
 #include "signals.hpp"
 
@@ -26,39 +26,40 @@ inline constexpr bool catch_wild_pointers = true;
 inline constexpr long longest_world = 60;
 #endif
 
-last_words::last_words(std::function<std::string(std::uint64_t seed)> replay) : replay_(std::move(replay)) {
+crash_reporter::crash_reporter(std::function<std::string(std::uint64_t seed)> replay)
+    : replay_(std::move(replay)) {
   CONFMAN_ASSERT(only_ == nullptr, "one at a time handles the signals of a process");
   only_ = this;
-  caught_ = detail::catch_signals(&last_words::on_signal, detail::catch_wild_pointers);
+  caught_ = detail::catch_signals(&crash_reporter::on_signal, detail::catch_wild_pointers);
 }
 
-last_words::~last_words() {
+crash_reporter::~crash_reporter() {
   end();
   caught_.reset();
   only_ = nullptr;
 }
 
-void last_words::begin(std::uint64_t seed, const world& simulated) {
+void crash_reporter::begin(std::uint64_t seed, const world& simulated) {
   seed_ = seed;
   world_ = &simulated;
   detail::limit_processor_time(detail::longest_world);
 }
 
-void last_words::end() {
+void crash_reporter::end() {
   detail::limit_processor_time(0);
   world_ = nullptr;
 }
 
 // The process ends here, so printing is worth its risk: the world's thread may have been stopped in the
 // middle of malloc or stdio, and then this waits for ever. The seed is out by then.
-void last_words::on_signal(int signal) {
+void crash_reporter::on_signal(int signal) {
   detail::end_process_after(5);
   char line[64];
   const int size = std::snprintf(line, sizeof line, "\nseed %" PRIu64 ": signal %d\n", only_->seed_, signal);
   if (!detail::write_at_once({line, static_cast<std::size_t>(size)})) std::_Exit(1);
   const std::string late = "no end after " + std::to_string(detail::longest_world) + " s of processor time";
   const char* const why = signal == detail::out_of_time ? late.c_str() : detail::signal_text(signal);
-  const last_words& self = *only_;
+  const crash_reporter& self = *only_;
   std::printf("\nFAILED seed %" PRIu64 ": %s\n", self.seed_, why);
   if (self.world_) {
     std::printf("scenario: %s\nat virtual time %.6f s, after:\n%s", self.world_->plan().describe().c_str(),
