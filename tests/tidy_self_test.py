@@ -92,7 +92,7 @@ CASES = [
      'storage may not include Asio'),
     ('Asio in the driver', {'include/confman/detail/group/group.hpp': header('#include <asio.hpp>')},
      'group may not include Asio'),
-    ('Asio in tls.hpp', {'include/confman/tls.hpp': header('#include <asio/post.hpp>')},
+    ('Asio in scope.hpp', {'include/confman/scope.hpp': header('#include <asio/post.hpp>')},
      'this top-level header may not include Asio'),
     ('Asio in lock.hpp', {'include/confman/lock.hpp': header('#include <asio/post.hpp>')}, None),
     ('fmt/core.h in the library', {'src/a.cpp': '#include <fmt/core.h>\n'}, 'include <fmt/format.h>'),
