@@ -34,7 +34,6 @@ stage usual  scripts            compute  build_suites
 stage ci     python             timed
 stage ci     reference          timed
 stage ci     install            timed    build_suites
-stage ci     browser            timed    build_programs
 stage ci     build_tsan         compute
 stage ci     tsan               timed    build_tsan
 stage ci     build_asan         compute
@@ -50,6 +49,7 @@ stage ci     gcc                compute
 stage ci     clang_tidy         compute
 
 stage all    guides             timed    install
+stage all    browser            timed    build_programs
 stage all    windows            compute
 stage all    build_release      compute
 stage all    release_processes  timed    build_release

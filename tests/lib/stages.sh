@@ -7,7 +7,7 @@ jobs=${JOBS:-$(nproc)}
 emulator=()  # platforms.sh sets these two for the suites of another platform
 suffix=
 suite_options=()  # options for doctest
-# With huge pages and larger caches in glibc's allocator, clang takes about a fifth less time. Tests that use
+# With huge pages and larger caches in glibc's allocator, clang takes about a tenth less time. Tests that use
 # real time keep the default allocator, as users' processes do.
 export COMPUTE_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.top_pad=33554432:glibc.malloc.tcache_count=4096
 

@@ -22,6 +22,10 @@ stage_more_seeds() {
 # The README's first command, with its own build and its default timeouts.
 stage_demo() { BUILD_DIR=$PWD/$build/demo examples/cluster/demo.sh; }
 
+# --- confmand's page in Chromium ---
+
+stage_browser() { BUILD_DIR=$PWD/$build/test tests/net/page_test.sh; }
+
 # --- other ways to build ---
 
 # The programs of the README and the guides compile, and the tutorial runs.

@@ -44,10 +44,6 @@ stage_tsan() {
   return "$status"
 }
 
-# --- confmand's page in Chromium ---
-
-stage_browser() { BUILD_DIR=$PWD/$build/test tests/net/page_test.sh; }
-
 # --- linters and documents ---
 
 # shellcheck disable=SC2120  # all.sh passes the option

@@ -56,7 +56,7 @@ run_script() {  # script
 }
 
 # Real processes: the command line, the demos, HTTP, the runbooks, kills and other faults. The script that
-# installs Chromium is a stage of CI.
+# installs Chromium is a stage of --all.
 run_processes() {  # preset
   local script status=0
   local -a scripts=()
