@@ -30,7 +30,7 @@ struct transport_under_test {
   std::function<void(node_id member)> isolate;
   std::function<void()> heal;
 
-  // One step, such as reconnecting to a peer, times out after this long. Only a failing check waits so long.
+  // A check fails if the transport needs longer than this for one step, such as reconnecting to a peer.
   std::chrono::milliseconds patience{10'000};
   // This many messages, of 1 kB on average, must overflow the transport's queue for one peer.
   std::size_t too_many = 100'000;

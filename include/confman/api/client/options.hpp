@@ -51,7 +51,7 @@ struct client_options {
   // fail with errc::busy. A single value may exceed max_pending_bytes.
   std::size_t max_pending_requests = 4096;
   std::size_t max_pending_bytes = std::size_t{256} << 20;
-  // One list, history, diff or watch resync has at most this size. A larger one fails with value_too_large.
+  // The client fails a list, history, diff or watch resync with value_too_large if it exceeds this size.
   std::size_t max_result_bytes = std::size_t{1} << 30;
   // The cluster discards the session of a dead client after this time. Within it, the client can safely
   // resend a write whose response was lost.
