@@ -73,8 +73,9 @@ CONFMAN_DECL result<watch_message> decode_watch_message(std::string_view bytes) 
     read_watched_changes(in, answer.batch);
   }
   if (!in.complete())
-    return in.error(errc::bad_frame,
-                    "another host sent a malformed watch message; check its confman version");
+    return failure(errc::bad_frame,
+                   in.error(errc::bad_frame, "another host sent a malformed watch message").what +
+                       "; check that host's confman version");
   return found;
 }
 
