@@ -45,11 +45,12 @@ if(CONFMAN_BUILD_TESTS)
     target_compile_definitions(confman_client_tests PRIVATE CLIENT_EXAMPLE="$<TARGET_FILE:client>")
   endif()
 
-  add_test(NAME examples_begin_anew COMMAND "${CMAKE_COMMAND}" -E rm -rf data/transactions data/scope
-                                            data/history data/import_file data/lock data/counter data/elected
-                                            data/services data/barrier data/rate_limit settings jobs
-                                            data/reader data/partitions follow_keys.revision)
-  set_tests_properties(examples_begin_anew PROPERTIES LABELS program FIXTURES_SETUP new_directories)
+  # The directories are also removed afterwards, because their preallocated logs take 2 GB.
+  foreach(phase IN ITEMS SETUP CLEANUP)
+    string(TOLOWER "examples_${phase}" name)
+    add_test(NAME ${name} COMMAND "${CMAKE_COMMAND}" -E rm -rf data settings jobs follow_keys.revision)
+    set_tests_properties(${name} PROPERTIES LABELS program FIXTURES_${phase} new_directories)
+  endforeach()
   run_example(transactions "/billing/rate = 5")
   run_example(scope "/prod/search/rate = 100")
   run_example(history "rate 5, by alice: both are in the contract")
