@@ -16,7 +16,8 @@ add_executable(confman_sim "${copy}/src/clock.cpp" "${copy}/src/core.cpp" "${cop
                            "${copy}/src/map.cpp" "${copy}/src/settings.cpp" "${copy}/src/storage.cpp"
                            "${copy}/src/transport.cpp" "${copy}/src/wire.cpp"
                            "${root}/tests/sim/main.cpp" "${root}/tests/sim/marks.cpp"
-                           "${root}/tests/sim/report.cpp")
+                           "${root}/tests/sim/report.cpp" "${root}/tests/sim/workers.cpp")
+target_compile_definitions(confman_sim PRIVATE CONFMAN_SIM_WITHOUT_PARTITIONS)
 target_link_libraries(confman_sim PRIVATE confman_simulator)
 foreach(target confman_simulator confman_sim)
   target_compile_features(${target} PRIVATE cxx_std_20)

@@ -166,9 +166,13 @@ bool print_digests(const settings& options) {
       good = false;
       std::printf("FAILED: %s", v.what());
     }
+#if defined(CONFMAN_SIM_WITHOUT_PARTITIONS)
+    std::printf("\n");
+#else
     const partitions::run_result end = partitions::run(partitions::draw_plan(seed));
     std::printf("; partitioned %016" PRIx64 " of %zu calls\n", end.digest, end.calls.size());
     if (end.broken) good = false, std::printf("FAILED: %s\n", end.broken->what());
+#endif
     std::fflush(stdout);
   }
   return good;
