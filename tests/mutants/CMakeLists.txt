@@ -14,7 +14,7 @@ add_library(confman_simulator OBJECT ${simulator})
 set_target_properties(confman_simulator PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 9)
 add_executable(confman_sim "${copy}/src/clock.cpp" "${copy}/src/core.cpp" "${copy}/src/group.cpp"
                            "${copy}/src/map.cpp" "${copy}/src/settings.cpp" "${copy}/src/storage.cpp"
-                           "${copy}/src/transport.cpp" "${copy}/src/wire.cpp"
+                           "${copy}/src/platform.cpp" "${copy}/src/transport.cpp" "${copy}/src/wire.cpp"
                            "${root}/tests/sim/main.cpp" "${root}/tests/sim/marks.cpp"
                            "${root}/tests/sim/report.cpp" "${root}/tests/sim/workers.cpp")
 target_compile_definitions(confman_sim PRIVATE CONFMAN_SIM_WITHOUT_PARTITIONS)
