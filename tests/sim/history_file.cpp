@@ -122,7 +122,7 @@ confman::check::history operations_of(const std::vector<recorded_call>& calls) {
 
 bool write(const std::string& path, const confman::check::history& all) {
   std::ofstream file(path, std::ios::binary);
-  for (const operation& op : all) file << write_operation(op) << '\n';
+  for (const operation& op : all) file << confman::check::write_operation(op) << '\n';
   file.close();
   return static_cast<bool>(file);
 }
