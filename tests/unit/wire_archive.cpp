@@ -95,10 +95,10 @@ limits make_limits() {
 
 }  // namespace
 
-namespace confman {
+namespace confman::detail {
 template <>
 inline constexpr std::uint64_t last_enumerator<color> = 2;
-}  // namespace confman
+}  // namespace confman::detail
 
 TEST_CASE("what a bounded writer wrote, a bounded reader reads") {
   const sample in = make_sample();
