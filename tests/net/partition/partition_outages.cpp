@@ -9,6 +9,8 @@ TEST_CASE("a watch leaves a stale replica on its own host, and get(key) then fin
   socket_hosts hosts(4, 4);
   hosts.start_founders();
   const version_vector old = hosts[4].put("/a", "old").versions;
+  // The other three replicas are a majority, so the put can complete before host 4 has it.
+  REQUIRE(eventually([&] { return hosts[4].is_local("/a"); }, 60s));
   hosts.destroy(4);
   hosts[1].put("/a", "new");
   for (const std::uint64_t id : {2u, 3u, 1u}) hosts.destroy(id);
