@@ -8,6 +8,7 @@
 #include "confman/transport/tcp_options.hpp"
 #include "confman/transport/tcp_transport.hpp"
 
+#include "confman/detail/transport/impl/asio_loop.ipp"
 #include "confman/detail/transport/impl/cluster_question.ipp"
 #include "confman/detail/transport/impl/framing.ipp"
 #include "confman/detail/transport/impl/loopback_transport.ipp"

@@ -29,6 +29,7 @@
 #include "confman/detail/client/plan.hpp"
 #include "confman/detail/client/retry_rules.hpp"
 #include "confman/detail/protocol/protocol.hpp"
+#include "confman/detail/transport/asio_loop.hpp"
 #include "confman/detail/watch/watch_events.hpp"
 
 namespace confman::detail {
@@ -260,9 +261,9 @@ class client_engine final : public client_dispatcher,
   std::string cluster_;
   cluster_id cluster_id_;
   member_roster roster_;
-  // It also creates timer_ and names_, because the first timer opens descriptors that a fork must not share.
+  // It also creates timer_, because the first timer opens descriptors that a fork must not share.
   std::optional<asio::steady_timer> timer_;
-  std::shared_ptr<name_lookup> names_;
+  asio_loop loop_{context_.get_executor(), options_.look_up};
   std::optional<client_time> timer_due_;
   std::map<const known_member*, link_pointer> links_;
   std::map<std::uint64_t, call_pointer> calls_;

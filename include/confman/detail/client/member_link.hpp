@@ -1,7 +1,6 @@
 // A link is a client's connection to one member. It resolves, connects, handshakes, and exchanges frames.
 #pragma once
 
-#include <asio/any_io_executor.hpp>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -15,13 +14,12 @@
 #include "confman/config.hpp"
 #include "confman/detail/client/member_roster.hpp"
 #include "confman/detail/protocol/protocol.hpp"
+#include "confman/detail/transport/event_loop.hpp"
 #include "confman/detail/transport/framing.hpp"
-#include "confman/detail/transport/name_lookup.hpp"
-#include "confman/detail/transport/stream.hpp"
 
 namespace confman::detail {
 
-// It has no timers: its owner bounds every wait by close(). Used on the executor only.
+// It has no timers: its owner bounds every wait by close(). Only the loop's thread may use it.
 class member_link : public std::enable_shared_from_this<member_link> {
  public:
   // Never called inside a function of the link, nor after close().
@@ -45,12 +43,10 @@ class member_link : public std::enable_shared_from_this<member_link> {
     bool listing = false;  // the member keeps a state of the map for it
   };
 
-  CONFMAN_DECL member_link(const asio::any_io_executor& executor, std::shared_ptr<listener> to,
-                           known_member& whom);
+  CONFMAN_DECL member_link(event_loop& on, std::shared_ptr<listener> to, known_member& whom);
 
   // Precondition: parse_address() takes the member's address. `turn`: which of a name's addresses is first.
-  CONFMAN_DECL void dial(name_lookup& names, std::shared_ptr<security> tls, const std::string& cluster,
-                         std::size_t turn);
+  CONFMAN_DECL void dial(std::shared_ptr<security> tls, const protocol::hello& greeting, std::size_t turn);
   CONFMAN_DECL void close() noexcept;
 
   // These queue a frame, and flush() sends what is queued. ask() returns the request's id.
@@ -78,7 +74,7 @@ class member_link : public std::enable_shared_from_this<member_link> {
   [[nodiscard]] std::size_t arriving_bytes() const noexcept { return arriving_; }
   [[nodiscard]] const protocol::welcome& welcome() const noexcept { return welcome_; }
   // Returns whom the peer's certificate names, or null without TLS.
-  [[nodiscard]] const tls_identity* peer() const noexcept { return stream_.peer(); }
+  [[nodiscard]] const tls_identity* peer() const noexcept { return stream_->peer(); }
 
   known_member& member;
   // The owner's.
@@ -91,7 +87,6 @@ class member_link : public std::enable_shared_from_this<member_link> {
  private:
   static constexpr std::size_t chunk_bytes = std::size_t{256} << 10;
 
-  CONFMAN_DECL void connect();
   CONFMAN_DECL void read();
   CONFMAN_DECL void on_read(std::size_t size);
   CONFMAN_DECL void on_frame(const frame& f);
@@ -100,9 +95,8 @@ class member_link : public std::enable_shared_from_this<member_link> {
   CONFMAN_DECL void lose(failure why);
 
   std::shared_ptr<listener> listener_;  // null: closed
-  stream stream_;
-  std::shared_ptr<security> tls_;
-  std::deque<asio::ip::tcp::endpoint> endpoints_;  // to be tried
+  const event_loop& loop_;
+  const std::unique_ptr<byte_stream> stream_;
   bool open_ = false;
   bool heard_ = false;  // anything at all
   bool welcomed_ = false;

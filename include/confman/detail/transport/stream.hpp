@@ -16,15 +16,12 @@
 #include <vector>
 
 #include "confman/config.hpp"
+#include "confman/detail/transport/event_loop.hpp"
 #include "confman/detail/transport/socket_kinds.hpp"
 #include "confman/error.hpp"
 #include "confman/transport/security.hpp"
 
 namespace confman::detail {
-
-// A client's first bytes, always in plain text. As a frame's length they are too large, and no TLS record
-// begins with them.
-inline constexpr std::string_view client_preamble = "CFMC";
 
 // Whether a connection that begins with these bytes, three at least, begins a TLS handshake. A first frame in
 // plain text never does as long as it begins with its length, little-endian, and is below 64 KiB.

@@ -327,7 +327,7 @@ CONFMAN_DECL void client_engine::shut_down() {
   calls_.clear();
   while (!links_.empty()) drop(*link_pointer(links_.begin()->second));
   if (timer_) timer_->cancel();
-  if (names_) names_->stop();
+  loop_.stop();
   application_ = {};
 }
 

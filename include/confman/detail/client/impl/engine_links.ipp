@@ -15,12 +15,11 @@ inline constexpr std::chrono::seconds unused_link_stays{5};
 inline constexpr std::chrono::seconds members_grow_old{30};
 
 CONFMAN_DECL void client_engine::dial(known_member& whom, client_time now) {
-  if (!names_) names_ = std::make_shared<name_lookup>(context_.get_executor(), options_.look_up);
-  const auto link = std::make_shared<member_link>(context_.get_executor(), shared_from_this(), whom);
+  const auto link = std::make_shared<member_link>(loop_, shared_from_this(), whom);
   links_.emplace(&whom, link);
   roster_.dialing(whom, now);
   link->used_at = now;
-  link->dial(*names_, options_.tls, cluster_, whom.why ? ++dials_ : 0);
+  link->dial(options_.tls, {.cluster = cluster_}, whom.why ? ++dials_ : 0);
 }
 
 CONFMAN_DECL std::vector<call_pointer> client_engine::calls_at(const member_link& link) const {

@@ -1,12 +1,10 @@
 #pragma once
 
 #include <algorithm>
-#include <asio/error.hpp>
 #include <utility>
 
 #include "confman/detail/client/member_link.hpp"
 #include "confman/detail/client/retry_rules.hpp"
-#include "confman/detail/transport/socket_calls.hpp"
 #include "confman/transport/address.hpp"
 
 namespace confman::detail {
@@ -14,58 +12,29 @@ namespace confman::detail {
 inline constexpr std::size_t link_buffer_bytes = std::size_t{32} << 10;
 inline constexpr std::size_t max_welcome_bytes = std::size_t{1} << 20;
 
-CONFMAN_DECL member_link::member_link(const asio::any_io_executor& executor, std::shared_ptr<listener> to,
-                                      known_member& whom)
+CONFMAN_DECL member_link::member_link(event_loop& on, std::shared_ptr<listener> to, known_member& whom)
     : member(whom),
       listener_(std::move(to)),
-      stream_(executor),
+      loop_(on),
+      stream_(on.make_stream()),
       reader_(max_welcome_bytes, link_buffer_bytes) {}
 
-CONFMAN_DECL void member_link::dial(name_lookup& names, std::shared_ptr<security> tls,
-                                    const std::string& cluster, std::size_t turn) {
-  tls_ = std::move(tls);
-  tell(0, protocol::hello{.cluster = cluster});
-  const host_port where = *parse_address(member.address);
-  if (const auto numeric = numeric_address(where.host)) {
-    endpoints_.emplace_back(*numeric, where.port);
-    return connect();
-  }
-  names.ask(where.host, weak_from_this(), [this, port = where.port, turn](const name_lookup::answer& found) {
-    if (!listener_) return;
-    // A name may come with its member, as in a container.
-    if (!found) return lose({errc::unreachable, found.error().what});
-    for (std::size_t i = 0; i < found->size(); ++i)
-      endpoints_.emplace_back((*found)[(turn + i) % found->size()], port);
-    connect();
-  });
-}
-
-CONFMAN_DECL void member_link::connect() {
-  const asio::ip::tcp::endpoint to = endpoints_.front();
-  endpoints_.pop_front();
-  std::error_code ignored;  // async_connect() meets the same error
-  stream_.socket().close(ignored);
-  ignored = open_socket(stream_.socket(), to.protocol());
-  prepare_call(stream_.socket(), to);
-  stream_.socket().async_connect(to, [this, to, self = shared_from_this()](std::error_code error) {
-    if (!listener_) return;
-    // If nobody listens at a port of this machine, TCP may connect the socket to itself.
-    if (std::error_code none; !error && stream_.socket().local_endpoint(none) == to)
-      error = asio::error::connection_refused;
-    if (error) return endpoints_.empty() ? lose({errc::unreachable, socket_error_text(error)}) : connect();
-    stream_.socket().set_option(asio::ip::tcp::no_delay(true), error);
-    stream_.async_open(tls_, client_preamble, [this, self](const failure& refused) {
-      if (!listener_) return;
-      if (refused) return broken(refused);
-      open_ = true;
-      flush();
-      read();
-    });
-  });
+CONFMAN_DECL void member_link::dial(std::shared_ptr<security> tls, const protocol::hello& greeting,
+                                    std::size_t turn) {
+  tell(0, greeting);
+  stream_->async_connect(*parse_address(member.address), turn, std::move(tls),
+                         [this, self = shared_from_this()](const failure& refused) {
+                           if (!listener_) return;
+                           if (refused)
+                             return refused.code == errc::unreachable ? lose(refused) : broken(refused);
+                           open_ = true;
+                           flush();
+                           read();
+                         });
 }
 
 CONFMAN_DECL void member_link::close() noexcept {
-  stream_.close();
+  stream_->close();
   listener_.reset();
 }
 
@@ -93,19 +62,17 @@ CONFMAN_DECL void member_link::broken(failure why) {
 }
 
 CONFMAN_DECL void member_link::read() {
-  const std::array<std::span<char>, 2> room = reader_.prepare();
-  stream_.async_read_some(
-      {asio::buffer(room[0].data(), room[0].size()), asio::buffer(room[1].data(), room[1].size())},
-      [this, self = shared_from_this()](std::error_code error, std::size_t size) {
-        if (!listener_) return;
-        if (error) return broken(stream_.explain(error));
-        on_read(size);
-      });
+  stream_->async_read_some(reader_.prepare(),
+                           [this, self = shared_from_this()](std::error_code error, std::size_t size) {
+                             if (!listener_) return;
+                             if (error) return broken(stream_->explain(error));
+                             on_read(size);
+                           });
 }
 
 CONFMAN_DECL void member_link::on_read(std::size_t size) {
   heard_ = true;
-  alive_at_ = std::chrono::steady_clock::now();
+  alive_at_ = loop_.now();
   arriving_ += size;
   reader_.commit(size);
   for (frame f; listener_ && reader_.next(f);) on_frame(f);
@@ -128,7 +95,7 @@ CONFMAN_DECL void member_link::on_frame(const frame& f) {
           {errc::protocol_mismatch, "it speaks version " + std::to_string(greeting->version) +
                                         " of the client protocol, which this client doesn't support: upgrade "
                                         "the member or the client, whichever is older"});
-    if (const tls_identity* const proven = stream_.peer(); proven && proven->member != greeting->member)
+    if (const tls_identity* const proven = stream_->peer(); proven && proven->member != greeting->member)
       return broken({errc::bad_certificate, "it is node " + std::to_string(greeting->member.value()) +
                                                 ", but presents the certificate of " + to_string(*proven) +
                                                 ": give each member its own certificate"});
@@ -175,17 +142,17 @@ CONFMAN_DECL void member_link::flush() {
   if (!open_ || writing_ || outbox_.empty() || !listener_) return;
   writing_ = true;
   const std::size_t size = std::min(chunk_bytes, outbox_.front().size() - front_written_);
-  stream_.async_write(asio::const_buffer(outbox_.front().data() + front_written_, size),
-                      [this, self = shared_from_this(), size](std::error_code error) {
-                        // After an error the read ends, too, and may bring the member's reason first.
-                        if (listener_ && !error) on_write(size);
-                      });
+  stream_->async_write(std::string_view(outbox_.front()).substr(front_written_, size),
+                       [this, self = shared_from_this(), size](std::error_code error) {
+                         // After an error the read ends, too, and may bring the member's reason first.
+                         if (listener_ && !error) on_write(size);
+                       });
 }
 
 CONFMAN_DECL void member_link::on_write(std::size_t size) {
   writing_ = false;
   // What follows the ping proves nothing: the kernel takes it for a member that is stopped, too.
-  if (written_ < ping_ends_) alive_at_ = std::chrono::steady_clock::now();
+  if (written_ < ping_ends_) alive_at_ = loop_.now();
   written_ += size;
   if ((front_written_ += size) == outbox_.front().size()) {
     outbox_.pop_front();

@@ -13,6 +13,7 @@
 #include "confman/detail/client/member_link.hpp"
 #include "confman/detail/gossip/swim.hpp"
 #include "confman/detail/reader/feed_messages.hpp"
+#include "confman/detail/transport/asio_loop.hpp"
 
 namespace confman::detail {
 
@@ -62,11 +63,10 @@ class reader_links final : public member_link::listener, public std::enable_shar
   [[nodiscard]] CONFMAN_DECL failure check_role(const tls_identity* source) const;
   CONFMAN_DECL peer_map::iterator drop(peer_map::iterator which);
 
-  const asio::io_context::executor_type executor_;
+  asio_loop loop_;
   const std::string cluster_;
   const decltype(client_access::roles) roles_;
   const std::shared_ptr<security> tls_;
-  const std::shared_ptr<name_lookup> names_;
   receiver* to_;  // It is null after stop().
   peer_map peers_;
   std::size_t dials_ = 0;

@@ -1,7 +1,6 @@
 #pragma once
 
 #include <algorithm>
-#include <asio/post.hpp>
 #include <utility>
 
 #include "confman/detail/node/reader/reader_links.hpp"
@@ -37,11 +36,10 @@ class security_of_reader final : public security {
 
 CONFMAN_DECL reader_links::reader_links(const asio::io_context::executor_type& on, const reader_options& o,
                                         receiver& to)
-    : executor_(on),
+    : loop_(on),
       cluster_(o.cluster),
       roles_(o.clients.roles),
       tls_(o.tls ? std::make_shared<security_of_reader>(o.tls) : nullptr),
-      names_(std::make_shared<name_lookup>(on, host_lookup())),
       to_(&to) {}
 
 CONFMAN_DECL reader_links::peer* reader_links::open(const std::string& address, readers::link_id source) {
@@ -49,11 +47,11 @@ CONFMAN_DECL reader_links::peer* reader_links::open(const std::string& address, 
   auto made = std::make_unique<peer>(
       peer{.whom = {address, known_member::origin::learned, circuit_breaker(1), 0}, .source = source});
   made->whom.met = true;  // A source that closes silently is stopping, not an old release.
-  made->link = std::make_shared<member_link>(executor_, shared_from_this(), made->whom);
+  made->link = std::make_shared<member_link>(loop_, shared_from_this(), made->whom);
   made->link->takes_relays = true;
   peer& there = *made;
   peers_.emplace(there.link.get(), std::move(made));
-  there.link->dial(*names_, tls_, cluster_, dials_++);
+  there.link->dial(tls_, {.cluster = cluster_}, dials_++);
   return &there;
 }
 
@@ -69,7 +67,7 @@ CONFMAN_DECL reader_links::peer_map::iterator reader_links::drop(peer_map::itera
 
 CONFMAN_DECL void reader_links::dial(readers::link_id source, const std::string& address) {
   if (open(address, source)) return;
-  asio::post(executor_, [self = shared_from_this(), source, why = parse_address(address).error()] {
+  loop_.post([self = shared_from_this(), source, why = parse_address(address).error()] {
     if (self->to_) self->to_->on_lost(source, why);
   });
 }
@@ -157,7 +155,7 @@ CONFMAN_DECL bool reader_links::gossip_pending() const noexcept {
 CONFMAN_DECL void reader_links::stop() {
   to_ = nullptr;
   while (!peers_.empty()) drop(peers_.begin());
-  names_->stop();
+  loop_.stop();
 }
 
 }  // namespace confman::detail
