@@ -74,6 +74,8 @@ struct watch_batch : change_batch {
   // create_revision() is then the change's revision). It is also empty if a put replaced a value of more than
   // 255 KiB, or happened before this member's first watch with watch_options.
   std::vector<map_entry> before;
+  // The batch's revisions belong to this timeline. Store it with `through`; see watch_options::timeline.
+  timeline_id timeline{};
 };
 
 namespace detail {

@@ -6,6 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "confman/api/core/ids.hpp"
+
 namespace confman {
 
 // These options select what a watch reports. Give at least one key or prefix.
@@ -19,6 +21,9 @@ struct watch_options {
   // Set this if the watch needs every single change, as an audit does. If the history no longer has the
   // changes, such a watch fails with compacted, whereas other watches receive a diff and continue.
   bool every_change = false;
+  // Pass the `timeline` of the batch that `after` comes from. If the cluster was restored or wiped since, the
+  // watch then begins with a full resync, or fails with compacted if every_change is set. 0 skips the check.
+  timeline_id timeline{};
 };
 
 }  // namespace confman

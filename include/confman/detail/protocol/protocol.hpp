@@ -9,6 +9,7 @@
 // further for each `more`. The answer with `last` ends the stream. An error may come unrequested.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -30,8 +31,13 @@
 
 namespace confman::detail::protocol {
 
-inline constexpr std::uint16_t newest_version = 1;
+inline constexpr std::uint16_t newest_version = 2;
 inline constexpr std::uint16_t oldest_version = 1;
+
+// A larger value or transaction is bulk traffic, which has a connection of its own.
+inline constexpr std::size_t bulk_bytes = std::size_t{64} << 10;
+// One renew_leases request names at most this many leases.
+inline constexpr std::size_t max_renewals = 1024;
 
 // What a request may have beside its value or transaction.
 inline constexpr std::size_t request_overhead_bytes = std::size_t{64} << 10;
@@ -58,6 +64,15 @@ struct once_token {
   std::uint64_t acknowledged = 0;
 };
 
+// A client proves with the secret that a lease is its own. Any member can verify it.
+using lease_secret = std::array<std::uint64_t, 2>;
+struct lease_name {
+  std::uint64_t id = 0;  // 0: none
+  lease_secret secret{};
+
+  friend bool operator==(const lease_name&, const lease_name&) = default;
+};
+
 // --- answers
 
 // Any request that fails may get this: look at answer::error first, and take the body with std::get_if.
@@ -79,6 +94,10 @@ struct welcome {
   std::uint64_t request_timeout_ms = 0;  // how long a write or read may take there
   std::uint64_t idle_timeout_ms = 0;     // a client that sends nothing for so long is closed: ping before
   cluster_id id{};                       // identifies the cluster; relays and members of 0.2.0 give none
+  // Version 2 adds these fields.
+  timeline_id timeline{};
+  std::string replaces{};      // The cluster was restored as the successor of the one with this name.
+  bool offers_leases = false;  // No member is known to be too old for clients' leases.
 };
 
 // The incarnations of those members that are bound to a data directory.
@@ -96,6 +115,10 @@ struct pong {
   bool ready = false;
   // The incarnations of the members, as a welcome has them: so a client keeps up while members are replaced.
   std::vector<std::uint64_t> incarnations{};
+  // Version 2 adds these fields.
+  timeline_id timeline{};
+  bool offers_leases = false;
+  log_index members_at{};  // The membership last changed at this index, or earlier.
 };
 
 struct value_answer {
@@ -170,6 +193,11 @@ struct status_answer {
   confman::metrics metrics{};
   // Whether other machines may connect without TLS. Members up to 0.2.0 do not send it.
   std::optional<bool> plain_beyond_loopback{};
+  // Version 2 adds these fields.
+  timeline_id timeline{};
+  std::uint64_t client_leases = 0;      // The cluster has this many leases of clients and readers.
+  std::uint64_t renewed_here = 0;       // So many of them are being renewed through this member.
+  std::int64_t certificate_issued = 0;  // The member's certificate is valid from then: seconds since 1970.
 };
 
 // Of change_members, transfer_leadership and take_snapshot; also with errors.
@@ -192,11 +220,45 @@ struct carried_answer {
   std::string bytes{};
 };
 
+// --- answers of version 2
+
+struct lease_opened {
+  std::uint64_t id = 0;
+  std::uint64_t fence_base = 0;  // A fencing token is the sum of this and the revision of a lock's place.
+  version at{};
+};
+// The client may rely on each lease in `alive` for its time to live, counted from when it sent the request.
+// The other leases of the request have ended or are revoked.
+struct leases_renewed {
+  std::vector<std::uint64_t> alive{};
+};
+struct turn_answer {
+  enum class state : std::uint8_t { first, waiting, gone };
+  state place = state::gone;
+  std::string
+      holder{};  // If the place is waiting, this is the `who` of the holder, if the client may read it.
+};
+// An entry describes an ephemeral key and the lease that owns it.
+struct lease_entry {
+  map_entry key{};
+  std::uint64_t fence = 0;
+  std::uint64_t time_to_live_ms = 0;
+  bool revoked = false;
+};
+struct lease_page {
+  std::vector<lease_entry> entries{};  // in the order of their keys
+  version at{};
+  bool truncated = false;  // Ask again, with the last key as `start_after`.
+};
+// The answer would delay the connection's other answers: repeat the request on a bulk connection.
+struct use_bulk {};
+
 // The index is the kind on the wire: never reordered.
 using answer_body =
     std::variant<nothing, welcome, pong, value_answer, list_page, write_answer, commit_answer, session_answer,
                  watch_answer, history_page, diff_page, revert_answer, lock_answer, lease_answer,
-                 status_answer, cluster_answer, backup_piece, carried_answer>;
+                 status_answer, cluster_answer, backup_piece, carried_answer, lease_opened, leases_renewed,
+                 turn_answer, lease_page, use_bulk>;
 
 struct answer {
   std::uint64_t id = 0;
@@ -213,6 +275,10 @@ struct hello {
   std::uint16_t newest = newest_version;
   std::uint16_t oldest = oldest_version;
   std::string cluster{};  // empty: any
+  // Version 2 adds these fields.
+  bool bulk = false;          // The connection carries large values, so it never gets use_bulk.
+  bool holds_leases = false;  // The client needs the connection to renew leases.
+  bool follows = false;       // The client also accepts the declared successor of `cluster`.
 };
 struct ping {
   using answer_type = pong;
@@ -250,12 +316,20 @@ struct write {
   std::string value{};
   std::uint64_t expected_revision = 0;
   once_token once{};
+  // Version 2: the write is applied only after the write of its session that has this sequence number. If
+  // that one is neither applied nor in the leader's log, the answer is busy. 0 names none, and is not
+  // encoded.
+  std::uint64_t after = 0;
 };
-// With a certificate the actor of its note is the client's identity, whatever it says. owned_by() is refused.
+// With a certificate the actor of its note is the client's identity, whatever it says. owned_by() is refused
+// unless it names `lease`.
 struct commit {
   using answer_type = commit_answer;
   std::string items{};  // transaction::encoded()
   once_token once{};
+  // Version 2 adds these fields, which are encoded only if one of them is set.
+  std::uint64_t after = 0;  // as in `write`
+  lease_name lease{};
 };
 struct open_session {
   using answer_type = session_answer;
@@ -270,7 +344,7 @@ struct close_session {
   session_name session{};
 };
 
-// A stream.
+// A stream. Version 2 adds what.timeline, which is encoded only if it is set.
 struct watch {
   using answer_type = watch_answer;
   watch_options what{};
@@ -350,11 +424,55 @@ struct gossip {
   std::string bytes{};
 };
 
+// --- requests of version 2
+
+// The error is format_unsupported while a member is too old for clients' leases.
+struct open_lease {
+  using answer_type = lease_opened;
+  lease_secret secret{};
+  std::uint64_t time_to_live_ms = 0;
+};
+// The leader confirms each renewal with a majority. An error says nothing about the leases.
+struct renew_leases {
+  using answer_type = leases_renewed;
+  std::vector<lease_name> leases{};
+};
+// Ends the lease and erases its keys. It is no error if the lease has already ended.
+struct close_lease {
+  using answer_type = write_answer;
+  lease_name lease{};
+};
+// The answer comes when `place`, which `lease` created at `revision`, is the first in the queue of `lock` or
+// is gone. Without `wait` it comes as soon as the member has reached `revision`. Any member can answer, and
+// `cancel` ends the wait.
+struct await_turn {
+  using answer_type = turn_answer;
+  lease_name lease{};
+  std::string lock{};
+  std::string place{};
+  std::uint64_t revision = 0;
+  bool wait = true;
+};
+// Lists the ephemeral keys below a prefix, linearizably. It needs the right to administer.
+struct list_leases {
+  using answer_type = lease_page;
+  std::string prefix{};  // empty: "/"
+  std::string start_after{};
+};
+// Revokes the lease of the lock's holder, if the holder has this fencing token. The lease then runs out. The
+// error is compare_failed if the lock has another holder or none. It needs the right to administer.
+struct revoke_lock {
+  using answer_type = write_answer;
+  std::string lock{};
+  std::uint64_t fence = 0;
+};
+
 // The index is the kind on the wire: never reordered.
 using request_body =
     std::variant<hello, ping, more, cancel, get, list, write, commit, open_session, keep_session,
                  close_session, watch, history, diff, revert, lock, renew_lock, holder, status,
-                 change_members, transfer_leadership, take_snapshot, backup, feed, gossip>;
+                 change_members, transfer_leadership, take_snapshot, backup, feed, gossip, open_lease,
+                 renew_leases, close_lease, await_turn, list_leases, revoke_lock>;
 
 struct request {
   std::uint64_t id = 0;

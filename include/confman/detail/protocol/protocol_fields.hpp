@@ -23,6 +23,15 @@ bool ends_here(const auto& a) {
     return false;
 }
 
+// Returns whether the fields that a request of version 2 may append follow. A member of version 1 refuses a
+// request with further bytes, so a writer leaves them out unless one of them `is_set`.
+bool continues(const auto& a, bool is_set) {
+  if constexpr (requires { a.state(); })
+    return !a.state().complete();
+  else
+    return is_set;
+}
+
 // --- parts
 
 void fields(auto& a, freshness& x) {
@@ -34,8 +43,16 @@ void fields(auto& a, session_name& x) {
 void fields(auto& a, once_token& x) {
   a(x.session, x.sequence, x.acknowledged);
 }
+void fields(auto& a, lease_name& x) {
+  a(x.id, x.secret[0], x.secret[1]);
+}
+void fields(auto& a, lease_entry& x) {
+  a(x.key, x.fence, x.time_to_live_ms, x.revoked);
+  a.require(static_cast<bool>(x.key), "an entry has no key");
+}
 void fields(auto& a, watch_options& x) {
   a(x.keys, x.prefixes, x.after, x.every_change);
+  if (continues(a, static_cast<bool>(x.timeline))) a(x.timeline);
 }
 void fields(auto& a, member& x) {
   a(x.id, x.incarnation, x.address, x.priority);
@@ -95,9 +112,11 @@ void fields(auto& a, welcome& x) {
   if constexpr (requires { a.state(); })
     if (a.state().remaining() < sizeof(std::uint64_t)) return;  // the welcome of 0.2.0 ends here
   a(x.id);
+  if (!ends_here(a)) a(x.timeline, x.replaces, x.offers_leases);
 }
 void fields(auto& a, pong& x) {
   a(x.leader, x.revision, x.ready, x.incarnations);
+  if (!ends_here(a)) a(x.timeline, x.offers_leases, x.members_at);
 }
 void fields(auto& a, value_answer& x) {
   a(x.entry, x.at);
@@ -121,6 +140,7 @@ void fields(auto& a, watch_answer& x) {
   watch_batch& b = x.batch;
   a(b.changes).replaced(b.changes, b.before);
   a(b.first, b.last, b.through, b.more, b.from_snapshot, b.anew, b.restart_at);
+  if (!ends_here(a)) a(b.timeline);
 }
 void fields(auto& a, history_page& x) {
   a(x.changes, x.oldest_revision, x.at);
@@ -140,6 +160,7 @@ void fields(auto& a, lease_answer& x) {
 void fields(auto& a, status_answer& x) {
   a(x.node, x.cluster, x.build, x.ready, x.state_hash, x.hash_revision, x.keys, x.oldest_revision, x.metrics);
   if (!ends_here(a)) a(x.plain_beyond_loopback);
+  if (!ends_here(a)) a(x.timeline, x.client_leases, x.renewed_here, x.certificate_issued);
 }
 void fields(auto& a, cluster_answer& x) {
   a(x.at, x.leader, x.leader_address);
@@ -150,11 +171,24 @@ void fields(auto& a, backup_piece& x) {
 void fields(auto& a, carried_answer& x) {
   a(x.bytes);
 }
+void fields(auto& a, lease_opened& x) {
+  a(x.id, x.fence_base, x.at);
+}
+void fields(auto& a, leases_renewed& x) {
+  a(x.alive);
+}
+void fields(auto& a, turn_answer& x) {
+  a.within(x.place, turn_answer::state::first, turn_answer::state::gone)(x.holder);
+}
+void fields(auto& a, lease_page& x) {
+  a(x.entries, x.at, x.truncated);
+}
 
 // --- requests
 
 void fields(auto& a, hello& x) {
   a(x.newest, x.oldest, x.cluster);
+  if (x.newest >= 2 && !ends_here(a)) a(x.bulk, x.holds_leases, x.follows);
 }
 void fields(auto& a, more& x) {
   a(x.answers);
@@ -168,9 +202,11 @@ void fields(auto& a, list& x) {
 void fields(auto& a, write& x) {
   a.within(x.kind, command_kind::put, command_kind::compare_erase);
   a(x.key, x.value, x.expected_revision, x.once);
+  if (continues(a, x.after != 0)) a(x.after);
 }
 void fields(auto& a, commit& x) {
   a(x.items, x.once);
+  if (continues(a, x.after != 0 || x.lease.id != 0)) a(x.after, x.lease);
 }
 void fields(auto& a, open_session& x) {
   a(x.time_to_live_ms);
@@ -216,6 +252,25 @@ void fields(auto& a, feed& x) {
 }
 void fields(auto& a, gossip& x) {
   a(x.bytes);
+}
+void fields(auto& a, open_lease& x) {
+  a(x.secret[0], x.secret[1], x.time_to_live_ms);
+}
+void fields(auto& a, renew_leases& x) {
+  a(x.leases);
+  a.require(x.leases.size() <= max_renewals, "it renews too many leases");
+}
+void fields(auto& a, close_lease& x) {
+  a(x.lease);
+}
+void fields(auto& a, await_turn& x) {
+  a(x.lease, x.lock, x.place, x.revision, x.wait);
+}
+void fields(auto& a, list_leases& x) {
+  a(x.prefix, x.start_after);
+}
+void fields(auto& a, revoke_lock& x) {
+  a(x.lock, x.fence);
 }
 
 }  // namespace confman::detail::protocol::codec

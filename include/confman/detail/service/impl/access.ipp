@@ -54,6 +54,14 @@ class authorizer {
   failure operator()(const protocol::keep_session&) const { return has_sessions(); }
   failure operator()(const protocol::close_session&) const { return has_sessions(); }
 
+  failure operator()(const protocol::open_lease&) const { return writes_anywhere("open a lease"); }
+  failure operator()(const protocol::await_turn& r) const { return below(write, r.lock); }
+  // The lease's secret authorizes these two.
+  failure operator()(const protocol::renew_leases&) const { return {}; }
+  failure operator()(const protocol::close_lease&) const { return {}; }
+  failure operator()(const protocol::list_leases&) const { return administers("list leases"); }
+  failure operator()(const protocol::revoke_lock&) const { return administers("revoke a lock"); }
+
   failure operator()(const protocol::change_members&) const { return administers("change the members"); }
   failure operator()(const protocol::transfer_leadership&) const {
     return administers("transfer leadership");

@@ -243,6 +243,13 @@ inline void handle(const request_context& o, protocol::take_snapshot&&) {
              [&](served_map::cluster_done done) { o.client.home.map().take_snapshot({}, std::move(done)); });
 }
 
+// The member does not offer leases, so a client has no reason to send their requests.
+template <class Request>
+requires(kind_of<Request>() >= kind_of<protocol::open_lease>()) void handle(const request_context& o,
+                                                                            Request&&) {
+  o.client.refuse(o.id, failure(errc::format_unsupported));
+}
+
 CONFMAN_DECL void serve(connection& client, protocol::request&& asked, std::size_t bytes) {
   const bool refers =
       asked.body.index() == kind_of<protocol::more>() || asked.body.index() == kind_of<protocol::cancel>();
