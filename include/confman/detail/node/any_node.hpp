@@ -40,6 +40,10 @@ class any_node : public node_base {
 
   // Returns the cluster id that the data directory stores, or 0 until the directory is open.
   [[nodiscard]] cluster_id cluster() const noexcept { return cluster_id(cluster_.load()); }
+  // Returns the id of the cluster's history, or 0 if it is unknown. A member's id never changes once known.
+  [[nodiscard]] virtual timeline_id timeline() const noexcept { return {}; }
+  // Returns the name of the cluster that this one was restored to replace, or an empty string.
+  [[nodiscard]] virtual std::string replaces() const { return {}; }
   [[nodiscard]] virtual node_status status() const = 0;
   // Returns all metrics except those of client connections, which the map adds.
   [[nodiscard]] virtual confman::metrics metrics() const = 0;
