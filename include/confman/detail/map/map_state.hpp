@@ -180,6 +180,10 @@ class map_state : public map_reader {
   [[nodiscard]] const detail::entry_stamps& stamps() const noexcept { return extra_.stamps; }
   // Writer: the live sessions, as of the last entry applied.
   [[nodiscard]] const detail::live_table& live() const noexcept { return live_; }
+  // Writer: the client sessions, as of the last entry applied.
+  [[nodiscard]] const detail::session_table& sessions() const noexcept { return *sessions_; }
+  // Writer: a fencing token is the sum of this number and the revision of a lock's place.
+  [[nodiscard]] std::uint64_t fence_base() const noexcept { return extra_.fence_base; }
   // Writer: memory that the state takes: keys, values, nodes, sessions, uploads under way. O(1).
   [[nodiscard]] CONFMAN_DECL std::size_t state_bytes() const noexcept;
   // Bytes that a command can add to the state. A large value counts with its first piece, and not again when
