@@ -44,8 +44,8 @@ tools/write_data.cpp
 # A file belongs to the layer that its folder names: map/, api/map/ and detail/map/ are all the layer `map`.
 # An include goes to the same layer or to one in an earlier group of this list.
 ORDER = ['core clock platform', 'wire', 'storage', 'transport', 'gossip', 'map', 'group settings',
-         'async conformance', 'monitor', 'disk', 'node', 'node/member watch reader partition', 'protocol',
-         'client service', 'features', 'node/reader node/host']
+         'async conformance', 'monitor', 'disk', 'node', 'node/member watch reader partition',
+         'protocol locks', 'client service', 'features', 'node/reader node/host']
 RANKS = {layer: rank for rank, layers in enumerate(ORDER) for layer in layers.split()}
 # The top-level headers have no folder, so this table states their layers. Every layer may include `base`.
 FRONTS = {
@@ -60,11 +60,11 @@ TOP_FOLDERS = {'api', 'detail', 'check', 'clock', 'conformance', 'files', 'setti
 # Three parts stand apart: sim sees what it drives, check sees nothing of confman, since it judges it, and
 # files needs only the map.
 SIM_SEES = {'core', 'clock', 'platform', 'wire', 'storage', 'transport', 'gossip', 'map', 'group', 'settings',
-            'disk', 'node', 'reader', 'partition'}
+            'disk', 'node', 'reader', 'partition', 'locks'}
 STANDING_APART = {'sim': SIM_SEES, 'check': set(), 'files': {'platform', 'wire', 'map'}}
 CHECK_LIBRARIES = {'fmt', 'rapidjson', 'cereal'}
 ASIO_LAYERS = {'transport', 'conformance', 'async', 'monitor', 'disk', 'node', 'node/member', 'watch',
-               'client', 'service', 'features', 'node/reader', 'node/host'}
+               'locks', 'client', 'service', 'features', 'node/reader', 'node/host'}
 # Of the top-level headers only these may include Asio themselves, because it takes seconds to compile.
 ASIO_FRONTS = {'client', 'config_map', 'lock', 'options', 'partitioned_map', 'reader'}
 

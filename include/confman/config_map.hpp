@@ -13,6 +13,7 @@
 #include <chrono>
 #include <concepts>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -561,6 +562,12 @@ class any_config_map : public past_reads<any_config_map>,
   [[nodiscard]] CONFMAN_DECL tcp_options options_of_tcp();
   // Returns the executor of the callback thread. The map must have been constructed with `own_callbacks`.
   [[nodiscard]] CONFMAN_DECL executor_type own_executor() const;
+  // Makes locks, elections and announcements use the manager that `lender` returns, which the map does not
+  // stop. Any thread may call `lender` until the map is destroyed. The derived class's constructor calls
+  // this.
+  void borrow_locks(std::function<std::shared_ptr<detail::lock_manager>()> lender) {
+    lock_lender_ = std::move(lender);
+  }
 
  private:
   friend class past_reads<any_config_map>;
@@ -568,7 +575,7 @@ class any_config_map : public past_reads<any_config_map>,
   friend class live_settings<any_config_map>;
   friend class elected;
   friend class detail::reader_access;
-  friend class detail::lock_manager_impl;
+  friend class detail::member_locks;
   friend class detail::client_service;
 
   template <class CompletionToken>
@@ -594,12 +601,7 @@ class any_config_map : public past_reads<any_config_map>,
   CONFMAN_DECL write_result write_throwing(detail::command_kind kind, std::string_view key,
                                            std::string_view value, std::uint64_t expected);
   [[nodiscard]] CONFMAN_DECL failure check_time_to_live(std::chrono::milliseconds time_to_live) const;
-  // Replaces a time to live of 0 with the default.
-  [[nodiscard]] std::chrono::milliseconds settle_time_to_live(std::chrono::milliseconds time_to_live) const {
-    constexpr std::chrono::milliseconds usual{10'000};
-    return time_to_live.count() != 0 ? time_to_live : std::max(usual, 10 * options_.election_timeout);
-  }
-  // Returns the lock manager, which the first call creates.
+  // Returns the borrowed lock manager, or else the map's own, which the first call creates.
   [[nodiscard]] CONFMAN_DECL std::shared_ptr<detail::lock_manager> locks();
   CONFMAN_DECL failure attach_settings(settings& which, std::string_view below);
   // Returns `code` with the best available explanation of why the node stopped.
@@ -620,6 +622,7 @@ class any_config_map : public past_reads<any_config_map>,
   const detail::map_reader* map_ = nullptr;       // It caches the node's state, to save reads an indirection.
   std::shared_ptr<detail::blocking_read> ended_;  // start() sets it, and wait() returns its outcome.
   std::shared_ptr<detail::settings_of_map> settings_;
+  std::function<std::shared_ptr<detail::lock_manager>()> lock_lender_;
   std::once_flag locks_made_;
   std::shared_ptr<detail::part_of_map> locks_;
   std::shared_ptr<detail::part_of_map> clients_;  // It and connections_ are null with a custom transport.

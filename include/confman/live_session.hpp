@@ -15,8 +15,7 @@ namespace confman {
 
 namespace detail {
 
-class lock_manager_impl;
-struct lock_place;
+class member_port;
 
 // All copies of a live_session share one live_hold.
 class live_hold {
@@ -83,12 +82,7 @@ class live_session {
   [[nodiscard]] std::uint64_t fence_base() const noexcept { return hold_ ? hold_->lease().fence_base() : 0; }
 
  private:
-  friend class detail::lock_manager_impl;
-  friend struct detail::lock_place;
-
-  // While the result lives, a map that stops lets the lease expire, so that the work has time to notice.
-  [[nodiscard]] CONFMAN_DECL std::shared_ptr<void> begin_work() const;
-  [[nodiscard]] long handles() const noexcept { return hold_.use_count(); }
+  friend class detail::member_port;
 
   std::shared_ptr<detail::live_hold> hold_;
 };

@@ -97,7 +97,7 @@ class part_of_map {
                                                                      std::uint64_t live_session_id);
 
 class lock_manager;
-class lock_manager_impl;
+class member_locks;
 class client_service;
 class reader_access;
 class event_gate;

@@ -42,6 +42,15 @@ void for_each_place(const map_view& now, std::string_view lock, Visit visit) {
   });
 }
 
+// Returns the first place in a lock's queue, if there is one. It scans the whole queue.
+[[nodiscard]] inline std::optional<map_entry> first_place(const map_view& now, std::string_view lock) {
+  std::optional<map_entry> first;
+  for_each_place(now, lock, [&](const record& r) {
+    if (!first || r.create_revision() < first->create_revision()) first = map_entry(r);
+  });
+  return first;
+}
+
 // Indexes a queue by revision, so that passing the lock through n waiters costs O(n log n). A place never
 // appears before an existing one, so the index needs a new scan only after all places of the last scan are
 // gone. Each `now` must be at least as new as the one before. Thread safety: as std::string.

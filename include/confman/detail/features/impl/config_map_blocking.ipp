@@ -14,6 +14,7 @@
 #include "confman/detail/async/longest_wait.hpp"
 #include "confman/detail/features/config_map_attached.hpp"
 #include "confman/detail/features/config_map_events.hpp"
+#include "confman/detail/locks/lock_errors.hpp"
 #include "confman/detail/node/blocking_operation.hpp"
 
 namespace confman {
@@ -484,13 +485,7 @@ CONFMAN_DECL result<prepared_write> prepare_revocation(const options& o, std::ui
 }  // namespace detail
 
 CONFMAN_DECL failure any_config_map::check_time_to_live(std::chrono::milliseconds time_to_live) const {
-  const std::chrono::milliseconds least = 10 * options_.election_timeout, most(max_live_ttl_ms);
-  if (time_to_live >= least && time_to_live <= most) return {};
-  return {errc::bad_option,
-          "a lease's time to live is " + std::to_string(time_to_live.count()) +
-              " ms, which is out of range: choose " + std::to_string(least.count()) + " to " +
-              std::to_string(most.count()) +
-              " ms (the minimum is 10 election timeouts, so that leases survive a failover)"};
+  return detail::check_time_to_live(time_to_live, options_.election_timeout);
 }
 
 CONFMAN_DECL live_session any_config_map::open_live(std::chrono::milliseconds time_to_live,

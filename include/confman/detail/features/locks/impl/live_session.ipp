@@ -27,12 +27,6 @@ CONFMAN_DECL bool live_session::alive(std::chrono::nanoseconds margin) const noe
   return hold_ && hold_->lasts(margin);
 }
 
-CONFMAN_DECL std::shared_ptr<void> live_session::begin_work() const {
-  if (!hold_) return nullptr;
-  hold_->lease().begin_work();
-  return {hold_.get(), [hold = hold_](void*) { hold->lease().end_work(); }};
-}
-
 CONFMAN_DECL std::chrono::nanoseconds live_session::left() const noexcept {
   return alive() ? std::max(hold_->lease().until() - detail::boot_now(), detail::boot_time())
                  : detail::boot_time();

@@ -17,11 +17,9 @@ class lock_of_client final : public service::client_lock {
   [[nodiscard]] std::string_view place() const noexcept override { return lock_.key(); }
   [[nodiscard]] std::uint64_t revision() const noexcept override { return lock_.revision(); }
   [[nodiscard]] std::chrono::nanoseconds time_to_live() const noexcept override {
-    return lock_.place_->session.time_to_live();
+    return lock_.place_->lease->time_to_live();
   }
-  [[nodiscard]] std::chrono::nanoseconds left() const noexcept override {
-    return lock_.place_->session.left();
-  }
+  [[nodiscard]] std::chrono::nanoseconds left() const noexcept override { return lock_.place_->left(); }
 
  private:
   held_lock lock_;
