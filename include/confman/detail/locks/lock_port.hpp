@@ -31,7 +31,8 @@ class lock_port {
   // time to live of 0 selects the cluster's default. After an error, a lease that may exist is left to
   // expire.
   virtual void open_lease(std::chrono::milliseconds time_to_live, lease_holder holder, open_handler done) = 0;
-  // Ends a lease that the core has given up. The call may fail silently, because the lease then expires.
+  // Ends a lease that the core has given up, but not before lease.relied_on_until(), because work may still
+  // run under it. The call may fail silently, because the lease then expires.
   virtual void close_lease(const lease_state& lease) = 0;
   // Commits a transaction that is owned by `lease`, at most once. After outcome_unknown it may be applied at
   // any later time, even after later commits. Any other error means that it is never applied.
