@@ -81,7 +81,7 @@ inline constexpr std::size_t piece_bytes = 16;
 
 // The format that brought a kind of command; one that no build has yet for a kind that this one doesn't know.
 [[nodiscard]] constexpr unsigned format_of_kind(unsigned kind) noexcept {
-  CONFMAN_NEXT(if (kind == static_cast<unsigned>(command_kind::count)) return 3;)
+  CONFMAN_NEXT(if (kind == static_cast<unsigned>(command_kind::count)) return newest_format;)
   if (kind == static_cast<unsigned>(command_kind::raise_format) ||
       kind == static_cast<unsigned>(command_kind::transaction) ||
       is_of_live_sessions(static_cast<command_kind>(kind)) ||
