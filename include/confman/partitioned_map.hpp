@@ -54,6 +54,9 @@ class partitioned_watch {
 
   // Ends the watch, if there is one. The watch's own callback may call this.
   CONFMAN_DECL void cancel() noexcept;
+  // Ends the watch, and blocks until a callback that is running on another thread has returned. The rules of
+  // watch_handle::cancel_and_wait() apply.
+  CONFMAN_DECL void cancel_and_wait() noexcept;
   // Returns whether the handle owns a watch, even one that has already ended with an error.
   [[nodiscard]] explicit operator bool() const noexcept { return watcher_ != nullptr; }
 

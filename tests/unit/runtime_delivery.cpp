@@ -2,13 +2,17 @@
 #include <doctest/doctest.h>
 
 #include <asio/io_context.hpp>
+#include <atomic>
+#include <future>
 #include <memory>
 #include <optional>
 #include <stdexcept>
+#include <thread>
 #include <vector>
 
 #include "confman/detail/watch/watch_delivery.hpp"
 #include "confman/error.hpp"
+#include "lib/in_child.hpp"
 
 using namespace confman;
 using namespace confman::detail;
@@ -62,4 +66,32 @@ TEST_CASE("delivery: the owner frees the callback and the executor while a turn 
   CHECK(callback.expired());
   io.poll();
   CHECK(io.stopped());
+}
+
+TEST_CASE(
+    "delivery: wait() returns when the call does, even by an exception, but at once in a forked child") {
+  asio::io_context io;
+  std::promise<void> entered, released;
+  std::atomic<bool> returning{false};
+  const auto delivery = delivery_to(io, [&](const numbered_batch&) {
+    entered.set_value();
+    released.get_future().wait();
+    returning = true;
+    throw std::runtime_error("The callback has failed.");
+  });
+  delivery->notify([] { return std::optional(numbered_batch()); });
+  std::thread caller([&] { CHECK_THROWS_AS(io.run(), std::runtime_error); });
+  entered.get_future().wait();
+  delivery->end();
+#if !defined(_WIN32)
+  CHECK(confman_test::in_child([&] { return delivery->wait(), 0; }).status == 0);
+#endif
+  std::thread waiter([&] {
+    delivery->wait();
+    CHECK(returning);
+  });
+  for (int i = 0; i < 1000; ++i) std::this_thread::yield();
+  released.set_value();
+  waiter.join();
+  caller.join();
 }

@@ -32,7 +32,7 @@ using watch_end_function = std::function<void(const change_batch& last)>;
 }  // namespace detail
 
 // A watch_handle owns a watch, and ends it on destruction. No call of the callback begins after that, but one
-// may still be running on another thread, so whatever the callback uses must outlive that call.
+// may still be running on another thread, unless you have called cancel_and_wait().
 // Threads: Only one thread may use a handle at a time. Lifetime: The handle may outlive the map, but must be
 // destroyed before the context of the callback's executor.
 class watch_handle {
@@ -51,6 +51,11 @@ class watch_handle {
 
   // Ends the watch, or does nothing if the handle is empty. The watch's callback may call it.
   CONFMAN_DECL void cancel() noexcept;
+  // Ends the watch, and blocks until a callback that is running on another thread has returned. You may then
+  // destroy what the callback uses. Call it instead of cancel(), which empties the handle, and do not hold a
+  // lock that the callback takes. It does not block inside the callback, on an empty handle, or for a call
+  // that a fork has left in the parent process.
+  CONFMAN_DECL void cancel_and_wait() noexcept;
   // Returns whether the handle owns a watch. That watch may already have ended with an error.
   [[nodiscard]] explicit operator bool() const noexcept { return watch_ != nullptr; }
 

@@ -4,15 +4,64 @@
 #include <asio/any_io_executor.hpp>
 #include <asio/associated_executor.hpp>
 #include <atomic>
+#include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <optional>
+#include <thread>
 #include <utility>
 
 #include "confman/detail/async/application_post.hpp"
 #include "confman/detail/async/bound_handler.hpp"
+#include "confman/detail/platform/fork_mark.hpp"
+#include "confman/detail/platform/futex.hpp"
 
 namespace confman::detail {
+
+// Lets other threads wait for the end of a call. At most one call may run at a time.
+class running_call {
+ public:
+  // Marks the calling thread as being in the call.
+  class scope {
+   public:
+    explicit scope(running_call& call) noexcept : call_(call) {
+      call_.process_.store(fork_mark(), std::memory_order_relaxed);
+      call_.thread_ = std::this_thread::get_id();
+    }
+    scope(const scope&) = delete;
+    scope& operator=(const scope&) = delete;
+    ~scope() {
+      call_.thread_ = std::thread::id();
+      if (call_.awaited_) sleepers().wake(bit);
+    }
+
+   private:
+    running_call& call_;
+  };
+
+  // Returns at once within the call, and in a forked child if the calling thread has stayed in the parent.
+  void wait() noexcept {
+    for (;;) {
+      const std::thread::id caller = thread_;
+      if (caller == std::thread::id() || caller == std::this_thread::get_id()) return;
+      if (process_.load().forked_since()) return;
+      awaited_ = true;
+      const std::uint32_t seen = sleepers().look(bit);
+      if (thread_.load() == caller)
+        (void)sleepers().sleep(bit, seen, std::chrono::steady_clock::now() + std::chrono::hours(1));
+    }
+  }
+
+ private:
+  // All calls share one futex, because waits are rare and a needless wake-up is harmless.
+  static constexpr std::uint32_t bit = 1;
+  [[nodiscard]] static futex& sleepers() noexcept { return futex::numbered(futex::count - 1); }
+
+  std::atomic<std::thread::id> thread_{std::thread::id()};
+  std::atomic<fork_mark> process_{fork_mark()};
+  std::atomic<bool> awaited_{false};
+};
 
 // This class calls the callback on its executor, one call at a time and one batch per handler. The watch owns
 // it through a shared_ptr. A posted handler holds it weakly, but that handler's `take` may own the watch.
@@ -31,6 +80,8 @@ class watch_delivery : public std::enable_shared_from_this<watch_delivery<Batch>
   }
   // No call begins after this function returns, but one may still be running on another thread.
   void end() noexcept { ended_ = true; }
+  // Blocks until no call is running on another thread. Call end() first.
+  void wait() noexcept { running_.wait(); }
 
   // Keeps the executor busy until release_executor(). Call this before the first notify().
   void hold_executor() {
@@ -61,6 +112,8 @@ class watch_delivery : public std::enable_shared_from_this<watch_delivery<Batch>
     if (!posted) release_executor();
   }
   void deliver(const std::optional<Batch>& batch) {
+    // The mark precedes the check, so either wait() sees the mark or this thread sees the end.
+    const running_call::scope running(running_);
     if (!batch || ended_) return;
     if (batch->error) end();  // A batch with an error is the last one.
     call(*batch);
@@ -75,6 +128,7 @@ class watch_delivery : public std::enable_shared_from_this<watch_delivery<Batch>
   std::atomic<std::size_t> turns_{0};  // The count includes the turn that is posted or running.
   std::atomic<bool> ended_{false};
   std::atomic<bool> released_{false};
+  running_call running_;
 };
 
 // The callback receives each batch as a `Seen`, which is `Batch` or a base class of it.

@@ -41,6 +41,7 @@ class partitioned_watcher : public std::enable_shared_from_this<partitioned_watc
   inline void deliver(partitioned_batch&& batch) noexcept;
   void begun_as(std::uint64_t id) noexcept { id_ = id; }
   inline void end() noexcept;
+  void wait() noexcept { delivery_->wait(); }
 
  private:
   [[nodiscard]] inline partitioned_batch take();

@@ -21,6 +21,7 @@ class calling_watch : public watch_source {
     delivery_->end();
     end();
   }
+  void wait() noexcept { delivery_->wait(); }
 
  private:
   void notified() final {
@@ -58,6 +59,13 @@ CONFMAN_DECL void watch_handle::cancel() noexcept {
   if (watch_) watch_->cancel();
   watch_.reset();
   context_.reset();
+}
+
+CONFMAN_DECL void watch_handle::cancel_and_wait() noexcept {
+  const watch_handle taken = std::move(*this);
+  if (!taken) return;
+  taken.watch_->cancel();
+  taken.watch_->wait();
 }
 
 }  // namespace confman

@@ -70,6 +70,13 @@ CONFMAN_DECL void partitioned_watch::cancel() noexcept {
   watcher_.reset();
 }
 
+CONFMAN_DECL void partitioned_watch::cancel_and_wait() noexcept {
+  const std::shared_ptr<detail::partitioned_watcher> watcher = std::move(watcher_);
+  if (!watcher) return;
+  watcher->end();
+  watcher->wait();
+}
+
 // --- life cycle ---
 
 CONFMAN_DECL partitioned_map::partitioned_map(std::optional<executor_type> executor, options&& o,
