@@ -89,6 +89,7 @@ struct scoped_batch {
   bool anew = false;
   failure error;
   std::uint64_t restart_at = 0;
+  timeline_id timeline{};  // Only a watch started with watch_options gets it.
 };
 
 namespace detail {
@@ -134,6 +135,7 @@ struct seen_in_scope {
   }
   [[nodiscard]] scoped_batch operator()(const watch_batch& whole) const {
     scoped_batch batch = (*this)(static_cast<const change_batch&>(whole));
+    batch.timeline = whole.timeline;
     batch.before.reserve(whole.before.size());
     for (const map_entry& entry : whole.before) batch.before.emplace_back(entry, hidden);
     return batch;

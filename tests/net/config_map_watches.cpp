@@ -18,6 +18,7 @@
 #include <stdexcept>
 #include <string>
 #include <system_error>
+#include <thread>
 #include <utility>
 
 #include "net_harness.hpp"
@@ -145,6 +146,78 @@ TEST_CASE("a program that begins its watches before the map runs goes on where i
   CHECK_FALSE(program.error());
   CHECK_FALSE(audit.error());
   CHECK(eventually([&] { return stranger.error() == errc::revision_in_future; }));
+}
+
+TEST_CASE("a watch that has missed nothing resumes after its member has restarted from a snapshot") {
+  tcp_cluster c(1, [](options& o) { o.snapshot_on_stop = true; });
+  REQUIRE_FALSE(c.start_all());
+  c[1].put("/busy/a", "1");
+  const std::uint64_t stored = c[1].put("/quiet/a", "1").revision;
+  c[1].erase("/busy/a");
+  REQUIRE_FALSE(c.stop(1));
+  REQUIRE_FALSE(c.start(1));
+  REQUIRE_FALSE(c[1].wait_until_ready(30s));
+  REQUIRE(c[1].status().snapshot.value() > stored);
+  known_keys quiet, busy;
+  const watch_handle first = c[1].watch("/quiet/", stored, [&](const change_batch&b) { quiet(b); }),
+                     second = c[1].watch("/busy/", stored, [&](const change_batch&b) { busy(b); });
+  c[1].put("/quiet/b", "2");
+  CHECK(eventually([&] { return quiet.text() == "/quiet/b=2 "; }));
+  CHECK_FALSE(quiet.error());
+  CHECK(eventually([&] { return busy.error() == errc::compacted; }));
+}
+
+TEST_CASE("a watch with a timeline that begins before the map runs waits for the member's state") {
+  tcp_cluster c(1);
+  REQUIRE_FALSE(c.start_all());
+  c[1].put("/w/a", "1");
+  REQUIRE_FALSE(c.stop(1));
+  config_map map(c.options_of(1));
+  watch_reader reader = map.watch({.prefixes = {"/w/"}, .after = 0, .timeline = timeline_id(5)});
+  auto next = reader.next(asio::use_future);
+  REQUIRE_FALSE(map.start());
+  const watch_batch batch = next.get();
+  CHECK(batch.changes.size() == 1);
+  CHECK(batch.timeline);
+}
+
+TEST_CASE("cancel_and_wait() returns after the callback, and cancel() does not wait for it") {
+  tcp_cluster c(1);
+  REQUIRE_FALSE(c.start_all());
+  std::mutex mutex;
+  std::atomic<int> entered{0}, left{0};
+  const auto slow = [&](const change_batch&) {
+    ++entered;
+    const std::lock_guard lock(mutex);
+    std::this_thread::sleep_for(50ms);
+    ++left;
+  };
+  watch_handle watch = c[1].watch("/a", slow);
+  c[1].put("/a", "1");
+  REQUIRE(eventually([&] { return entered == 1; }));
+  watch.cancel_and_wait();
+  CHECK(left == 1);
+  CHECK_FALSE(watch);
+  watch.cancel_and_wait();
+
+  std::unique_lock held(mutex);
+  watch = c[1].watch("/b", slow);
+  c[1].put("/b", "1");
+  REQUIRE(eventually([&] { return entered == 2; }));
+  watch.cancel();
+  held.unlock();
+  CHECK(eventually([&] { return left == 2; }));
+
+  held.lock();
+  watch = c[1].watch("/c", [&](const change_batch&) {
+    const std::lock_guard lock(mutex);
+    watch.cancel_and_wait();
+    ++left;
+  });
+  held.unlock();
+  c[1].put("/c", "1");
+  CHECK(eventually([&] { return left == 3; }));
+  c.stop_all();
 }
 
 TEST_CASE("a watch that waits for a map that never runs ends with the map") {

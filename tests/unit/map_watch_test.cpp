@@ -1,6 +1,7 @@
 // Watches: what is delivered is the filter of what was applied, in order, or an explicit end.
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <map>
 #include <ostream>
 #include <random>
@@ -415,7 +416,10 @@ void run_watch_seed(std::uint64_t seed) {
         c.start = c.through = after.value_or(published);
         if (c.start > published) {
           REQUIRE(id.error().code == errc::revision_in_future);
-        } else if (c.start < map.watches().floor()) {
+        } else if (std::any_of(history.begin(), history.end(), [&](const oracle_change& h) {
+                     return h.revision > c.start && h.revision <= map.watches().floor() &&
+                            h.key.starts_with(c.prefix);
+                   })) {
           REQUIRE(id.error().code == errc::compacted);
         } else {
           REQUIRE(id);

@@ -59,10 +59,10 @@ struct change_batch {
   // its keys, because the erasures since `after` are unknown. This batch and the following ones, up to the
   // first whose `through` is not 0, contain all existing keys, which may be none.
   bool anew = false;
-  // This error says why the watch ended, once all its changes have been taken. Errors: compacted (the history
-  // does not reach back far enough, or a snapshot replaced the state); revision_in_future (this member has
-  // not reached the starting revision or, with watch_options, the cluster never has); watch_lagged (the
-  // buffer overflowed; resume after `through`); stopped.
+  // This error says why the watch ended, once all its changes have been taken. Errors: compacted (watched
+  // keys may have had changes that the history lacks, or `after` is of another timeline); revision_in_future
+  // (this member has not reached the starting revision or, with watch_options, the cluster never has);
+  // watch_lagged (the buffer overflowed; resume after `through`); stopped.
   failure error;
   // After compacted, read the prefix at this revision or later, and watch from there. Otherwise it is 0.
   std::uint64_t restart_at = 0;

@@ -41,6 +41,12 @@ struct difference {
 
 namespace detail {
 
+// Returns whether two records of one key come from the same write. A reader that follows a restored cluster
+// compares states of two timelines, in which one revision can stand for different writes.
+[[nodiscard]] inline bool same_write(const record& a, const record& b) noexcept {
+  return a.modify_revision() == b.modify_revision() && a.timestamp() == b.timestamp();
+}
+
 // The walk yields the differences one by one, in key order. Both tries must stay readable meanwhile. It keeps
 // an explicit stack instead of recursing, because a path may have 513 nodes.
 class difference_walk {
@@ -96,7 +102,8 @@ void for_each_difference(const map_view& before, const map_view& after, key_pref
 }
 
 // Returns the differing keys that start with `prefix`, as a list that may outlive both versions. It compares
-// revisions, not values, so maps of different clusters, such as a map and its restored copy, may seem equal.
+// revisions and timestamps, not values, so maps of different clusters, such as a map and its restored copy,
+// may seem equal.
 [[nodiscard]] CONFMAN_DECL std::vector<difference> diff(const map_view& before, const map_view& after,
                                                         key_prefix prefix = {});
 

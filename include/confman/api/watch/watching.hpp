@@ -58,10 +58,10 @@ class watching {
   [[nodiscard]] watch_handle watch(key_prefix prefix, OnChange on_change) const {
     return begin(prefix, std::nullopt, std::move(on_change));
   }
-  // Calls on_change(const change_batch&) for every change under `prefix` after `after_revision`, which must
-  // be within the watch history. Call it once the map is ready(), or use watch_options, which waits.
-  // Errors in the last batch: revision_in_future (this member has not reached `after_revision`), compacted,
-  // watch_lagged, stopped, process_forked.
+  // Calls on_change(const change_batch&) for every change under `prefix` after `after_revision`. These
+  // changes must still be in the watch history. Call it once the map is ready(), or use watch_options, which
+  // waits. Errors in the last batch: revision_in_future (this member has not reached `after_revision`),
+  // compacted, watch_lagged, stopped, process_forked.
   template <class OnChange>
   [[nodiscard]] watch_handle watch(key_prefix prefix, std::uint64_t after_revision,
                                    OnChange on_change) const {
@@ -83,7 +83,7 @@ class watching {
   // If the individual changes are no longer available, or this member receives a snapshot, the watch
   // continues with a diff (batch.from_snapshot) or a full resync (batch.anew). If the member has not reached
   // `after` or is not running yet, the watch waits until it has caught up. If the cluster has never had that
-  // revision, for example after a restore(), the watch begins with a full resync.
+  // revision, or has another timeline, for example after a restore(), the watch begins with a full resync.
   // Errors in the last batch: watch_lagged (only without `after`, or with every_change), bad_option, key_*,
   // stopped, process_forked. With every_change, the watch can also fail with compacted, or with
   // revision_in_future if the cluster has never had the revision.

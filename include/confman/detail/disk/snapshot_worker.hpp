@@ -7,17 +7,43 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
 #include "confman/detail/async/caught.hpp"
 #include "confman/detail/group/group_snapshots.hpp"
+#include "confman/detail/map/erasure_bounds.hpp"
 #include "confman/detail/map/state_encoder.hpp"
 #include "confman/detail/map/state_loader.hpp"
 #include "confman/detail/storage/snapshot_backup.hpp"
 #include "confman/detail/storage/snapshot_store.hpp"
 
 namespace confman::detail {
+
+// Loads the state of a snapshot file, and verifies each block as it is read. It fails with snapshot_damaged,
+// format_unsupported, storage_failed, or what check_cancelled() returns before a block.
+template <file_system FileSystem, class CheckCancelled>
+[[nodiscard]] result<loaded_map> load_state(snapshot_reader<FileSystem>& from,
+                                            CheckCancelled&& check_cancelled) {
+  state_loader loader;
+  std::string block;
+  for (;;) {
+    if (failure f = check_cancelled()) return f;
+    const result<bool> more = from.next_block(block);
+    if (!more) return more.error();
+    if (!*more) break;
+    if (failure f = loader.append(block)) return failure(f.code, from.path() + ": " + f.what);
+  }
+  result<loaded_map> map = loader.finish();
+  if (!map) return failure(map.error().code, from.path() + ": " + map.error().what);
+  if (map->at() != from.meta().at)
+    return failure(errc::snapshot_damaged,
+                   from.path() +
+                       ": the snapshot is corrupt and can't be loaded: its header and its data disagree "
+                       "about its last log entry; check the disk and memory of the member that wrote it");
+  return map;
+}
 
 // The worker connects the map's stream of blocks to the store's files. Its functions block, and one thread at
 // a time may call them. If memory runs out, only the current operation fails.
@@ -48,8 +74,10 @@ class snapshot_worker {
     return caught("to load the newest snapshot", [&]() -> result<std::optional<loaded_snapshot>> {
       const snapshot_info* newest = store_.newest();
       if (!newest) return std::optional<loaded_snapshot>();
+      std::optional<erasure_bounds> erased = read_erasures(newest->meta);
       result<loaded_snapshot> loaded = load(*newest);
       if (!loaded) return loaded.error();
+      if (erased) loaded->map.set_erasures(*std::move(erased));
       return std::optional<loaded_snapshot>(*std::move(loaded));
     });
   }
@@ -60,12 +88,14 @@ class snapshot_worker {
     return caught("to write a snapshot", [&]() -> result<snapshot_file> {
       auto writer = store_.begin(meta);
       if (!writer) return writer.error();
+      const std::string erased = state.erasures().encode(meta);
       state_encoder encoder(std::move(state));
       std::string block;
       while (encoder.next(block)) {
         if (cancelled()) return stopped();
         if (failure f = writer->write(block)) return f;
       }
+      write_erasures(erased);
       const result<snapshot_info> made = writer->commit_beside();
       if (!made) return made.error();
       return file_of(*made);
@@ -165,7 +195,7 @@ class snapshot_worker {
     if (receiving_->next() < piece.file.bytes) return outcome;
     std::optional<loaded_map> state;
     const result<snapshot_info> made = receiving_->finish_with([&](reader_type& whole) -> failure {
-      result<loaded_map> loaded = load(whole);
+      result<loaded_map> loaded = load_state(whole, cancellation_check());
       if (!loaded) return loaded.error();
       state.emplace(*std::move(loaded));
       return {};
@@ -197,29 +227,27 @@ class snapshot_worker {
   [[nodiscard]] result<loaded_snapshot> load(const snapshot_info& info) {
     auto reader = store_.read(info.meta.at);
     if (!reader) return reader.error();
-    result<loaded_map> map = load(*reader);
+    result<loaded_map> map = load_state(*reader, cancellation_check());
     if (!map) return map.error();
     return loaded_snapshot{info.meta, file_of(info), *std::move(map)};
   }
-  // Loads the state, and verifies each block as it is read.
-  [[nodiscard]] result<loaded_map> load(reader_type& from) {
-    state_loader loader;
-    std::string block;
-    for (;;) {
-      if (cancelled()) return stopped();
-      const result<bool> more = from.next_block(block);
-      if (!more) return more.error();
-      if (!*more) break;
-      if (failure f = loader.append(block)) return failure(f.code, from.path() + ": " + f.what);
-    }
-    result<loaded_map> map = loader.finish();
-    if (!map) return failure(map.error().code, from.path() + ": " + map.error().what);
-    if (map->at() != from.meta().at)
-      return failure(errc::snapshot_damaged,
-                     from.path() +
-                         ": the snapshot is corrupt and can't be loaded: its header and its data disagree "
-                         "about its last log entry; check the disk and memory of the member that wrote it");
-    return map;
+
+  // This file only spares watches an error after a restart, so it is not synced and its errors are ignored.
+  [[nodiscard]] std::string erasures_path() const {
+    return store_.directory() + '/' + store_.options().prefix + "snapshot-erasures";
+  }
+  void write_erasures(std::string_view bytes) {
+    auto file = system_->open_file(erasures_path(), open_mode::create);
+    if (file && !system_->resize(*file, 0)) (void)system_->write(*file, 0, {&bytes, 1});
+  }
+  [[nodiscard]] std::optional<erasure_bounds> read_erasures(const snapshot_meta& meta) {
+    auto file = system_->open_file(erasures_path(), open_mode::existing);
+    if (!file) return std::nullopt;
+    const result<std::uint64_t> size = system_->size(*file);
+    if (!size || *size > erasure_bounds::max_encoded_bytes) return std::nullopt;
+    std::string bytes(static_cast<std::size_t>(*size), '\0');
+    if (!system_->read(*file, 0, {bytes.data(), bytes.size()})) return std::nullopt;
+    return erasure_bounds::decode(bytes, meta);
   }
 
   std::shared_ptr<FileSystem> system_;

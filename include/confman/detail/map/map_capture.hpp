@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "confman/api/map/map_view.hpp"
+#include "confman/detail/map/erasure_bounds.hpp"
 #include "confman/detail/map/later_state.hpp"
 #include "confman/detail/map/live_table.hpp"
 #include "confman/detail/map/log_clock.hpp"
@@ -21,19 +22,22 @@ class map_capture {
   [[nodiscard]] version at() const noexcept { return keys_.at(); }
   [[nodiscard]] std::uint64_t replica_hash() const noexcept { return keys_.replica_hash(); }
   [[nodiscard]] const map_snapshot& keys() const noexcept { return keys_; }
+  // This is not replicated state: it depends on what this member has seen.
+  [[nodiscard]] const erasure_bounds& erasures() const noexcept { return erasures_; }
 
  private:
   friend class map_state;
   friend class state_encoder;
   map_capture(map_snapshot keys, detail::session_image sessions, std::vector<detail::upload_image> uploads,
               const detail::log_clock& clock, const detail::later_state& extra,
-              detail::shared_piece<detail::live_table::rows> live)
+              detail::shared_piece<detail::live_table::rows> live, erasure_bounds erased)
       : keys_(std::move(keys)),
         sessions_(std::move(sessions)),
         uploads_(std::move(uploads)),
         clock_(clock),
         extra_(extra),
-        live_(std::move(live)) {}
+        live_(std::move(live)),
+        erasures_(std::move(erased)) {}
 
   map_snapshot keys_;
   detail::session_image sessions_;
@@ -41,6 +45,7 @@ class map_capture {
   detail::log_clock clock_;
   detail::later_state extra_;
   detail::shared_piece<detail::live_table::rows> live_;
+  erasure_bounds erasures_;
 };
 
 }  // namespace confman::detail

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "confman/api/core/ids.hpp"
 #include "confman/api/map/map_view.hpp"
 #include "confman/api/map/record.hpp"
 #include "confman/config.hpp"
@@ -60,6 +61,10 @@ class map_reader {
 
   // The watches on this map.
   [[nodiscard]] CONFMAN_DECL watch_hub& watches() noexcept;
+  // Returns the timeline of the revisions, or 0 while it is unknown.
+  [[nodiscard]] CONFMAN_DECL timeline_id timeline() const noexcept;
+  // The node calls this when it learns the timeline; see watch_hub::set_timeline(). Throws std::bad_alloc.
+  CONFMAN_DECL void set_timeline(timeline_id id);
 
  protected:
   CONFMAN_DECL explicit map_reader(std::shared_ptr<detail::map_core> core) noexcept;

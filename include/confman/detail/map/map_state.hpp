@@ -157,9 +157,13 @@ class map_state : public map_reader {
 
   // Writer: replaces the state by a later one and publishes it. What guards, snapshots, captures and entries
   // hold of the old one stays valid; the rest is freed by later collects. The history of the watches begins
-  // at the new revision; watches that were behind it end with errc::compacted. Preconditions: everything
-  // applied is published, and the new state isn't older. Throws std::bad_alloc.
+  // at the new revision; watches that may have missed a change end with errc::compacted. Preconditions:
+  // everything applied is published, and the new state isn't older. Throws std::bad_alloc.
   CONFMAN_DECL void adopt(loaded_map&& loaded);
+
+  // Writer of a map that is being restored: continues at a later revision, without moving timestamps or
+  // fencing tokens. Precondition: everything applied is published.
+  CONFMAN_DECL void skip_to(log_index revision);
 
   // Writer of a map that mirrors another instead of applying entries: takes one of that map's changes with
   // its records as they are. Of an erase, `entry` only has to tell the key. Preconditions: the change is

@@ -63,7 +63,7 @@ class snapshot_gap {
       }
       const record* const was = before_ ? before_->find(part.text) : nullptr;
       const record* const is = after_.find(part.text);
-      if (was != nullptr && is != nullptr && was->modify_revision() == is->modify_revision()) continue;
+      if (was != nullptr && is != nullptr && same_write(*was, *is)) continue;
       if (was != nullptr || is != nullptr) return {was, is};
     }
   }

@@ -9,11 +9,13 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "confman/api/core/ids.hpp"
 #include "confman/api/core/snapshot_meta.hpp"
 #include "confman/config.hpp"
+#include "confman/detail/map/erasure_bounds.hpp"
 #include "confman/detail/map/later_state.hpp"
 #include "confman/detail/map/live_table.hpp"
 #include "confman/detail/map/log_clock.hpp"
@@ -59,6 +61,7 @@ struct loaded_state {
   std::unique_ptr<session_table> sessions = std::make_unique<session_table>();
   upload_table uploads;
   live_table live;
+  std::optional<erasure_bounds> erasures;
   record_cache records;
   nothing_retired retire;
   std::unique_ptr<trie_node_pool> pool = std::make_unique<trie_node_pool>();
@@ -81,6 +84,8 @@ class loaded_map {
     for (const auto& [term, span] : state_->terms) all.push_back(span);
     return all;
   }
+  // Adds what is known about the erasures that led to this state, so that more watches can continue.
+  void set_erasures(erasure_bounds erased) { state_->erasures = std::move(erased); }
 
  private:
   friend class map_state;

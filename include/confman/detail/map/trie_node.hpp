@@ -21,9 +21,11 @@ namespace confman::detail {
 struct trie_node;
 
 // Stands for the whole record: a later version of a map differs from an earlier one in revisions, if at all.
+// The timestamp tells apart the writes that have one revision in two timelines.
 [[nodiscard]] inline std::uint64_t fingerprint_of(const record& r) noexcept {
   const std::uint64_t once = fold_multiply(r.modify_revision() ^ 0x9E3779B97F4A7C15u, 0xD1B54A32D192ED03u);
-  return fold_multiply(once ^ r.modify_revision(), 0xA0761D6478BD642Fu);
+  return fold_multiply(once ^ r.modify_revision() ^ static_cast<std::uint64_t>(r.timestamp()),
+                       0xA0761D6478BD642Fu);
 }
 
 // A child: nothing, a record or a node, told apart by the lowest bit of the pointer. The reference to a node

@@ -21,6 +21,8 @@
 #include "confman/api/map/limits.hpp"
 #include "confman/api/map/map_view.hpp"
 #include "confman/config.hpp"
+#include "confman/detail/map/erasure_bounds.hpp"
+#include "confman/detail/map/map_reader.hpp"
 #include "confman/detail/map/watch_buffer.hpp"
 #include "confman/detail/map/watch_selection.hpp"
 #include "confman/error.hpp"
@@ -45,7 +47,10 @@ class watch_hub {
   // while another thread removes the watch.
   using notify_function = std::function<void()>;
 
-  explicit watch_hub(history_limits limits = {}) : limits_(limits) {}
+  // `map` owns the hub. Without one, a watch ends with compacted wherever the hub would have to read the
+  // keys.
+  explicit watch_hub(history_limits limits = {}, const map_reader* map = nullptr)
+      : limits_(limits), map_(map) {}
   CONFMAN_DECL ~watch_hub();
   watch_hub(const watch_hub&) = delete;
   watch_hub& operator=(const watch_hub&) = delete;
@@ -53,13 +58,14 @@ class watch_hub {
   // Watches the keys that start with `prefix` ("" or "/": all of them): the changes after revision `after`,
   // or from now on. `after` may be the current revision of the map, as read through a guard or snapshot. A
   // watch from the past may have something at once: take() after add(), it isn't notified. Errors: compacted
-  // (the history doesn't reach back; names floor()), revision_in_future, stopped. `past_snapshots`: see
-  // restart().
+  // (the history doesn't reach back, and these keys may have changed meanwhile; names floor()),
+  // revision_in_future, stopped. `past_snapshots`: see restart().
   [[nodiscard]] CONFMAN_DECL result<watch_id> add(std::string_view prefix, std::optional<std::uint64_t> after,
                                                   watch_limits limits, notify_function notify,
                                                   bool past_snapshots = false);
   // The same for several keys and prefixes. With `from` the watch first gets the difference that this stands
-  // for; see begin_watch(). Further errors: bad_option, key_* (there can't be such keys).
+  // for; see begin_watch(). A watch of another timeline begins anew, or fails with compacted if it needs
+  // every change. Further errors: bad_option, key_* (there can't be such keys).
   [[nodiscard]] CONFMAN_DECL result<watch_id> add(const watch_options& what, watch_limits limits,
                                                   notify_function notify,
                                                   std::optional<watch_start> from = std::nullopt);
@@ -76,6 +82,18 @@ class watch_hub {
   [[nodiscard]] CONFMAN_DECL std::error_code recall(std::string_view prefix, std::uint64_t after,
                                                     std::uint64_t last, std::vector<change>& into) const;
 
+  // Returns the timeline of the map's revisions, or 0 while it is unknown.
+  [[nodiscard]] timeline_id timeline() const noexcept {
+    return timeline_id(timeline_.load(std::memory_order_acquire));
+  }
+  // Sets the timeline, and checks the watches that began while it was unknown; it notifies them on this
+  // thread. If another timeline was known, call it just before the map adopts the new timeline's state: the
+  // revisions so far keep the old one, and the watches get the difference.
+  CONFMAN_DECL void set_timeline(timeline_id id);
+
+  // Returns what is known about all erasures up to the last dispatch().
+  [[nodiscard]] CONFMAN_DECL erasure_bounds erasures() const;
+
   // `elsewhere` runs work() on a thread of its own: it tells many watches of a change in the writer's place.
   // False: it doesn't, then the writer does it. Before the first change.
   using runner = std::function<bool(std::function<void()> work)>;
@@ -84,10 +102,12 @@ class watch_hub {
   // Ends a watch and frees its buffer. Unknown ids are ignored.
   CONFMAN_DECL void remove(watch_id id);
 
+  // Ends the current watches with `why` and notifies them. New watches may still be added.
+  CONFMAN_DECL void interrupt(const failure& why);
   // Ends all watches with errc::stopped and notifies them; add() is refused from now on.
   CONFMAN_DECL void close();
 
-  // The smallest `after` that add() accepts: the history holds every change behind this revision.
+  // The history holds every change after this revision.
   [[nodiscard]] CONFMAN_DECL std::uint64_t floor() const;
   // How many watches there are.
   [[nodiscard]] CONFMAN_DECL std::size_t size() const;
@@ -103,10 +123,10 @@ class watch_hub {
     return wants_replaced_.load(std::memory_order_relaxed);
   }
   // Writer: a change of the batch being applied. Revisions never go back. `before`: of a put, what the key
-  // held. That isn't kept if it is large, since the map is rid of it.
-  void stage(change c, map_entry before = {}) {
+  // held. That isn't kept if it is large, since the map is rid of it. `previous`: see kept_change.
+  void stage(change c, map_entry before = {}, std::uint64_t previous = 0) {
     if (before && before.value().size() > max_piece_bytes) before = {};
-    staged_.push_back({std::move(c), std::move(before)});
+    staged_.push_back({std::move(c), std::move(before), previous});
   }
   // Writer: `revision` is about to become visible to readers of the map.
   void announce(std::uint64_t revision) noexcept { announced_.store(revision, std::memory_order_release); }
@@ -116,8 +136,11 @@ class watch_hub {
   // starts there. Watches that haven't been offered everything up to there end with compacted; those that
   // have go on. So do those added with `past_snapshots`: they get the difference first, and hold on to both
   // states until they have taken it; who has taken a part of it when the next snapshot comes ends with
-  // compacted, too, or begins anew if it was added with watch_options. Precondition: nothing is staged.
-  CONFMAN_DECL void restart(const map_snapshot& before, const map_snapshot& after);
+  // compacted, too, or begins anew if it was added with watch_options. No watch ends if take() can prove that
+  // it has missed nothing. `erased` covers the erasures up to `after`, if they are known. Precondition:
+  // nothing is staged.
+  CONFMAN_DECL void restart(const map_snapshot& before, const map_snapshot& after,
+                            std::optional<erasure_bounds> erased = std::nullopt);
   // Writer: what the last dispatch() or restart() dropped from the history, for the writer to free.
   [[nodiscard]] std::vector<map_entry>& forgotten() noexcept { return forgotten_; }
 
@@ -137,9 +160,27 @@ class watch_hub {
   using buffer_index =
       std::unordered_map<std::string, std::vector<buffer_pointer>, text_hash, std::equal_to<>>;
   using selection = detail::watch_selection;
+  using guard = std::unique_lock<std::mutex>;
 
   CONFMAN_DECL result<watch_id> add(watch_pointer w, std::optional<std::uint64_t> after);
   // All of them under the mutex, but for notify().
+  // Gives a watch the changes after its revision, and subscribes it to the later ones.
+  CONFMAN_DECL void enter(const watch_pointer& w);
+  // Takes a watch out of its buffer, and drops all that it has not taken.
+  CONFMAN_DECL void detach(const watch_pointer& w);
+  // Returns whether it is certain that no selected key has changed after `after`, up to floor_. It releases
+  // the lock while it reads the keys.
+  [[nodiscard]] CONFMAN_DECL bool missed_nothing(const selection& what, std::uint64_t after,
+                                                 guard& lock) const;
+  // Checks the erasures and the history for missed_nothing().
+  [[nodiscard]] CONFMAN_DECL bool may_have_forgotten(const selection& what, std::uint64_t after,
+                                                     const std::optional<map_snapshot>& state) const;
+  // Continues a watch that a snapshot has ended, if it has missed nothing. It may release the lock meanwhile.
+  [[nodiscard]] CONFMAN_DECL bool rejoin(const watch_pointer& w, guard& lock);
+  // Lets a watch of another timeline begin anew, or returns why it must end. Such a watch must be in no
+  // buffer.
+  [[nodiscard]] CONFMAN_DECL failure check_timeline(detail::watch_entry& w) const;
+  [[nodiscard]] CONFMAN_DECL timeline_id timeline_of(const detail::watch_entry& w) const;
   CONFMAN_DECL void replay(detail::watch_entry& w) const;
   CONFMAN_DECL void join(const watch_pointer& w);
   CONFMAN_DECL void join_early(std::uint64_t before);
@@ -164,15 +205,21 @@ class watch_hub {
   CONFMAN_DECL void notify(std::vector<watch_list>&& lists);
 
   const history_limits limits_;
+  const map_reader* const map_;
   std::vector<detail::kept_change> staged_;  // the writer's
   std::vector<map_entry> forgotten_;         // the writer's
   std::atomic<std::uint64_t> announced_{0};  // set by the writer before it publishes
   std::atomic<bool> wants_replaced_{false};  // since the first watch with watch_options
+  std::atomic<std::uint64_t> timeline_{0};   // changed under the mutex
 
   mutable std::mutex mutex_;   // guards everything below
   std::uint64_t current_ = 0;  // dispatched up to here
   std::uint64_t floor_ = 0;
   std::deque<detail::kept_change> history_;
+  erasure_bounds erasures_;  // of the changes up to floor_
+  // The revisions up to previous_through_ belong to previous_timeline_, if that is set.
+  timeline_id previous_timeline_;
+  std::uint64_t previous_through_ = 0;
   std::size_t history_bytes_ = 0;
   std::uint64_t lagged_ = 0;
   bool closed_ = false;
@@ -220,4 +267,5 @@ template <class Map>
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/map/impl/watch.ipp"
+#include "confman/detail/map/impl/watch_resume.ipp"
 #endif

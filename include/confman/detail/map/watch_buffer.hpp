@@ -16,7 +16,8 @@ namespace confman::detail {
 
 // A change that waits for its watches.
 struct kept_change : change {
-  map_entry before;  // the previous record of a put; an erase has it in `entry`
+  map_entry before;            // the previous record of a put; an erase has it in `entry`
+  std::uint64_t previous = 0;  // in the history: the modify revision of the replaced or erased record, or 0
 };
 
 // A sequence of changes, numbered from 0 and stored in pieces that several runs may share.
@@ -91,7 +92,8 @@ struct watch_ending {
   failure why;
   std::uint64_t through = 0;
   std::uint64_t restart_at = 0;
-  std::size_t unaware = 0;  // the number of watches that have not seen the end yet
+  std::size_t unaware = 0;   // the number of watches that have not seen the end yet
+  bool by_snapshot = false;  // A watch continues if it turns out that the snapshot skipped nothing of it.
 };
 
 struct watch_entry;

@@ -59,7 +59,8 @@ class watch_source : public std::enable_shared_from_this<watch_source> {
   class application_task;
 
   // A watch that starts after a revision that this member has not reached waits until the member is ready,
-  // and then for a linearizable read. If the revision is still missing, the cluster has never had it.
+  // and then for a linearizable read. If the revision is still missing, the cluster has never had it. A watch
+  // whose timeline is not the member's waits likewise.
   enum class step : std::uint8_t { catch_up, confirm };
 
   // Replaces a watch that has lagged by one that begins after `last.through`, and clears the error.

@@ -68,7 +68,7 @@ CONFMAN_DECL difference_walk::found difference_walk::compare(const place& at) {
       push_sides(before_first, before_first ? at.before : at.after, {}, 0);
       return {nullptr, nullptr};
     }
-    if (depth == whole_key) return x.modify_revision() == y.modify_revision() ? found{} : found{&x, &y};
+    if (depth == whole_key) return same_write(x, y) ? found{} : found{&x, &y};
   }
   if (two_nodes)
     push_children(at.before, at.after);

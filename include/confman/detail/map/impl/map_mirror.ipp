@@ -11,6 +11,7 @@ CONFMAN_DECL void map_state::take(change made) {
   CONFMAN_ASSERT(made.revision() > published_revision_, "a mirror never goes back");
   reach(made.at);
   const record* const existing = core_->tree.seek(made.key());
+  const std::uint64_t previous = existing ? existing->modify_revision() : 0;
   map_entry replaced;
   if (made.kind == change_kind::put) {
     const record* const added = &*made.entry;
@@ -36,7 +37,7 @@ CONFMAN_DECL void map_state::take(change made) {
     next_.record_bytes -= existing->heap_bytes();
     core_->garbage.retire(detail::trie_ref(existing));
   }
-  watches_.stage(std::move(made), std::move(replaced));
+  watches_.stage(std::move(made), std::move(replaced), previous);
 }
 
 CONFMAN_DECL void map_state::reach(version to) {

@@ -70,10 +70,18 @@ CONFMAN_DECL watch_hub& map_reader::watches() noexcept {
   return static_cast<map_state*>(this)->watches_;
 }
 
+CONFMAN_DECL timeline_id map_reader::timeline() const noexcept {
+  return static_cast<const map_state*>(this)->watches_.timeline();
+}
+
+CONFMAN_DECL void map_reader::set_timeline(timeline_id id) {
+  watches().set_timeline(id);
+}
+
 CONFMAN_DECL map_state::map_state(history_limits history, std::size_t session_limit, format_number reads,
                                   std::uint64_t indexed_from)
     : map_reader(std::make_shared<detail::map_core>()),
-      watches_(history),
+      watches_(history, this),
       history_(history.replaced_bytes),
       index_(indexed_from),
       reads_(reads),
@@ -290,6 +298,7 @@ CONFMAN_DECL void map_state::put(const command_view& command, const record* exis
   ++records_created_;
   change event{change_kind::put, next_.at, map_entry::adopt(added)};
   map_entry replaced = existing && watches_.wants_replaced() ? map_entry(*existing) : map_entry();
+  const std::uint64_t previous = existing ? existing->modify_revision() : 0;
   core_->tree.put(added);
   index_.replace(added->key(), existing, added);
   history_.stage(next_.at, existing, *added);
@@ -300,17 +309,18 @@ CONFMAN_DECL void map_state::put(const command_view& command, const record* exis
   else
     ++next_.count;
   if (owner != 0) live_.own(owner, added->key());
-  watches_.stage(std::move(event), std::move(replaced));
+  watches_.stage(std::move(event), std::move(replaced), previous);
 }
 
 CONFMAN_DECL void map_state::erase(const record* existing, const map_entry& erasure) {
   change event{change_kind::erase, next_.at, map_entry(*existing), erasure};
+  const std::uint64_t previous = existing->modify_revision();
   core_->tree.erase();
   index_.replace(existing->key(), existing, nullptr);
   history_.stage(next_.at, existing, *erasure);
   --next_.count;
   discard(existing);
-  watches_.stage(std::move(event));
+  watches_.stage(std::move(event), {}, previous);
 }
 
 // A record of the running batch was never published, so a reader can only have reached it by the index.
@@ -403,7 +413,8 @@ CONFMAN_DECL std::uint64_t map_state::replica_hash() const noexcept {
 
 CONFMAN_DECL map_capture map_state::capture() const {
   CONFMAN_ASSERT(!changed_, "a capture is made of what is published");
-  return map_capture(snapshot(), sessions_->image(), uploads_.images(), clock_, extra_, live_.image());
+  return map_capture(snapshot(), sessions_->image(), uploads_.images(), clock_, extra_, live_.image(),
+                     watches_.erasures());
 }
 
 CONFMAN_DECL void map_state::adopt(loaded_map&& loaded) {
@@ -430,6 +441,7 @@ CONFMAN_DECL void map_state::adopt(loaded_map&& loaded) {
   core_->garbage.replaced(old, epoch, std::move(from.pool));
   core_->tree.replace(pool, from.tree.root(), from.tree.node_bytes());
   from.tree.replace(pool, {}, 0);
+  std::optional<erasure_bounds> erased = std::move(from.erasures);
   loaded.state_.reset();
 
   state->root = core_->tree.root();
@@ -446,9 +458,21 @@ CONFMAN_DECL void map_state::adopt(loaded_map&& loaded) {
   epochs.publish(state, epoch);
   published_revision_ = state->revision();
   core_->tree.begin_edit(epoch + 1);
-  watches_.restart(before, snapshot());
+  watches_.restart(before, snapshot(), std::move(erased));
   for (map_entry& forgotten : watches_.forgotten()) core_->records.release(forgotten.detach());
   detail::clear_batch(watches_.forgotten());
+}
+
+CONFMAN_DECL void map_state::skip_to(log_index revision) {
+  CONFMAN_ASSERT(!changed_ && revision > next_.at.index, "a published state moves to a later revision");
+  if (extra_.stamps.started()) {
+    const std::int64_t now = std::exchange(extra_.stamps, {}).at(next_.at.index.value());
+    extra_.stamps.set(revision.value(), now);
+  }
+  // The base may wrap around, because only its sum with a revision matters.
+  if (extra_.fenced_in) extra_.fence_base -= revision - next_.at.index;
+  advance({next_.at.term, revision});
+  publish();
 }
 
 CONFMAN_DECL std::size_t map_state::growth(const command_view& command) noexcept {

@@ -6,152 +6,11 @@
 #include "confman/api/map/limits.hpp"
 #include "confman/detail/map/clear_batch.hpp"
 #include "confman/detail/map/snapshot_gap.hpp"
-#include "confman/detail/map/transaction_items.hpp"
 #include "confman/detail/map/watch.hpp"
+#include "confman/detail/map/watch_entry.hpp"
 #include "confman/detail/platform/prefetch.hpp"
 
 namespace confman::detail {
-
-struct watch_entry {
-  std::shared_ptr<const watch_selection> what;
-  watch_limits limits;
-  watch_hub::notify_function notify;
-  std::uint64_t after = 0;           // it gets the changes after this revision
-  std::uint64_t through = 0;         // no change up to here is missing in what was taken
-  std::deque<kept_change> replayed;  // from the history: taken first
-  bool past_snapshots = false;
-  bool full = false;                   // takes a watch_batch
-  std::unique_ptr<snapshot_gap> gap;   // taken second
-  std::shared_ptr<watch_buffer> from;  // null: it hasn't joined one yet
-  std::uint64_t next = 0;              // the number of the change to go on with
-  std::shared_ptr<watch_ending> ended;
-  std::uint64_t arming = 0;  // the generation of its buffer's `armed` list that it joined
-  std::size_t place = 0;     // where in that list
-  std::atomic<bool> removed{false};
-};
-
-[[nodiscard]] inline std::size_t bytes_of(const map_entry& e) noexcept {
-  return e ? e->allocated_bytes() + e->actor().size() + e->comment().size() : 0;
-}
-[[nodiscard]] inline std::size_t cost_of(const kept_change& c, bool with_before = true) noexcept {
-  return sizeof(change) + bytes_of(c.entry) + bytes_of(c.erasure) + (with_before ? bytes_of(c.before) : 0);
-}
-// Too large for one log entry: its bytes are shared with the map, and no buffer is sized for it.
-[[nodiscard]] inline bool is_large(const change& c) noexcept {
-  return c.entry.value().size() > max_piece_bytes;
-}
-
-// Whether a watch that goes on at `position` has no room for this change, which takes so many bytes.
-[[nodiscard]] inline bool is_full(const watch_buffer& f, std::uint64_t position, const change& c,
-                                  std::size_t cost) {
-  const std::uint64_t waiting = f.changes.end() - position;
-  // All that waits came by one transaction, and this with it: they are delivered together or not at all. What
-  // it puts is bounded; what it erases may have been large.
-  if (waiting != 0 && f.changes.at(position).revision() == c.revision())
-    return f.changes.cost_from(position) + cost > std::max(f.limits.max_bytes, 2 * max_transaction_bytes);
-  return waiting >= f.limits.max_changes ||
-         (f.changes.cost_from(position) + cost > f.limits.max_bytes && !(waiting == 0 && is_large(c)));
-}
-
-inline void drop_taken(watch_buffer& f) {
-  f.changes.drop_before(f.positions.empty() ? f.changes.end() : f.positions.begin()->first);
-}
-
-// Ends the watches at `position`: they still get the changes before `last`.
-inline void end_watches(watch_buffer& f, std::uint64_t position, std::uint64_t last, watch_ending how) {
-  const auto found = f.positions.find(position);
-  how.rest = f.changes.part(position, last);
-  how.unaware = found->second;
-  f.endings.emplace(position, std::make_shared<watch_ending>(std::move(how)));
-  f.positions.erase(found);
-  drop_taken(f);
-}
-
-// Whether this watch has ended meanwhile.
-inline void notice_ending(watch_entry& w) {
-  if (w.ended || !w.from) return;
-  const auto found = w.from->endings.find(w.next);
-  if (found == w.from->endings.end()) return;
-  w.ended = found->second;
-  if (--w.ended->unaware == 0) w.from->endings.erase(found);
-}
-
-inline void arm(const std::shared_ptr<watch_entry>& w) {
-  watch_buffer& f = *w->from;
-  if (w->arming == f.arming) return;
-  w->arming = f.arming;
-  w->place = f.armed.size();
-  f.armed.push_back(w);
-}
-inline void disarm(watch_entry& w) {
-  watch_buffer& f = *w.from;
-  if (w.arming != f.arming) return;
-  std::swap(f.armed[w.place], f.armed.back());
-  f.armed[w.place]->place = w.place;
-  f.armed.pop_back();
-  w.arming = 0;
-}
-
-// A watch goes on from one change to another, or nowhere (`to` null).
-inline void move_watch(watch_buffer& f, std::uint64_t from, const std::uint64_t* to) {
-  if (to) ++f.positions[*to];
-  const auto old = f.positions.find(from);
-  if (--old->second == 0) f.positions.erase(old);
-  drop_taken(f);
-}
-
-[[nodiscard]] inline const change_run* shared_changes(const watch_entry& w) noexcept {
-  return w.ended ? &w.ended->rest : w.from ? &w.from->changes : nullptr;
-}
-
-[[nodiscard]] inline bool has_more(const watch_entry& w) noexcept {
-  const change_run* const shared = shared_changes(w);
-  return !w.replayed.empty() || w.gap || (shared && w.next < shared->end());
-}
-
-inline void give(const watch_entry& w, const kept_change& c, watch_batch& batch) {
-  batch.changes.push_back(c);
-  if (w.full) batch.before.push_back(c.kind == change_kind::erase ? c.entry : c.before);
-}
-
-inline void take_changes(watch_entry& w, std::size_t max_changes, watch_batch& batch) {
-  const change_run* const shared = shared_changes(w);
-  const std::uint64_t before = w.next;
-  const auto fits = [&](const change& c) {
-    return batch.changes.size() < max_changes ||
-           (!batch.changes.empty() && batch.changes.back().revision() == c.revision());
-  };
-  for (; !w.replayed.empty() && fits(w.replayed.front()); w.replayed.pop_front())
-    give(w, w.replayed.front(), batch);
-  if (shared && w.replayed.empty() && !w.gap)
-    for (; w.next < shared->end() && fits(shared->at(w.next)); ++w.next) give(w, shared->at(w.next), batch);
-  if (!w.ended && w.from && w.next != before) move_watch(*w.from, before, &w.next);
-}
-
-// A portion of the difference; others wait for the lock meanwhile. Returns it when it is done, to be
-// destroyed without the lock.
-[[nodiscard]] inline std::unique_ptr<snapshot_gap> take_difference(watch_entry& w, std::size_t max_changes,
-                                                                   watch_batch& batch) {
-  constexpr std::size_t portion = 256;
-  const std::uint64_t revision = w.gap->revision();
-  batch.anew = w.gap->anew() && !w.gap->begun();
-  // With a part of a difference its client holds the state of no revision: there is none to go on after.
-  if (w.full) w.through = 0;
-  const bool done =
-      w.gap->take(std::min(max_changes, portion), [&](const kept_change& c) { give(w, c, batch); });
-  if (!batch.changes.empty()) batch.first = batch.last = revision;
-  batch.from_snapshot = !batch.changes.empty() || batch.anew;
-  if (!done) return nullptr;
-  w.through = revision;
-  return std::move(w.gap);
-}
-
-// Whatever its client knows, it gets all that there is in this state.
-inline void begin_anew(watch_entry& w, const map_snapshot& now) {
-  w.replayed.clear();
-  w.gap = std::make_unique<snapshot_gap>(std::nullopt, now, w.what);
-  w.through = 0;
-}
 
 template <class Visitor>
 void watch_hub::for_each_group(Visitor&& visit) {
@@ -188,6 +47,7 @@ CONFMAN_DECL result<watch_id> watch_hub::add(const watch_options& what, watch_li
   w->what = std::make_shared<const selection>(what);
   w->limits = limits;
   w->notify = std::move(notify);
+  if (what.after && (!from || from->before)) w->claimed = what.timeline;
   if (!from) return add(std::move(w), what.after);
   const std::uint64_t revision = from->now.revision();
   w->through = from->before ? *what.after : 0;
@@ -196,11 +56,14 @@ CONFMAN_DECL result<watch_id> watch_hub::add(const watch_options& what, watch_li
 }
 
 CONFMAN_DECL result<watch_id> watch_hub::add(watch_pointer w, std::optional<std::uint64_t> after) {
-  const std::lock_guard lock(mutex_);
+  guard lock(mutex_);
+  // A resync is right in any case, so only the watches that would fail need the proof.
+  const bool unaffected = after && *after < floor_ && !resyncs(*w) && missed_nothing(*w->what, *after, lock);
   if (closed_) return failure(errc::stopped, "the map is stopped: it accepts no new watches");
+  w->after = after.value_or(current_);
+  if (failure refused = check_timeline(*w)) return refused;
   // A reader may have seen a revision that is published but not dispatched yet; it was announced before.
   const std::uint64_t known = std::max(current_, announced_.load(std::memory_order_acquire));
-  w->after = after.value_or(current_);
   const auto refusal = [&w](errc code, const std::string& why) {
     return failure(
         code, "watch of " + w->what->text() + " after revision " + std::to_string(w->after) + ": " + why);
@@ -208,18 +71,21 @@ CONFMAN_DECL result<watch_id> watch_hub::add(watch_pointer w, std::optional<std:
   if (w->after > known)
     return refusal(errc::revision_in_future,
                    "this member is at revision " + std::to_string(known) + "; wait until it has caught up");
-  if (w->after < floor_)
+  if (w->after < floor_ && !unaffected)
     return refusal(errc::compacted, "the history only reaches back to revision " + std::to_string(floor_) +
                                         "; read the keys again, and watch after the revision of that read");
   if (!w->gap) w->through = w->after;
+  enter(w);
+  watches_.emplace(++last_id_, std::move(w));
+  return last_id_;
+}
+
+CONFMAN_DECL void watch_hub::enter(const watch_pointer& w) {
   replay(*w);
-  ++last_id_;
   if (w->after > current_)
     early_.push_back(w);
   else
     join(w);
-  watches_.emplace(last_id_, std::move(w));
-  return last_id_;
 }
 
 CONFMAN_DECL void watch_hub::replay(detail::watch_entry& w) const {
@@ -232,8 +98,8 @@ CONFMAN_DECL void watch_hub::replay(detail::watch_entry& w) const {
 
 CONFMAN_DECL std::error_code watch_hub::recall(std::string_view prefix, std::uint64_t after,
                                                std::uint64_t last, std::vector<change>& into) const {
-  const std::lock_guard lock(mutex_);
-  if (after < floor_) return errc::compacted;
+  guard lock(mutex_);
+  if (after < floor_ && !missed_nothing(selection(prefix), after, lock)) return errc::compacted;
   if (last > current_) return errc::revision_in_future;
   auto next = std::partition_point(history_.begin(), history_.end(),
                                    [after](const change& c) { return c.revision() <= after; });
@@ -283,19 +149,23 @@ CONFMAN_DECL change_batch watch_hub::take(watch_id id, std::size_t max_changes) 
 
 CONFMAN_DECL void watch_hub::take(watch_id id, std::size_t max_changes, watch_batch& batch) {
   std::unique_ptr<detail::snapshot_gap> dead;  // destroyed after the lock, because it may hold a whole state
-  const std::lock_guard lock(mutex_);
+  watch_pointer kept;                          // Another thread may remove the watch during rejoin().
+  guard lock(mutex_);
   const auto found = watches_.find(id);
   if (found == watches_.end()) {
     batch.error = {errc::stopped, "watch " + std::to_string(id.value()) + " was removed"};
     return;
   }
-  detail::watch_entry& w = *found->second;
+  kept = found->second;
+  detail::watch_entry& w = *kept;
   detail::notice_ending(w);
   detail::take_changes(w, max_changes, batch);
   if (batch.changes.empty() && w.gap) {
     dead = detail::take_difference(w, max_changes, batch);
     if (dead && !batch.from_snapshot) detail::take_changes(w, max_changes, batch);
   }
+  if (w.ended && w.ended->by_snapshot && !detail::has_more(w) && rejoin(kept, lock) && !batch.from_snapshot)
+    detail::take_changes(w, max_changes, batch);
   batch.more = detail::has_more(w);
   if (!batch.changes.empty() && !batch.from_snapshot) {
     batch.first = batch.changes.front().revision();
@@ -306,15 +176,17 @@ CONFMAN_DECL void watch_hub::take(watch_id id, std::size_t max_changes, watch_ba
       batch.error = w.ended->why;
       batch.restart_at = w.ended->restart_at;
       w.through = w.ended->through;
-      if (std::exchange(w.next, 0) != 0)  // holds on to nothing that was taken
+      // The new ending holds on to nothing that was taken, and is final.
+      if (std::exchange(w.next, 0) != 0 || w.ended->by_snapshot)
         w.ended = std::make_shared<detail::watch_ending>(
             detail::watch_ending{{}, batch.error, w.through, batch.restart_at, 0});
     } else {
       w.through = std::max(w.through, current_);
-      if (w.from) detail::arm(found->second);
+      if (w.from) detail::arm(kept);
     }
   }
   batch.through = w.through;
+  batch.timeline = timeline_of(w);
 }
 
 CONFMAN_DECL void watch_hub::remove(watch_id id) {
@@ -382,19 +254,25 @@ CONFMAN_DECL void watch_hub::end_all(const std::function<detail::watch_ending(co
   early_.erase(ends, early_.end());
 }
 
-CONFMAN_DECL void watch_hub::close() {
+CONFMAN_DECL void watch_hub::interrupt(const failure& why) {
   std::vector<watch_list> to_notify;
   {
     const std::lock_guard lock(mutex_);
-    if (closed_) return;
-    closed_ = true;
     end_all(
-        [this](const selection&) {
-          return detail::watch_ending{{}, {errc::stopped, "the map is stopped"}, current_, 0, 0};
+        [&](const selection&) {
+          return detail::watch_ending{{}, why, current_, 0, 0};
         },
         std::numeric_limits<std::uint64_t>::max(), to_notify);
   }
   notify(std::move(to_notify));
+}
+
+CONFMAN_DECL void watch_hub::close() {
+  {
+    const std::lock_guard lock(mutex_);
+    if (std::exchange(closed_, true)) return;
+  }
+  interrupt({errc::stopped, "the map is stopped"});
 }
 
 CONFMAN_DECL std::uint64_t watch_hub::floor() const {
@@ -470,7 +348,8 @@ CONFMAN_DECL watch_hub::watch_list watch_hub::bridge(const map_snapshot& before,
   return all;
 }
 
-CONFMAN_DECL void watch_hub::restart(const map_snapshot& before, const map_snapshot& after) {
+CONFMAN_DECL void watch_hub::restart(const map_snapshot& before, const map_snapshot& after,
+                                     std::optional<erasure_bounds> erased) {
   CONFMAN_ASSERT(staged_.empty(), "a state is replaced between batches");
   const std::uint64_t revision = after.revision();
   std::vector<watch_list> to_notify(1);
@@ -481,6 +360,7 @@ CONFMAN_DECL void watch_hub::restart(const map_snapshot& before, const map_snaps
     // Everything up to current_ was offered; a watch of a later revision was asked for by somebody who has
     // seen that one.
     if (current_ < revision) {
+      erasures_ = erased ? *std::move(erased) : erasure_bounds(revision);
       bridged = bridge(before, after, to_notify.front());
       end_all(
           [this, revision](const selection& what) {
@@ -493,7 +373,8 @@ CONFMAN_DECL void watch_hub::restart(const map_snapshot& before, const map_snaps
                      " are not available; read the keys again, and watch after the revision of that read"},
                 current_,
                 revision,
-                0};
+                0,
+                true};
           },
           revision, to_notify);
     }
@@ -563,6 +444,7 @@ CONFMAN_DECL void watch_hub::forget_oldest() {
     detail::prefetch(soon + sizeof(record));
   }
   detail::kept_change& oldest = history_.front();
+  if (oldest.kind == change_kind::erase) erasures_.add(oldest.key(), oldest.revision());
   history_bytes_ -= detail::cost_of(oldest);
   forgotten_.push_back(std::move(oldest.entry));
   if (oldest.before) forgotten_.push_back(std::move(oldest.before));

@@ -57,9 +57,13 @@ CONFMAN_DECL void watch_source::begin(std::string_view prefix, std::optional<std
 
 CONFMAN_DECL void watch_source::begin(const watch_options& what) {
   refused_.through = what.after.value_or(0);
+  refused_.timeline = what.timeline;
   map_reader* const from = map();
   if (from == nullptr) return refuse(failure(errc::process_forked));
   if (what.after) asked_ = std::make_unique<const watch_options>(what);
+  // A node that is starting may not know its timeline yet, and a resync would give the consumer an old state.
+  if (what.after && what.timeline && what.timeline != from->timeline() && !watch_selection::check(what))
+    return ask(step::catch_up);
   result<watch_id> added = begin_watch(*from, what, limits(), notification());
   if (added || added.error().code != errc::revision_in_future) return settle(added);
   ask(step::catch_up);
@@ -89,6 +93,7 @@ CONFMAN_DECL watch_batch watch_source::take() {
 CONFMAN_DECL void watch_source::resume(map_reader& from, watch_batch& last) {
   watch_options what = *asked_;
   what.after = refused_.through = last.through;
+  what.timeline = refused_.timeline = last.timeline;
   const watch_id lagged = id();
   constexpr bool caught_up = true;
   settle(begin_watch(from, what, limits(), notification(), caught_up));
