@@ -2,13 +2,18 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <asio/use_future.hpp>
+#include <chrono>
 #include <filesystem>
 #include <fstream>
 #include <functional>
+#include <future>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
 
+#include "confman/lock.hpp"
 #include "net_harness.hpp"
 
 using namespace confman;
@@ -171,7 +176,8 @@ TEST_CASE_FIXTURE(with_backup,
   options o = alone();
   std::vector<failure> told;
   o.on_event = [&](const failure& f) { told.push_back(f); };
-  const result<recovery_report> made = recover_lost_majority(c.directory(2), o, confirmed);
+  const result<recovery_report> made =
+      recover_lost_majority(c.directory(2), o, confirmed, {.replaces = "test"});
   REQUIRE_MESSAGE(made, (made ? std::string() : made.error().what));
   CHECK(made->what.find("LOST") != std::string::npos);
   CHECK(made->keys == 50 + 1 + 1 + 20);
@@ -187,7 +193,8 @@ TEST_CASE_FIXTURE(with_backup,
   CHECK(map.list("/later/").size() == 20);
   CHECK(map.members().incoming.size() == 1);
   CHECK(map.put("/once", "1", once{session, 1, 1}, error).at == first.at);
-  CHECK(map.put("/new", "1").revision > made->last.index.value());
+  CHECK(map.put("/new", "1").revision > made->last.index.value() + (std::uint64_t{1} << 40));
+  CHECK(image_of(o.directory).at("replaces") == "test");
   options second = of(2);
   second.join = true;
   config_map joined(second);
@@ -345,4 +352,91 @@ TEST_CASE("the name that a cluster got later is refused for the one that is made
   CHECK_FALSE(std::filesystem::exists(into.directory));
   into.cluster = "billing-2";
   CHECK(recover_lost_majority(o.directory, into, confirmed));
+}
+
+namespace {
+
+// A cluster of one that has taken a lock, made a backup, and then changed "/w/a" and added "/w/junk".
+struct with_lost_writes {
+  with_lost_writes() {
+    REQUIRE_FALSE(c.start_all());
+    REQUIRE_FALSE(c[1].wait_until_ready(30s));
+    fence = c[1].lock("/early").fence();
+    kept = c[1].put("/w/a", "good").revision;
+    REQUIRE_FALSE(c[1].backup(file));
+    c[1].put("/w/a", "bad");
+    stored = c[1].put("/w/junk", "x").revision;
+    time = c[1].get("/w/junk")->timestamp();
+    c.stop_all();
+  }
+  [[nodiscard]] options named(const std::string& name) const {
+    options o = c.options_of(1);
+    o.cluster = name;
+    o.directory = directory / name;
+    return o;
+  }
+  config_map& restored(const std::string& name, const restore_options& how = {}) {
+    map.reset();
+    REQUIRE(restore(file, named(name), how).what == "");
+    map = std::make_unique<config_map>(named(name));
+    REQUIRE_FALSE(map->start());
+    REQUIRE_FALSE(map->wait_until_ready(30s));
+    return *map;
+  }
+
+  tcp_cluster c{1};
+  temporary_directory directory;
+  std::string file = directory / "backup";
+  std::uint64_t fence = 0, kept = 0, stored = 0;
+  std::int64_t time = 0;
+  std::unique_ptr<config_map> map;
+};
+
+}  // namespace
+
+TEST_CASE_FIXTURE(with_lost_writes, "a restore skips revisions, but no timestamps or fencing tokens") {
+  config_map& next = restored("next", {.replaces = "test"});
+  CHECK(image_of(directory / "next").at("replaces") == "test");
+  CHECK(next.get("/w/a")->modify_revision() == kept);
+  const std::uint64_t now = next.put("/other", "1").revision;
+  CHECK(now > stored + (std::uint64_t{1} << 40));
+  const auto hour = std::chrono::microseconds(1h).count();
+  CHECK(next.get("/other")->timestamp() > next.get("/w/a")->timestamp());
+  CHECK(next.get("/other")->timestamp() < time + hour);
+  const std::uint64_t token = next.lock("/late").fence();
+  CHECK(token > fence);
+  CHECK(token < fence + static_cast<std::uint64_t>(hour));
+
+  for (const std::uint64_t after : {kept, stored, now - 1000}) {
+    const watch_batch batch = next.watch({.prefixes = {"/w/"}, .after = after}).next(asio::use_future).get();
+    CHECK(batch.anew);
+    CHECK(batch.changes.at(0).entry.value() == "good");
+    std::promise<std::error_code> ended;
+    watch_reader audit = next.watch({.keys = {"/w/a"}, .after = after, .every_change = true});
+    audit.next([&](std::error_code code, const watch_batch&) { ended.set_value(code); });
+    CHECK(ended.get_future().get() == errc::compacted);
+  }
+  next.put("/w/a", "new");  // The key's two revisions are now far apart.
+  CHECK(next.get("/w/a")->create_revision() == kept);
+
+  CHECK(restored("third", {.above = now}).put("/other", "1").revision > now + (std::uint64_t{1} << 40));
+  CHECK_FALSE(image_of(directory / "third").contains("replaces"));
+  CHECK(restored("fourth", {.keep_revisions = true}).put("/other", "1").revision < kept + 1000);
+}
+
+TEST_CASE_FIXTURE(with_lost_writes, "restore_options that contradict each other or a limit are refused") {
+  const std::vector<restore_options> all{{.replaces = "next"},
+                                         {.replaces = std::string(1025, 'n')},
+                                         {.replaces = "test", .keep_revisions = true},
+                                         {.keep_revisions = true, .above = 1},
+                                         {.above = (std::uint64_t{1} << 52) - 1},
+                                         {.above = ~std::uint64_t{0}}};
+  for (const restore_options& how : all) {
+    const failure f = restore(file, named("next"), how);
+    CHECK(f.code == errc::bad_option);
+    CHECK_MESSAGE(f.what.find("restore_options.") != std::string::npos, f.what);
+    CHECK(recover_lost_majority(c.directory(1), named("next"), confirmed, how).error().code ==
+          errc::bad_option);
+    CHECK_FALSE(std::filesystem::exists(directory / "next"));
+  }
 }

@@ -6,10 +6,13 @@
 #include <atomic>
 #include <memory>
 #include <optional>
+#include <string>
+#include <string_view>
 #include <utility>
 
 #include "confman/config_map.hpp"
 #include "confman/detail/disk/snapshot_worker.hpp"
+#include "confman/detail/map/revision_skip.hpp"
 #include "confman/detail/node/expected_cluster.hpp"
 #include "confman/detail/storage/snapshot_backup.hpp"
 #include "confman/restore.hpp"
@@ -19,7 +22,8 @@ namespace confman {
 namespace detail {
 
 // Validates and translates the options for a member of a new cluster. `what` names the operation in errors.
-inline result<node_options> translate_new_member(const options& o, const char* what) {
+inline result<node_options> translate_new_member(const options& o, const restore_options& how,
+                                                 const char* what) {
   node_options n = translate(o);
   if (n.invalid) return n.invalid;
   const auto bad = [what](const char* why) {
@@ -28,6 +32,14 @@ inline result<node_options> translate_new_member(const options& o, const char* w
   if (o.cluster.empty())
     return bad("options.cluster is empty: give the new cluster a name that no other cluster has ever used");
   if (o.join) return bad("options.join is set: unset it, because this operation creates a new cluster");
+  if (how.replaces == o.cluster)
+    return bad("restore_options.replaces equals options.cluster: set it to the name of the old cluster");
+  if (how.replaces.size() > 1024)
+    return bad("restore_options.replaces is longer than 1,024 bytes: set it to the name of the old cluster");
+  if (how.keep_revisions && (how.above != 0 || !how.replaces.empty()))
+    return bad(
+        "restore_options.keep_revisions excludes restore_options.replaces and restore_options.above, "
+        "which need revisions above the old cluster's: unset one of them");
   return n;
 }
 
@@ -230,23 +242,84 @@ inline result<survived_state> load_survivor(const std::string& survivor, const s
   return out;
 }
 
+// Does what import_snapshot() does, in the same order, but moves the state to a later revision.
+inline failure import_with_skip(const std::string& file, const std::string& directory, const node_options& n,
+                                std::uint64_t above) {
+  const auto fs = std::make_shared<native_file_system>();
+  auto from = snapshot_reader<native_file_system>::open(*fs, file);
+  if (!from) return from.error();
+  const std::optional<std::uint64_t> first = restored_revision(from->meta(), n.log.cluster, above);
+  if (!first)
+    return {
+        errc::bad_option,
+        fmt::format("the new cluster can't skip revisions after revision {}, because it would begin at 2^52 "
+                    "or later, and JSON numbers lose precision soon after that. Lower restore_options.above, "
+                    "or set restore_options.keep_revisions; nothing was changed",
+                    std::max(from->meta().at.index.value(), above))};
+  result<loaded_map> state = load_state(*from, [] { return failure(); });
+  if (!state) return state.error();
+  map_state map;
+  map.adopt(std::move(*state));
+  map.skip_to(log_index(*first));
+  const snapshot_meta meta{map.applied(), from->meta().hash, n.members, {}};
+  log_options identity = n.log;
+  identity.begin_at = log_place{meta.at, meta.hash};
+  if (failure f = check_import(identity, meta)) return f;
+  if (failure f = check_directory_is_new(directory)) return f;  // Loading may have taken long.
+  if (failure f = fs->make_directory(directory)) return f;
+  snapshot_options kept;
+  kept.cluster = identity.cluster;
+  kept.group = identity.group;
+  kept.compress = from->header().compressed == snapshot_format::compression::zstd;
+  const std::atomic<bool> never{false};
+  auto snapshots = snapshot_worker<native_file_system>::open(fs, directory, kept, never);
+  if (!snapshots) return snapshots.error();
+  if (const auto made = (*snapshots)->take(map.capture(), meta); !made) return made.error();
+  recovered_log found;
+  const auto created = log<native_file_system>::open(*fs, directory, identity, found);
+  return created ? failure{} : created.error();
+}
+
+// Creates the data directory of a new cluster's member from a snapshot file.
+inline failure create_member(const std::string& file, const std::string& directory, const node_options& n,
+                             const restore_options& how) {
+  native_file_system fs;
+  if (how.keep_revisions) {
+    const auto made = import_snapshot(fs, file, directory, n.log, n.members);
+    return made ? failure{} : made.error();
+  }
+  if (failure f = import_with_skip(file, directory, n, how.above)) return f;
+  if (how.replaces.empty()) return {};
+  // This comes last, because the log refuses a new directory that holds other files.
+  const std::string path = directory + "/replaces";
+  {
+    auto aside = fs.open_file(path + ".new", open_mode::create);
+    if (!aside) return aside.error();
+    const std::string_view name = how.replaces;
+    if (failure f = fs.write(*aside, 0, {&name, 1})) return f;
+    if (failure f = fs.sync(*aside)) return f;
+  }
+  if (failure f = fs.rename(path + ".new", path)) return f;
+  return fs.sync_directory(directory);
+}
+
 }  // namespace detail
 
-CONFMAN_DECL failure restore(const std::string& backup, const options& o) {
-  const result<detail::node_options> n = detail::translate_new_member(o, "restore");
+CONFMAN_DECL failure restore(const std::string& backup, const options& o, const restore_options& how) {
+  const result<detail::node_options> n = detail::translate_new_member(o, how, "restore");
   if (!n) return n.error();
   if (failure f = detail::check_directory_is_new(o.directory)) return f;
   native_file_system fs;
   const auto from = detail::snapshot_reader<native_file_system>::open(fs, backup);
   if (!from) return from.error();
   if (from->header().cluster == n->log.cluster) return detail::same_cluster("the backup '" + backup + "'", o);
-  const auto made = detail::import_snapshot(fs, backup, o.directory, n->log, n->members);
-  return made ? failure{} : made.error();
+  return detail::create_member(backup, o.directory, *n, how);
 }
 
 CONFMAN_DECL result<recovery_report> recover_lost_majority(const std::string& survivor, const options& o,
-                                                           lost_writes confirmation) {
-  const result<detail::node_options> n = detail::translate_new_member(o, "recovery");
+                                                           lost_writes confirmation,
+                                                           const restore_options& how) {
+  const result<detail::node_options> n = detail::translate_new_member(o, how, "recovery");
   if (!n) return n.error();
   if (o.members.size() != 1)
     return failure(errc::bad_option,
@@ -279,8 +352,7 @@ CONFMAN_DECL result<recovery_report> recover_lost_majority(const std::string& su
                                          "lost_writes::i_know_that_acknowledged_writes_may_be_lost");
   if (o.on_log) o.on_log({severity::warning, event_kind::life, errc::outcome_unknown, state->report.what});
   if (o.on_event) o.on_event({errc::outcome_unknown, state->report.what});
-  const auto made = detail::import_snapshot(fs, state->snapshot, o.directory, n->log, n->members);
-  if (!made) return made.error();
+  if (failure f = detail::create_member(state->snapshot, o.directory, *n, how)) return f;
   return state->report;
 }
 
