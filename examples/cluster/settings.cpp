@@ -148,6 +148,7 @@ bool* find_switch(settings& s, std::string_view flag) {
   if (flag == "--snapshot-on-stop") return &s.map.snapshot_on_stop;
   if (flag == "--compress-snapshots") return &s.map.compress_snapshots;
   if (flag == "--acknowledged-writes-may-be-lost") return &s.may_lose_writes;
+  if (flag == "--keep-revisions") return &s.successor.keep_revisions;
   if (flag == "--read-only") return &s.read_only;
   if (flag == "--no-clients") return &s.no_clients;
   if (flag == "--check") return &s.check;
@@ -199,6 +200,8 @@ failure set(settings& s, std::string_view flag, std::string_view value) {
   if (flag == "--id") return parse_number(flag, value, 1, ~std::uint64_t{0}, s.map.self);
   if (flag == "--members") return parse_members(flag, value, s.map.members);
   if (flag == "--cluster") return s.map.cluster = value, failure{};
+  if (flag == "--replaces") return s.successor.replaces = value, failure{};
+  if (flag == "--revisions-above") return parse_number(flag, value, 0, ~std::uint64_t{0}, s.successor.above);
   if (flag == "--listen") return s.map.listen = value, failure{};
   if (flag == "--priority") return parse_priorities(value, s.map.priorities);
   if (flag == "--max-value-bytes") return parse_number(flag, value, 1, 128 << 20, s.map.max_value_bytes);
@@ -256,6 +259,11 @@ failure check_start(const settings& s) {
             "--cluster is missing: a restored or recovered cluster is a new cluster, so give it a new name"};
   if (s.recover_from.empty() && s.may_lose_writes)
     return {errc::bad_option, "--acknowledged-writes-may-be-lost is valid only with --recover-from"};
+  const bool has_source = !s.restore.empty() || !s.recover_from.empty() || !s.empty_source.empty();
+  if (!has_source && (!s.successor.replaces.empty() || s.successor.keep_revisions || s.successor.above != 0))
+    return {errc::bad_option,
+            "--replaces, --revisions-above and --keep-revisions are valid only with --restore or "
+            "--recover-from: remove them, because the data directory remembers their effect"};
   return {};
 }
 
@@ -348,6 +356,12 @@ Defaults are in parentheses.
                           its majority, then start. Ignored at later starts
   --acknowledged-writes-may-be-lost
                           confirm the risk; --recover-from requires this flag
+  --replaces NAME         with --restore or --recover-from: let the readers and
+                          clients of the cluster NAME follow the new cluster
+  --revisions-above N     start the new cluster's revisions far above N too, not
+                          only above those of the restored data
+  --keep-revisions        continue the restored data's revisions instead of
+                          skipping ahead; stored revisions become ambiguous
 
   --election-ms N         election timeout: time without contact with the leader
                           before an election starts (300)

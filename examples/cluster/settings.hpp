@@ -10,6 +10,7 @@
 
 #include "confman/error.hpp"
 #include "confman/options.hpp"
+#include "confman/restore.hpp"
 
 namespace demo {
 
@@ -32,11 +33,12 @@ struct settings {
   std::string tls_certificate, tls_key, tls_authority, tls_stage;
   bool no_clients = false;
 
-  std::string backup_directory;  // POST /v1/backup writes here; empty: it is refused
-  std::string restore;           // before the start: make the directory of this backup
-  std::string recover_from;      // before the start: make the directory of this one
-  bool may_lose_writes = false;  // which recover_from needs to be told
-  std::string empty_source;      // --restore or --recover-from, if it was given with an empty value
+  std::string backup_directory;        // POST /v1/backup writes here; empty: it is refused
+  std::string restore;                 // before the start: make the directory of this backup
+  std::string recover_from;            // before the start: make the directory of this one
+  bool may_lose_writes = false;        // which recover_from needs to be told
+  confman::restore_options successor;  // for restore and recover_from
+  std::string empty_source;            // --restore or --recover-from, if it was given with an empty value
 
   confman::severity log_level = confman::severity::info;
   bool check = false;  // only say whether the settings are good

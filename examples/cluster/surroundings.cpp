@@ -28,7 +28,8 @@ failure recover(const settings& s, const logger& log) {
   const auto report = confman::recover_lost_majority(
       s.recover_from, s.map,
       s.may_lose_writes ? lost_writes::i_know_that_acknowledged_writes_may_be_lost
-                        : lost_writes::must_not_happen);
+                        : lost_writes::must_not_happen,
+      s.successor);
   if (report) log(severity::warning, event_kind::life, report->what);
   return report.error();
 }
@@ -69,7 +70,7 @@ failure make_directory(const settings& s, const logger& log) {
             "start will restore the stale data again");
     return {};
   }
-  failure error = s.restore.empty() ? recover(s, log) : confman::restore(s.restore, s.map);
+  failure error = s.restore.empty() ? recover(s, log) : confman::restore(s.restore, s.map, s.successor);
   if (error.code == confman::errc::directory_not_empty)
     error.what +=
         ". To start with the directory's current contents, remove " + flag + ". (" + flag +

@@ -12,6 +12,9 @@ struct term {
 
 // The first that fits counts.
 constexpr term terms[] = {
+    {"restore_options.replaces", "--replaces"},
+    {"restore_options.keep_revisions", "--keep-revisions"},
+    {"restore_options.above", "--revisions-above"},
     {"options.self", "--id"},
     {"options.members", "--members"},
     {"options.directory", "--directory"},
