@@ -43,6 +43,8 @@ class byte_stream {
   // their count). The error is `unreachable` if none accepts. After close(), `done` may be dropped uncalled.
   virtual void async_connect(const host_port& to, std::size_t first, std::shared_ptr<security> tls,
                              open_handler done) = 0;
+  // Returns how many addresses async_connect() has found so far for its name, also after close().
+  [[nodiscard]] virtual std::size_t address_count() const noexcept { return 1; }
   // Performs the handshake of an accepted stream, whose preamble is already consumed. `tls` may be null.
   virtual void async_accept(std::shared_ptr<security> tls, open_handler done) = 0;
 

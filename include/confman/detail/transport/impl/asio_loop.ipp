@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <asio/error.hpp>
 #include <asio/post.hpp>
 #include <asio/steady_timer.hpp>
@@ -64,11 +65,16 @@ class asio_loop::socket_stream final : public byte_stream {
     loop_.names_->ask(to.host, call_, [this, port = to.port, first](const name_lookup::answer& found) {
       // A name may appear together with its member, as in a container.
       if (!found) return std::exchange(call_, nullptr)->done({errc::unreachable, found.error().what});
-      for (std::size_t i = 0; i < found->size(); ++i)
-        call_->endpoints.emplace_back((*found)[(first + i) % found->size()], port);
+      // A name server may shuffle its answers, but successive values of `first` must reach every address.
+      host_addresses all = *found;
+      if (first != 0) std::sort(all.begin(), all.end());
+      address_count_ = all.size();
+      for (std::size_t i = 0; i < all.size(); ++i)
+        call_->endpoints.emplace_back(all[(first + i) % all.size()], port);
       connect_next();
     });
   }
+  [[nodiscard]] std::size_t address_count() const noexcept override { return address_count_; }
   void async_accept(std::shared_ptr<security> tls, open_handler done) override {
     stream_.async_accept(std::move(tls), std::move(done));
   }
@@ -154,6 +160,7 @@ class asio_loop::socket_stream final : public byte_stream {
   asio_loop& loop_;
   stream stream_;
   std::shared_ptr<call> call_;  // It is set while the stream resolves or connects.
+  std::size_t address_count_ = 1;
   std::vector<asio::const_buffer> unwritten_;
 };
 
