@@ -1,16 +1,11 @@
-// The compiled bodies of confman::client.
+// The compiled bodies of confman::client, apart from its core.
 #include "confman/client.hpp"
 
 #include "confman/detail/client/impl/backup_file.ipp"
 #include "confman/detail/client/impl/client.ipp"
 #include "confman/detail/client/impl/engine.ipp"
-#include "confman/detail/client/impl/engine_calls.ipp"
-#include "confman/detail/client/impl/engine_links.ipp"
 #include "confman/detail/client/impl/handles.ipp"
-#include "confman/detail/client/impl/lock_call.ipp"
-#include "confman/detail/client/impl/member_link.ipp"
-#include "confman/detail/client/impl/member_roster.ipp"
-#include "confman/detail/client/impl/options.ipp"
+#include "confman/detail/client/impl/members_file.ipp"
 #include "confman/detail/client/impl/paged_calls.ipp"
 #include "confman/detail/client/impl/plans.ipp"
-#include "confman/detail/client/impl/watch_stream.ipp"
+#include "confman/detail/client/impl/watch_consumers.ipp"

@@ -61,7 +61,8 @@ struct command_line;
 //
 // Errors: every call can fail with one of these codes, and then has had no effect.
 //   unreachable, no_leader, busy   No member could serve the call within request_timeout. It fails at once if
-//                                  all circuit breakers are open, and with busy at a max_pending_* limit.
+//                                  all circuit breakers are open (unless wait_for_cluster is set), and with
+//                                  busy at a max_pending_* limit.
 //   timed_out                      A member accepted a read, but did not answer in time.
 //   not_allowed, bad_certificate,  These configuration errors fail the call at once. bad_frame means that
 //   tls_mismatch, wrong_cluster,   the program at the address is not a member. validate() explains
@@ -99,9 +100,10 @@ class client {
 
   // --- writes of one key ---
 
-  // A write takes effect at most once, even if the client has to resend it. Concurrent writes may be applied
-  // in any order. Signature: void(std::error_code, write_result). Further errors: key_*, value_too_large,
-  // state_full, key_owned, format_unsupported, compare_failed.
+  // A write takes effect at most once, even if the client has to resend it. This client's writes and
+  // transactions of one key are applied in the order in which they were started, except for one that ends
+  // with outcome_unknown or is cancelled. Signature: void(std::error_code, write_result). Further errors:
+  // key_*, value_too_large, state_full, key_owned, format_unsupported, compare_failed.
 
   // Sets the key to `value`, and creates the key if it does not exist.
   template <class CompletionToken>
@@ -270,7 +272,8 @@ class client {
   // client_watch::wait_until_begun(). A slow consumer applies backpressure to the member, and never gets
   // watch_lagged. Errors: if no member starts the watch within request_timeout, it ends with one of the
   // client's common errors. Afterwards it waits for the cluster indefinitely, and ends only with a
-  // configuration error, compacted, value_too_large (max_result_bytes) or stopped.
+  // configuration error, compacted, value_too_large (max_result_bytes) or stopped. client_options::on_log
+  // hears of a watch that waits.
 
   // Calls on_change(const change_batch&) with every change under `prefix`, from now on or after
   // `after_revision`. The watch ends with compacted if no member still has those changes.

@@ -37,6 +37,9 @@ class client_watch {
 
   // Ends the watch and empties the handle. You may call it on an empty handle, and inside on_change.
   CONFMAN_DECL void cancel() noexcept;
+  // Ends the watch, and blocks until a callback that is running on another thread has returned. The rules of
+  // watch_handle::cancel_and_wait() apply.
+  CONFMAN_DECL void cancel_and_wait() noexcept;
   // Returns whether the handle owns a watch, even one that has already ended with an error.
   [[nodiscard]] explicit operator bool() const noexcept { return stream_ != nullptr; }
 

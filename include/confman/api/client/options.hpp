@@ -44,11 +44,12 @@ struct client_options {
   std::chrono::milliseconds backoff_min{50};
   std::chrono::milliseconds backoff_max{2000};
   // A member's circuit breaker opens after this many consecutive failures. The client then tries that member
-  // once per backoff_max. Calls fail at once while all breakers are open.
+  // once per backoff_max. Calls fail at once while all breakers are open, unless wait_for_cluster is set.
   unsigned breaker_failures = 5;
 
   // These fields limit the pending calls, watches and locks, and the bytes of their values. Further calls
-  // fail with errc::busy. A single value may exceed max_pending_bytes.
+  // fail with errc::busy. A single value may exceed max_pending_bytes. Values and transactions above 64 KiB
+  // have a second allowance of that size, so they never make a small call fail.
   std::size_t max_pending_requests = 4096;
   std::size_t max_pending_bytes = std::size_t{256} << 20;
   // The client fails a list, history, diff or watch resync with value_too_large if it exceeds this size.
@@ -58,12 +59,22 @@ struct client_options {
   std::chrono::milliseconds session_time_to_live{300'000};
 
   // This callback receives an event when a member fails or recovers, and when the cluster was bootstrapped
-  // again. It also gets a warning when a watch ends with an error, or has had no member for request_timeout.
+  // again or restored. It gets a warning when a watch ends with an error. If no member with a leader has
+  // served a watch for silence_timeout, it gets an event of kind `lag`, and another when the watch resumes.
   // It runs on the client's executor, one call at a time, and never after the destructor has returned. Events
   // are dropped while 1,024 are queued.
   std::function<void(const event&)> on_log{};
   // This function resolves host names. If it is empty, the client uses getaddrinfo().
   host_lookup look_up{};
+
+  // If this is true, a call waits until its deadline for a cluster that is down or not up yet. Configuration
+  // errors still fail it at once, and a call for a named member still tries that member only once.
+  bool wait_for_cluster = false;
+  // The client stores its cluster's identity and members in this file. After a restart it then finds the
+  // cluster even if all of `addresses` are gone, and refuses other clusters. It creates the file but not its
+  // directory. It reports a damaged, foreign or unwritable file to on_log, and works without it. If the path
+  // is empty, the client stores nothing. It requires learn_members.
+  std::string members_file{};
 };
 
 // Checks the options, and names an invalid one and its allowed values. Errors: bad_option, bad_address.

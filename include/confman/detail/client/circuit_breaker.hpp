@@ -46,6 +46,7 @@ class circuit_breaker {
   [[nodiscard]] bool closed() const noexcept { return failures_ < threshold_; }
   [[nodiscard]] bool open(client_time now) const noexcept { return !closed() && pauses(now); }
   [[nodiscard]] bool pauses(client_time now) const noexcept { return now < pause_ends_; }
+  [[nodiscard]] client_time pause_ends() const noexcept { return pause_ends_; }
   [[nodiscard]] unsigned failures() const noexcept { return failures_; }
 
   // Failures during a pause are of requests that were sent before it, and don't count: a hundred that fail

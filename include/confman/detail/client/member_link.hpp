@@ -41,12 +41,16 @@ class member_link : public std::enable_shared_from_this<member_link> {
     client_time at{};
     bool lasts = false;    // a watch or lock: it is no sign of trouble if no answer comes
     bool listing = false;  // the member keeps a state of the map for it
+    bool direct = false;   // it lasts, and its sender notices a silent member without pings
   };
 
   CONFMAN_DECL member_link(event_loop& on, std::shared_ptr<listener> to, known_member& whom);
 
   // Precondition: parse_address() takes the member's address. `turn`: which of a name's addresses is first.
   CONFMAN_DECL void dial(std::shared_ptr<security> tls, const protocol::hello& greeting, std::size_t turn);
+  // Dials the numeric address at which `other` has reached the same member.
+  CONFMAN_DECL void dial_beside(member_link& other, std::shared_ptr<security> tls,
+                                const protocol::hello& greeting);
   CONFMAN_DECL void close() noexcept;
 
   // These queue a frame, and flush() sends what is queued. ask() returns the request's id.
@@ -64,6 +68,12 @@ class member_link : public std::enable_shared_from_this<member_link> {
   [[nodiscard]] std::size_t listings() const noexcept { return listings_; }
   [[nodiscard]] std::size_t bytes() const noexcept { return bytes_; }
   [[nodiscard]] const std::map<std::uint64_t, asked>& unanswered() const noexcept { return asked_; }
+  // Returns whether a request other than a direct one is unanswered.
+  [[nodiscard]] bool busy() const noexcept { return asked_.size() > direct_; }
+  // Returns when the oldest of requests() was asked.
+  [[nodiscard]] std::optional<client_time> oldest_request() const noexcept {
+    return requests_ != 0 ? std::optional(oldest_->second.at) : std::nullopt;
+  }
 
   // Nothing: no ping is under way. Else its beginning, or the member's last sign of life if that is later.
   [[nodiscard]] std::optional<client_time> silent_since() const noexcept {
@@ -72,21 +82,22 @@ class member_link : public std::enable_shared_from_this<member_link> {
   [[nodiscard]] client_time pinged_at() const noexcept { return pinged_at_; }
   // Of the answer that is arriving.
   [[nodiscard]] std::size_t arriving_bytes() const noexcept { return arriving_; }
+  [[nodiscard]] bool opened() const noexcept { return open_; }
+  [[nodiscard]] bool welcomed() const noexcept { return welcomed_; }
+  [[nodiscard]] std::size_t address_count() const noexcept { return stream_->address_count(); }
   [[nodiscard]] const protocol::welcome& welcome() const noexcept { return welcome_; }
   // Returns whom the peer's certificate names, or null without TLS.
   [[nodiscard]] const tls_identity* peer() const noexcept { return stream_->peer(); }
 
   known_member& member;
-  // The owner's.
-  client_time used_at{};
-  bool had_locks = false;
-  bool takes_relays = false;  // of a reader
-  bool unidentified = false;  // its welcome could not tell whether the cluster is still the same
-  bool of_cluster = false;    // its welcome has shown that it belongs to the client's cluster
+  // The owner sets these before it dials.
+  bool takes_relays = false;     // The owner is a reader.
+  bool may_be_starting = false;  // A proxy may accept the connection and close it while the member is down.
 
  private:
   static constexpr std::size_t chunk_bytes = std::size_t{256} << 10;
 
+  CONFMAN_DECL void connect(const host_port& to, std::size_t turn, std::shared_ptr<security> tls);
   CONFMAN_DECL void read();
   CONFMAN_DECL void on_read(std::size_t size);
   CONFMAN_DECL void on_frame(const frame& f);
@@ -112,7 +123,9 @@ class member_link : public std::enable_shared_from_this<member_link> {
 
   std::uint64_t last_id_ = 0;
   std::map<std::uint64_t, asked> asked_;
+  std::map<std::uint64_t, asked>::const_iterator oldest_;  // It is valid unless requests_ is 0.
   std::size_t requests_ = 0;
+  std::size_t direct_ = 0;
   std::size_t listings_ = 0;
   std::size_t bytes_ = 0;
 

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <list>
 #include <optional>
@@ -12,11 +13,12 @@
 #include "confman/api/core/configuration.hpp"
 #include "confman/config.hpp"
 #include "confman/detail/client/circuit_breaker.hpp"
+#include "confman/detail/client/cluster_memory.hpp"
 #include "confman/error.hpp"
 
 namespace confman::detail {
 
-// One address. Only member_roster changes it.
+// This is one address, or one of the members behind a name. Only member_roster changes it.
 struct known_member {
   enum class origin : std::uint8_t {
     given,    // in the options
@@ -39,6 +41,8 @@ struct known_member {
   std::optional<client_time> leaderless_since{};
   failure why{};  // of the last failure, as a sentence about "it"
   client_time failed_at{};
+  std::optional<std::size_t> turn{};  // Its name has several addresses, and it dials this one first.
+  bool recalled = false;              // Only an earlier run of the client has heard of it.
 
   // "node 2 (10.0.0.2:7401)"
   [[nodiscard]] std::string name() const { return id ? name_of({id, {}, address}) : address; }
@@ -69,6 +73,9 @@ class member_roster {
   CONFMAN_DECL void disconnected(known_member& m);
   // The address of a member, by hearsay: it stays until learn() knows better.
   CONFMAN_DECL void hear_of(const std::string& address);
+  // The name of `m` has this many addresses. Unless the cluster gave the name to one member, each may be
+  // another member, and gets an entry of its own.
+  CONFMAN_DECL void stands_for(known_member& m, std::size_t addresses);
   // The members as `sender` has them.
   CONFMAN_DECL void learn(const configuration& members, const known_member& sender, client_time now);
   // Whether a welcome is of the cluster that the client has met before. Two clusters may have the same name
@@ -79,8 +86,16 @@ class member_roster {
     twin,      // it runs beside the client's
     unknown,   // the member has to catch up first
   };
+  // If the timelines of the welcome and of the client are both known, they decide.
+  enum class relation : std::uint8_t { unknown, equal, different };
   [[nodiscard]] CONFMAN_DECL identity identify(known_member& at,
-                                               const std::vector<std::uint64_t>& incarnations, bool fit);
+                                               const std::vector<std::uint64_t>& incarnations, bool fit,
+                                               relation timelines = relation::unknown);
+  // The client has chosen another cluster by its name or id. The next welcome is like the first.
+  CONFMAN_DECL void forget_cluster();
+  // These two transfer the addresses and the incarnations from one run of the client to the next.
+  CONFMAN_DECL void describe(cluster_memory& into) const;
+  CONFMAN_DECL void recall(const cluster_memory& earlier);
   // Records incarnations that the members of the client's cluster have or once had.
   CONFMAN_DECL void note_incarnations(const std::vector<std::uint64_t>& incarnations);
   [[nodiscard]] bool knows_cluster() const noexcept { return !incarnations_.empty(); }
@@ -90,8 +105,10 @@ class member_roster {
   // --- for calls that any member may serve ---
   // The connected member with the fewest failures, and among equals the same as before. Null: none.
   [[nodiscard]] CONFMAN_DECL known_member* serving(bool needs_leader, client_time now);
-  // Whom to dial while none serves. Null: nobody yet.
-  [[nodiscard]] CONFMAN_DECL known_member* to_dial(client_time now);
+  // Returns a connected member that has a leader and is not the one that serves, or null.
+  [[nodiscard]] CONFMAN_DECL const known_member* standby() const;
+  // Returns whom to dial while none serves, or only member `except`. Null means nobody yet.
+  [[nodiscard]] CONFMAN_DECL known_member* to_dial(client_time now, node_id except = {});
   // The next member to ask for a call that `passed` could not serve; it may have to be dialed. Members
   // without a leader, and those that have failed since `since`, don't count. Null: none is left.
   [[nodiscard]] CONFMAN_DECL known_member* besides(const std::vector<node_id>& passed, client_time since,
@@ -125,6 +142,8 @@ class member_roster {
   [[nodiscard]] CONFMAN_DECL way way_to(const std::string& address, client_time since, client_time now);
   [[nodiscard]] CONFMAN_DECL way way_to(node_id id, client_time since, client_time now);
 
+  // Returns the next time at which a function of the roster may answer differently although nothing happened.
+  [[nodiscard]] CONFMAN_DECL client_time next_change(client_time now) const;
   [[nodiscard]] bool is_current(const known_member& m) const noexcept { return &m == current_; }
   [[nodiscard]] bool met_any() const noexcept { return met_any_; }
   [[nodiscard]] client_time learned_at() const noexcept { return learned_at_; }
@@ -134,12 +153,17 @@ class member_roster {
  private:
   [[nodiscard]] CONFMAN_DECL known_member* find(const std::string& address);
   CONFMAN_DECL known_member& add(const std::string& address, known_member::origin from);
+  CONFMAN_DECL void confirm(const std::string& address);
+  [[nodiscard]] CONFMAN_DECL bool has_a_try(const known_member& m, client_time since, client_time now) const;
+  [[nodiscard]] CONFMAN_DECL known_member* forwarded(const std::string& address, client_time since,
+                                                     client_time now);
   [[nodiscard]] CONFMAN_DECL bool worth_waiting_for(const known_member& m, client_time now) const;
   // Null: there is hope without a person.
   [[nodiscard]] CONFMAN_DECL const known_member* refuser() const;
 
   const bool learns_;
   const bool named_;  // the options say which cluster is meant
+  const bool waits_;  // An open breaker fails no call.
   const unsigned threshold_;
   const std::chrono::milliseconds silence_;
   const std::chrono::milliseconds request_timeout_;

@@ -7,20 +7,9 @@
 #include <utility>
 
 #include "confman/detail/async/completion.hpp"
+#include "confman/detail/client/dispatcher.hpp"
 
 namespace confman::detail {
-
-// Users' threads see this part of a client's engine. Any thread may call it, even after the client's end.
-class client_dispatcher {
- public:
-  // Returns the id for a new call. Pending calls are sent in the order of their ids.
-  [[nodiscard]] virtual std::uint64_t next_number() noexcept = 0;
-  // Ends a pending call with operation_aborted.
-  virtual void cancel(std::uint64_t number) noexcept = 0;
-
- protected:
-  ~client_dispatcher() = default;
-};
 
 // A plan owns copies of the call's arguments, because a completion token may defer the start.
 template <class Result>

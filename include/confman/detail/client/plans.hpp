@@ -44,7 +44,12 @@ using entry_plan = client_plan<std::optional<map_entry>>;
                                                                   std::optional<std::uint64_t> hash_at);
 // The command line also needs what member_status has no field for.
 struct full_status : member_status {
-  std::optional<bool> plain_beyond_loopback;  // protocol::status_answer describes this field.
+  // protocol::status_answer describes these fields.
+  std::optional<bool> plain_beyond_loopback{};
+  timeline_id timeline{};
+  std::uint64_t client_leases = 0;
+  std::uint64_t renewed_here = 0;
+  std::int64_t certificate_issued = 0;
 };
 [[nodiscard]] CONFMAN_DECL client_plan<full_status> plan_full_status(which_member of,
                                                                      std::optional<std::uint64_t> hash_at);

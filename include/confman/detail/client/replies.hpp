@@ -3,7 +3,10 @@
 
 #include <memory>
 #include <new>
+#include <optional>
+#include <string>
 #include <utility>
+#include <variant>
 
 #include "confman/detail/client/engine.hpp"
 #include "confman/detail/client/plan.hpp"
@@ -11,41 +14,34 @@
 
 namespace confman::detail {
 
-// This copyable function finishes a completion once. If it is never called, the last copy reports `stopped`.
+// This function finishes a completion once. If it is never called, its destructor reports `stopped`.
 template <class Result>
-class shared_reply {
+class owned_reply {
  public:
-  explicit shared_reply(completion<Result>& reply) : owner_(std::make_shared<owner>(reply)) {}
-  void operator()(failure error, Result result = {}) const {
-    owner_->tell(std::move(error), std::move(result));
+  explicit owned_reply(completion<Result>& reply) noexcept : reply_(&reply) {}
+  owned_reply(owned_reply&& other) noexcept : reply_(std::exchange(other.reply_, nullptr)) {}
+  ~owned_reply() {
+    if (reply_) (*this)(abandoned());
+  }
+  void operator()(failure error, Result result = {}) {
+    if (auto* const told = std::exchange(reply_, nullptr)) told->finish(std::move(error), std::move(result));
   }
 
  private:
-  struct owner {
-    explicit owner(completion<Result>& r) noexcept : reply(&r) {}
-    owner(const owner&) = delete;
-    owner& operator=(const owner&) = delete;
-    ~owner() {
-      if (reply) tell(abandoned(), {});
+  static failure abandoned() {
+    try {
+      return {errc::stopped,
+              "the client abandoned the call, probably because the client was destroyed or ran out of "
+              "memory; if the call changes data, check whether it took effect before you retry"};
+    } catch (const std::bad_alloc&) {
+      return {errc::stopped, "out of memory"};  // This text is short enough to need no allocation.
     }
-    static failure abandoned() {
-      try {
-        return {errc::stopped,
-                "the client abandoned the call, probably because the client was destroyed or ran out of "
-                "memory; if the call changes data, check whether it took effect before you retry"};
-      } catch (const std::bad_alloc&) {
-        return {errc::stopped, "out of memory"};  // This text is short enough to need no allocation.
-      }
-    }
-    void tell(failure error, Result result) {
-      if (auto* const told = std::exchange(reply, nullptr)) told->finish(std::move(error), std::move(result));
-    }
-    completion<Result>* reply;
-  };
-  std::shared_ptr<owner> owner_;
+  }
+
+  completion<Result>* reply_;
 };
 
-// Runs a plan and blocks until it completes, which the engine's deadline guarantees. The function shares
+// Runs a plan and blocks until it completes, which the call's deadline guarantees. The function shares
 // ownership of the engine, because another thread may destroy the client meanwhile.
 template <class Result>
 // NOLINTNEXTLINE(performance-unnecessary-value-param)
@@ -56,12 +52,12 @@ template <class Result>
   return call->wait();
 }
 
-// make(engine, number, shared_reply<Result>) begins the call.
+// make(engine, number, owned_reply<Result>) begins the call.
 template <class Result, class Make>
 [[nodiscard]] client_plan<Result> plan_by(Make make, bool has_effect = false) {
   return {[make = std::move(make)](client_dispatcher& dispatcher, std::uint64_t number,
                                    completion<Result>& reply) mutable {
-            make(static_cast<client_engine&>(dispatcher), number, shared_reply<Result>(reply));
+            make(static_cast<client_engine&>(dispatcher), number, owned_reply<Result>(reply));
           },
           has_effect};
 }
@@ -70,29 +66,48 @@ template <class Result, class Make>
 struct single_request {
   call_kind kind;
   protocol::request_body body;
-  std::string name;
-  failure wrong{};  // With this error, the call fails without being sent.
-  std::size_t bytes = 0;
+  std::string name{};  // See client_call::name().
+  failure wrong{};     // With this error, the call fails without being sent.
   which_member target{};
 };
 
 // convert(Answer&, failure& error) gives the Result. After most errors the Answer is an empty one.
 template <class Result, class Answer, class Convert>
+class converting_call final : public client_call {
+ public:
+  converting_call(single_request& asked, Convert convert, owned_reply<Result> reply)
+      : client_call(asked.kind, std::move(asked.body), std::move(asked.name)),
+        convert_(convert),
+        reply_(std::move(reply)) {
+    target = std::move(asked.target);
+  }
+
+  void take(client_core& core, protocol::answer&& answer, client_time) override {
+    core.finish(*this);
+    complete(std::get_if<Answer>(&answer.body), std::move(answer.error));
+  }
+  void fail(client_core&, failure why) override { complete(nullptr, std::move(why)); }
+
+ private:
+  void complete(Answer* body, failure error) {
+    Answer none{};
+    Result result = convert_(body ? *body : none, error);
+    reply_(std::move(error), std::move(result));
+  }
+
+  const Convert convert_;
+  owned_reply<Result> reply_;
+};
+
+template <class Result, class Answer, class Convert>
 [[nodiscard]] client_plan<Result> plan_single(single_request what, Convert convert) {
   const bool has_effect = call_record{what.kind}.has_effect() || what.kind == call_kind::snapshot;
   return plan_by<Result>(
       [what = std::move(what), convert](client_engine& engine, std::uint64_t number,
-                                        const shared_reply<Result>& reply) mutable {
-        auto call = std::make_shared<single_call>(
-            what.kind, std::move(what.body), what.name, [reply, convert](protocol::answer&& answer) {
-              Answer none{};
-              Answer* const body = std::get_if<Answer>(&answer.body);
-              Result result = convert(body ? *body : none, answer.error);
-              reply(std::move(answer.error), std::move(result));
-            });
-        call->bytes = what.bytes;
-        call->target = what.target;
-        engine.submit(number, std::move(call), what.wrong);
+                                        owned_reply<Result> reply) mutable {
+        auto call =
+            std::make_shared<converting_call<Result, Answer, Convert>>(what, convert, std::move(reply));
+        engine.submit(number, std::move(call), std::move(what.wrong));
       },
       has_effect);
 }

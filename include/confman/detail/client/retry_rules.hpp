@@ -1,8 +1,9 @@
 // These rules decide whether a client resends a request. They use no I/O and no clock.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
-#include <set>
+#include <deque>
 #include <system_error>
 
 #include "confman/api/map/limits.hpp"
@@ -95,21 +96,22 @@ class write_sequence {
  public:
   // 0: the oldest write has to end first.
   [[nodiscard]] std::uint64_t begin() {
-    if (last_ + 1 - acknowledged() >= max_kept_answers) return 0;
-    open_.insert(last_ + 1);
-    return ++last_;
+    if (open_.size() >= max_kept_answers) return 0;
+    open_.push_back(true);
+    return first_ + open_.size() - 1;
   }
   // Also for a write that is given up: once that is acknowledged, a late copy has no effect.
-  void end(std::uint64_t sequence) noexcept { open_.erase(sequence); }
-
-  [[nodiscard]] std::uint64_t acknowledged() const noexcept {
-    return open_.empty() ? last_ + 1 : *open_.begin();
+  void end(std::uint64_t sequence) noexcept {
+    if (sequence - first_ < open_.size()) open_[static_cast<std::size_t>(sequence - first_)] = false;
+    for (; !open_.empty() && !open_.front(); ++first_) open_.pop_front();
   }
+
+  [[nodiscard]] std::uint64_t acknowledged() const noexcept { return first_; }
   [[nodiscard]] bool idle() const noexcept { return open_.empty(); }
 
  private:
-  std::uint64_t last_ = 0;
-  std::set<std::uint64_t> open_;
+  std::uint64_t first_ = 1;
+  std::deque<bool> open_;  // It says for each number from first_ on whether its write is pending.
 };
 
 }  // namespace confman::detail

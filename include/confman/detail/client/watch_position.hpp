@@ -21,6 +21,13 @@ namespace confman::detail {
   return sizeof c + client_bytes(c.entry) + client_bytes(c.erasure);
 }
 
+[[nodiscard]] inline std::size_t client_bytes(const watch_batch& batch) noexcept {
+  std::size_t bytes = 0;
+  for (const change& c : batch.changes) bytes += client_bytes(c);
+  for (const map_entry& before : batch.before) bytes += client_bytes(before);
+  return bytes;
+}
+
 template <class T>
 void append_all(std::vector<T>& to, std::vector<T>&& more) {
   to.insert(to.end(), std::make_move_iterator(more.begin()), std::make_move_iterator(more.end()));
@@ -49,6 +56,7 @@ class watch_position {
   // Nothing: no member has said yet what "now" is.
   [[nodiscard]] std::optional<std::uint64_t> after() const noexcept { return after_; }
   [[nodiscard]] std::size_t kept_bytes() const noexcept { return bytes_; }
+  [[nodiscard]] bool is_in_difference() const noexcept { return parts_.has_value(); }
 
   // Takes the stream's next batch, and appends what the consumer is to get. False: this member's "now" is
   // behind what the client has seen, and the stream has to begin again.
@@ -87,8 +95,7 @@ class watch_position {
 
   void keep(watch_batch&& part) {
     if (part.anew) bytes_ = 0;
-    for (const change& c : part.changes) bytes_ += client_bytes(c);
-    for (const map_entry& before : part.before) bytes_ += client_bytes(before);
+    bytes_ += client_bytes(part);
     if (!parts_ || part.anew) {
       parts_ = std::move(part);
       return;

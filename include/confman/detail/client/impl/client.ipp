@@ -9,7 +9,7 @@
 #include "confman/detail/client/engine.hpp"
 #include "confman/detail/client/impl/plans.ipp"
 #include "confman/detail/client/replies.hpp"
-#include "confman/detail/client/watch_stream.hpp"
+#include "confman/detail/client/watch_consumers.hpp"
 #include "confman/detail/platform/fork_mark.hpp"
 #include "confman/detail/settings/setting_value.hpp"
 
@@ -162,13 +162,12 @@ CONFMAN_DECL listing client::list(const list_options& what, error_out error) {
 
 CONFMAN_DECL void client::list_pages(const list_options& what,
                                      const std::function<bool(const listing&)>& on_page, error_out error) {
-  const std::shared_ptr<detail::client_engine> engine = engine_;
-  detail::page_reader pages(engine, engine->next_number(), detail::list_request(what), false);
+  detail::page_reader pages(engine_, engine_->next_number(), detail::list_request(what), false);
   for (;;) {
     detail::protocol::answer answer = pages.next();
     if (answer.error) return error.set(std::move(answer.error));
     listing page;
-    detail::add_page(*engine, page, std::get<detail::protocol::list_page>(answer.body));
+    detail::add_page(page, std::get<detail::protocol::list_page>(answer.body));
     if (!on_page(page) || answer.last) return error.set({});
   }
 }

@@ -1,18 +1,18 @@
-// This file has the life cycle of a client's engine: its thread, its turns and its shutdown.
 #pragma once
 
 #include <asio/error.hpp>
 #include <asio/post.hpp>
-#include <new>
-#include <random>
+#include <chrono>
+#include <exception>
 #include <system_error>
 #include <thread>
 #include <utility>
 
-#include "confman/detail/async/application_post.hpp"
 #include "confman/detail/async/caught.hpp"
 #include "confman/detail/client/engine.hpp"
+#include "confman/detail/client/members_file.hpp"
 #include "confman/detail/platform/detach_thread.hpp"
+#include "confman/detail/platform/path.hpp"
 #include "confman/detail/transport/quiet_thread.hpp"
 
 namespace confman::detail {
@@ -23,97 +23,114 @@ struct client_engine::log_gate {
 
   const std::function<void(const event&)> on_log;
   std::atomic<unsigned> waiting{0};
-  std::recursive_mutex mutex;  // held while on_log runs, which may destroy the client
+  std::recursive_mutex mutex;  // It is held while on_log runs, which may destroy the client.
   bool closed = false;
 };
 
-[[nodiscard]] inline failure client_has_ended() {
-  return {errc::stopped, "the client was destroyed"};
+[[nodiscard]] inline failure client_was_forked() {
+  return {
+      errc::process_forked,
+      "the client was used before a fork(), and its thread exists only in the parent process: create a new "
+      "client after the fork"};
 }
 
 CONFMAN_DECL client_engine::client_engine(client_options o, asio::any_io_executor application,
                                           std::shared_ptr<owned_context> calls)
     : calls_context_(std::move(calls)),
       log_(std::make_shared<log_gate>(std::exchange(o.on_log, nullptr))),
-      options_(std::move(o)),
-      bad_options_(validate(options_)),
-      application_(std::move(application)),
-      cluster_(options_.cluster),
-      roster_(bad_options_ ? client_options() : options_, std::random_device()()) {}
+      loop_(context_.get_executor(), o.look_up),
+      members_file_(o.members_file.empty() || validate(o) ? std::string() : absolute_path(o.members_file)),
+      core_(std::make_shared<client_core>(loop_, static_cast<client_owner&>(*this), std::move(o))),
+      application_(std::move(application)) {}
 
 // --- any thread
 
-// Under the mutex.
 CONFMAN_DECL failure client_engine::start() {
+  if (closed_) return client_has_ended();
   if (started_) return {};
   try {
-    started_ = context_.start([weak = weak_from_this()](asio::io_context& context) { run(context, weak); });
+    started_ = context_.start([self = shared_from_this()](asio::io_context& context) { self->run(context); });
   } catch (const std::system_error&) {
     return no_more_threads();
   }
   return {};
 }
 
-CONFMAN_DECL void client_engine::submit(std::uint64_t number, call_pointer call, failure wrong) {
-  if (forked())
-    return call->fail(*this, {errc::process_forked,
-                              "the client was used before a fork(), and its thread exists only in the parent "
-                              "process: create a new client after the fork"});
-  if (bad_options_) wrong = bad_options_;
-  if (!wrong) {
-    const std::lock_guard lock(mutex_);
-    if (closed_) {
-      wrong = client_has_ended();
-    } else if (pending_ >= options_.max_pending_requests ||
-               (pending_bytes_ != 0 && pending_bytes_ + call->bytes > options_.max_pending_bytes)) {
-      wrong = {errc::busy, call->what + ": not sent, because " + std::to_string(pending_) +
-                               " calls totalling " + std::to_string(pending_bytes_) +
-                               " bytes are pending; wait for some to complete, or raise "
-                               "client_options.max_pending_requests or max_pending_bytes"};
-    } else if (wrong = start(); !wrong) {
-      call->number = number;
-      call->counted = true;
-      const std::size_t bytes = call->bytes;
-      asio::post(context_.get_executor(),
-                 [self = shared_from_this(), taken = std::move(call)] { self->admit(taken); });
-      ++pending_;
-      pending_bytes_ += bytes;
-      return;
-    }
-  }
-  call->fail(*this, noted(std::move(wrong)));
+// One post serves all that arrives until the thread takes it.
+CONFMAN_DECL void client_engine::wake() {
+  if (woken_) return;
+  asio::post(context_.get_executor(), [this] { drain(); });
+  woken_ = true;
 }
 
-CONFMAN_DECL void client_engine::with(std::uint64_t number, std::function<void(client_call&)> work) noexcept {
-  if (forked()) return;  // a thread of the parent may have held the mutex
+// After an error, `what` is unchanged.
+CONFMAN_DECL failure client_engine::hand_over(handover& what) {
+  const std::lock_guard lock(mutex_);
+  if (failure error = start()) return error;
+  wake();
+  inbox_.push_back(std::move(what));
+  return {};
+}
+
+CONFMAN_DECL void client_engine::submit(std::uint64_t number, call_pointer call, failure wrong) {
+  if (forked()) return call->fail(*core_, client_was_forked());
+  call->number = number;
+  wrong = core_->reserve(*call, std::move(wrong));
+  handover entry{std::move(call)};
+  try {
+    if (!wrong) wrong = hand_over(entry);
+  } catch (...) {
+    core_->release(*entry.call);
+    throw;
+  }
+  if (!wrong) return;
+  core_->release(*entry.call);
+  entry.call->fail(*core_, noted(std::move(wrong)));
+}
+
+CONFMAN_DECL failure client_engine::with_core(std::function<void(client_core&)> work) {
+  handover entry{nullptr, std::move(work)};
+  return forked() ? client_was_forked() : hand_over(entry);
+}
+
+CONFMAN_DECL void client_engine::tell_if_running(std::function<void(client_core&)> work) {
+  if (forked()) return;  // A thread of the parent may have held the mutex.
   const std::lock_guard lock(mutex_);
   if (closed_ || !started_) return;
-  (void)post_to_application(context_.get_executor(),
-                            [self = shared_from_this(), number, work = std::move(work)] {
-                              const auto found = self->calls_.find(number);
-                              if (found == self->calls_.end()) return;
-                              const call_pointer call = found->second;
-                              work(*call);
-                              self->ask_for_turn();
-                            });
+  wake();
+  inbox_.push_back({nullptr, std::move(work)});
+}
+
+CONFMAN_DECL void client_engine::with(std::uint64_t number, call_visitor work) noexcept {
+  try {
+    tell_if_running([number, later = std::move(work)](client_core& core) { core.visit(number, later); });
+  } catch (const std::exception&) {
+    return;  // The call keeps its deadline.
+  }
+}
+
+CONFMAN_DECL void client_engine::cancel(std::uint64_t number) noexcept {
+  with(number, [](client_core& core, client_call& call) {
+    core.cancel_now(call.number, asio::error::operation_aborted);
+  });
 }
 
 CONFMAN_DECL void client_engine::hear_of(std::vector<std::string> members) {
   const std::lock_guard lock(mutex_);
+  if (members == heard_of_) return;
   heard_of_ = std::move(members);
+  has_heard_ = true;
+  if (started_ && !closed_) wake();
 }
 
-CONFMAN_DECL void client_engine::cancel(std::uint64_t number) noexcept {
-  with(number, [this](client_call& call) {
-    if (!call.held)
-      fail(call,
-           {asio::error::operation_aborted,
-            "the call was cancelled; if it had already sent a change, that change may still be applied"});
-  });
+CONFMAN_DECL void client_engine::pin(std::string name, cluster_id id, timeline_id timeline) {
+  const std::lock_guard lock(mutex_);
+  pin_ = [cluster = std::move(name), id, timeline](client_core& core) { core.pin(cluster, id, timeline); };
+  if (started_ && !closed_) wake();
 }
 
-CONFMAN_DECL failure client_engine::run_in_thread(std::function<void()> work) {
-  if (forked()) return failure(errc::process_forked);
+CONFMAN_DECL failure client_engine::run_in_thread(const char* name, std::function<void()> work) {
+  if (forked()) return client_was_forked();
   // What it refers to must not be destroyed under the mutex.
   const auto job = std::make_shared<std::function<void()>>(std::move(work));
   const std::lock_guard lock(mutex_);
@@ -122,8 +139,8 @@ CONFMAN_DECL failure client_engine::run_in_thread(std::function<void()> work) {
   std::list<helper> one(1);
   one.front().done = std::make_shared<std::atomic<bool>>(false);
   try {
-    one.front().thread = start_quiet_thread([job, done = one.front().done] {
-      name_this_thread("confman backup");
+    one.front().thread = start_quiet_thread([name, job, done = one.front().done] {
+      name_this_thread(name);
       std::exchange(*job, nullptr)();
       *done = true;
     });
@@ -136,15 +153,18 @@ CONFMAN_DECL failure client_engine::run_in_thread(std::function<void()> work) {
 
 CONFMAN_DECL void client_engine::close() {
   std::list<helper> helpers;
+  bool runs = false;
   {
     const std::lock_guard lock(mutex_);
     closed_ = true;
     helpers.swap(helpers_);
-    if (started_)
-      asio::post(context_.get_executor(), [self = shared_from_this()] { self->begin_closing(); });
-    else
-      application_ = {};
+    runs = started_;
+    if (runs) {
+      wake();
+      inbox_.push_back({nullptr, [](client_core& core) { core.close(); }});
+    }
   }
+  if (!runs) on_closed();
   const bool here = context_.running_in_this_thread();
   context_.finish();
   for (helper& h : helpers)
@@ -162,60 +182,38 @@ CONFMAN_DECL bool client_engine::closed() const {
 
 CONFMAN_DECL version client_engine::seen() const {
   if (forked()) return seen_;
-  const std::lock_guard lock(mutex_);
+  const std::lock_guard lock(shown_mutex_);
   return seen_;
-}
-
-CONFMAN_DECL void client_engine::saw(version at) {
-  const std::lock_guard lock(mutex_);
-  seen_ = {std::max(seen_.term, at.term), std::max(seen_.index, at.index)};
 }
 
 CONFMAN_DECL failure client_engine::last_failure() const {
   if (forked()) return failure(errc::process_forked);
-  const std::lock_guard lock(mutex_);
+  const std::lock_guard lock(shown_mutex_);
   return last_failure_;
 }
 
 CONFMAN_DECL failure client_engine::noted(failure error) {
   if (!error || forked()) return error;
-  const std::lock_guard lock(mutex_);
+  const std::lock_guard lock(shown_mutex_);
   last_failure_ = error;
   return error;
 }
 
-// --- the engine's thread
-
-CONFMAN_DECL void client_engine::run(asio::io_context& context, const std::weak_ptr<client_engine>& engine) {
-  for (bool broken = false;;) {
-    try {
-      if (const auto self = broken ? engine.lock() : nullptr) self->recover();
-      broken = false;
-      context.run();
-      return;
-    } catch (const std::exception&) {
-      // recover() needs a little memory itself, and is repeated until it has got that.
-      if (std::exchange(broken, true)) std::this_thread::sleep_for(std::chrono::milliseconds(10));
-    }
-  }
-}
-
 CONFMAN_DECL void client_engine::call_application(std::function<void()> work) noexcept {
   try {
-    if (application_ && (!calls_context_ || calls_context_->start()))
-      asio::post(application_, std::move(work));
+    std::unique_lock lock(shown_mutex_);
+    const asio::any_io_executor to = application_;
+    lock.unlock();
+    if (to && (!calls_context_ || calls_context_->start())) asio::post(to, std::move(work));
   } catch (...) {
     return;  // A failure of the application's executor must not stop the client.
   }
 }
 
-CONFMAN_DECL void client_engine::log(severity how, const failure& what, event_kind kind) {
+CONFMAN_DECL void client_engine::on_event(event what) {
   if (!log_->on_log || log_->waiting >= log_gate::max_waiting) return;
   ++log_->waiting;
-  const bool of_security =
-      what.code == errc::bad_certificate || what.code == errc::tls_mismatch || what.code == errc::not_allowed;
-  call_application([gate = log_, told = event{how, of_security ? event_kind::security : kind, what.code,
-                                              one_line(what.what)}] {
+  call_application([gate = log_, told = std::move(what)] {
     --gate->waiting;
     const std::lock_guard lock(gate->mutex);
     try {
@@ -226,109 +224,102 @@ CONFMAN_DECL void client_engine::log(severity how, const failure& what, event_ki
   });
 }
 
-CONFMAN_DECL void client_engine::admit(const call_pointer& call) {
-  call->began = call->target_since = std::chrono::steady_clock::now();
-  call->deadline = call->began + options_.request_timeout + std::chrono::seconds(call->bytes >> 20);
-  try {
-    calls_.emplace(call->number, call);
-  } catch (const std::bad_alloc&) {
-    turn_asked_ = true;  // as in recover(), which follows, and won't find this call
-    finish(*call);
-    call->fail(*this, {std::make_error_code(std::errc::not_enough_memory), "out of memory"});
-    throw;
+// --- the engine's thread
+
+CONFMAN_DECL void client_engine::run(asio::io_context& context) {
+  for (bool broken = false;;) {
+    try {
+      if (broken) core_->recover();
+      if (std::exchange(broken, false)) drain();
+      context.run();
+      return;
+    } catch (const std::exception&) {
+      // recover() needs a little memory itself, and is repeated until it has got that.
+      if (std::exchange(broken, true)) std::this_thread::sleep_for(std::chrono::milliseconds(10));
+    }
   }
-  call->admitted(*this);
-  ask_for_turn();
 }
 
-CONFMAN_DECL void client_engine::ask_for_turn() {
-  if (turn_asked_ || shut_) return;
-  asio::post(context_.get_executor(), [self = shared_from_this()] { self->turn(); });
-  turn_asked_ = true;
+// After an exception, the next call continues with the rest of the batch.
+CONFMAN_DECL void client_engine::drain() {
+  if (!std::exchange(file_read_, true) && !members_file_.empty()) read_members_file();
+  const auto work_off = [this] {
+    while (next_taken_ < taken_.size()) {
+      const handover next = std::move(taken_[next_taken_++]);
+      next.call ? core_->admit(next.call) : next.work(*core_);
+    }
+    taken_.clear();
+    next_taken_ = 0;
+  };
+  work_off();
+  std::unique_lock lock(mutex_);
+  woken_ = false;
+  taken_.swap(inbox_);
+  if (has_heard_) core_->hear_of(heard_of_);
+  has_heard_ = false;
+  const std::function<void(client_core&)> pinning = std::exchange(pin_, nullptr);
+  lock.unlock();
+  if (pinning) pinning(*core_);
+  work_off();
 }
 
-CONFMAN_DECL void client_engine::turn() {
-  turn_asked_ = false;
-  if (shut_) return;
-  if (links_.empty()) {
-    const std::lock_guard lock(mutex_);
-    for (const std::string& address : std::exchange(heard_of_, {})) roster_.hear_of(address);
-  }
-  turn_state look{std::chrono::steady_clock::now()};
-  for (const auto& [whom, link] : std::map(links_)) check_silence(*link, look);
-  // By number, since a call may end others.
-  for (auto next = calls_.begin(); next != calls_.end();) {
-    const call_pointer call = next->second;
-    call->link ? look_at_sent(*call, look) : look_at_waiting(*call, look);
-    next = calls_.upper_bound(call->number);
-  }
-  if (closes_at_ && (calls_.empty() || look.now >= *closes_at_)) return shut_down();
-  if (closes_at_) look.wake_by(*closes_at_);
-  if (look.wants_member) {
-    if (known_member* const next = roster_.to_dial(look.now)) dial(*next, look.now);
-    look.wake_by(look.now + std::chrono::milliseconds(look.hurries ? 10 : 50));
-  }
-  if (look.wants_members) refresh_members();
-  if (session_ && session_->numbers.idle()) {
-    // Cheaper than keeping it alive for a write that may never come.
-    const client_time unused = session_->used_at + options_.session_time_to_live / 2;
-    look.now >= unused ? close_session() : look.wake_by(unused);
-  }
-  for (const auto& [whom, link] : std::map(links_)) keep_up(*link, look);
-  roster_.tidy(look.now);
-
-  if (look.wake == client_time::max() || (timer_due_ && *timer_due_ <= look.wake)) return;
-  if (!timer_) timer_.emplace(context_.get_executor());
-  timer_->expires_at(look.wake);
-  timer_->async_wait([self = shared_from_this()](std::error_code replaced) {
-    if (replaced) return;
-    self->timer_due_.reset();
-    self->ask_for_turn();  // behind the answers that have arrived meanwhile
-  });
-  timer_due_ = look.wake;
+CONFMAN_DECL void client_engine::on_seen(version at) {
+  const std::lock_guard lock(shown_mutex_);
+  seen_ = at;
 }
 
-// After a lack of memory or descriptors nobody knows what was sent: all calls end, and the client goes on.
-CONFMAN_DECL void client_engine::recover() {
-  const failure why(std::make_error_code(std::errc::not_enough_memory),
-                    "the client ran out of memory or file descriptors; raise the limits of the process");
-  // So that finish() neither posts nor sends: without memory for that it would lose the call.
-  turn_asked_ = true;
-  for (const auto& [number, call] : calls_)
-    if (std::exchange(call->link, nullptr)) (void)call->record.lost();
-  while (!links_.empty()) drop(*link_pointer(links_.begin()->second));
-  while (!calls_.empty()) {
-    const call_pointer call = calls_.begin()->second;
-    fail(*call, why);
-  }
-  turn_asked_ = false;
-  timer_due_.reset();
-  if (closes_at_) shut_down();
-}
-
-CONFMAN_DECL void client_engine::begin_closing() {
-  closes_at_ = std::chrono::steady_clock::now() + options_.close_timeout;
-  for (const auto& [number, call] : std::map(calls_)) {
-    // A session that is being opened has to be closed, too.
-    if ((number == opening_ && call->link) || std::holds_alternative<protocol::close_session>(call->request))
-      continue;
-    call->client_ends();
-    if (calls_.contains(number)) fail(*call, client_has_ended());
-  }
-  // Its answer shows that the member has read what releases the locks.
-  for (const auto& [whom, link] : links_)
-    if (link->had_locks) add_own(call_kind::local_read, protocol::ping{}, whom->address, {});
-  if (session_) close_session();
-  ask_for_turn();
-}
-
-CONFMAN_DECL void client_engine::shut_down() {
-  shut_ = true;
-  calls_.clear();
-  while (!links_.empty()) drop(*link_pointer(links_.begin()->second));
-  if (timer_) timer_->cancel();
+CONFMAN_DECL void client_engine::on_closed() {
   loop_.stop();
-  application_ = {};
+  asio::any_io_executor released;  // Its destructor may run the application's code.
+  const std::lock_guard lock(shown_mutex_);
+  released = std::exchange(application_, {});
+}
+
+// --- client_options::members_file
+
+CONFMAN_DECL void client_engine::read_members_file() {
+  const loaded_members found = load_members(members_file_);
+  const failure problem = found.memory ? core_->recall(*found.memory) : found.problem;
+  if (problem)
+    core_->log(
+        severity::warning,
+        {problem.code, "client_options.members_file " + detail::quoted(members_file_, 1024) +
+                           " is ignored, because " + problem.what +
+                           (found.replaceable ? "; the client replaces it when it has reached its cluster"
+                                              : "; remove it, or specify another path")},
+        event_kind::disk);
+  if (!found.replaceable) members_file_.clear();
+}
+
+// A slow disk must not delay calls, so another thread writes the newest state.
+CONFMAN_DECL void client_engine::on_learned(const cluster_memory& memory) {
+  if (members_file_.empty()) return;
+  std::unique_lock lock(shown_mutex_);
+  unsaved_ = memory;
+  if (saving_) return;
+  // The lock keeps the new thread from ending before saving_ is set.
+  saving_ = !run_in_thread("confman members", [self = shared_from_this()] { self->write_members_file(); });
+}
+
+CONFMAN_DECL void client_engine::write_members_file() {
+  for (;;) {
+    std::unique_lock lock(shown_mutex_);
+    const std::optional<cluster_memory> memory = std::exchange(unsaved_, std::nullopt);
+    saving_ = memory.has_value();
+    if (!memory) return;
+    lock.unlock();
+    try {
+      if (const failure error = save_members(members_file_, *memory))
+        core_->log(severity::warning,
+                   {error.code,
+                    "client_options.members_file was not written, so after a restart the client may "
+                    "not know the current members; specify a file that it can write. Cause: " +
+                        error.what},
+                   event_kind::disk);
+    } catch (const std::exception&) {
+      continue;  // The file is a cache, and the next change writes it again.
+    }
+  }
 }
 
 }  // namespace confman::detail

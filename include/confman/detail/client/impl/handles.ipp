@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "confman/api/client/handles.hpp"
+#include "confman/detail/client/granted_lease.hpp"
 #include "confman/detail/client/replies.hpp"
 #include "confman/detail/client/watch_stream.hpp"
 #include "confman/detail/node/boot_clock.hpp"
@@ -26,8 +27,8 @@ inline void doubt_margin(client_lease& lease, std::chrono::nanoseconds margin) n
                                                 " ms, because the lock's time to live is only " +
                                                 std::to_string(lease.granted.time_to_live_ms) +
                                                 " ms: use a smaller margin, or raise the time to live");
-    client_engine* const engine = lease.engine.get();
-    engine->with(lease.number, [engine, mistake](client_call&) { engine->log(severity::warning, mistake); });
+    lease.engine->with(lease.number,
+                       [mistake](client_core& core, client_call&) { core.log(severity::warning, mistake); });
   } catch (const std::bad_alloc&) {
     lease.margin_told = false;
   }
@@ -37,6 +38,10 @@ inline void doubt_margin(client_lease& lease, std::chrono::nanoseconds margin) n
 
 CONFMAN_DECL void client_watch::cancel() noexcept {
   if (const std::shared_ptr<detail::watch_stream> stream = std::move(stream_)) stream->end();
+}
+
+CONFMAN_DECL void client_watch::cancel_and_wait() noexcept {
+  if (const std::shared_ptr<detail::watch_stream> stream = std::move(stream_)) stream->end_and_wait();
 }
 
 CONFMAN_DECL result<std::uint64_t> client_watch::wait_until_begun() const {
@@ -69,10 +74,9 @@ CONFMAN_DECL void client_lock::release() noexcept {
   lease->released = true;
   lease->promise.end(lease->state);
   lease->state.give_up();
-  detail::client_engine* const engine = lease->engine.get();
-  engine->with(lease->number, [engine](detail::client_call& call) {
+  lease->engine->with(lease->number, [](detail::client_core& core, detail::client_call& call) {
     call.left_to_expire = false;
-    engine->finish(call);
+    core.finish(call);
   });
 }
 

@@ -22,15 +22,25 @@ CONFMAN_DECL member_link::member_link(event_loop& on, std::shared_ptr<listener> 
 CONFMAN_DECL void member_link::dial(std::shared_ptr<security> tls, const protocol::hello& greeting,
                                     std::size_t turn) {
   tell(0, greeting);
-  stream_->async_connect(*parse_address(member.address), turn, std::move(tls),
-                         [this, self = shared_from_this()](const failure& refused) {
-                           if (!listener_) return;
-                           if (refused)
-                             return refused.code == errc::unreachable ? lose(refused) : broken(refused);
-                           open_ = true;
-                           flush();
-                           read();
-                         });
+  connect(*parse_address(member.address), turn, std::move(tls));
+}
+
+CONFMAN_DECL void member_link::dial_beside(member_link& other, std::shared_ptr<security> tls,
+                                           const protocol::hello& greeting) {
+  tell(0, greeting);
+  const host_port reached = other.stream_->remote();
+  connect(reached.host.empty() ? *parse_address(member.address) : reached, 0, std::move(tls));
+}
+
+CONFMAN_DECL void member_link::connect(const host_port& to, std::size_t turn, std::shared_ptr<security> tls) {
+  stream_->async_connect(to, turn, std::move(tls), [this, self = shared_from_this()](const failure& refused) {
+    if (!listener_) return;
+    if (refused.code == errc::unreachable) return lose(refused);
+    open_ = true;
+    if (refused) return broken(refused);
+    flush();
+    read();
+  });
 }
 
 CONFMAN_DECL void member_link::close() noexcept {
@@ -58,7 +68,7 @@ CONFMAN_DECL void member_link::broken(failure why) {
   const std::string mute =
       "the server closed the connection without responding: check that it runs confman 0.2.0 or later (0.1.0 "
       "serves no clients)";
-  lose({member.why.what == mute ? errc::protocol_mismatch : errc::unreachable, mute});
+  lose({member.why.what == mute && !may_be_starting ? errc::protocol_mismatch : errc::unreachable, mute});
 }
 
 CONFMAN_DECL void member_link::read() {
@@ -115,8 +125,9 @@ CONFMAN_DECL void member_link::on_frame(const frame& f) {
 
 CONFMAN_DECL std::uint64_t member_link::ask(const protocol::request_body& request, asked note) {
   tell(++last_id_, request);
-  asked_.emplace(last_id_, note);
-  requests_ += note.lasts ? 0 : 1;
+  const auto added = asked_.emplace_hint(asked_.end(), last_id_, note);
+  if (!note.lasts && requests_++ == 0) oldest_ = added;
+  direct_ += note.direct ? 1 : 0;
   listings_ += note.listing ? 1 : 0;
   bytes_ += note.bytes;
   return last_id_;
@@ -167,11 +178,17 @@ CONFMAN_DECL member_link::asked* member_link::find(std::uint64_t id) {
 }
 
 CONFMAN_DECL void member_link::forget(std::uint64_t id) {
-  const auto gone = asked_.extract(id);
-  if (!gone) return;
-  requests_ -= gone.mapped().lasts ? 0 : 1;
-  listings_ -= gone.mapped().listing ? 1 : 0;
-  bytes_ -= gone.mapped().bytes;
+  const auto gone = asked_.find(id);
+  if (gone == asked_.end()) return;
+  const asked& note = gone->second;
+  // The iterator only moves forward, so it passes each watch once.
+  if (!note.lasts && --requests_ != 0 && oldest_ == gone) do
+      ++oldest_;
+    while (oldest_->second.lasts);
+  direct_ -= note.direct ? 1 : 0;
+  listings_ -= note.listing ? 1 : 0;
+  bytes_ -= note.bytes;
+  asked_.erase(gone);
 }
 
 CONFMAN_DECL bool member_link::has_room(std::size_t bytes) const noexcept {

@@ -15,15 +15,22 @@ namespace confman::detail {
   return m.from != known_member::origin::named;
 }
 
-// Whether a call that began at `since` still has a try at this address.
-[[nodiscard]] inline bool has_a_try(const known_member& m, client_time since, client_time now) noexcept {
+// Returns whether the member has been dialed for so long that another should be tried beside it.
+[[nodiscard]] inline bool is_slow_to_answer(const known_member& m, client_time now) noexcept {
+  return m.state == known_member::link::dialing && now - m.dialed_at >= member_roster::next_member;
+}
+
+// Returns whether a call that began at `since` still has a try at this address.
+CONFMAN_DECL bool member_roster::has_a_try(const known_member& m, client_time since, client_time now) const {
   if (m.state == known_member::link::silent) return false;
-  return m.state == known_member::link::connected || (m.failed_at < since && !m.breaker.open(now));
+  return m.state == known_member::link::connected ||
+         (m.failed_at < since && (waits_ || !m.breaker.open(now)));
 }
 
 CONFMAN_DECL member_roster::member_roster(const client_options& o, std::uint64_t seed)
     : learns_(o.learn_members),
       named_(!o.cluster.empty()),
+      waits_(o.wait_for_cluster),
       threshold_(o.breaker_failures),
       silence_(o.silence_timeout),
       request_timeout_(o.request_timeout),
@@ -53,6 +60,7 @@ CONFMAN_DECL void member_roster::welcomed(known_member& m, node_id id) {
   m.state = known_member::link::connected;
   m.id = id;
   m.met = true;
+  m.recalled = false;
   m.why = {};
   met_any_ = met_any_ || serves_all(m);
 }
@@ -93,6 +101,26 @@ CONFMAN_DECL void member_roster::hear_of(const std::string& address) {
   if (!find(address) && parse_address(address)) add(address, known_member::origin::learned);
 }
 
+// Entry 0 dials the address that the resolver prefers, and the others dial each address in a fixed order.
+CONFMAN_DECL void member_roster::stands_for(known_member& m, std::size_t addresses) {
+  constexpr std::size_t most = 16;
+  if (addresses < 2 || m.from == known_member::origin::learned) return;
+  if (!m.turn) m.turn = 0;
+  for (std::size_t turn = 0; turn <= std::min(addresses, most); ++turn) {
+    const auto has_it = [&](const known_member& other) {
+      return other.address == m.address && other.turn == turn;
+    };
+    if (std::any_of(all_.begin(), all_.end(), has_it)) continue;
+    known_member& added = add(m.address, m.from);
+    added.turn = turn;
+    added.ours = m.ours;
+  }
+}
+
+CONFMAN_DECL void member_roster::confirm(const std::string& address) {
+  for (known_member& m : all_) m.ours = m.ours || m.address == address;
+}
+
 CONFMAN_DECL void member_roster::learn(const configuration& members, const known_member& sender,
                                        client_time now) {
   if (!serves_all(sender)) return;  // it may be of another cluster without a name
@@ -109,7 +137,7 @@ CONFMAN_DECL void member_roster::learn(const configuration& members, const known
       if (!serves_all(*known)) known->from = known_member::origin::learned;
     }
     if (known && known->state != known_member::link::connected) known->id = id;
-    if (known && knows_cluster() && !sender.leaderless_since) known->ours = true;
+    if (known && knows_cluster() && !sender.leaderless_since) confirm(address);
   }
   if (sender.leaderless_since) return;  // its log may be old
   for (known_member& m : all_) {
@@ -121,14 +149,19 @@ CONFMAN_DECL void member_roster::learn(const configuration& members, const known
 
 CONFMAN_DECL member_roster::identity member_roster::identify(known_member& at,
                                                              const std::vector<std::uint64_t>& incarnations,
-                                                             bool fit) {
-  const bool shares = std::find_first_of(incarnations.begin(), incarnations.end(), incarnations_.begin(),
-                                         incarnations_.end()) != incarnations.end();
+                                                             bool fit, relation timelines) {
+  const bool by_timeline = timelines != relation::unknown;
+  const bool knows = by_timeline || knows_cluster();
+  const bool shares =
+      by_timeline ? timelines == relation::equal
+                  : std::find_first_of(incarnations.begin(), incarnations.end(), incarnations_.begin(),
+                                       incarnations_.end()) != incarnations.end();
+  if (timelines == relation::different && seen_at_work_ && !at.ours) return at.twin = true, identity::twin;
   // A member that is catching up may still have a list from before the client's time.
-  if (!shares && !fit && (knows_cluster() || incarnations.empty())) return identity::unknown;
+  if (!shares && !fit && (knows || incarnations.empty())) return identity::unknown;
   // A founder may catch up while it puts its welcome together, and call itself fit with an empty list.
-  if (incarnations.empty() && knows_cluster()) return identity::unknown;
-  const bool other = !shares && knows_cluster();
+  if (!by_timeline && incarnations.empty() && knows) return identity::unknown;
+  const bool other = !shares && knows;
   const bool still_works = std::any_of(all_.begin(), all_.end(), [&at](const known_member& m) {
     return &m != &at && m.ours && m.state == known_member::link::connected && !m.leaderless_since;
   });
@@ -146,8 +179,40 @@ CONFMAN_DECL member_roster::identity member_roster::identify(known_member& at,
   }
   note_incarnations(incarnations);
   seen_at_work_ = seen_at_work_ || fit;
-  at.ours = true;
+  confirm(at.address);
   return other ? identity::replaced : identity::same;
+}
+
+CONFMAN_DECL void member_roster::forget_cluster() {
+  incarnations_.clear();
+  members_ = {};
+  seen_at_work_ = false;
+  compared_ = true;  // The old cluster may still run, but chance no longer decides.
+  for (known_member& m : all_) {
+    m.ours = m.twin = false;
+    if (m.why.code != errc::wrong_cluster) continue;
+    m.why = {};
+    m.breaker = circuit_breaker(threshold_);
+  }
+}
+
+CONFMAN_DECL void member_roster::describe(cluster_memory& into) const {
+  into.incarnations = incarnations_;
+  std::sort(into.incarnations.begin(), into.incarnations.end());
+  for (const node_id id : members_.ids()) into.members.push_back(members_.find_member(id)->address);
+  for (const known_member& m : all_)
+    if (m.from == known_member::origin::given && m.ours && m.turn.value_or(0) == 0 &&
+        (!m.id || members_.contains(m.id)))
+      into.confirmed.push_back(m.address);
+}
+
+// A recalled address is not confirmed, so no other cluster is ever accepted there.
+CONFMAN_DECL void member_roster::recall(const cluster_memory& earlier) {
+  note_incarnations(earlier.incarnations);
+  seen_at_work_ = compared_ = true;
+  for (const std::string& address : earlier.confirmed) confirm(address);
+  for (const std::string& address : earlier.members)
+    if (!find(address) && parse_address(address)) add(address, known_member::origin::learned).recalled = true;
 }
 
 CONFMAN_DECL void member_roster::note_incarnations(const std::vector<std::uint64_t>& incarnations) {
@@ -202,16 +267,27 @@ CONFMAN_DECL known_member* member_roster::serving(bool needs_leader, client_time
   return best;
 }
 
-CONFMAN_DECL known_member* member_roster::to_dial(client_time now) {
+CONFMAN_DECL const known_member* member_roster::standby() const {
+  const known_member* best = nullptr;
+  for (const known_member& m : all_) {
+    if (!serves_all(m) || m.state != known_member::link::connected || m.leaderless_since) continue;
+    if (current_ && m.id != current_->id && (!best || m.rank < best->rank)) best = &m;
+  }
+  return best;
+}
+
+CONFMAN_DECL known_member* member_roster::to_dial(client_time now, node_id except) {
+  const auto order = [](const known_member& m) {
+    return std::tuple(m.breaker.failures(), m.recalled, m.rank);
+  };
   known_member* best = nullptr;
   for (known_member& m : all_) {
     if (!serves_all(m)) continue;
-    if (m.state == known_member::link::dialing && now - m.dialed_at < next_member) return nullptr;
+    if (m.state == known_member::link::dialing && !is_slow_to_answer(m, now)) return nullptr;
     // An election is usually over before another connection would help.
     if (m.leaderless_since && now - *m.leaderless_since < next_member) return nullptr;
-    if (m.state != known_member::link::none || m.breaker.pauses(now)) continue;
-    if (!best || std::pair(m.breaker.failures(), m.rank) < std::pair(best->breaker.failures(), best->rank))
-      best = &m;
+    if (m.state != known_member::link::none || m.breaker.pauses(now) || (except && m.id == except)) continue;
+    if (!best || order(m) < order(*best)) best = &m;
   }
   return best;
 }
@@ -252,7 +328,8 @@ CONFMAN_DECL bool member_roster::worth_waiting_for(const known_member& m, client
 CONFMAN_DECL const known_member* member_roster::refuser() const {
   const known_member* found = nullptr;
   for (const known_member& m : all_) {
-    if (!serves_all(m)) continue;
+    // A recalled address may have passed to anybody.
+    if (!serves_all(m) || (m.recalled && needs_operator(m.why.code))) continue;
     if (needs_operator(m.why.code))
       found = found ? found : &m;
     else if (met_any_ || !m.why)
@@ -284,7 +361,8 @@ CONFMAN_DECL failure member_roster::explain() const {
       what = "it has not processed this call yet";
     leaderless = leaderless || (connected && (m.leaderless_since || (m.why && m.why.code != errc::busy)));
     slow = slow || (!m.leaderless_since && (m.why.code == errc::busy || (connected && !m.why)));
-    if (!refuses || m.why.code != refuses->why.code) each += "; " + m.name() + ": " + what;
+    const std::string line = "; " + m.name() + ": " + what;
+    if ((!refuses || m.why.code != refuses->why.code) && each.find(line) == std::string::npos) each += line;
   }
   if (refuses) return {refuses->why.code, refuses->last_failure().what + each};
   if (slow) return {errc::busy, "the cluster is overloaded: retry later or allow more time" + each};
@@ -298,18 +376,62 @@ CONFMAN_DECL failure member_roster::explain() const {
           "no member could be reached: check the addresses, and that the members are running" + each};
 }
 
+CONFMAN_DECL client_time member_roster::next_change(client_time now) const {
+  client_time next = client_time::max();
+  const auto consider = [&](client_time when) {
+    if (when > now) next = std::min(next, when);
+  };
+  for (const known_member& m : all_) {
+    consider(m.breaker.pause_ends());
+    if (m.state == known_member::link::dialing)
+      for (const auto time : {next_member, trial_timeout, silence_ / 2}) consider(m.dialed_at + time);
+    if (m.leaderless_since)
+      for (const auto time : {next_member, silence_ / 2, request_timeout_})
+        consider(*m.leaderless_since + time);
+  }
+  return next;
+}
+
+// Returns a configured address, such as a port-forward, that has led to the member with this own address.
+CONFMAN_DECL known_member* member_roster::forwarded(const std::string& address, client_time since,
+                                                    client_time now) {
+  for (known_member& m : all_) {
+    const member* const its = m.from == known_member::origin::given ? members_.find_member(m.id) : nullptr;
+    if (its && its->address == address && has_a_try(m, since, now)) return &m;
+  }
+  return nullptr;
+}
+
 CONFMAN_DECL member_roster::way member_roster::way_to(const std::string& address, client_time since,
                                                       client_time now) {
-  known_member* m = find(address);
-  if (!m) m = &add(address, known_member::origin::named);
-  return has_a_try(*m, since, now) ? way{m} : way{nullptr, m->last_failure()};
+  const auto order = [now](const known_member& m) {
+    return std::tuple(m.state != known_member::link::connected, m.leaderless_since.has_value(),
+                      is_slow_to_answer(m, now), m.state != known_member::link::dialing);
+  };
+  known_member* tried = find(address);
+  if (!tried) tried = &add(address, known_member::origin::named);
+  known_member* best = nullptr;
+  for (known_member& m : all_) {
+    if (m.address != address) continue;
+    if (m.failed_at > tried->failed_at) tried = &m;
+    if (has_a_try(m, since, now) && (!best || order(m) < order(*best))) best = &m;
+  }
+  if (tried->from != known_member::origin::given && (!best || is_slow_to_answer(*best, now))) {
+    if (known_member* const other = forwarded(address, since, now)) return {other};
+    // Only the cluster can tell whose address this is.
+    const auto may_tell = [&](const known_member& m) {
+      return serves_all(m) && !m.why && has_a_try(m, since, now);
+    };
+    if (!best && !met_any_ && std::any_of(all_.begin(), all_.end(), may_tell)) return {};
+  }
+  return best ? way{best} : way{nullptr, tried->last_failure()};
 }
 
 CONFMAN_DECL member_roster::way member_roster::way_to(node_id id, client_time since, client_time now) {
   known_member* best = nullptr;
   const known_member* tried = nullptr;
-  const auto order = [id](const known_member& m) {
-    return std::tuple(m.id != id, m.state != known_member::link::connected,
+  const auto order = [id, now](const known_member& m) {
+    return std::tuple(is_slow_to_answer(m, now), m.id != id, m.state != known_member::link::connected,
                       m.state != known_member::link::dialing, m.breaker.failures());
   };
   for (known_member& m : all_) {

@@ -33,6 +33,10 @@ CONFMAN_DECL failure validate(const client_options& o) {
   if (o.backoff_min > o.backoff_max) return wrong("backoff_min is above backoff_max: lower backoff_min");
   if (o.breaker_failures == 0) return wrong("breaker_failures is 0: it must be at least 1");
   if (o.max_pending_requests == 0) return wrong("max_pending_requests is 0: it must be at least 1");
+  if (!o.members_file.empty() && !o.learn_members)
+    return wrong("members_file is set, but learn_members is false: clear the first, or set the second");
+  if (o.members_file.find('\0') != std::string::npos)
+    return wrong("members_file contains a NUL character: specify a valid path");
   return {};
 }
 

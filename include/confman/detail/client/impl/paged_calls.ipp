@@ -2,6 +2,7 @@
 #pragma once
 
 #include <condition_variable>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -20,46 +21,46 @@ inline constexpr unsigned max_restarts = 3;
 template <class Result, class Page>
 class collecting_call final : public client_call {
  public:
-  using add_function = std::size_t (*)(client_engine&, Result&, Page&);
-  collecting_call(single_request&& asked, add_function add, shared_reply<Result> reply)
+  using add_function = std::size_t (*)(Result&, Page&);
+  collecting_call(single_request&& asked, add_function add, owned_reply<Result> reply)
       : client_call(asked.kind, std::move(asked.body), asked.name), add_(add), reply_(std::move(reply)) {
     paged = true;
   }
 
-  void prepare(client_time) override {
+  void prepare(client_core&, const client_link&, client_time) override {
     if (std::exchange(collected_, 0) != 0) repeatable = ++restarts_ < max_restarts;
     result_ = {};
   }
-  void take(client_engine& engine, protocol::answer&& answer, client_time now) override {
-    if (!answer.error) collected_ += add_(engine, result_, std::get<Page>(answer.body));
-    if (collected_ > engine.options().max_result_bytes)
-      return engine.fail(*this, {errc::value_too_large,
-                                 "the result is larger than client_options.max_result_bytes: request less "
-                                 "data, raise that limit, or use list_pages()"});
+  void take(client_core& core, protocol::answer&& answer, client_time now) override {
+    if (!answer.error) collected_ += add_(result_, std::get<Page>(answer.body));
+    if (collected_ > core.options().max_result_bytes)
+      return core.fail(*this, {errc::value_too_large,
+                               "the result is larger than client_options.max_result_bytes: request less "
+                               "data, raise that limit, or use list_pages()"});
     if (answer.last || answer.error) {
-      engine.finish(*this);
+      core.finish(*this);
       return reply_(answer.error, answer.error ? Result() : std::move(result_));
     }
-    deadline = now + engine.options().request_timeout;
+    deadline = now + core.options().request_timeout;
     link->tell(id, protocol::more{});
   }
-  void fail(client_engine&, failure why) override { reply_(std::move(why)); }
+  void fail(client_core&, failure why) override { reply_(std::move(why)); }
 
  private:
   const add_function add_;
-  const shared_reply<Result> reply_;
+  owned_reply<Result> reply_;
   Result result_{};
   std::size_t collected_ = 0;
   unsigned restarts_ = 0;
 };
 
 template <class Result, class Page>
-[[nodiscard]] client_plan<Result> plan_collecting(single_request what,
-                                                  std::size_t (*add)(client_engine&, Result&, Page&)) {
+[[nodiscard]] client_plan<Result> plan_collecting(single_request what, std::size_t (*add)(Result&, Page&)) {
   return plan_by<Result>([what = std::move(what), add](client_engine& engine, std::uint64_t number,
-                                                       const shared_reply<Result>& reply) mutable {
+                                                       owned_reply<Result> reply) mutable {
     const failure wrong = what.wrong;
-    engine.submit(number, std::make_shared<collecting_call<Result, Page>>(std::move(what), add, reply),
+    engine.submit(number,
+                  std::make_shared<collecting_call<Result, Page>>(std::move(what), add, std::move(reply)),
                   wrong);
   });
 }
@@ -78,14 +79,14 @@ class page_reader {
   page_reader& operator=(const page_reader&) = delete;
   ~page_reader() { engine_->cancel(number_); }
 
-  // The engine bounds the wait. Precondition: the one before was neither the last nor an error.
+  // The core limits the wait. Precondition: the one before was neither the last nor an error.
   [[nodiscard]] protocol::answer next() {
     std::unique_lock lock(box_->mutex);
     box_->filled.wait(lock, [this] { return box_->page.has_value(); });
     protocol::answer page = *std::exchange(box_->page, std::nullopt);
     lock.unlock();
-    engine_->with(number_, [engine = engine_.get()](client_call& of) {
-      static_cast<call&>(of).page_taken(engine->options().request_timeout);
+    engine_->with(number_, [](client_core& core, client_call& of) {
+      static_cast<call&>(of).page_taken(core.loop().now() + core.options().request_timeout);
     });
     return page;
   }
@@ -107,22 +108,22 @@ class page_reader {
       prefers_leader = asked.kind == call_kind::snapshot;  // a member that is cut off has an old state
     }
 
-    void prepare(client_time) override {
+    void prepare(client_core&, const client_link&, client_time) override {
       if (std::exchange(has_begun_, false)) ++restarts_;
       owes_more_ = false;
     }
-    void take(client_engine& engine, protocol::answer&& answer, client_time) override {
+    void take(client_core& core, protocol::answer&& answer, client_time) override {
       has_begun_ = owes_more_ = true;
       repeatable = restarts_ < max_restarts;
       deadline = client_time::max();  // it is the reader's turn
-      if (answer.last || answer.error) engine.finish(*this);
+      if (answer.last || answer.error) core.finish(*this);
       put(std::move(answer));
     }
-    void fail(client_engine&, failure why) override { put({.error = std::move(why)}); }
+    void fail(client_core&, failure why) override { put({.error = std::move(why)}); }
 
     // If that page was of a stream that has broken since, the next one keeps the time that it was given.
-    void page_taken(std::chrono::milliseconds timeout) {
-      if (deadline == client_time::max()) deadline = std::chrono::steady_clock::now() + timeout;
+    void page_taken(client_time next_by) {
+      if (deadline == client_time::max()) deadline = next_by;
       const std::lock_guard lock(box_->mutex);
       if (!link || box_->page || !std::exchange(owes_more_, false)) return;
       link->tell(id, protocol::more{});

@@ -5,8 +5,8 @@
 
 #include "confman/detail/async/caught.hpp"
 #include "confman/detail/client/impl/backup_file.ipp"
-#include "confman/detail/client/impl/lock_call.ipp"
 #include "confman/detail/client/impl/paged_calls.ipp"
+#include "confman/detail/client/lock_call.hpp"
 #include "confman/detail/client/plans.hpp"
 #include "confman/detail/client/replies.hpp"
 #include "confman/transport/address.hpp"
@@ -30,10 +30,11 @@ CONFMAN_DECL client_plan<apply_result> plan_write(command_kind kind, std::string
   failure wrong = validate_key(key);
   if (!wrong) wrong = validate_value(key, value.size());
   if (wrong) value = {};
-  const bool puts = kind == command_kind::put || kind == command_kind::compare_exchange;
   return plan_single<apply_result, protocol::write_answer>(
-      {call_kind::write, protocol::write{kind, std::string(key), std::string(value), expected},
-       call_name(puts ? "put" : "erase", key), wrong, value.size()},
+      {call_kind::write,
+       protocol::write{kind, std::string(key), std::string(value), expected},
+       {},
+       std::move(wrong)},
       [](protocol::write_answer& done, const failure& error) {
         done.result.code = error.code;
         return done.result;
@@ -42,7 +43,7 @@ CONFMAN_DECL client_plan<apply_result> plan_write(command_kind kind, std::string
 
 CONFMAN_DECL client_plan<commit_result> plan_commit(const transaction& t) {
   return plan_single<commit_result, protocol::commit_answer>(
-      {call_kind::write, protocol::commit{t.encoded()}, "commit", t.problem(), t.bytes()},
+      {call_kind::write, protocol::commit{t.encoded()}, {}, t.problem()},
       [](protocol::commit_answer& done, const failure& error) {
         done.result.what = error.what;
         return std::move(done.result);
@@ -53,8 +54,10 @@ CONFMAN_DECL client_plan<commit_result> plan_commit(const transaction& t) {
 
 CONFMAN_DECL entry_plan plan_get(std::string_view key, consistency freshness,
                                  std::optional<std::uint64_t> revision) {
-  return plan_entry({kind_of(freshness), protocol::get{std::string(key), freshness_of(freshness), revision},
-                     call_name("get", key), validate_key(key)});
+  return plan_entry({kind_of(freshness),
+                     protocol::get{std::string(key), freshness_of(freshness), revision},
+                     {},
+                     validate_key(key)});
 }
 
 [[nodiscard]] inline single_request list_request(const list_options& what) {
@@ -66,15 +69,15 @@ CONFMAN_DECL entry_plan plan_get(std::string_view key, consistency freshness,
           call_name("list", what.prefix), wrong};
 }
 
-inline std::size_t add_entries(client_engine&, std::vector<map_entry>& all, protocol::list_page& page) {
+inline std::size_t add_entries(std::vector<map_entry>& all, protocol::list_page& page) {
   std::size_t bytes = 0;
   for (const map_entry& entry : page.entries) bytes += client_bytes(entry);
   append_all(all, std::move(page.entries));
   return bytes;
 }
 
-inline std::size_t add_page(client_engine& engine, listing& all, protocol::list_page& page) {
-  std::size_t bytes = add_entries(engine, all.entries, page);
+inline std::size_t add_page(listing& all, protocol::list_page& page) {
+  std::size_t bytes = add_entries(all.entries, page);
   for (const std::string& directory : page.directories) bytes += sizeof(std::string) + directory.size();
   append_all(all.value_bytes, std::move(page.value_bytes));
   append_all(all.directories, std::move(page.directories));
@@ -92,11 +95,9 @@ CONFMAN_DECL client_plan<std::vector<map_entry>> plan_entries(std::string_view p
   return plan_collecting(list_request({.prefix = std::string(prefix), .freshness = freshness}), add_entries);
 }
 
-inline std::size_t add_changes(client_engine& engine, std::vector<change>& all,
-                               protocol::history_page& page) {
+inline std::size_t add_changes(std::vector<change>& all, protocol::history_page& page) {
   std::size_t bytes = 0;
   for (const change& c : page.changes) bytes += client_bytes(c);
-  if (!page.changes.empty()) engine.saw(page.changes.back().at);
   append_all(all, std::move(page.changes));
   return bytes;
 }
@@ -107,12 +108,10 @@ CONFMAN_DECL client_plan<std::vector<change>> plan_history(std::string_view key)
                          add_changes);
 }
 
-inline std::size_t add_differences(client_engine& engine, std::vector<difference>& all,
-                                   protocol::diff_page& page) {
+inline std::size_t add_differences(std::vector<difference>& all, protocol::diff_page& page) {
   std::size_t bytes = 0;
   for (const difference& d : page.differences)
     bytes += client_bytes(d.before) + client_bytes(d.after) + client_bytes(d.erasure);
-  engine.saw({term_t(), log_index(page.to)});
   append_all(all, std::move(page.differences));
   return bytes;
 }
@@ -142,7 +141,7 @@ CONFMAN_DECL client_plan<transaction> plan_revert(std::string_view what, std::ui
 
 CONFMAN_DECL client_plan<client_lock> plan_lock(std::string_view key, const lock_options& how) {
   return plan_by<client_lock>([key = std::string(key), how](client_engine& engine, std::uint64_t number,
-                                                            const shared_reply<client_lock>& reply) {
+                                                            owned_reply<client_lock> owned) {
     failure wrong = validate_key(key);
     if (constexpr std::size_t most = protocol::request_overhead_bytes / 2; !wrong && how.who.size() > most)
       wrong = {errc::value_too_large, "lock_options::who has " + std::to_string(how.who.size()) +
@@ -150,7 +149,17 @@ CONFMAN_DECL client_plan<client_lock> plan_lock(std::string_view key, const lock
     if (!wrong && how.time_to_live.count() < 0)
       wrong = {errc::bad_option,
                "lock_options.time_to_live is negative: use a positive value, or 0 for the default"};
-    engine.submit(number, std::make_shared<lock_call>(key, how, reply), wrong);
+    const auto reply = std::make_shared<owned_reply<client_lock>>(std::move(owned));
+    const auto done = [&engine, reply](failure error, lock_call::lease_pointer lease) {
+      if (lease) lease->engine = engine.shared_from_this();
+      (*reply)(std::move(error), client_lock(std::move(lease)));
+    };
+    const auto on_risk = [&engine, at_risk = how.at_risk](const lock_call::lease_pointer& lease) {
+      engine.call_application([lease, at_risk] {
+        if (!lease->released) at_risk();
+      });
+    };
+    engine.submit(number, std::make_shared<lock_call>(key, how, done, on_risk), std::move(wrong));
   });
 }
 
@@ -165,33 +174,37 @@ CONFMAN_DECL entry_plan plan_holder(std::string_view key) {
 template <class Status>
 class status_call final : public client_call {
  public:
-  status_call(std::optional<std::uint64_t> hash_at, shared_reply<Status> reply)
+  status_call(std::optional<std::uint64_t> hash_at, owned_reply<Status> reply)
       : client_call(call_kind::local_read, protocol::status{hash_at}, "status"), reply_(std::move(reply)) {}
 
   [[nodiscard]] static client_plan<Status> plan(which_member of, std::optional<std::uint64_t> hash_at) {
     return plan_by<Status>([of = std::move(of), hash_at](client_engine& engine, std::uint64_t number,
-                                                         const shared_reply<Status>& reply) {
-      auto call = std::make_shared<status_call>(hash_at, reply);
+                                                         owned_reply<Status> reply) {
+      auto call = std::make_shared<status_call>(hash_at, std::move(reply));
       call->target = of;
       engine.submit(number, std::move(call), validate_target(of));
     });
   }
 
-  void take(client_engine& engine, protocol::answer&& answer, client_time) override {
+  void take(client_core& core, protocol::answer&& answer, client_time) override {
     const std::string address = link->member.address;
-    engine.finish(*this);
+    core.finish(*this);
     if (answer.error) return reply_(std::move(answer.error));
     auto& said = std::get<protocol::status_answer>(answer.body);
     // NOLINTNEXTLINE(cppcoreguidelines-slicing): a caller that asks for member_status gets only that part
     reply_({}, full_status{{std::move(said.node), address, std::move(said.cluster), std::move(said.build),
                             said.ready, said.state_hash, said.hash_revision, said.keys, said.oldest_revision,
                             std::move(said.metrics)},
-                           said.plain_beyond_loopback});
+                           said.plain_beyond_loopback,
+                           said.timeline,
+                           said.client_leases,
+                           said.renewed_here,
+                           said.certificate_issued});
   }
-  void fail(client_engine&, failure why) override { reply_(std::move(why)); }
+  void fail(client_core&, failure why) override { reply_(std::move(why)); }
 
  private:
-  const shared_reply<Status> reply_;
+  owned_reply<Status> reply_;
 };
 
 CONFMAN_DECL client_plan<member_status> plan_status(which_member of, std::optional<std::uint64_t> hash_at) {
@@ -224,19 +237,19 @@ CONFMAN_DECL client_plan<no_result> plan_transfer(std::uint64_t to) {
 
 CONFMAN_DECL client_plan<version> plan_snapshot(which_member of) {
   const failure wrong = validate_target(of);
-  return plan_cluster({call_kind::snapshot, protocol::take_snapshot{}, "snapshot", wrong, 0, std::move(of)});
+  return plan_cluster({call_kind::snapshot, protocol::take_snapshot{}, "snapshot", wrong, std::move(of)});
 }
 
 CONFMAN_DECL client_plan<version> plan_backup(std::string path) {
   return plan_by<version>(
-      [path = std::move(path)](client_engine& engine, std::uint64_t number,
-                               const shared_reply<version>& reply) {
+      [path = std::move(path)](client_engine& engine, std::uint64_t number, owned_reply<version> owned) {
+        const auto reply = std::make_shared<owned_reply<version>>(std::move(owned));
         auto file = std::make_shared<backup_file>(engine.shared_from_this(), number, path);
-        failure no_thread = engine.run_in_thread([file = std::move(file), reply] {
+        failure no_thread = engine.run_in_thread("confman backup", [file = std::move(file), reply] {
           const result<version> done = caught("to write the backup", [&] { return file->receive({}); });
-          reply(done.error(), done ? *done : version());
+          (*reply)(done.error(), done ? *done : version());
         });
-        if (no_thread) reply(engine.noted(std::move(no_thread)));
+        if (no_thread) (*reply)(engine.noted(std::move(no_thread)));
       },
       true);
 }

@@ -3,83 +3,93 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
 #include <utility>
+#include <variant>
 
-#include "confman/api/client/handles.hpp"
 #include "confman/api/node/lock_options.hpp"
 #include "confman/detail/async/longest_wait.hpp"
-#include "confman/detail/client/replies.hpp"
-#include "confman/detail/client/watch_stream.hpp"
-#include "confman/detail/node/boot_clock.hpp"
+#include "confman/detail/client/core.hpp"
+#include "confman/detail/client/granted_lease.hpp"
 
 namespace confman::detail {
 
 class lock_call final : public client_call {
  public:
-  lock_call(const std::string& key, const lock_options& how, shared_reply<client_lock> reply)
+  using lease_pointer = std::shared_ptr<client_lease>;
+  using done_function = std::function<void(failure, lease_pointer)>;
+
+  // `done` gets the lease, or an error and null. `on_risk` runs on the core's thread in place of how.at_risk.
+  lock_call(const std::string& key, const lock_options& how, done_function done,
+            std::function<void(const lease_pointer&)> on_risk)
       : client_call(call_kind::lock,
                     protocol::lock{key, static_cast<std::uint64_t>(how.time_to_live.count()), {}, how.who},
                     "lock " + detail::quoted(key)),
         wait_(how.wait),
-        at_risk_(how.at_risk),
-        reply_(std::move(reply)) {
+        at_risk_(how.at_risk ? std::move(on_risk) : nullptr),
+        done_(std::move(done)) {
     if (wait_ && *wait_ > longest_wait) wait_.reset();
   }
 
-  void admitted(client_engine& engine) override {
+  void admitted(client_core& core) override {
     waits_until = wait_ ? began + std::max(*wait_, std::chrono::milliseconds(0)) : client_time::max();
     // The member says lock_taken at the end of the wait; this is for when it doesn't.
-    deadline = wait_ ? std::max(deadline, waits_until + engine.options().silence_timeout) : waits_until;
+    deadline = wait_ ? std::max(deadline, waits_until + core.options().silence_timeout) : waits_until;
   }
-  void prepare(client_time now) override {
+  void prepare(client_core&, const client_link&, client_time now) override {
     granted_.reset();
     renewal_ = 0;
     const auto left = std::chrono::ceil<std::chrono::milliseconds>(std::max(waits_until, now) - now);
     if (wait_) std::get<protocol::lock>(request).wait_ms = static_cast<std::uint64_t>(left.count());
   }
 
-  void take(client_engine& engine, protocol::answer&& answer, client_time now) override {
-    if (answer.id == renewal_) return renewed(engine, answer, now);
+  void take(client_core& core, protocol::answer&& answer, client_time now) override {
+    if (answer.id == renewal_) return renewed(core, answer, now);
     if (answer.id != id) return;
     if (answer.error) {
-      engine.finish(*this);
-      return fail(engine, std::move(answer.error));
+      core.finish(*this);
+      return fail(core, std::move(answer.error));
     }
     if (held) return;
     granted_ = std::get<protocol::lock_answer>(std::move(answer.body));
     risky_ = time_of(granted_->time_to_live_ms) / 3;
     renew_at_ = now;
     // The wait may be over, but the lock was had in time.
-    deadline = std::max(deadline, now + engine.options().request_timeout);
+    deadline = std::max(deadline, now + core.options().request_timeout);
   }
 
-  void fail(client_engine& engine, failure why) override {
-    if (!held) return reply_(std::move(why));
+  void fail(client_core&, failure why) override {
+    if (!held) return done_(std::move(why), nullptr);
     // Without its connection the member keeps its promise.
     if (why.code != errc::unreachable) lease_->state.give_up();
-    if (why.code != errc::stopped) warn(engine);
+    if (why.code != errc::stopped) warn();
   }
 
   void client_ends() override {
     if (held && lease_->state.give_up_unless_working()) left_to_expire = false;
   }
 
-  client_time look_after(client_engine& engine, client_time now) override {
+  client_time look(client_core& core, client_time now) override {
     client_time next = client_time::max();
+    if (!link) return next;
     if (held) {
-      const boot_time boot = boot_now();
+      const boot_time boot = core.loop().boot_now();
       if (!lease_->state.holds(boot)) {
         left_to_expire = false;
-        engine.fail(*this, {errc::session_expired, "the lock is lost: its lease was not renewed in time"});
+        core.fail(*this, {errc::session_expired, "the lock is lost: its lease was not renewed in time"});
         return next;
       }
       const boot_time left = lease_->state.until() - boot;
-      if (left <= risky_) warn(engine);
+      if (left <= risky_) warn();
       next = now + (warned_ ? left : left - risky_);
     }
     if (!granted_ || renewal_ != 0) return next;
     if (now < renew_at_) return std::min(next, renew_at_);
-    asked_at_ = boot_now();
+    asked_at_ = core.loop().boot_now();
     renewal_ = link->ask(protocol::renew_lock{id}, {number, 0, now, true, false});
     return next;
   }
@@ -89,29 +99,28 @@ class lock_call final : public client_call {
     return std::chrono::milliseconds(static_cast<std::int64_t>(std::min(ms, max_live_ttl_ms)));
   }
 
-  void renewed(client_engine& engine, const protocol::answer& answer, client_time now) {
+  void renewed(client_core& core, const protocol::answer& answer, client_time now) {
     renewal_ = 0;
     if (answer.error.code == errc::session_expired) {
-      if (held) return engine.fail(*this, answer.error);
-      return engine.take_back(*this, now);
+      if (held) return core.fail(*this, answer.error);
+      return core.take_back(*this, now);
     }
-    renew_at_ = now + engine.options().backoff_min;
+    renew_at_ = now + core.options().backoff_min;
     const auto* const lease = std::get_if<protocol::lease_answer>(&answer.body);
     if (answer.error || !lease) return;
     const boot_time until = asked_at_ + time_of(lease->lease_ms);
-    const boot_time left = until - boot_now();
+    const boot_time left = until - core.loop().boot_now();
     renew_at_ = std::max(renew_at_, now + left / 4);
     if (held) {
       lease_->state.confirmed(until);
       warned_ = warned_ && left <= risky_;
     } else if (left > risky_) {
-      grant(engine, until);
+      grant(core, until);
     }
   }
 
-  void grant(client_engine& engine, boot_time until) {
+  void grant(client_core& core, boot_time until) {
     lease_ = std::make_shared<client_lease>();
-    lease_->engine = engine.shared_from_this();
     lease_->number = number;
     lease_->lock = std::get<protocol::lock>(request).key;
     lease_->granted = *granted_;
@@ -121,20 +130,17 @@ class lock_call final : public client_call {
     held = left_to_expire = true;
     repeatable = false;
     deadline = client_time::max();
-    engine.saw({term_t(), log_index(granted_->revision)});
-    reply_({}, client_lock(lease_));
+    core.saw({term_t(), log_index(granted_->revision)});
+    done_({}, lease_);
   }
 
-  void warn(client_engine& engine) {
-    if (std::exchange(warned_, true) || !at_risk_) return;
-    engine.call_application([lease = lease_, at_risk = at_risk_] {
-      if (!lease->released) at_risk();
-    });
+  void warn() {
+    if (!std::exchange(warned_, true) && at_risk_) at_risk_(lease_);
   }
 
   std::optional<std::chrono::milliseconds> wait_;
-  const std::function<void()> at_risk_;
-  const shared_reply<client_lock> reply_;
+  const std::function<void(const lease_pointer&)> at_risk_;
+  const done_function done_;
   std::optional<protocol::lock_answer> granted_;
   std::uint64_t renewal_ = 0;  // the id of the one under way
   boot_time asked_at_{};

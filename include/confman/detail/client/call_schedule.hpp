@@ -1,0 +1,109 @@
+// The schedule tells a client's core which calls need attention, so that a turn never visits all of them.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <string>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+#include "confman/detail/client/call.hpp"
+
+namespace confman::detail {
+
+// The calls of a queue have equal needs, so if the first one cannot be sent, none can.
+struct call_queue {
+  std::map<std::uint64_t, client_call*> calls{};  // The key is the call's place.
+  std::uint64_t blocked_in = 0;                   // The first call could not be sent in this turn.
+};
+
+// It refers to a call until remove(). It uses no I/O and no clock.
+class call_schedule {
+ public:
+  // --- calls whose state has changed ---
+  void touch(client_call& call) {
+    if (call.touched) return;
+    touched_.push_back(call.shared_from_this());
+    call.touched = true;
+  }
+  // Returns them one by one, and then null. A call may have ended since.
+  [[nodiscard]] call_pointer next_touched() noexcept {
+    if (taken_ == touched_.size()) {
+      touched_.clear();
+      taken_ = 0;
+      return nullptr;
+    }
+    touched_[taken_]->touched = false;
+    return std::move(touched_[taken_++]);
+  }
+
+  // --- calls that wait for a time ---
+  void set_due(client_call& call, client_time when) {
+    if (when == call.due) return;
+    if (call.due != client_time::max()) due_.erase({call.due, call.place});
+    call.due = when;
+    if (when != client_time::max()) due_.emplace_hint(due_.end(), std::pair(when, call.place), &call);
+  }
+  [[nodiscard]] client_time next_due() const noexcept {
+    return due_.empty() ? client_time::max() : due_.begin()->first.first;
+  }
+  void touch_due(client_time now) {
+    while (next_due() <= now) {
+      client_call& call = *due_.begin()->second;
+      touch(call);
+      set_due(call, client_time::max());
+    }
+  }
+
+  // --- calls that wait to be sent ---
+  // Puts the call into the queue for its present needs.
+  void enqueue(client_call& call, client_time now) {
+    call_queue& queue = queues_[needs_of(call, now)];
+    if (call.queue == &queue) return;
+    dequeue(call);
+    queue.calls.emplace_hint(queue.calls.end(), call.place, &call);
+    call.queue = &queue;
+  }
+  static void dequeue(client_call& call) noexcept {
+    if (call.queue) std::exchange(call.queue, nullptr)->calls.erase(call.place);
+  }
+  // Returns the oldest call of the queues that are not blocked in this turn, or null.
+  [[nodiscard]] client_call* first(std::uint64_t turn) const noexcept {
+    client_call* oldest = nullptr;
+    for (const auto& [its_needs, queue] : queues_) {
+      if (queue.calls.empty() || queue.blocked_in == turn) continue;
+      client_call* const head = queue.calls.begin()->second;
+      if (!oldest || head->place < oldest->place) oldest = head;
+    }
+    return oldest;
+  }
+  void drop_empty_queues() {
+    std::erase_if(queues_, [](const auto& each) { return each.second.calls.empty(); });
+  }
+
+  void remove(client_call& call) {
+    dequeue(call);
+    set_due(call, client_time::max());
+  }
+
+ private:
+  // It has every property of a call that decides whether the call has to wait.
+  using needs = std::tuple<call_kind, unsigned, node_id, std::string, std::vector<node_id>>;
+
+  [[nodiscard]] static needs needs_of(const client_call& call, client_time now) {
+    unsigned flags = 0;
+    for (const bool flag : {call.paged, call.bulk, call.session != nullptr, call.record.in_doubt,
+                            now < call.waits_until, call.deadline == client_time::max()})
+      flags = 2 * flags + (flag ? 1 : 0);
+    return {call.record.kind, flags, call.target.id, call.target.address, call.search.passed};
+  }
+
+  std::vector<call_pointer> touched_;
+  std::size_t taken_ = 0;
+  std::map<std::pair<client_time, std::uint64_t>, client_call*> due_;
+  std::map<needs, call_queue> queues_;
+};
+
+}  // namespace confman::detail

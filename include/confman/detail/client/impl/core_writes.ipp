@@ -1,0 +1,95 @@
+// The client's core keeps writes of a key in order, and numbers them in sessions.
+#pragma once
+
+#include <chrono>
+#include <memory>
+#include <utility>
+#include <variant>
+
+#include "confman/detail/client/core.hpp"
+
+namespace confman::detail {
+
+// The cluster may be upgraded while the connection lasts, so the client tries ordered writes again.
+inline constexpr std::chrono::seconds order_refusal_lasts{30};
+
+// Sets call.after, or makes the call wait for a predecessor and returns false.
+CONFMAN_DECL bool client_core::keeps_order(client_call& call, const client_link& link, client_time now) {
+  call.after = 0;
+  const write_order::predecessors earlier = order_.before(call);
+  if (!earlier.newest) return true;
+  const client_call& last = *earlier.newest;
+  const bool member_orders = link.welcome().version >= 2 && now >= link.unordered_until && !link.bulk;
+  const bool same_session = last.session == (call.record.in_doubt ? call.session : slot_of(call).open);
+  // Behind a suspect attempt the write would be refused too, and so would each that is queued behind it.
+  if (!earlier.second && member_orders && last.link == &link && same_session &&
+      last.attempt > suspect_through_) {
+    call.after = last.sequence;
+    return true;
+  }
+  (earlier.second ? earlier.second : earlier.newest)->followers.push_back(call.number);
+  call.follows = true;
+  return false;
+}
+
+// Returns whether the error may be due to the predecessor that the write has named. That is no failure of
+// the member, and the write needs no pause, because it now waits for its predecessor.
+CONFMAN_DECL bool client_core::is_out_of_order(client_call& call, const protocol::answer& answer,
+                                               client_time now) {
+  const bool unsupported = answer.error.code == errc::format_unsupported;
+  if (call.after == 0 || (!unsupported && answer.error.code != errc::busy)) return false;
+  if (unsupported) call.link->unordered_until = now + order_refusal_lasts;
+  return true;
+}
+
+CONFMAN_DECL void client_core::wake_followers(client_call& call) {
+  for (const std::uint64_t number : std::exchange(call.followers, {}))
+    if (client_call* const follower = find(number); follower && std::exchange(follower->follows, false))
+      touch(*follower);
+}
+
+// Returns false if the write has to wait.
+CONFMAN_DECL bool client_core::join_session(client_call& call, client_time now) {
+  // Only the session that may have an answer to the write can tell its outcome.
+  if (call.record.in_doubt) return true;
+  session_slot& slot = slot_of(call);
+  // The write's old number stays unacknowledged, or a successor that names it could be applied first.
+  if (call.session != slot.open) call.session.reset();
+  if (!slot.open) {
+    const auto time_to_live = static_cast<std::uint64_t>(options_.session_time_to_live.count());
+    if (!find(slot.opening))
+      slot.opening = add_own(call_kind::read, protocol::open_session{time_to_live},
+                             [this, &slot](protocol::answer&& answer) { session_opened(slot, answer); });
+    return false;
+  }
+  if (!call.session) {
+    call.sequence = slot.open->numbers.begin();
+    if (call.sequence == 0) return false;
+    call.session = slot.open;
+  }
+  slot.open->used_at = now;
+  return true;
+}
+
+CONFMAN_DECL void client_core::session_opened(session_slot& slot, const protocol::answer& answer) {
+  if (!answer.error) {
+    slot.open = std::make_shared<write_session>();
+    slot.open->name = std::get<protocol::session_answer>(answer.body).session;
+    slot.open->used_at = loop_.now();
+    if (closes_at_) close_session(slot);
+    return;
+  }
+  const std::error_code code = answer.error.code;
+  // After these errors each write keeps its own deadline, and asks for another session.
+  if (code == errc::timed_out || code == errc::no_leader || code == errc::busy || code == errc::unreachable)
+    return;
+  for (const auto& [number, call] : std::map(calls_))
+    if (call->record.kind == call_kind::write && !call->ended && !call->session && &slot_of(*call) == &slot)
+      fail(*call, answer.error);
+}
+
+CONFMAN_DECL void client_core::close_session(session_slot& slot) {
+  add_own(call_kind::read, protocol::close_session{std::exchange(slot.open, nullptr)->name}, {});
+}
+
+}  // namespace confman::detail

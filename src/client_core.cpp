@@ -1,0 +1,11 @@
+// The compiled bodies of a client's core, which needs no Asio.
+#include "confman/detail/client/impl/core.ipp"
+#include "confman/detail/client/impl/core_calls.ipp"
+#include "confman/detail/client/impl/core_cluster.ipp"
+#include "confman/detail/client/impl/core_links.ipp"
+#include "confman/detail/client/impl/core_writes.ipp"
+#include "confman/detail/client/impl/member_link.ipp"
+#include "confman/detail/client/impl/member_roster.ipp"
+#include "confman/detail/client/impl/options.ipp"
+#include "confman/detail/client/impl/watch_stream.ipp"
+#include "confman/detail/client/impl/write_order.ipp"
