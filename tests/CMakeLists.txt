@@ -75,7 +75,7 @@ confman_batches(confman_unit
   "unit/map_[bcfh]*.cpp unit/map_reclaimer*.cpp unit/map_tra*.cpp"
   "unit/map_l*.cpp unit/map_s[en]*.cpp unit/map_tri*.cpp" "unit/map_rev*.cpp unit/map_th*.cpp unit/map_u*.cpp"
   "unit/setting_[fsvw]*.cpp" "unit/clock_*.cpp unit/error_*.cpp unit/wire_[a-ln]*.cpp"
-  "unit/metrics_*.cpp unit/service_*.cpp")
+  "unit/metrics_*.cpp unit/service_*.cpp" "unit/client_*.cpp")
 # Without optimisation their loops take longer than optimising them does.
 set(confman_looping_tests unit/core_churn.cpp unit/core_joint_change.cpp unit/core_quorum_exhaustive.cpp
                           unit/core_random.cpp unit/core_snapshot_random.cpp storage/log_damage_test.cpp)

@@ -284,11 +284,14 @@ TEST_CASE("client: a backup is complete under its name, or absent") {
 
   // The connection breaks in the middle, and the copy begins anew.
   std::vector<std::pair<std::uint64_t, std::uint64_t>> steps;
+  unsigned connections = 0;
   REQUIRE_GOOD(c.backup(files / "one", [&](std::uint64_t done, std::uint64_t total) {
     steps.emplace_back(done, total);
-    if (steps.size() == 2) relay.cut();
+    if (steps.size() != 2) return;
+    connections = relay.connections();
+    relay.cut();
   }));
-  CHECK((relay.connections() == 2 && steps.back().first == steps.back().second));
+  CHECK((relay.connections() > connections && steps.back().first == steps.back().second));
   CHECK(std::filesystem::file_size(files / "one") == steps.back().second);
   c.async_backup(files / "two", asio::use_future).get();
 

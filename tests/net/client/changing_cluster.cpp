@@ -346,7 +346,7 @@ TEST_CASE("client: a backup that has to begin anew gives the next member time fo
       // A piece from the first member waits for this thread, while the next member is asked.
       CHECK(eventually([&] { return first.answered_bytes() > 2 * done; }));
       (void)c.get("/k");
-      next.set(fault::lose_answers);
+      next.set(fault::only_welcome);
       first.cut(fault::hang_up);
       std::this_thread::sleep_for(200ms);
     } else if (steps == 2) {

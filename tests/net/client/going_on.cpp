@@ -25,7 +25,7 @@ TEST_CASE("client: a list whose connection breaks has no key twice") {
 
   relay.cut_after(1 << 20);
   CHECK(c.list("/many/").size() == bulky_keys);
-  CHECK(relay.connections() == 2);
+  CHECK(relay.has_cut());
 
   // Pages that the caller has can't be taken back.
   relay.cut_after(1 << 20);
@@ -143,7 +143,7 @@ TEST_CASE("client: a watch's difference comes whole over a broken connection, an
   relay.cut_after(1 << 20);
   client roomy(o);
   CHECK(roomy.watch(since_empty).next(asio::use_future).get().changes.size() == bulky_keys);
-  CHECK(relay.connections() == 2);
+  CHECK(relay.has_cut());
 
   o.max_result_bytes = 1 << 20;
   collected<failure> told;

@@ -103,7 +103,8 @@ class faulty_relay {
     swallow,       // as a stopped process does
     hang_up,       // as confman 0.1.0 does with a client
     speak_http,
-    answer_late,  // the next answer takes 700 ms; after it: swallow
+    only_welcome,  // each connection loses all answers but its first
+    answer_late,   // the next answer takes 700 ms; after it: swallow
   };
 
   explicit faulty_relay(const std::string& member, mode first = mode::pass)
@@ -122,6 +123,8 @@ class faulty_relay {
   void set(mode next) { mode_ = next; }
   // Ends the connection that would carry more than so many further bytes of answers. Once.
   void cut_after(std::size_t bytes) { cut_at_ = answered_ + bytes; }
+  // Returns whether cut_after() has ended a connection.
+  [[nodiscard]] bool has_cut() const { return cut_at_ == 0; }
   // Ends the connections that there are; new ones get `next`.
   void cut(mode next = mode::pass) {
     std::promise<void> done;
@@ -144,6 +147,7 @@ class faulty_relay {
     }
     std::array<tcp::socket, 2> sockets;  // to the client, to the member
     std::array<std::array<char, 65536>, 2> buffers{};
+    bool welcomed = false;
   };
 
   void accept() {
@@ -154,7 +158,8 @@ class faulty_relay {
       pairs_.push_back(pair);
       accept();
       pair->sockets[0].set_option(tcp::no_delay(true), error);
-      if (mode_ != mode::pass && mode_ != mode::lose_answers) return pump(pair, 0);
+      if (mode_ != mode::pass && mode_ != mode::lose_answers && mode_ != mode::only_welcome)
+        return pump(pair, 0);
       pair->sockets[1].async_connect(to_, [this, pair](std::error_code failed) {
         if (failed) return pair->close();
         pair->sockets[1].set_option(tcp::no_delay(true), failed);
@@ -171,6 +176,8 @@ class faulty_relay {
           if (now == mode::speak_http)
             asio::write(pair->sockets[0], asio::buffer("HTTP/1.1 400 Bad Request\r\n\r\n"), error);
           if (now == mode::swallow || now == mode::speak_http || (now == mode::lose_answers && from == 1))
+            return pump(pair, from);
+          if (from == 1 && std::exchange(pair->welcomed, true) && now == mode::only_welcome)
             return pump(pair, from);
           if (now == mode::answer_late && from == 1) {
             std::this_thread::sleep_for(700ms);

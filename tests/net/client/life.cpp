@@ -121,6 +121,21 @@ TEST_CASE("client: a watch that its owner ends is not told of that") {
   CHECK(told == 0);
 }
 
+TEST_CASE("client: cancel_and_wait() returns only after the watch's callback") {
+  served_cluster cluster(1);
+  std::atomic<bool> entered{false}, left{false};
+  client c(patient({cluster.address(1)}));
+  client_watch watch = c.watch("/k", [&](const change_batch&) {
+    entered = true;
+    std::this_thread::sleep_for(200ms);
+    left = true;
+  });
+  c.put("/k", "1");
+  REQUIRE(eventually([&] { return entered.load(); }));
+  watch.cancel_and_wait();
+  CHECK((left && !watch));
+}
+
 TEST_CASE("client: its end completes every operation") {
   served_cluster cluster(1);
   faulty_relay relay(cluster.address(1));

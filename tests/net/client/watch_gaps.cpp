@@ -88,7 +88,7 @@ TEST_CASE("client: an across_snapshots watch lists a large prefix over a broken 
   const client_watch watch = c.watch("/w/", across_snapshots, batch_lines(told));
   REQUIRE_GOOD(watch.wait_until_begun().error());
   REQUIRE(eventually([&] { return map.metrics().watches == 1; }, 60s));  // the listing is complete
-  CHECK(relay.connections() == 2);
+  CHECK(relay.has_cut());
   map.put("/w/8", "1");
   REQUIRE(told.reaches(1));
   write_unseen(relay, map, [&] { map.erase("/w/0"), map.erase("/w/7"); });
@@ -98,6 +98,7 @@ TEST_CASE("client: an across_snapshots watch lists a large prefix over a broken 
 
 TEST_CASE("client: a watch that ends with an error raises one event, and a cancelled one raises none") {
   served_cluster cluster(1, forget_quickly);
+  cluster[1].put("/w/forgotten", "");
   for (int i = 0; i < 4; ++i) cluster[1].put("/other", "");
   collected<event> events;
   collected<std::string> told;

@@ -1,0 +1,99 @@
+// Tests how a client finds members: by its file, behind a name, and before they have started.
+#include "net/client/harness.hpp"
+
+#include <asio/use_future.hpp>
+#include <filesystem>
+#include <fstream>
+
+#include "confman/transport/host_addresses.hpp"
+
+namespace confman::testing {
+namespace {
+
+TEST_CASE("client: after a restart it finds its cluster by its members_file") {
+  served_cluster cluster;
+  temporary_directory files;
+  client_options o = patient({cluster.address(1)});
+  o.members_file = files / "members";
+  client(o).put("/k", "1");
+  CHECK(std::distance(std::filesystem::directory_iterator(files.path()), {}) == 1);
+  cluster.destroy(1);
+  CHECK(value_of(client(o).get("/k")) == "1");
+}
+
+TEST_CASE("client: it reports a members_file that it cannot use, and works without it") {
+  served_cluster cluster(1);
+  temporary_directory files;
+  client_options o = patient({cluster.address(1)});
+  o.members_file = files / "members";
+  client(o).put("/k", "1");
+  const std::string good = image_of(files.path())["members"];
+  std::string expected = good, text;
+  const auto overwrite = [&](const std::string& bytes) {
+    std::ofstream(o.members_file, std::ios::binary) << bytes;
+  };
+  SUBCASE("it is damaged") {
+    overwrite(good.substr(0, good.size() - 1) + "?");
+    text = "it is damaged";
+  }
+  SUBCASE("it is cut short") {
+    overwrite(good.substr(0, 10));
+    text = "it is damaged";
+  }
+  SUBCASE("it belongs to another program") {
+    overwrite(expected = "precious");
+    text = "not a file that a confman client has written";
+  }
+  SUBCASE("it is a directory") {
+    o.members_file = files.path();
+    text = "not a regular file";
+  }
+  SUBCASE("its directory is missing") {
+    o.members_file = files / "missing/members";
+    text = "was not written";
+  }
+  collected<std::string> told;
+  o.on_log = [&](const event& e) { told.add(e.what); };
+  {
+    client c(o);
+    CHECK(value_of(c.get("/k")) == "1");
+    REQUIRE(told.reaches(1));
+  }
+  CHECK_HAS(told.all()[0], text);
+  CHECK((image_of(files.path())["members"] == expected));
+}
+
+TEST_CASE("client: with wait_for_cluster its calls and watches wait for a cluster that starts later") {
+  served_cluster cluster(1);
+  faulty_relay proxy(cluster.address(1), fault::hang_up);
+  client_options o = behind(proxy);
+  o.wait_for_cluster = true;
+  o.breaker_failures = 1;
+  client c(o);
+  const client_watch watch = c.watch("/k", [](const change_batch&) {});
+  auto written = c.async_put("/k", "1", asio::use_future);
+  REQUIRE(eventually([&] { return proxy.connections() >= 3; }));
+  proxy.cut();
+  CHECK(written.get().revision > *watch.wait_until_begun());
+}
+
+#if !defined(__APPLE__)  // macOS has no loopback address but 127.0.0.1
+TEST_CASE("client: an address of a name that hangs does not hide the others") {
+  served_cluster cluster(1);
+  const std::uint16_t port = parse_address(cluster.address(1))->port;
+  const asio::ip::address hung = asio::ip::make_address("127.0.0.2");
+  asio::io_context io;
+  const asio::ip::tcp::acceptor never_answers(io, {hung, port});
+  const std::string name = "all.test:" + std::to_string(port);
+  client_options o = patient({name});
+  o.connect_timeout = 1h;
+  o.look_up = [hung](const std::string&) -> result<host_addresses> {
+    return host_addresses{hung, asio::ip::address_v4::loopback()};
+  };
+  CHECK(client(o).status(name)->node.id == node_id(1));
+  CHECK(client(o).put("/large", std::string(100'000, 'v')).revision != 0);
+}
+#endif
+
+}  // namespace
+}  // namespace confman::testing
