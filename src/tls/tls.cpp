@@ -88,6 +88,7 @@ class file_security final : public security {
     const auto now = current_->get();
     return {now->own.own.until, now->own.authority.until};
   }
+  [[nodiscard]] std::int64_t valid_from() const override { return current_->get()->own.own.from; }
 
   failure reload() override {
     const std::lock_guard lock(loading_);

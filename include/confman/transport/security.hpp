@@ -101,6 +101,9 @@ class security {
   [[nodiscard]] virtual tls_stage stage() const noexcept = 0;
   // Returns when the certificates that are now in use expire.
   [[nodiscard]] virtual expiry_times expiry() const = 0;
+  // Returns when this side's current certificate became valid, in seconds since 1970, or 0 if that is
+  // unknown.
+  [[nodiscard]] virtual std::int64_t valid_from() const { return 0; }
 
   // Rereads the files on the calling thread, for new connections. Errors: bad_certificate (nothing changes).
   virtual failure reload() = 0;
