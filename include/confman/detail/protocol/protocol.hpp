@@ -235,8 +235,7 @@ struct leases_renewed {
 struct turn_answer {
   enum class state : std::uint8_t { first, waiting, gone };
   state place = state::gone;
-  std::string
-      holder{};  // If the place is waiting, this is the `who` of the holder, if the client may read it.
+  std::string holder{};  // A waiting client gets the holder's `who`, if it may read the lock's keys.
 };
 // An entry describes an ephemeral key and the lease that owns it.
 struct lease_entry {
@@ -250,7 +249,8 @@ struct lease_page {
   version at{};
   bool truncated = false;  // Ask again, with the last key as `start_after`.
 };
-// The answer would delay the connection's other answers: repeat the request on a bulk connection.
+// The answer would delay the connection's other answers: repeat the request on a bulk connection. It is the
+// request's only answer, except that a watch may get it at any time, and resumes after its latest `through`.
 struct use_bulk {};
 
 // The index is the kind on the wire: never reordered.

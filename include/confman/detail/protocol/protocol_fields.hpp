@@ -31,6 +31,7 @@ bool continues(const auto& a, bool is_set) {
   else
     return is_set;
 }
+inline constexpr const char* unset_addition = "it appends fields that are not set";
 
 // --- parts
 
@@ -52,7 +53,9 @@ void fields(auto& a, lease_entry& x) {
 }
 void fields(auto& a, watch_options& x) {
   a(x.keys, x.prefixes, x.after, x.every_change);
-  if (continues(a, static_cast<bool>(x.timeline))) a(x.timeline);
+  if (!continues(a, static_cast<bool>(x.timeline))) return;
+  a(x.timeline);
+  a.require(static_cast<bool>(x.timeline), unset_addition);
 }
 void fields(auto& a, member& x) {
   a(x.id, x.incarnation, x.address, x.priority);
@@ -202,11 +205,15 @@ void fields(auto& a, list& x) {
 void fields(auto& a, write& x) {
   a.within(x.kind, command_kind::put, command_kind::compare_erase);
   a(x.key, x.value, x.expected_revision, x.once);
-  if (continues(a, x.after != 0)) a(x.after);
+  if (!continues(a, x.after != 0)) return;
+  a(x.after);
+  a.require(x.after != 0, unset_addition);
 }
 void fields(auto& a, commit& x) {
   a(x.items, x.once);
-  if (continues(a, x.after != 0 || x.lease.id != 0)) a(x.after, x.lease);
+  if (!continues(a, x.after != 0 || x.lease.id != 0)) return;
+  a(x.after, x.lease);
+  a.require(x.after != 0 || x.lease.id != 0, unset_addition);
 }
 void fields(auto& a, open_session& x) {
   a(x.time_to_live_ms);
