@@ -49,12 +49,13 @@ struct client_access {
   std::size_t max_requests = 4096;
   // These options limit the bytes of incoming and pending requests, and of unsent responses. A single larger
   // request or response is accepted while the total is below its limit. The total for requests is capped at a
-  // quarter of max_uncommitted_bytes.
+  // quarter of max_uncommitted_bytes. Requests with more than 64 KiB of data are counted separately, and so
+  // are requests that wait for CPU time.
   std::size_t max_request_bytes_per_connection = std::size_t{4} << 20;
   std::size_t max_request_bytes = std::size_t{64} << 20;
   std::size_t max_answer_bytes_per_connection = std::size_t{1} << 20;
   std::size_t max_answer_bytes = std::size_t{64} << 20;
-  std::size_t max_watches_per_connection = 256;  // Each key and prefix of a watch counts as one.
+  std::size_t max_watches_per_connection = 4096;  // Each key and prefix of a watch counts as one.
   std::size_t max_watches = 32'768;
   // Watches of several keys or prefixes may use this many distinct sets. Each set costs CPU time per change.
   std::size_t max_watch_combinations = 1024;
@@ -69,14 +70,19 @@ struct client_access {
   // A client may stall for this long while it sends a request, reads responses, or pages a list or backup.
   std::chrono::milliseconds stall_timeout{30'000};
 
-  // Serving clients may use this percentage of one core while anyone else writes to the map at least 50
-  // times a second. Beyond that share, clients are throttled.
+  // Serving clients may use this percentage of one core while the applications in the members write to the
+  // map at least 50 times a second. Beyond that share, clients are throttled. Lease renewals and pings do not
+  // count, and are not throttled.
   unsigned busy_time_percent = 4;
   unsigned time_percent = 50;  // Serving clients may use this percentage of one core at other times.
 
   // A member or relay feeds this many readers directly. It redirects further readers to relays that
   // have room. If none has, it feeds them itself, up to max_connections.
   std::size_t max_readers = 32;
+
+  // The clients and readers of the whole cluster may have this many leases, of the 65,536 that it can hold.
+  // Each member checks its own count, so concurrent requests to several members may exceed it slightly.
+  std::size_t max_leases = 32'768;
 };
 
 }  // namespace confman

@@ -199,6 +199,7 @@ inline failure validate_sizes(const options& o) {
       {"clients.busy_time_percent", c.busy_time_percent, 1, 100},
       {"clients.time_percent", c.time_percent, 1, 100},
       {"clients.max_readers", c.max_readers, 1, 1 << 15},
+      {"clients.max_leases", c.max_leases, 0, max_live_sessions},
   };
   for (const size_limit& l : limits)
     if (l.value < l.least || l.value > l.most)
