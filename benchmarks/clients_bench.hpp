@@ -69,8 +69,10 @@ class crowd {
     protocol::append_request(bytes, id, body);
     return bytes;
   }
-  [[nodiscard]] static std::string greeting() {
-    return std::string(confman::detail::client_preamble) + bytes_of(0, protocol::hello{});
+  [[nodiscard]] std::string greeting() const {
+    protocol::hello hello;
+    hello.bulk = kind_ == "large_writes" || kind_ == "never_reading";
+    return std::string(confman::detail::client_preamble) + bytes_of(0, hello);
   }
   // What a client sends for each answer that it gets.
   [[nodiscard]] std::string request() const {

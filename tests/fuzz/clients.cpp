@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "confman/detail/service/access.hpp"
-#include "confman/detail/service/connection.hpp"
+#include "confman/detail/service/request_reader.hpp"
 #include "confman/detail/wire/archive.hpp"
 #include "confman/detail/wire/crc32c.hpp"
 #include "fuzz/target.hpp"
@@ -42,6 +42,8 @@ void check_rights(const protocol::request_body& asked) {
   for (detail::transaction_reader reader(items); reader.next(item);)
     if (item.kind == detail::item_kind::note)
       fuzz::expect(item.key == "role", "no note is forged");
+    else if (item.kind == detail::item_kind::owner)
+      fuzz::expect(item.revision == commit->lease.id, "only the lease that is verified owns keys");
     else if (item.kind != detail::item_kind::otherwise)
       inside(item.key);
 }

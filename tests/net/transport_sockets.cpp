@@ -7,7 +7,7 @@
 #include <future>
 
 #include "confman/detail/platform/remedies.hpp"
-#include "confman/detail/service/server.hpp"
+#include "confman/detail/service/scheduler.hpp"
 #include "confman/detail/transport/sign_of_life.hpp"
 #include "confman/detail/transport/stream.hpp"
 #include "transport_harness.hpp"
@@ -111,10 +111,15 @@ TEST_CASE("sockets: where the kernel only counts, bytes that it sends again put 
 
 TEST_CASE("sockets: processor time that is counted in steps holds up no service within its share") {
   constexpr std::chrono::microseconds step{15625};
-  service::time_share share(10, 10, 0, step);
+  service::time_share share(step);
+  const auto pause_after = [&share](std::chrono::nanoseconds passed, std::chrono::nanoseconds used) {
+    share.spend(service::work_class::ordinary, used);
+    share.earn(passed, 10);
+    return share.pause(service::work_class::ordinary, 10).count();
+  };
   for (int i = 0; i < 10; ++i) {
-    CHECK(share.settle(std::chrono::seconds(1), {}, 0).count() == 0);
-    CHECK(share.settle(std::chrono::milliseconds(1), step, 0).count() == 0);
+    CHECK(pause_after(std::chrono::seconds(1), {}) == 0);
+    CHECK(pause_after(std::chrono::milliseconds(1), step) == 0);
   }
-  CHECK(share.settle(2 * step, 2 * step, 0).count() > 0);
+  CHECK(pause_after(2 * step, 2 * step) > 0);
 }

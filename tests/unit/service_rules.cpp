@@ -1,13 +1,13 @@
-// The clients' protocol, their rights, and the service's share of time: all without I/O.
+// These tests check the clients' protocol and their rights, without I/O.
 #include <doctest/doctest.h>
 
+#include <set>
 #include <string>
 #include <vector>
 
 #include "confman/detail/protocol/errno_numbers.hpp"
 #include "confman/detail/service/access.hpp"
-#include "confman/detail/service/connection.hpp"
-#include "confman/detail/service/server.hpp"
+#include "confman/detail/service/request_reader.hpp"
 #include "confman/options.hpp"
 
 using namespace confman;
@@ -29,11 +29,14 @@ p::answer there_and_back(const p::answer& sent) {
   std::string bytes;
   p::append_answer(bytes, sent);
   CHECK(bytes.size() == p::answer_bytes(sent));
-  // The status of 0.2.0 ends before its last field.
-  const auto* const status = std::get_if<p::status_answer>(&sent.body);
-  const std::size_t older_size = !status ? 0 : bytes.size() - (status->plain_beyond_loopback ? 2 : 1);
+  // An older version's answer ends before the fields that were appended since.
+  std::set<std::size_t> older_sizes;
+  if (std::holds_alternative<p::watch_answer>(sent.body)) older_sizes = {bytes.size() - 8};
+  if (const auto* const status = std::get_if<p::status_answer>(&sent.body))
+    older_sizes = {bytes.size() - 32, bytes.size() - 32 - (status->plain_beyond_loopback ? 2 : 1)};
   for (std::size_t size = frame_header_bytes; size < bytes.size(); ++size)
-    REQUIRE(static_cast<bool>(p::decode_answer(frame_of(bytes.substr(0, size)))) == (size == older_size));
+    REQUIRE(static_cast<bool>(p::decode_answer(frame_of(bytes.substr(0, size)))) ==
+            older_sizes.contains(size));
   result<p::answer> got = p::decode_answer(frame_of(bytes + "of a later version"));
   REQUIRE(got);
   return *std::move(got);
@@ -41,22 +44,6 @@ p::answer there_and_back(const p::answer& sent) {
 
 std::error_code judged(const client_role& role, const p::request_body& asked) {
   return service::authorize({"role", "role", &role}, asked).code;
-}
-
-// The share of ten seconds that a service takes which always has work.
-double share_taken(std::uint64_t others_per_second, std::uint64_t own_per_turn) {
-  service::time_share share(50, 4, 0);
-  std::chrono::nanoseconds now{}, used{}, rest{};
-  for (std::uint64_t own = 0; now < 11s;) {
-    now += rest + 1ms;
-    if (now > 1s) used += 1ms;
-    share.begin_write(own_per_turn);
-    own += own_per_turn;
-    rest =
-        share.settle(rest + 1ms, 1ms, own + others_per_second * static_cast<std::uint64_t>(now / 1ms) / 1000);
-    share.end_write();
-  }
-  return std::chrono::duration<double>(used) / 10s;
 }
 
 }  // namespace
@@ -79,6 +66,12 @@ TEST_CASE("clients' protocol: requests come back as they went, and not when they
       p::diff{1, 2, "/a"},
       p::lock{"/a", 1000, 0, "ann"},
       p::change_members{{{member_change::action::update, {node_id(4), incarnation_id(5), "a:1", 2}}}, true},
+      p::open_lease{{1, 2}, 3},
+      p::renew_leases{{{1, {2, 3}}, {4, {5, 6}}}},
+      p::close_lease{{1, {2, 3}}},
+      p::await_turn{{1, {2, 3}}, "/a", "/a/b", 4, false},
+      p::list_leases{"/a/", "/a/b"},
+      p::revoke_lock{"/a", 1},
       p::backup{}};
   for (const p::request_body& body : all) {
     const std::string bytes = bytes_of(body);
@@ -91,6 +84,19 @@ TEST_CASE("clients' protocol: requests come back as they went, and not when they
   }
   CHECK_FALSE(p::decode_request(frame_of(bytes_of(p::write{command_kind::live_end, "/a"}))));
   CHECK(p::decode_request(frame_of(bytes_of(p::hello{}) + "of a later version")));
+}
+
+TEST_CASE("clients' protocol: a request has the fields of version 2 only if they are set") {
+  const std::pair<p::request_body, p::request_body> pairs[] = {
+      {p::write{command_kind::put, "/a"}, p::write{command_kind::put, "/a", "", 0, {}, 1}},
+      {p::commit{}, p::commit{"", {}, 0, {1, {2, 3}}}},
+      {p::watch{{{"/a"}}}, p::watch{{{"/a"}, {}, {}, false, timeline_id(1)}}}};
+  for (const auto& each : pairs) {
+    const std::string plain = bytes_of(each.first), extended = bytes_of(each.second);
+    CHECK(frame_of(extended).body.starts_with(frame_of(plain).body));
+    CHECK(bytes_of(p::decode_request(frame_of(extended))->body) == extended);
+    CHECK_FALSE(p::decode_request(frame_of(plain + std::string(extended.size() - plain.size(), '\0'))));
+  }
 }
 
 TEST_CASE("clients' protocol: answers keep entries, metrics and errors") {
@@ -292,13 +298,6 @@ TEST_CASE("options.clients that can't be meant are refused by name") {
   CHECK(has(refusal([](client_access& c) { c.plain = client_role{{""}}; }), "plain"));
   CHECK(has(refusal([](client_access& c) { c.roles[""] = {}; }), "options.clients.plain"));
   CHECK(has(refusal([](client_access& c) { c.time_percent = 0; }), "time_percent"));
+  CHECK(has(refusal([](client_access& c) { c.max_leases = 100'000; }), "max_leases"));
   CHECK(has(refusal([](client_access& c) { c.idle_timeout = {}; }), "idle_timeout"));
-}
-
-TEST_CASE("the clients' service takes its share of time, and the small one only while others write") {
-  CHECK(share_taken(0, 0) == doctest::Approx(0.5).epsilon(0.005));
-  CHECK(share_taken(10, 0) == doctest::Approx(0.5).epsilon(0.005));
-  CHECK(share_taken(0, 50) == doctest::Approx(0.5).epsilon(0.005));
-  CHECK(share_taken(200, 0) == doctest::Approx(0.04).epsilon(0.005));
-  CHECK(share_taken(5000, 50) == doctest::Approx(0.04).epsilon(0.005));
 }

@@ -51,7 +51,8 @@ TEST_CASE("bytes that are no requests end their connection with a reason") {
   }
   CHECK(says(raw_client(c.address()).greet(nullptr, {9, 9}), errc::protocol_mismatch, "upgrade"));
   CHECK(says(raw_client(c.address()).greet(nullptr, {1, 1, "other"}), errc::wrong_cluster, "other"));
-  CHECK(raw_client::body_of<p::welcome>(raw_client(c.address()).greet(nullptr, {9, 1})).version == 1);
+  CHECK(raw_client::body_of<p::welcome>(raw_client(c.address()).greet(nullptr, {9, 1})).version == 2);
+  CHECK(raw_client::body_of<p::welcome>(raw_client(c.address()).greet(nullptr, {1, 1})).version == 1);
 
   // A connection that is cut anywhere leaves nothing behind, and writes nothing.
   const std::string whole = hello + watch + raw_client::frame_of(2, put("/cut", "1"));
@@ -77,7 +78,8 @@ TEST_CASE("silent, stalled and idle clients are closed, each by its own deadline
   c.map().put("/b", std::string(250'000, 'x'));
   c.map().put("/c", "");
   raw_client silent(c.address());
-  greeted_client idle(c.address()), stalled(c.address()), deaf(c.address()), lister(c.address());
+  greeted_client idle(c.address()), stalled(c.address());
+  bulk_client deaf(c.address()), lister(c.address());
   stalled.send_bytes(raw_client::frame_of(1, put("/never", std::string(100'000, 'x'))).substr(0, 50'000));
   for (int i = 0; i < 400; ++i) deaf.send(p::get{"/a"});
   CHECK_FALSE(lister.ask(p::list{}).last);
@@ -98,13 +100,13 @@ TEST_CASE("a client that never reads is not listened to, and gives way when othe
     o.clients.stall_timeout = 10min;
   });
   c.map().put("/large", std::string(1 << 20, 'x'));
-  std::list<greeted_client> deaf;
+  std::list<bulk_client> deaf;
   for (int i = 0; i < 4; ++i) {
     greeted_client& one = deaf.emplace_back(c.address());
     for (int k = 0; k < 200; ++k) one.send(p::get{"/large"});
     one.send(put("/behind", "200 MiB of answers"));
   }
-  greeted_client good(c.address());
+  bulk_client good(c.address());
   CHECK(c.logs(event_kind::bound, "max_answer_bytes"));
   CHECK(good.must(p::get{"/large"}).entry.value().size() == 1 << 20);
   (void)good.must(put("/good", ""));
@@ -155,7 +157,7 @@ TEST_CASE("watches, locks and listings are bounded, and come free with their con
     a.max_watch_combinations = a.max_locks = a.max_listings = 1;
   });
   for (const char* const key : {"/a", "/b", "/c"}) c.map().put(key, std::string(250'000, 'x'));
-  greeted_client first(c.address()), second(c.address());
+  bulk_client first(c.address()), second(c.address());
   (void)first.must(p::watch{{{"/a", "/b"}}});
   (void)second.must(p::watch{{{"/a", "/b"}}});
   CHECK(says(second.ask(p::watch{{{"/a", "/c"}}}), errc::busy, "max_watch_combinations"));
@@ -182,7 +184,7 @@ TEST_CASE("a connection at its own bounds leaves the others theirs") {
     a.max_request_bytes_per_connection = 10'000;
   });
   for (const char* const key : {"/a", "/b", "/c"}) c.map().put(key, std::string(250'000, 'x'));
-  greeted_client greedy(c.address()), modest(c.address());
+  bulk_client greedy(c.address()), modest(c.address());
   CHECK(says(greedy.ask(p::lock{"/long", 0, 0, std::string(4097, 'x')}), errc::value_too_large, "`who`"));
   const std::pair<p::request_body, const char*> cases[] = {
       {p::watch{{{"/a"}, {"/b"}}}, "max_watches_per_connection (2)"},

@@ -171,9 +171,14 @@ class raw_client {
 
 // One that was let in.
 struct greeted_client : raw_client {
-  explicit greeted_client(const std::string& address, security* tls = nullptr)
-      : raw_client(address), welcome(body_of<p::welcome>(greet(tls))) {}
+  explicit greeted_client(const std::string& address, security* tls = nullptr, const p::hello& hello = {})
+      : raw_client(address), welcome(body_of<p::welcome>(greet(tls, hello))) {}
   p::welcome welcome;
+};
+// This client gets large answers instead of use_bulk.
+struct bulk_client : greeted_client {
+  explicit bulk_client(const std::string& address)
+      : greeted_client(address, nullptr, {p::newest_version, p::oldest_version, {}, true}) {}
 };
 
 // A cluster that is ready, and remembers what its members have logged.

@@ -127,7 +127,9 @@ TEST_CASE("a list's pages are of one revision, and a tree is told level by level
   const std::vector<change> past = client.must(p::history{"/many/1000"}).changes;
   REQUIRE(past.size() == 2);
   CHECK(past[1].kind == change_kind::erase);
-  (void)client.must(p::commit{client.must(p::revert{"/many/", revision}).items});
+  const p::revert undo{"/many/", revision};
+  CHECK(std::holds_alternative<p::use_bulk>(client.ask(undo).body));
+  (void)client.must(p::commit{bulk_client(c.address()).must(undo).items});
   CHECK(c.map().list("/many/").size() == 2000);
 }
 
@@ -204,7 +206,7 @@ TEST_CASE("a value larger than all bounds of bytes passes alone, and a backup co
   const std::string leftover = c.members.directory(1) + "/client-backup";
   std::filesystem::create_directory(leftover);
   std::ofstream(leftover + "/backup.1.new") << "of a crash";
-  greeted_client client(c.address()), second(c.address());
+  bulk_client client(c.address()), second(c.address());
   CHECK_FALSE(std::filesystem::exists(leftover));
   const std::string value(3 << 20, 'v');
   (void)client.must(put("/large", value));

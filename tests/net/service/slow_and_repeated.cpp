@@ -17,13 +17,14 @@ TEST_CASE("bytes of a slow request count as they arrive, until it ends or gives 
   });
   greeted_client hog(c.address()), good(c.address());
   const std::string request = raw_client::frame_of(1, put("/hog", std::string(1 << 20, 'x')));
-  const p::write medium = put("/good", std::string(50'000, 'x'));
+  const p::write medium = put("/good", std::string(90'000, 'x'));
   hog.send_bytes(request.substr(0, 100));
   (void)good.must(medium);
   hog.send_bytes(request.substr(100, 200'000));
 
   SUBCASE("its client leaves") {
     CHECK(eventually([&] { return good.error_of(medium) == errc::busy; }));
+    (void)good.must(put("/good", std::string(p::bulk_bytes, 'x')));  // It has another quota.
     hog.close();
     CHECK(eventually([&] { return !good.error_of(medium); }));
   }
@@ -61,6 +62,20 @@ TEST_CASE("clients that may not write leave the writers room") {
   reader.send(waits);
   (void)reader.must(p::ping{});
   CHECK(says(other.ask(waits), errc::busy, "half of options.clients.max_request_bytes"));
+}
+
+TEST_CASE("a ping overtakes the requests that wait for CPU time, and those are served afterwards") {
+  served_cluster c([](options& o) { o.clients.time_percent = 5; });
+  greeted_client client(c.address());
+  constexpr std::uint64_t gets = 60'000;
+  const std::string get = raw_client::frame_of(1, p::get{"/a"});
+  std::string requests;
+  for (std::uint64_t i = 0; i < gets; ++i) requests += get;
+  client.send_bytes(requests + raw_client::frame_of(2, p::ping{}));
+  std::uint64_t before = 0;
+  while (client.next().id == 1) ++before;
+  CHECK(before < gets);
+  CHECK(client.next().id == 1);
 }
 
 TEST_CASE("the log hears of every request of an administrator") {

@@ -42,6 +42,10 @@ struct caller {
 [[nodiscard]] CONFMAN_DECL bool is_proven(const configuration& members, std::string_view role,
                                           const protocol::session_name& session);
 
+// Returns the number that a lease's row stores. It is never 0, and reveals nothing of the secret.
+[[nodiscard]] CONFMAN_DECL std::uint64_t lease_verifier(const protocol::lease_secret& secret,
+                                                        std::string_view role) noexcept;
+
 // SipHash-2-4, by Aumasson and Bernstein.
 [[nodiscard]] CONFMAN_DECL std::uint64_t sip_hash(std::uint64_t key0, std::uint64_t key1,
                                                   std::string_view bytes) noexcept;

@@ -1,6 +1,7 @@
 // A connection reads one client's requests, writes its answers, and enforces its limits and deadlines.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <exception>
@@ -11,53 +12,15 @@
 #include <string>
 #include <string_view>
 #include <utility>
-#include <vector>
 
 #include "confman/config.hpp"
 #include "confman/detail/protocol/protocol.hpp"
 #include "confman/detail/service/access.hpp"
+#include "confman/detail/service/request_reader.hpp"
 #include "confman/detail/service/server.hpp"
-#include "confman/detail/transport/stream.hpp"
+#include "confman/detail/transport/event_loop.hpp"
 
 namespace confman::detail::service {
-
-// Splits a client's bytes into requests, without I/O. Unlike frame_reader, it allocates only for bytes that
-// have arrived, and lets its owner refuse a request by its first bytes. Call append(). Then, while there is a
-// head(), skip() the request, or take() it once it is complete(). The class is not thread-safe.
-class request_reader {
- public:
-  struct request_head {
-    std::uint64_t id = 0;
-    std::size_t kind = 0;   // The index in protocol::request_body, if it is valid.
-    std::size_t bytes = 0;  // The size of the frame's body.
-  };
-
-  CONFMAN_DECL void append(std::string_view bytes);
-
-  // Returns the head of the next request, or nothing if more bytes are needed or error() is set.
-  [[nodiscard]] CONFMAN_DECL std::optional<request_head> head();
-  // complete(), skip() and take() require a head().
-  [[nodiscard]] bool complete() const noexcept { return buffered() - frame_header_bytes >= body_bytes(); }
-  // Drops the request, including its bytes that have not arrived yet.
-  CONFMAN_DECL void skip();
-  // Decodes a complete() request. Returns nothing and sets error() if the request is invalid.
-  [[nodiscard]] CONFMAN_DECL std::optional<protocol::request> take();
-
-  // Returns bad_frame once the stream has become unreadable.
-  [[nodiscard]] const failure& error() const noexcept { return error_; }
-  [[nodiscard]] std::size_t buffered() const noexcept { return bytes_.size() - at_; }
-  // Returns whether part of a request has arrived.
-  [[nodiscard]] bool in_request() const noexcept { return buffered() != 0 || skipping_ != 0; }
-
- private:
-  [[nodiscard]] CONFMAN_DECL std::size_t body_bytes() const noexcept;
-  CONFMAN_DECL void drop(std::size_t size);
-
-  std::string bytes_;
-  std::size_t at_ = 0;
-  std::uint64_t skipping_ = 0;
-  failure error_;
-};
 
 // A task is a request that outlasts its first answer: a stream or a lock. Only its connection owns it.
 class task : public std::enable_shared_from_this<task> {
@@ -72,7 +35,7 @@ class task : public std::enable_shared_from_this<task> {
   // Continues the task after connection::schedule(), once the connection has room for an answer.
   virtual void resume() {}
   // Checks the task's deadlines. The connection calls this periodically.
-  virtual void look(clock::time_point now) = 0;
+  virtual void look(loop_time now) = 0;
   // The connection calls this if it ends before the client has cancelled the task.
   virtual void abandon() noexcept {}
   // Records that the client has asked for further answers.
@@ -81,36 +44,47 @@ class task : public std::enable_shared_from_this<task> {
  protected:
   // Sends an answer of the stream. The last answer removes the task from its connection.
   CONFMAN_DECL void answer(protocol::answer_body body, bool last, failure error = {});
+  // Refuses the request, and removes the task from its connection.
+  CONFMAN_DECL void fail(failure why);
 
   connection& client_;
   std::uint64_t allowed_ = 1;
-  clock::time_point answered_at_ = clock::now();
+  loop_time answered_at_;
 
  private:
   const std::shared_ptr<connection> kept_;  // Quota guards refer to it. Closing it drops its tasks.
 };
 
-// In each turn a connection reads once, serves requests briefly, writes, and yields. It stops reading while
-// the client does not read its answers, so TCP applies backpressure. It runs on the server's thread.
+// In each turn a connection reads once, serves requests briefly, writes, and yields. Requests wait while
+// their class of work is paused, or while the client does not read its answers. The connection then moves
+// them to a bounded backlog, and serves the renewals and pings behind them. When the backlog is full, TCP
+// applies backpressure. The connection runs on the server's thread.
 class connection : public std::enable_shared_from_this<connection> {
  public:
-  CONFMAN_DECL connection(server& at, connection_limiter::ticket ticket);
+  CONFMAN_DECL connection(server& at, std::uint64_t number, std::unique_ptr<byte_stream> stream,
+                          connection_ticket ticket);
 
   // --- for the server ---
 
-  CONFMAN_DECL void begin(native_socket descriptor);
+  CONFMAN_DECL void begin();
   CONFMAN_DECL void shake_hands();
   // Checks the deadlines. The server calls this periodically, and says whether the member is `running`.
-  CONFMAN_DECL void look(clock::time_point now, bool running);
+  CONFMAN_DECL void look(loop_time now, bool running) noexcept;
   // Tells the client that the map has stopped, if that does not block, and closes.
   CONFMAN_DECL void finish();
+  [[nodiscard]] bool closed() const noexcept { return state_ == state::closed; }
 
   // --- for requests and tasks ---
 
   server& home;
   protocol::session_name proven;  // The last session whose proof was verified.
+  allowance pings;
 
   [[nodiscard]] const caller& who() const noexcept { return who_; }
+  // Returns the protocol version that the handshake has negotiated.
+  [[nodiscard]] std::uint16_t speaks() const noexcept { return version_; }
+  // Returns whether the client must get use_bulk instead of a large answer.
+  [[nodiscard]] bool redirects() const noexcept { return version_ >= 2 && class_ != work_class::bulk; }
   // Returns the name for events, such as "client 10.0.0.7:50112 (admin/ann)".
   [[nodiscard]] CONFMAN_DECL std::string name() const;
   // Queues an answer, unless the connection is closing.
@@ -124,7 +98,7 @@ class connection : public std::enable_shared_from_this<connection> {
   [[nodiscard]] quota_guard take(resource what, std::size_t amount) noexcept {
     return {used_, home.used, what, amount};
   }
-  // Returns how many bytes of keys and values one answer of a stream should hold.
+  // Returns how many bytes the items in one answer of a stream may have, unless there is only one.
   [[nodiscard]] CONFMAN_DECL std::size_t page_bytes() const noexcept;
 
   // Precondition: the connection has no task with this id.
@@ -137,66 +111,112 @@ class connection : public std::enable_shared_from_this<connection> {
   template <class Work>
   void guard(Work work) noexcept {
     if (state_ == state::closed) return;
+    server& at = home;
     try {
       work();
     } catch (const std::exception&) {
       close();
     }
+    at.leave_handler();
   }
 
  private:
   enum class state : std::uint8_t { silent, shaking_hands, greeting, open, leaving, closed };
+  using request_head = request_reader::request_head;
+  struct held_answer {
+    protocol::answer what;
+    std::size_t bytes;
+  };
 
+  // A paused connection may read this often in search of an urgent request. Further reads are deferred.
+  static constexpr std::uint8_t free_reads_ahead = 2;
+
+  // impl/connection.ipp
   CONFMAN_DECL void opened(const failure& error);
   CONFMAN_DECL void greet(const protocol::request& asked);
+  CONFMAN_DECL void check_deadlines(loop_time now, bool running);
+  [[nodiscard]] CONFMAN_DECL bool holds_up_requests(loop_time now);
+  [[nodiscard]] CONFMAN_DECL failure overdue(loop_time now) const;
+  CONFMAN_DECL void report_failure(const failure& why);
+  CONFMAN_DECL void drop_work() noexcept;
+  CONFMAN_DECL void close() noexcept;
+
+  // impl/turns.ipp
   CONFMAN_DECL void wake();
-  CONFMAN_DECL void take_turn();
+  CONFMAN_DECL void take_turn(std::optional<work_class> granted);
+  [[nodiscard]] CONFMAN_DECL bool may_do(work_class kind) const noexcept;
+  [[nodiscard]] CONFMAN_DECL bool enter(work_class kind);
+  CONFMAN_DECL void wait_for_share(work_class kind);
   CONFMAN_DECL void wait_for_bytes();
-  CONFMAN_DECL void read();
-  [[nodiscard]] CONFMAN_DECL bool serve_request();
+  [[nodiscard]] CONFMAN_DECL bool read();
+  [[nodiscard]] CONFMAN_DECL bool read_large(std::size_t missing, std::size_t arrived);
+  [[nodiscard]] CONFMAN_DECL std::size_t receive(std::size_t most);
+  [[nodiscard]] CONFMAN_DECL std::size_t backlog_room() const noexcept;
+  CONFMAN_DECL void count_unread();
   [[nodiscard]] CONFMAN_DECL bool serve_task();
-  [[nodiscard]] CONFMAN_DECL failure admit(const request_reader::request_head& head);
-  [[nodiscard]] CONFMAN_DECL bool holds_up_requests(clock::time_point now);
+  [[nodiscard]] CONFMAN_DECL bool serve_backlog();
+  [[nodiscard]] CONFMAN_DECL bool serve_arrival();
+  [[nodiscard]] CONFMAN_DECL bool serve_urgent(const request_head& head);
+  [[nodiscard]] CONFMAN_DECL bool serve_next(request_reader& from);
+  [[nodiscard]] CONFMAN_DECL failure admit(const request_head& head);
   [[nodiscard]] CONFMAN_DECL bool has_room() const noexcept;
   [[nodiscard]] CONFMAN_DECL bool fits(std::size_t answer_bytes) const noexcept;
+  [[nodiscard]] CONFMAN_DECL bool release_answer();
   CONFMAN_DECL void count_unsent() noexcept;
   CONFMAN_DECL void write();
   CONFMAN_DECL void wrote(std::size_t bytes) noexcept;
-  [[nodiscard]] CONFMAN_DECL failure overdue(clock::time_point now) const;
-  CONFMAN_DECL void report_failure(const failure& why);
-  CONFMAN_DECL void drop_tasks() noexcept;
-  CONFMAN_DECL void close() noexcept;
-  [[nodiscard]] bool serves() const noexcept { return state_ == state::greeting || state_ == state::open; }
 
-  connection_limiter::ticket ticket_;
-  detail::stream stream_;
-  asio::ip::tcp::endpoint peer_;
+  [[nodiscard]] bool serves() const noexcept { return state_ == state::greeting || state_ == state::open; }
+  [[nodiscard]] bool waits_for(work_class kind) const noexcept {
+    return waits_for_share_[static_cast<std::size_t>(kind)];
+  }
+  // A renewal's answer must not wait for the share of a large answer before it.
+  [[nodiscard]] bool paces_writes() const noexcept {
+    return large_unsent_ && !renewal_unsent_ && state_ == state::open;
+  }
+
+  const std::uint64_t number_;
+  connection_ticket ticket_;
+  const std::unique_ptr<byte_stream> stream_;
+  const host_port peer_;
   caller who_;
   usage used_;
 
   request_reader reader_;
+  request_reader backlog_;  // It has only complete requests, which precede those of reader_.
   quota_guard unread_ = take(resource::request_bytes, 0);
+  quota_guard large_unread_ = take(resource::large_request_bytes, 0);
+  quota_guard backlog_bytes_ = take(resource::backlog_bytes, 0);
   std::size_t since_progress_ = 0;  // The bytes of the incoming request since heard_at_.
 
   std::string sending_;  // It does not change until all of it is sent.
   std::size_t sent_ = 0;
   std::string next_;  // The bytes to send after sending_.
   // These answers follow next_ once there is room. Until then they share their values with the map.
-  std::list<protocol::answer> held_;
+  std::list<held_answer> held_;
   quota_guard unsent_ = take(resource::answer_bytes, 0);
 
   std::map<std::uint64_t, std::shared_ptr<task>> tasks_;
   std::list<std::weak_ptr<task>> scheduled_;
 
-  clock::time_point since_ = clock::now();  // The start of this state. The states before `open` count as one.
-  clock::time_point heard_at_ = since_;     // The arrival of a whole request, or of progress_bytes of one.
-  clock::time_point wrote_at_ = since_;     // The last write, or the last time with nothing to write.
-  clock::time_point handshake_at_;          // The start of the handshake, in server::unpaused_time().
+  loop_time since_;              // The start of this state. The states before `open` count as one.
+  loop_time heard_at_ = since_;  // The arrival of a whole request, or of progress_bytes of one.
+  loop_time wrote_at_ = since_;  // The last write, or the last time with nothing to write.
+  loop_time turn_at_ = since_;   // The start of the last turn, or of the handshake.
+  std::uint16_t version_ = 0;
   state state_ = state::silent;
-  bool awake_ = false;     // A turn is posted or running.
-  bool readable_ = false;  // The socket may have bytes to read.
+  work_class class_ = work_class::ordinary;  // Its small requests and its tasks belong to this class.
+  std::optional<work_class> granted_;        // The scheduler has started the current turn for this class.
+  std::array<bool, work_class_count> waits_for_share_{};
+  std::uint8_t reads_ahead_ = free_reads_ahead;
+  bool posted_ = false;
+  bool in_turn_ = false;
+  bool readable_ = false;  // The stream may have bytes to read.
   bool waits_for_bytes_ = false;
+  bool input_ended_ = false;  // The connection closes once the backlog is served.
   bool writing_ = false;
+  bool large_unsent_ = false;
+  bool renewal_unsent_ = false;
   bool finishing_ = false;
 };
 
@@ -204,4 +224,5 @@ class connection : public std::enable_shared_from_this<connection> {
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/service/impl/connection.ipp"
+#include "confman/detail/service/impl/turns.ipp"
 #endif

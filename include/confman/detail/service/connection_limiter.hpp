@@ -1,4 +1,4 @@
-// Limits client connections as they are accepted, without the service's thread, which may be throttled.
+// Limits client connections as they are accepted, without the service's thread, which may be busy.
 #pragma once
 
 #include <algorithm>
@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "confman/detail/platform/remedies.hpp"
+#include "confman/detail/service/quotas.hpp"
 #include "confman/detail/transport/connection_counters.hpp"
 #include "confman/detail/transport/socket_calls.hpp"
 #include "confman/error.hpp"
@@ -19,21 +20,16 @@ namespace confman::detail::service {
 // Only one thread at a time may call enter(). Any thread may destroy a ticket. The limiter must outlive them.
 class connection_limiter {
  public:
-  // A connection counts as long as its ticket lives.
-  struct ticket {
-    std::shared_ptr<void> place;  // If it is null, the connection must be closed at once.
-    failure refusal;              // If it is set, the connection is admitted only to receive this error.
-  };
-
   connection_limiter(std::size_t max_connections, std::shared_ptr<connection_counters> counters) noexcept
       : max_connections_(max_connections), counters_(std::move(counters)) {}
 
   // A new descriptor is the lowest free one (open(2)), so its number shows how many the whole process uses.
-  [[nodiscard]] ticket enter(native_socket descriptor) {
+  // If the ticket has no place, the connection must be closed at once.
+  [[nodiscard]] connection_ticket enter(native_socket descriptor) {
     const std::uint64_t files = detail::descriptor_limit().value_or(~std::uint64_t{0});
     const std::uint64_t reserve = std::min(std::max<std::uint64_t>(files / 4, 128), files / 2);
     const std::uint64_t free = files - std::min<std::uint64_t>(files, descriptor);
-    ticket given;
+    connection_ticket given;
     if (free <= reserve)
       given.refusal = {errc::busy, "this member is short of file descriptors: its limit is " +
                                        std::to_string(files) + " open files, and it reserves the last " +

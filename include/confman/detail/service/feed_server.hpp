@@ -1,32 +1,19 @@
 // The feed server tracks the connection and the pending request of each reader of a member or relay.
 #pragma once
 
-#include <asio/io_context.hpp>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
-#include <random>
-#include <unordered_map>
 
 #include "confman/client_access.hpp"
 #include "confman/config.hpp"
 #include "confman/detail/gossip/message.hpp"
-#include "confman/detail/node/boot_clock.hpp"
 #include "confman/detail/reader/feed_source.hpp"
 
 namespace confman::detail::service {
 
 struct request_context;
-
-// Returns the time for feeds. It includes time during which the machine was suspended, as ages must.
-[[nodiscard]] inline readers::instant feed_time() noexcept {
-  return std::chrono::duration_cast<readers::instant>(detail::boot_now());
-}
-
-[[nodiscard]] inline std::uint64_t draw_seed() {
-  std::random_device device;
-  return std::uint64_t{device()} << 32 | device();
-}
 
 [[nodiscard]] inline readers::source_options source_options_of(const client_access& clients) noexcept {
   readers::source_options source;
@@ -53,18 +40,20 @@ class feed_server : public std::enable_shared_from_this<feed_server> {
   CONFMAN_DECL void dismiss(readers::link_id link);
 
  protected:
-  explicit feed_server(const asio::io_context::executor_type& on) noexcept : executor_(on) {}
+  feed_server() = default;
+  // The argument is unused, because the connections know their loop.
+  template <class Executor>
+  explicit feed_server(const Executor&) noexcept {}
 
   virtual void on_request(readers::link_id link, readers::feed_request&& request) = 0;
   virtual void on_gone(readers::link_id link) = 0;
 
-  const asio::io_context::executor_type executor_;
   bool finished_ = false;
 
  private:
   class fed_reader;
 
-  std::unordered_map<readers::link_id, fed_reader*> links_;
+  std::map<readers::link_id, fed_reader*> links_;
   readers::link_id last_link_ = 0;
 };
 

@@ -6,7 +6,12 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <new>
+#include <string>
+#include <system_error>
+#include <type_traits>
 #include <utility>
+#include <variant>
 
 #include "confman/config.hpp"
 #include "confman/detail/async/longest_wait.hpp"
@@ -22,10 +27,30 @@ namespace confman::detail::service {
 // change can, and the caller may make none.
 [[nodiscard]] CONFMAN_DECL failure check_size(const options& o, const caller& who, std::size_t kind,
                                               std::size_t bytes);
-// Checks the client's rights, and answers now or later. `bytes`: what the request took on the wire.
-CONFMAN_DECL void serve(connection& client, protocol::request&& asked, std::size_t bytes);
+// Checks the client's rights, and answers now or later. `bytes`: what the request took on the wire. `urgent`:
+// take_allowance() has accepted it.
+CONFMAN_DECL void serve(connection& client, protocol::request&& asked, std::size_t bytes, bool urgent);
 
-// What requests cost the member's other threads, and the other members, roughly: see time_share::charge().
+template <class Request, std::size_t I = 0>
+[[nodiscard]] constexpr std::size_t kind_of() noexcept {
+  if constexpr (std::is_same_v<Request, std::variant_alternative_t<I, protocol::request_body>>)
+    return I;
+  else
+    return kind_of<Request, I + 1>();
+}
+[[nodiscard]] constexpr bool may_be_urgent(std::size_t kind) noexcept {
+  return kind == kind_of<protocol::ping>() || kind == kind_of<protocol::renew_lock>() ||
+         kind == kind_of<protocol::renew_leases>();
+}
+// Counts a request that may_be_urgent(). Returns false if it exceeds its rate, and is then ordinary work.
+[[nodiscard]] CONFMAN_DECL bool take_allowance(connection& client, const protocol::request_body& asked);
+
+[[nodiscard]] inline failure not_a_hello() {
+  return {errc::bad_frame,
+          "the first request is not a protocol handshake (hello): check which program sends it"};
+}
+
+// What requests cost the member's other threads, and the other members, roughly: see scheduler::charge().
 inline constexpr std::chrono::microseconds cost_of_call{10};
 [[nodiscard]] constexpr std::chrono::nanoseconds cost_of_bytes(std::size_t written) noexcept {
   return std::chrono::nanoseconds(10 * static_cast<std::int64_t>(written));
@@ -33,15 +58,38 @@ inline constexpr std::chrono::microseconds cost_of_call{10};
 
 // --- between the files of this folder ---
 
+// Posts from a destructor or from another component's thread, where even the std::function must not throw.
+template <class Work>
+void try_post(event_loop& loop, Work&& work) noexcept {
+  try {
+    loop.post(std::forward<Work>(work));
+  } catch (const std::bad_alloc&) {  // NOLINT(bugprone-empty-catch): post() loses the work in the same way
+  }
+}
+
 // A request that waits for the map. It counts until the map has answered, even if the client is gone by then.
 struct call {
   std::shared_ptr<connection> client;  // It comes first, because the quota guards refer to it.
   std::uint64_t id;
   quota_guard count;
   quota_guard bytes;
+  work_class kind;
+  std::string subject{};  // A handler may keep the text for its error message here.
 
+  // Runs the handler of the map's answer.
+  template <class Work>
+  void finish(Work work) const noexcept {
+    client->guard([&] {
+      client->home.share.enter(kind);
+      work();
+    });
+  }
   void answer(failure error, protocol::answer_body body) const {
     client->send({id, true, std::move(error), std::move(body)});
+  }
+  // Answers a write. The message of an error begins with `about`, such as "key '/a'".
+  void answer(std::error_code code, const std::string& about, const apply_result& done) const {
+    answer(code ? failure(code, about + ": " + code.message()) : failure(), protocol::write_answer{done});
   }
 };
 using call_pointer = std::shared_ptr<call>;
@@ -52,9 +100,11 @@ struct request_context {
   std::uint64_t id;
   std::size_t bytes;
   bool writes = false;  // then a refusal counts in the map's metrics
+  bool urgent = false;
 
   // Errors: busy, stopped.
   [[nodiscard]] CONFMAN_DECL result<call_pointer> begin_call() const;
+  [[nodiscard]] CONFMAN_DECL call_pointer uncounted_call() const;
   // Calls `then` when the member's state is that fresh, or with the reason why it isn't; perhaps at once.
   CONFMAN_DECL void when_fresh(const protocol::freshness& fresh,
                                std::function<void(const failure&)> then) const;
@@ -70,13 +120,22 @@ struct request_context {
   constexpr std::uint64_t century = confman::detail::longest_wait.count();
   return std::chrono::milliseconds(static_cast<std::int64_t>(ms < century ? ms : century));
 }
-// About what an entry takes of an answer.
+// These return an upper bound of the bytes that an entry takes in an answer.
+[[nodiscard]] inline std::size_t wire_bytes(const record& r) noexcept {
+  return 80 + r.key().size() + r.value().size() + r.actor().size() + r.comment().size();
+}
 [[nodiscard]] inline std::size_t wire_bytes(const map_entry& e) noexcept {
-  return e ? 80 + e.key().size() + e.value().size() + e.actor().size() + e.comment().size() : 1;
+  return e ? wire_bytes(*e) : 1;
 }
 
 // Tells the log what an administrator asks for: "take a snapshot". Unlike refusals, none is left out.
 CONFMAN_DECL void report_administration(const connection& client, const std::string& what);
+
+// Waits until the member has applied `revision` and the lease's opening. It then calls then(error, exists),
+// perhaps at once. A lease that has ended is no error. Errors: session_expired (the secret or the role is
+// wrong), busy, stopped.
+CONFMAN_DECL void verify_lease(const request_context& o, const protocol::lease_name& lease,
+                               std::uint64_t revision, std::function<void(const failure&, bool)> then);
 
 // impl/writes.ipp
 CONFMAN_DECL void handle(const request_context& o, protocol::write&& r);
@@ -90,6 +149,7 @@ CONFMAN_DECL void handle(const request_context& o, protocol::history&& r);
 CONFMAN_DECL void handle(const request_context& o, protocol::diff&& r);
 CONFMAN_DECL void handle(const request_context& o, protocol::revert&& r);
 CONFMAN_DECL void handle(const request_context& o, protocol::backup&& r);
+CONFMAN_DECL void handle(const request_context& o, protocol::list_leases&& r);
 // impl/watches.ipp
 CONFMAN_DECL void handle(const request_context& o, protocol::watch&& r);
 // impl/readers.ipp
@@ -98,5 +158,12 @@ CONFMAN_DECL void handle(const request_context& o, protocol::gossip&& r);
 // impl/locks.ipp
 CONFMAN_DECL void handle(const request_context& o, protocol::lock&& r);
 CONFMAN_DECL void handle(const request_context& o, protocol::renew_lock&& r);
+[[nodiscard]] CONFMAN_DECL bool allows_lock_renewal(connection& client, std::uint64_t lock_id);
+// impl/leases.ipp
+CONFMAN_DECL void handle(const request_context& o, protocol::open_lease&& r);
+CONFMAN_DECL void handle(const request_context& o, protocol::renew_leases&& r);
+CONFMAN_DECL void handle(const request_context& o, protocol::close_lease&& r);
+CONFMAN_DECL void handle(const request_context& o, protocol::await_turn&& r);
+CONFMAN_DECL void handle(const request_context& o, protocol::revoke_lock&& r);
 
 }  // namespace confman::detail::service

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -69,6 +70,19 @@ class lock_request {
   std::function<void()> withdraw_;
 };
 
+// A member derives the verifier from a client's secret and role. The cluster stores it in the lease's row.
+struct lease_key {
+  std::uint64_t id = 0;
+  std::uint64_t verifier = 0;
+};
+// A row describes a lease of a client or of a member.
+struct lease_row {
+  std::uint64_t verifier = 0;  // A member's lease has the incarnation of its directory here.
+  std::chrono::milliseconds time_to_live{};
+  std::uint64_t fence_base = 0;
+  bool revoked = false;
+};
+
 // All that the service needs of a relay, which only feeds readers. Threads: the service's.
 class served_source {
  public:
@@ -76,6 +90,10 @@ class served_source {
   [[nodiscard]] virtual bool ready() const = 0;
   [[nodiscard]] virtual node_status status() const = 0;
   virtual void report(event what) = 0;
+  // Returns 0 if the timeline is unknown.
+  [[nodiscard]] virtual timeline_id timeline() const { return {}; }
+  // Returns the name of the cluster that this one was restored to replace, or an empty string.
+  [[nodiscard]] virtual std::string replaces() const { return {}; }
 
  protected:
   ~served_source() = default;
@@ -88,10 +106,14 @@ class served_map : public served_source {
   using write_done = std::function<void(std::error_code, const apply_result&)>;
   using commit_done = std::function<void(std::error_code, const commit_result&)>;
   using cluster_done = std::function<void(const failure&, version)>;
+  using renewal_done = std::function<void(std::error_code, std::vector<std::uint64_t> alive)>;
 
   [[nodiscard]] virtual cluster_id cluster() const = 0;
   [[nodiscard]] virtual metrics measure() const = 0;
   virtual void count_refused_write(std::error_code why) = 0;
+  // Returns whether the applications in the members have recently written 50 times a second or more. Writes
+  // through this interface do not count. The service asks up to several times a millisecond.
+  [[nodiscard]] virtual bool hosts_write() const noexcept = 0;
 
   [[nodiscard]] virtual result<std::vector<change>> history(std::string_view key) const = 0;
   [[nodiscard]] virtual result<std::vector<difference>> diff(std::uint64_t from, std::uint64_t to,
@@ -99,12 +121,32 @@ class served_map : public served_source {
   [[nodiscard]] virtual result<transaction> revert(std::string_view what, std::uint64_t to) const = 0;
 
   virtual void read_barrier(consistency freshness, std::function<void(std::error_code)> done) = 0;
+  // `after` is that of protocol::write. If the leader cannot order writes, the error is format_unsupported.
   virtual void write(command_kind kind, std::string_view key, std::string_view value, std::uint64_t expected,
-                     const once& token, write_done done) = 0;
-  virtual void commit(const transaction& t, const once& token, commit_done done) = 0;
+                     const once& token, std::uint64_t after, write_done done) = 0;
+  virtual void commit(const transaction& t, const once& token, std::uint64_t after, commit_done done) = 0;
   virtual void session(command_kind kind, std::uint64_t id, std::chrono::milliseconds time_to_live,
                        write_done done) = 0;
   virtual void lock(std::shared_ptr<lock_request> request) = 0;
+
+  // Returns false while a member is known to be too old for clients' leases.
+  [[nodiscard]] virtual bool offers_leases() const = 0;
+  // Returns how many leases of the cluster belong to clients and readers.
+  [[nodiscard]] virtual std::size_t client_leases() const = 0;
+  // Reads a state that is at least as new as the last state() that the caller saw. The error is
+  // session_expired if that state has no such lease.
+  [[nodiscard]] virtual result<lease_row> find_lease(std::uint64_t id) const = 0;
+  // Errors: bad_option.
+  [[nodiscard]] virtual failure check_time_to_live(std::chrono::milliseconds time_to_live) const = 0;
+  // The result has the lease's id as its revision, and the fence base as its previous_revision.
+  virtual void open_lease(std::uint64_t verifier, std::chrono::milliseconds time_to_live,
+                          write_done done) = 0;
+  // Returns the ids of the leases that the leader has renewed after this call, in any order. The leader must
+  // compare the verifiers. There are 1 to protocol::max_renewals leases, and their ids are distinct.
+  virtual void renew_leases(std::vector<lease_key> leases, renewal_done done) = 0;
+  // The service has checked that the caller may close or revoke the lease.
+  virtual void close_lease(std::uint64_t id, write_done done) = 0;
+  virtual void revoke_lease(std::uint64_t id, write_done done) = 0;
 
   virtual void change_members(std::vector<member_change> changes, bool by_force, cluster_done done) = 0;
   virtual void transfer_leadership(node_id to, cluster_done done) = 0;

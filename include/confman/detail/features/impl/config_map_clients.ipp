@@ -3,7 +3,6 @@
 
 #include <asio/bind_executor.hpp>
 #include <asio/post.hpp>
-#include <condition_variable>
 #include <functional>
 #include <future>
 #include <memory>
@@ -16,7 +15,9 @@
 #include "confman/detail/async/caught.hpp"
 #include "confman/detail/features/config_map_node.hpp"
 #include "confman/detail/platform/this_thread.hpp"
+#include "confman/detail/service/connection_limiter.hpp"
 #include "confman/detail/service/service.hpp"
+#include "confman/detail/transport/asio_loop.hpp"
 #include "confman/detail/transport/socket_calls.hpp"
 
 #if !defined(CONFMAN_COMPILED)
@@ -42,7 +43,7 @@ class client_service final : public part_of_map,
   // Takes ownership of a client's socket. It runs on the accepting thread.
   void take(native_socket descriptor) noexcept {
     try {
-      service::connection_limiter::ticket ticket = limiter_.enter(descriptor);
+      service::connection_ticket ticket = limiter_.enter(descriptor);
       if (ticket.place && post_connection(descriptor, ticket)) return;
       if (!ticket.place) reject(descriptor, ticket.refusal);
     } catch (const std::exception&) {  // Memory or threads ran out. The next client causes another attempt.
@@ -58,7 +59,6 @@ class client_service final : public part_of_map,
       ended_ = true;
       if (!started_) return;
     }
-    ending_.notify_all();
     std::promise<void> ended;
     asio::post(context_.get_executor(), [&] {
       if (server_) server_->end();
@@ -100,20 +100,24 @@ class client_service final : public part_of_map,
     }
   };
 
-  [[nodiscard]] bool post_connection(native_socket descriptor, service::connection_limiter::ticket& ticket) {
+  [[nodiscard]] bool post_connection(native_socket descriptor, service::connection_ticket& ticket) {
     const std::lock_guard lock(mutex_);
     if (ended_) return false;
     if (!started_) started_ = context_.start([this](asio::io_context& loop) { serve(loop); });
     asio::post(context_.get_executor(), [this, descriptor, given = std::move(ticket)]() mutable {
       try {
         if (!server_)
-          server_.emplace(context_.get_executor(), static_cast<service::served_map&>(*this), map_.options_,
-                          directory_, limiter_.counters());
+          server_.emplace(loop_, static_cast<service::served_map&>(*this), map_.options_, directory_,
+                          limiter_.counters());
+        // Setting up the socket costs system calls, so a storm of connections must wait for its share.
+        server_->share.defer(
+            service::work_class::handshake, [this, descriptor, kept = std::move(given)]() mutable {
+              server_->accept(loop_.adopt(descriptor, server_->dead_after()), std::move(kept));
+            });
       } catch (const std::exception&) {
         close_descriptor(descriptor);
         throw;
       }
-      server_->accept(descriptor, std::move(given));
     });
     return true;
   }
@@ -131,20 +135,22 @@ class client_service final : public part_of_map,
     lower_priority_of_this_thread();  // only slightly, because it shares mutexes with the Raft thread
     for (;;) {
       try {
-        if (loop.run_one() == 0) return;
+        loop.run();
+        return;
       } catch (const std::exception&) {  // One connection was lost for lack of memory or descriptors.
         limiter_.counters().count_refusal(errc::busy);
       }
-      const std::chrono::nanoseconds pause = server_ ? server_->throttle() : std::chrono::nanoseconds();
-      if (pause.count() == 0) continue;
-      std::unique_lock lock(mutex_);
-      ending_.wait_for(lock, pause, [this] { return ended_; });
     }
   }
 
   template <class Done>
   [[nodiscard]] auto on_service_thread(Done done) {
     return asio::bind_executor(context_.get_executor(), std::move(done));
+  }
+  template <class Result, class Done>
+  void refuse_as_unsupported(Done done) {
+    asio::post(context_.get_executor(),
+               [call = std::move(done)] { call(make_error_code(errc::format_unsupported), Result()); });
   }
   void ask_cluster(cluster_request request, std::string path, cluster_done done) {
     map_.cluster<void(failure, version)>(std::move(request),
@@ -158,6 +164,9 @@ class client_service final : public part_of_map,
   bool ready() const override { return map_.ready(); }
   node_status status() const override { return map_.status(); }
   cluster_id cluster() const override { return map_.node_->cluster(); }
+  timeline_id timeline() const override { return map_.node_->timeline(); }
+  std::string replaces() const override { return map_.node_->replaces(); }
+  bool hosts_write() const noexcept override { return false; }
   metrics measure() const override { return map_.metrics(); }
   void report(event what) override { map_.node_->report(std::move(what)); }
   void count_refused_write(std::error_code why) override { map_.node_->count_refused_write(why); }
@@ -175,10 +184,12 @@ class client_service final : public part_of_map,
     map_.async_read_barrier(freshness, on_service_thread(std::move(done)));
   }
   void write(command_kind kind, std::string_view key, std::string_view value, std::uint64_t expected,
-             const once& token, write_done done) override {
+             const once& token, std::uint64_t after, write_done done) override {
+    if (after != 0) return refuse_as_unsupported<apply_result>(std::move(done));
     map_.write(kind, key, value, expected, token, on_service_thread(std::move(done)));
   }
-  void commit(const transaction& t, const once& token, commit_done done) override {
+  void commit(const transaction& t, const once& token, std::uint64_t after, commit_done done) override {
+    if (after != 0) return refuse_as_unsupported<commit_result>(std::move(done));
     map_.async_commit(t, token, on_service_thread(std::move(done)));
   }
   void session(command_kind kind, std::uint64_t id, std::chrono::milliseconds time_to_live,
@@ -201,6 +212,27 @@ class client_service final : public part_of_map,
     }));
   }
 
+  bool offers_leases() const override { return false; }
+  std::size_t client_leases() const override { return 0; }
+  result<service::lease_row> find_lease(std::uint64_t) const override {
+    return failure(errc::format_unsupported);
+  }
+  failure check_time_to_live(std::chrono::milliseconds time_to_live) const override {
+    return map_.check_time_to_live(time_to_live);
+  }
+  void open_lease(std::uint64_t, std::chrono::milliseconds, write_done done) override {
+    refuse_as_unsupported<apply_result>(std::move(done));
+  }
+  void renew_leases(std::vector<service::lease_key>, renewal_done done) override {
+    refuse_as_unsupported<std::vector<std::uint64_t>>(std::move(done));
+  }
+  void close_lease(std::uint64_t, write_done done) override {
+    refuse_as_unsupported<apply_result>(std::move(done));
+  }
+  void revoke_lease(std::uint64_t id, write_done done) override {
+    map_.async_revoke_live(id, on_service_thread(std::move(done)));
+  }
+
   void change_members(std::vector<member_change> changes, bool by_force, cluster_done done) override {
     ask_cluster({cluster_operation::action::change_members, std::move(changes), {}, by_force}, {},
                 std::move(done));
@@ -215,11 +247,11 @@ class client_service final : public part_of_map,
   any_config_map& map_;
   const std::string directory_;
   service::connection_limiter limiter_;
-  std::mutex mutex_;  // guards the two flags
-  std::condition_variable ending_;
+  std::mutex mutex_;      // guards the two flags
   bool started_ = false;  // doesn't change after end()
   bool ended_ = false;
   owned_context context_{"confman clients"};
+  asio_loop loop_{context_.get_executor()};
   std::optional<service::server> server_;  // used only by the service's thread while that runs
 };
 

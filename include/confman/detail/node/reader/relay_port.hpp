@@ -5,16 +5,35 @@
 #include <asio/ip/tcp.hpp>
 #include <asio/steady_timer.hpp>
 #include <chrono>
+#include <cstdint>
 #include <list>
 #include <memory>
+#include <random>
 #include <string>
 
 #include "confman/config.hpp"
+#include "confman/detail/node/boot_clock.hpp"
+#include "confman/detail/reader/feed_messages.hpp"
 #include "confman/detail/service/connection_limiter.hpp"
 #include "confman/detail/service/server.hpp"
+#include "confman/detail/transport/asio_loop.hpp"
 #include "confman/detail/transport/socket_kinds.hpp"
 
 namespace confman::detail {
+
+namespace service {
+
+// Returns the time for feeds. It includes time during which the machine was suspended, as ages must.
+[[nodiscard]] inline readers::instant feed_time() noexcept {
+  return std::chrono::duration_cast<readers::instant>(detail::boot_now());
+}
+
+[[nodiscard]] inline std::uint64_t draw_seed() {
+  std::random_device device;
+  return std::uint64_t{device()} << 32 | device();
+}
+
+}  // namespace service
 
 // Passes each connection to the client service once it has sent a client's preamble. Only the executor's
 // thread may use it, and it must outlive the executor's last handler.
@@ -41,6 +60,7 @@ class relay_port {
 
   const std::shared_ptr<connection_counters> counters_ = std::make_shared<connection_counters>();
   service::connection_limiter limiter_;
+  asio_loop loop_;
   service::server server_;
   listening_socket acceptor_;
   asio::ip::tcp protocol_ = asio::ip::tcp::v4();

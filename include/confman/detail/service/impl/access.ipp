@@ -37,7 +37,7 @@ class authorizer {
   failure operator()(const protocol::commit& r) const {
     detail::transaction_reader reader(r.items);
     for (detail::transaction_item item; reader.next(item);)
-      if (failure refused = of_item(item)) return refused;
+      if (failure refused = of_item(item, r.lease.id)) return refused;
     if (reader.damaged())
       return {errc::bad_command,
               "the transaction was not applied, because it is truncated or corrupt: check which program "
@@ -122,12 +122,18 @@ class authorizer {
     if (failure wrong = validate_key(key)) return wrong;
     return need(which, key + "/", prefix);
   }
-  [[nodiscard]] failure of_item(const detail::transaction_item& item) const {
+  [[nodiscard]] failure of_item(const detail::transaction_item& item, std::uint64_t lease) const {
+    // An announcement compares its own key, which needs no read permission; see hide_values().
+    if (item.expects() && lease != 0 && !need(write, item.key, one_key)) return {};
     if (item.expects()) return need(read, item.key, one_key);
-    if (item.kind == detail::item_kind::owner)
+    // The handler verifies that `lease` is the caller's.
+    if (item.kind == detail::item_kind::owner) {
+      if (lease != 0 && item.revision == lease) return {};
       return {errc::not_allowed,
-              "a client can't use owned_by(), because only members can hold leases (live_session): remove "
-              "the owned_by() call, or take a lock instead"};
+              "a client can use owned_by() only with a lease of its own, but lease " +
+                  std::to_string(item.revision) +
+                  " did not come with its secret: remove the owned_by() call, or use announce() or a lock"};
+    }
     if (item.kind == detail::item_kind::note || item.kind == detail::item_kind::otherwise) return {};
     return need(write, item.key, item.kind == detail::item_kind::erase_below ? prefix : one_key);
   }
@@ -222,6 +228,11 @@ CONFMAN_DECL std::uint64_t sip_hash(std::uint64_t key0, std::uint64_t key1, std:
   v[2] ^= 0xff;
   mix(4);
   return v[0] ^ v[1] ^ v[2] ^ v[3];
+}
+
+CONFMAN_DECL std::uint64_t lease_verifier(const protocol::lease_secret& secret,
+                                          std::string_view role) noexcept {
+  return std::max<std::uint64_t>(sip_hash(secret[0], secret[1], role), 1);
 }
 
 // By the order of the members' ids. Before a leader has bound any directory there is one, without a secret.

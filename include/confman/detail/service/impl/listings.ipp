@@ -1,4 +1,4 @@
-// These handlers serve the paged requests: lists, histories, diffs and backups.
+// These handlers serve the paged requests: lists, histories, diffs, leases and backups.
 #pragma once
 
 #include <algorithm>
@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "confman/detail/service/requests.hpp"
@@ -18,7 +19,9 @@ struct page {
   protocol::answer_body body;
   bool last = true;
 };
-// Gives the next page, of about so many bytes; at least one entry, however large.
+// Gives the next page, whose items have at most so many bytes unless there is only one. A pager that needs
+// another turn gives protocol::nothing. Only the first page may be use_bulk: a client could not continue in
+// the middle, because the member may have forgotten the revision by then.
 using pager = std::function<result<page>(std::size_t bytes)>;
 
 // Reads nothing until the connection has room for the first page. From the second page on it counts against
@@ -55,11 +58,11 @@ class listing final : public task {
       if (failure full = client_.lacks(resource::listings)) return fail(std::move(full));
       place_.set(1);
     }
-    answer(std::move(next->body), next->last);
+    if (!std::holds_alternative<protocol::nothing>(next->body)) answer(std::move(next->body), next->last);
     if (!next->last && allowed_ != 0) client_.schedule(*this);
   }
 
-  void look(clock::time_point now) override {
+  void look(loop_time now) override {
     const std::chrono::milliseconds timeout = client_.home.settings.clients.stall_timeout;
     if (allowed_ == 0 && now - answered_at_ > timeout)
       fail({errc::timed_out, "the next page was not requested within " + std::to_string(timeout.count()) +
@@ -67,11 +70,6 @@ class listing final : public task {
   }
 
  private:
-  void fail(failure why) {
-    client_.refuse(id, std::move(why));
-    client_.remove(id);
-  }
-
   opener open_;
   pager pages_;
   quota_guard place_ = client_.take(resource::listings, 0);
@@ -80,55 +78,87 @@ class listing final : public task {
 
 // --- lists
 
+// A pager examines at most this many keys in one turn, beyond those that it sends.
+inline constexpr std::size_t keys_per_turn = 16384;
+
 class list_pager {
  public:
-  list_pager(map_snapshot state, protocol::list asked) : state_(std::move(state)), asked_(std::move(asked)) {
+  list_pager(map_snapshot state, protocol::list asked, bool redirects)
+      : state_(std::move(state)), asked_(std::move(asked)), redirects_(redirects && !asked_.keys_only) {
     if (asked_.prefix.empty()) asked_.prefix = "/";
     left_ = asked_.limit == 0 ? ~std::uint64_t{0} : asked_.limit;
     after_ = asked_.start_after.substr(0, max_key_bytes);
     if (const std::string_view directory = directory_of(after_); !directory.empty())
-      pass(std::string(directory));
+      after_ = last_key_in(directory);
   }
 
   result<page> operator()(std::size_t bytes) {
     protocol::list_page made;
     made.at = state_.at();
     std::size_t size = 0;
-    bool full = false;
-    // A directory ends the walk, and the next one begins behind it.
-    for (bool again = true; std::exchange(again, false);) {
-      const std::string from = after_;
-      state_.for_each_prefix(asked_.prefix, from, [&](const record& r) {
-        if ((full = left_ == 0 || size >= bytes)) return false;
-        --left_;
-        const std::string_view directory = directory_of(r.key());
-        if ((again = !directory.empty())) {
-          size += 4 + made.directories.emplace_back(directory).size();
-          pass(made.directories.back());
-          return false;
-        }
-        if (asked_.keys_only) made.value_bytes.push_back(r.value().size());
-        size += wire_bytes(made.entries.emplace_back(asked_.keys_only ? without_value(r) : map_entry(r)));
-        after_ = r.key();
-        return true;
-      });
-    }
+    const bool full = walk(after_, [&](const record& r, std::string_view directory) {
+      const std::size_t one = bytes_of(r, directory);
+      if (left_ == 0 || (size != 0 && size + one > bytes)) return false;
+      --left_;
+      size += one;
+      if (!directory.empty()) return made.directories.emplace_back(directory), true;
+      if (asked_.keys_only) made.value_bytes.push_back(r.value().size());
+      made.entries.push_back(asked_.keys_only ? without_value(r) : map_entry(r));
+      return true;
+    });
     made.truncated = full && left_ == 0;
     const bool last = !full || made.truncated;
+    if (std::exchange(redirects_, false) && (size > ordinary_page_bytes || (!last && rest_is_bulk())))
+      return page{protocol::use_bulk{}};
     return page{std::move(made), last};
   }
 
  private:
+  // Calls visit(record, directory) for the items behind `after`, and moves `after` past each that it accepts.
+  // Returns whether it has refused one.
+  template <class Visit>
+  bool walk(std::string& after, Visit visit) const {
+    bool refused = false;
+    // A directory ends the iteration, and the next one begins behind it.
+    for (bool again = true; std::exchange(again, false);) {
+      const std::string from = after;
+      state_.for_each_prefix(asked_.prefix, from, [&](const record& r) {
+        const std::string_view directory = directory_of(r.key());
+        refused = !visit(r, directory);
+        if (refused) return false;
+        again = !directory.empty();
+        again ? after = last_key_in(directory) : after = r.key();
+        return !again;
+      });
+    }
+    return refused;
+  }
+  // Returns whether a later page has a large value, or there are too many items to find out.
+  [[nodiscard]] bool rest_is_bulk() const {
+    std::string after = after_;
+    std::uint64_t seen = 0;
+    bool bulk = false;
+    walk(after, [&](const record& r, std::string_view directory) {
+      if (seen == left_) return false;
+      bulk = ++seen > keys_per_turn || bytes_of(r, directory) > ordinary_page_bytes;
+      return !bulk;
+    });
+    return bulk;
+  }
+  [[nodiscard]] std::size_t bytes_of(const record& r, std::string_view directory) const noexcept {
+    if (!directory.empty()) return 4 + directory.size();
+    return asked_.keys_only ? wire_bytes(r) - r.value().size() + 8 : wire_bytes(r);
+  }
   // Empty: the key is told as itself.
   [[nodiscard]] std::string_view directory_of(std::string_view key) const noexcept {
     if (!asked_.one_level || !key.starts_with(asked_.prefix)) return {};
     const std::size_t slash = key.find('/', asked_.prefix.size());
     return slash == std::string_view::npos ? std::string_view() : key.substr(0, slash + 1);
   }
-  // Goes on behind the greatest key that there can be in it.
-  void pass(std::string directory) {
-    after_ = std::move(directory);
-    after_.resize(max_key_bytes, '\xFF');
+  [[nodiscard]] static std::string last_key_in(std::string_view directory) {
+    std::string key(directory);
+    key.resize(max_key_bytes, '\xFF');
+    return key;
   }
   [[nodiscard]] static map_entry without_value(const record& r) {
     const map_entry note =
@@ -141,6 +171,7 @@ class list_pager {
 
   map_snapshot state_;
   protocol::list asked_;
+  bool redirects_;
   std::string after_;
   std::uint64_t left_;
 };
@@ -148,11 +179,13 @@ class list_pager {
 CONFMAN_DECL void handle(const request_context& o, protocol::list&& r) {
   const protocol::freshness fresh = r.fresh;
   const map_reader& state = o.client.home.map().state();
-  o.when_fresh(fresh, listing::prepare(o, [&state, asked = std::move(r)]() -> result<pager> {
-                 result<map_snapshot> then = asked.revision ? state.at(*asked.revision) : state.snapshot();
-                 if (!then) return then.error();
-                 return pager(list_pager(*std::move(then), asked));
-               }));
+  o.when_fresh(
+      fresh, listing::prepare(
+                 o, [&state, redirects = o.client.redirects(), asked = std::move(r)]() -> result<pager> {
+                   result<map_snapshot> then = asked.revision ? state.at(*asked.revision) : state.snapshot();
+                   if (!then) return then.error();
+                   return pager(list_pager(*std::move(then), asked, redirects));
+                 }));
 }
 
 // --- the past
@@ -167,31 +200,39 @@ CONFMAN_DECL void handle(const request_context& o, protocol::list&& r) {
 // Each page is `blank` with some of the items in it.
 template <class Page, class Item>
 [[nodiscard]] result<pager> in_pages(result<std::vector<Item>> all, Page blank,
-                                     std::vector<Item> Page::*field) {
+                                     std::vector<Item> Page::*field, bool redirects) {
   if (!all) return all.error();
+  const auto is_large = [](const Item& item) { return wire_bytes(item) > ordinary_page_bytes; };
+  if (redirects && std::any_of(all->begin(), all->end(), is_large))
+    return pager([](std::size_t) -> result<page> { return page{protocol::use_bulk{}}; });
   return pager([items = *std::move(all), blank = std::move(blank), field,
                 next = std::size_t{0}](std::size_t bytes) mutable -> result<page> {
     Page made = blank;
-    for (std::size_t size = 0; next < items.size() && size < bytes; ++next)
-      size += wire_bytes((made.*field).emplace_back(std::move(items[next])));
+    for (std::size_t size = 0; next < items.size(); ++next) {
+      size += wire_bytes(items[next]);
+      if (size > bytes && !(made.*field).empty()) break;
+      (made.*field).push_back(std::move(items[next]));
+    }
     return page{std::move(made), next == items.size()};
   });
 }
 
 CONFMAN_DECL void handle(const request_context& o, protocol::history&& r) {
   served_map& map = o.client.home.map();
-  o.when_fresh(r.fresh, listing::prepare(o, [&map, key = std::move(r.key)] {
+  o.when_fresh(r.fresh, listing::prepare(o, [&map, redirects = o.client.redirects(), key = std::move(r.key)] {
                  const version at = map.state().read().at();
                  const protocol::history_page blank{{}, map.state().oldest_revision(), at};
-                 return in_pages(map.history(key), blank, &protocol::history_page::changes);
+                 return in_pages(map.history(key), blank, &protocol::history_page::changes, redirects);
                }));
 }
 
 CONFMAN_DECL void handle(const request_context& o, protocol::diff&& r) {
   served_map& map = o.client.home.map();
-  o.when_fresh(r.fresh, listing::prepare(o, [&map, from = r.from, to = r.to, prefix = std::move(r.prefix)] {
+  o.when_fresh(r.fresh, listing::prepare(o, [&map, redirects = o.client.redirects(), from = r.from, to = r.to,
+                                             prefix = std::move(r.prefix)] {
                  const protocol::diff_page blank{{}, to.value_or(map.state().revision())};
-                 return in_pages(map.diff(from, blank.to, prefix), blank, &protocol::diff_page::differences);
+                 return in_pages(map.diff(from, blank.to, prefix), blank, &protocol::diff_page::differences,
+                                 redirects);
                }));
 }
 
@@ -206,6 +247,62 @@ CONFMAN_DECL void handle(const request_context& o, protocol::revert&& r) {
     return page{protocol::revert_answer{t->encoded()}};
   };
   o.when_fresh(r.fresh, listing::prepare(o, [only_page] { return result<pager>(only_page); }));
+}
+
+// --- leases
+
+// Gives one page, but may need several turns to find its keys among the others.
+class lease_pager {
+ public:
+  lease_pager(served_map& map, const protocol::list_leases& asked)
+      : map_(map),
+        state_(map.state().snapshot()),
+        prefix_(asked.prefix.empty() ? "/" : asked.prefix),
+        after_(asked.start_after.substr(0, max_key_bytes)) {
+    made_.at = state_.at();
+  }
+
+  result<page> operator()(std::size_t bytes) {
+    std::size_t seen = 0;
+    failure error;
+    state_.for_each_prefix(prefix_, std::string(after_), [&](const record& r) {
+      if (r.owner() != 0) error = add(r, bytes);
+      if (++seen == keys_per_turn) after_ = r.key();
+      return !error && !made_.truncated && seen != keys_per_turn;
+    });
+    if (error) return error;
+    if (seen == keys_per_turn && !made_.truncated) return page{protocol::nothing{}, false};
+    return page{std::move(made_)};
+  }
+
+ private:
+  // A key is left out if its lease has ended since the snapshot.
+  [[nodiscard]] failure add(const record& r, std::size_t bytes) {
+    const result<lease_row> row = map_.find_lease(r.owner());
+    if (!row) return row.error().code == errc::session_expired ? failure() : row.error();
+    size_ += 17 + wire_bytes(r);
+    made_.truncated = size_ > bytes && !made_.entries.empty();
+    if (!made_.truncated)
+      made_.entries.push_back({map_entry(r), row->fence_base + r.create_revision(),
+                               static_cast<std::uint64_t>(row->time_to_live.count()), row->revoked});
+    return {};
+  }
+
+  served_map& map_;
+  map_snapshot state_;
+  std::string prefix_;
+  std::string after_;
+  protocol::lease_page made_;
+  std::size_t size_ = 0;
+};
+
+CONFMAN_DECL void handle(const request_context& o, protocol::list_leases&& r) {
+  if (failure wrong = r.prefix.empty() ? failure() : validate_key(r.prefix))
+    return o.refuse(std::move(wrong));
+  served_map& map = o.client.home.map();
+  o.when_fresh(
+      {protocol::freshness::level::linearizable, {}},
+      listing::prepare(o, [&map, asked = std::move(r)] { return result<pager>(lease_pager(map, asked)); }));
 }
 
 // --- backups
@@ -259,6 +356,8 @@ class backup_file {
 
 CONFMAN_DECL void handle(const request_context& o, protocol::backup&&) {
   server& home = o.client.home;
+  if (home.backup_directory.empty())
+    return o.refuse({errc::storage_failed, "this member has no directory for a backup: use another member"});
   if (!home.backup.expired())
     return o.refuse(
         {errc::busy,
@@ -272,7 +371,7 @@ CONFMAN_DECL void handle(const request_context& o, protocol::backup&&) {
   const auto begin = listing::prepare(
       o, [file] { return result<pager>([file](std::size_t bytes) { return file->next(bytes); }); });
   home.map().take_snapshot(file->path(), [waiting = *waits, file, begin](const failure& error, version at) {
-    waiting->client->guard([&] { begin(error ? error : file->open(at)); });
+    waiting->finish([&] { begin(error ? error : file->open(at)); });
   });
 }
 

@@ -7,7 +7,6 @@
 #include <string>
 #include <utility>
 
-#include "confman/detail/async/application_post.hpp"
 #include "confman/detail/group/keep_alive.hpp"
 #include "confman/detail/service/requests.hpp"
 
@@ -31,9 +30,9 @@ class lock_task final : public task {
     // The certificate's name comes first, so that no client can pass for another.
     const std::string& actor = client_.who().actor;
     request_->who = actor + (actor.empty() || r.who.empty() ? "" : ": ") + r.who;
-    request_->done = [executor = client_.home.executor, self = weak_from_this()](
-                         const failure& error, std::shared_ptr<client_lock> got) {
-      (void)detail::post_to_application(executor, [self, error, lock = std::move(got)] {
+    request_->done = [loop = &client_.home.loop, self = weak_from_this()](const failure& error,
+                                                                          std::shared_ptr<client_lock> got) {
+      try_post(*loop, [self, error, lock = std::move(got)] {
         const auto waiting = std::static_pointer_cast<lock_task>(self.lock());
         if (waiting) waiting->client_.guard([&] { waiting->answered(error, lock); });
       });
@@ -46,8 +45,12 @@ class lock_task final : public task {
     // A member that stops would promise a lease for which the others then wait in vain.
     const std::chrono::nanoseconds left =
         lock_ && !client_.home.ended() ? lock_->left() : std::chrono::nanoseconds();
-    leased_until_ = std::max(leased_until_, clock::now() + left);
+    leased_until_ = std::max(leased_until_, client_.home.loop.now() + left);
     return detail::client_lease_within(left);
+  }
+
+  [[nodiscard]] bool take_allowance() {
+    return lock_ && renewals_.take(client_.home.loop.now(), lock_->time_to_live());
   }
 
   // A client of release 0.2.0 cancels a lock whose renewal was refused, although its holder may rely on the
@@ -58,12 +61,12 @@ class lock_task final : public task {
     client_.remove(id);
   }
 
-  void look(clock::time_point now) override {
+  void look(loop_time now) override {
     if (lock_ && now > std::max(leased_until_, first_renewal_by_)) client_.remove(id);
   }
 
   void abandon() noexcept override {
-    if (!lock_ || leased_until_ <= clock::now()) return;
+    if (!lock_ || leased_until_ <= client_.home.loop.now()) return;
     try {
       client_.home.keep_until(lock_, leased_until_);
     } catch (const std::bad_alloc&) {
@@ -76,7 +79,7 @@ class lock_task final : public task {
     request_.reset();
     if (error) return answer({}, true, error);
     lock_ = std::move(lock);
-    first_renewal_by_ = clock::now() + lock_->time_to_live();
+    first_renewal_by_ = client_.home.loop.now() + lock_->time_to_live();
     const auto time_to_live = std::chrono::duration_cast<std::chrono::milliseconds>(lock_->time_to_live());
     client_.send({id,
                   true,
@@ -89,8 +92,9 @@ class lock_task final : public task {
   std::shared_ptr<lock_request> request_;  // while it waits
   std::shared_ptr<client_lock> lock_;
   std::shared_ptr<task> self_;  // see abandon()
-  clock::time_point first_renewal_by_;
-  clock::time_point leased_until_;
+  loop_time first_renewal_by_;
+  loop_time leased_until_;
+  allowance renewals_;
 };
 
 CONFMAN_DECL void handle(const request_context& o, protocol::lock&& r) {
@@ -109,6 +113,11 @@ CONFMAN_DECL void handle(const request_context& o, protocol::lock&& r) {
   const auto lock = std::make_shared<lock_task>(o);
   o.client.add(lock);
   lock->ask(std::move(r));
+}
+
+CONFMAN_DECL bool allows_lock_renewal(connection& client, std::uint64_t lock_id) {
+  const auto lock = std::dynamic_pointer_cast<lock_task>(client.find(lock_id));
+  return lock && lock->take_allowance();
 }
 
 CONFMAN_DECL void handle(const request_context& o, protocol::renew_lock&& r) {

@@ -1,13 +1,13 @@
 // These handlers serve feeds and gossip, on both members and relays.
 #pragma once
 
-#include <asio/steady_timer.hpp>
+#include <chrono>
+#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
 #include <vector>
 
-#include "confman/detail/async/application_post.hpp"
 #include "confman/detail/reader/member_feed.hpp"
 #include "confman/detail/service/feed_server.hpp"
 #include "confman/detail/service/requests.hpp"
@@ -25,11 +25,11 @@ class feed_server::fed_reader final : public task {
   ~fed_reader() override {
     feeds_.links_.erase(link);
     // This is posted, because a connection may end while the feed server answers it.
-    (void)detail::post_to_application(feeds_.executor_, [weak = feeds_.weak_from_this(), gone = link] {
+    try_post(client_.home.loop, [weak = feeds_.weak_from_this(), gone = link] {
       if (const auto feeds = weak.lock(); feeds && !feeds->finished_) feeds->on_gone(gone);
     });
   }
-  void look(clock::time_point) override {}
+  void look(loop_time) override {}
   [[nodiscard]] std::shared_ptr<connection> client() const { return client_.shared_from_this(); }
 
   const readers::link_id link;
@@ -71,19 +71,28 @@ CONFMAN_DECL void feed_server::dismiss(readers::link_id link) {
 // Made for the first reader: a member without any has no watch and no timer for them.
 class member_feed_server final : public feed_server, private readers::member_owner {
  public:
-  explicit member_feed_server(server& at) : feed_server(at.executor), home_(at), timer_(at.executor) {}
+  explicit member_feed_server(server& at) : home_(at) {}
 
   void begin() {
-    const auto changed = [executor = executor_, work = guarded([](member_feed_server& self) {
-                                                  self.feed_->on_change(feed_time());
-                                                })] { (void)detail::post_to_application(executor, work); };
+    timer_ = home_.loop.make_timer(when_allowed([](member_feed_server& self) {
+      self.timer_due_ = readers::instant::max();
+      self.feed_->on_time(self.feed_time());
+    }));
+    const auto changed = [loop = &home_.loop, work = when_allowed([](member_feed_server& self) {
+                                                self.feed_->on_change(self.feed_time());
+                                              })] { try_post(*loop, work); };
     feed_.emplace(home_.source.state(),
                   readers::cluster_identity{home_.settings.cluster, home_.map().cluster()},
                   source_options_of(home_.settings.clients), static_cast<member_owner&>(*this), changed,
-                  draw_seed(), feed_time());
+                  home_.loop.random(), feed_time());
   }
 
  private:
+  // This time includes suspensions of the machine, as the ages of readers' states must.
+  [[nodiscard]] readers::instant feed_time() const noexcept {
+    return std::chrono::duration_cast<readers::instant>(home_.loop.boot_now());
+  }
+
   // Returns a handler that runs `work` and then sets the timer, unless the feed server has finished.
   template <class Work>
   [[nodiscard]] std::function<void()> guarded(Work work) {
@@ -92,6 +101,14 @@ class member_feed_server final : public feed_server, private readers::member_own
       if (!self || self->finished_) return;
       work(*self);
       self->set_timer();
+    };
+  }
+  // Works like guarded(), but the handler waits for the share of ordinary work.
+  template <class Work>
+  [[nodiscard]] std::function<void()> when_allowed(Work work) {
+    return [weak = weak_from_this(), job = guarded(work)] {
+      const auto self = std::static_pointer_cast<member_feed_server>(weak.lock());
+      if (self && !self->finished_) self->home_.share.defer(work_class::ordinary, job);
     };
   }
 
@@ -110,7 +127,7 @@ class member_feed_server final : public feed_server, private readers::member_own
   }
   void finish() override {
     feed_server::finish();
-    timer_.cancel();
+    timer_->cancel();
     feed_.reset();
   }
 
@@ -120,7 +137,8 @@ class member_feed_server final : public feed_server, private readers::member_own
     if (home_.ended()) return;
     home_.map().read_barrier(linearizable, [weak = weak_from_this()](std::error_code code) {
       if (const auto self = std::static_pointer_cast<member_feed_server>(weak.lock()))
-        self->guarded([code](member_feed_server& feeds) { feeds.feed_->on_proof(!code, feed_time()); })();
+        self->guarded(
+            [code](member_feed_server& feeds) { feeds.feed_->on_proof(!code, feeds.feed_time()); })();
     });
   }
 
@@ -141,18 +159,12 @@ class member_feed_server final : public feed_server, private readers::member_own
     const readers::instant due = feed_->next_time(), now = feed_time();
     if (due >= timer_due_) return;
     timer_due_ = due;
-    timer_.expires_after(std::max(due, now) - now);
-    timer_.async_wait([work = guarded([](member_feed_server& self) {
-                         self.timer_due_ = readers::instant::max();
-                         self.feed_->on_time(feed_time());
-                       })](std::error_code replaced) {
-      if (!replaced) work();
-    });
+    timer_->set(home_.loop.now() + (std::max(due, now) - now));
   }
 
   server& home_;
   std::optional<readers::member_feed> feed_;
-  asio::steady_timer timer_;
+  std::unique_ptr<loop_timer> timer_;
   readers::instant timer_due_ = readers::instant::max();
   readers::instant describe_at_ = readers::instant::min();
 };

@@ -3,21 +3,12 @@
 
 #include <algorithm>
 #include <string>
-#include <type_traits>
 #include <utility>
 #include <variant>
 
 #include "confman/detail/service/requests.hpp"
 
 namespace confman::detail::service {
-
-template <class Request, std::size_t I = 0>
-[[nodiscard]] constexpr std::size_t kind_of() noexcept {
-  if constexpr (std::is_same_v<Request, std::variant_alternative_t<I, protocol::request_body>>)
-    return I;
-  else
-    return kind_of<Request, I + 1>();
-}
 
 // The incarnations are the keys of sessions' proofs.
 [[nodiscard]] inline node_status status_for(const server& home, const caller& who) {
@@ -40,15 +31,24 @@ inline void digest_incarnations(configuration& all) {
 CONFMAN_DECL result<protocol::welcome> make_welcome(server& home, const caller& who,
                                                     const protocol::hello& hello) {
   const options& o = home.settings;
-  if (hello.oldest > protocol::newest_version || hello.newest < protocol::oldest_version)
+  if (hello.oldest > home.newest_version || hello.newest < protocol::oldest_version)
     return failure(
         errc::protocol_mismatch,
         "the client speaks versions " + std::to_string(hello.oldest) + " to " + std::to_string(hello.newest) +
             " of the client protocol, but this member (confman " CONFMAN_VERSION_STRING ") speaks " +
-            std::to_string(protocol::oldest_version) + " to " + std::to_string(protocol::newest_version) +
+            std::to_string(protocol::oldest_version) + " to " + std::to_string(home.newest_version) +
             ": upgrade whichever is older");
+  protocol::welcome w;
+  w.version = std::min(hello.newest, home.newest_version);
+  if (w.version >= 2) {
+    w.timeline = home.source.timeline();
+    w.replaces = home.source.replaces();
+    w.offers_leases = !home.is_relay() && home.map().offers_leases();
+  }
+  const bool accepted =
+      hello.cluster.empty() || hello.cluster == o.cluster || (hello.follows && hello.cluster == w.replaces);
   // A relay that knows no name yet leaves this to its feed, which compares the clusters, too.
-  if (!hello.cluster.empty() && hello.cluster != o.cluster && !(home.is_relay() && o.cluster.empty()))
+  if (!accepted && !(home.is_relay() && o.cluster.empty()))
     return failure(errc::wrong_cluster,
                    "the client wants cluster " + detail::quoted(hello.cluster) +
                        (home.is_relay() ? ", but this is a relay of " : ", but this is a member of ") +
@@ -56,12 +56,10 @@ CONFMAN_DECL result<protocol::welcome> make_welcome(server& home, const caller& 
                        ": correct the address or the cluster name");
   node_status now = home.source.status();
   digest_incarnations(now.members);
-  protocol::welcome w;
-  w.version = std::min(hello.newest, protocol::newest_version);
   w.member = node_id(o.self);
   w.leader = now.leader;
   w.cluster = o.cluster;
-  if (!home.is_relay()) w.id = home.map().cluster();
+  if (!home.is_relay() && home.newest_version >= 2) w.id = home.map().cluster();
   w.build = CONFMAN_VERSION_STRING;
   w.role = who.role;
   w.ready = home.source.ready();
@@ -94,8 +92,16 @@ CONFMAN_DECL result<call_pointer> request_context::begin_call() const {
   if (client.home.ended()) return failure(errc::stopped);
   if (failure full = client.lacks(resource::requests)) return full;
   client.home.share.charge(cost_of_call);
-  return std::make_shared<call>(call{client.shared_from_this(), id, client.take(resource::requests, 1),
-                                     client.take(resource::request_bytes, bytes)});
+  call_pointer made = uncounted_call();
+  made->count.set(1);
+  made->bytes.set(bytes);
+  return made;
+}
+
+CONFMAN_DECL call_pointer request_context::uncounted_call() const {
+  return std::make_shared<call>(call{client.shared_from_this(), id, client.take(resource::requests, 0),
+                                     client.take(resource_for_request(bytes), 0),
+                                     client.home.share.current()});
 }
 
 CONFMAN_DECL void request_context::when_fresh(const protocol::freshness& fresh,
@@ -111,7 +117,7 @@ CONFMAN_DECL void request_context::when_fresh(const protocol::freshness& fresh,
   map.read_barrier(
       by_majority ? linearizable : at_least(fresh.token),
       [waiting = *waits, by_majority, then = std::move(then)](std::error_code code) {
-        waiting->client->guard([&] {
+        waiting->finish([&] {
           if (code != errc::timed_out) return then(code ? failure(code, code.message()) : failure());
           then({code,
                 by_majority
@@ -131,11 +137,17 @@ inline void handle(const request_context& o, protocol::hello&&) {
 }
 
 inline void handle(const request_context& o, protocol::ping&&) {
-  served_source& map = o.client.home.source;
-  node_status now = map.status();
+  server& home = o.client.home;
+  node_status now = home.source.status();
+  protocol::pong told{now.leader, home.source.state().revision(), home.source.ready()};
+  if (o.client.speaks() >= 2) {
+    told.timeline = home.source.timeline();
+    told.offers_leases = !home.is_relay() && home.map().offers_leases();
+    told.members_at = home.members_at(now);
+  }
   digest_incarnations(now.members);
-  o.answer(protocol::pong{now.leader, map.state().revision(), map.ready(),
-                          protocol::incarnations_of(now.members)});
+  told.incarnations = protocol::incarnations_of(now.members);
+  o.answer(std::move(told));
 }
 
 inline void handle(const request_context& o, protocol::more&& r) {
@@ -183,7 +195,13 @@ inline void handle(const request_context& o, protocol::status&& r) {
   told.keys = then->size();
   told.oldest_revision = state.oldest_revision();
   told.metrics = home.map().measure();
-  told.plain_beyond_loopback = home.counters.plain_beyond_loopback.load();
+  if (home.newest_version >= 2) told.plain_beyond_loopback = home.counters.plain_beyond_loopback.load();
+  if (o.client.speaks() >= 2) {
+    told.timeline = home.map().timeline();
+    told.client_leases = home.map().client_leases();
+    told.renewed_here = home.leases->count();
+    if (home.settings.tls) told.certificate_issued = home.settings.tls->valid_from();
+  }
   o.answer(std::move(told));
 }
 
@@ -215,7 +233,7 @@ void administer(const request_context& o, const std::string& what, Begin begin) 
   if (!waits) return o.refuse(waits.error());
   report_administration(o.client, what);
   begin([waiting = *waits, what](const failure& error, version at) {
-    waiting->client->guard([&] {
+    waiting->finish([&] {
       const node_status now = waiting->client->home.map().status();
       const member* const leader = now.members.find_member(now.leader);
       const bool is_bare = error && error.what == error.code.message();
@@ -243,14 +261,18 @@ inline void handle(const request_context& o, protocol::take_snapshot&&) {
              [&](served_map::cluster_done done) { o.client.home.map().take_snapshot({}, std::move(done)); });
 }
 
-// The member does not offer leases, so a client has no reason to send their requests.
-template <class Request>
-requires(kind_of<Request>() >= kind_of<protocol::open_lease>()) void handle(const request_context& o,
-                                                                            Request&&) {
-  o.client.refuse(o.id, failure(errc::format_unsupported));
+[[nodiscard]] inline bool needs_version_2(const protocol::request_body& asked) noexcept {
+  if (const auto* const r = std::get_if<protocol::write>(&asked)) return r->after != 0;
+  if (const auto* const r = std::get_if<protocol::commit>(&asked)) return r->after != 0 || r->lease.id != 0;
+  if (const auto* const r = std::get_if<protocol::watch>(&asked)) return static_cast<bool>(r->what.timeline);
+  return asked.index() >= kind_of<protocol::open_lease>();
 }
 
-CONFMAN_DECL void serve(connection& client, protocol::request&& asked, std::size_t bytes) {
+CONFMAN_DECL void serve(connection& client, protocol::request&& asked, std::size_t bytes, bool urgent) {
+  if (client.speaks() < 2 && needs_version_2(asked.body))
+    return client.dismiss({errc::bad_frame,
+                           "a request needs version 2 of the client protocol, but the connection has "
+                           "negotiated version 1: check which program sends the request"});
   const bool refers =
       asked.body.index() == kind_of<protocol::more>() || asked.body.index() == kind_of<protocol::cancel>();
   if (!refers && (asked.id == 0 || client.find(asked.id)))
@@ -266,7 +288,7 @@ CONFMAN_DECL void serve(connection& client, protocol::request&& asked, std::size
         {errc::not_allowed, "this is a relay, which serves only readers: connect to a member instead"});
   const bool writes = std::holds_alternative<protocol::write>(asked.body) ||
                       std::holds_alternative<protocol::commit>(asked.body);
-  const request_context o{client, asked.id, bytes, writes};
+  const request_context o{client, asked.id, bytes, writes, urgent};
   if (failure refused = authorize(client.who(), asked.body)) return o.refuse(std::move(refused));
   std::visit([&o](auto& body) { handle(o, std::move(body)); }, asked.body);
 }

@@ -1,9 +1,9 @@
 #pragma once
 
 #include <algorithm>
+#include <new>
 
-#include "confman/detail/platform/this_thread.hpp"
-#include "confman/detail/platform/timer_step.hpp"
+#include "confman/detail/map/watch.hpp"
 #include "confman/detail/service/connection.hpp"
 #include "confman/detail/service/feed_server.hpp"
 #include "confman/detail/service/server.hpp"
@@ -11,62 +11,67 @@
 
 namespace confman::detail::service {
 
-CONFMAN_DECL server::server(const executor_type& on, served_source& of, std::shared_ptr<feed_server> feeds,
-                            const options& given, connection_counters& counts)
-    : executor(on),
+CONFMAN_DECL server::server(event_loop& on, served_source& of, served_map* of_member, const options& given,
+                            connection_counters& counts)
+    : loop(on),
       source(of),
       settings(given),
       counters(counts),
-      readers(std::move(feeds)),
-      // Windows charges a whole step of its timers to the thread that runs just then.
-      share(given.clients.time_percent, given.clients.busy_time_percent, of.state().revision(),
-            detail::timer_step),
+      share(on, of_member ? given.clients.time_percent : 100,
+            of_member ? given.clients.busy_time_percent : 100,
+            [of_member] { return of_member != nullptr && of_member->hosts_write(); }),
+      map_(of_member),
       scratch_(std::size_t{256} << 10),
-      timer_(on),
-      settled_at_(clock::now()),
-      settled_use_(detail::processor_time_of_this_thread()) {}
+      timer_(on.make_timer([this] { make_round(); })) {}
 
-CONFMAN_DECL server::server(const executor_type& on, served_map& of, const options& given,
+CONFMAN_DECL server::server(event_loop& on, served_source& of, std::shared_ptr<feed_server> feeds,
+                            const options& given, connection_counters& counts)
+    : server(on, of, static_cast<served_map*>(nullptr), given, counts) {
+  readers = std::move(feeds);
+}
+
+CONFMAN_DECL server::server(event_loop& on, served_map& of, const options& given,
                             const std::string& directory, connection_counters& counts)
-    : server(on, of, nullptr, given, counts) {
-  map_ = &of;
+    : server(on, of, &of, given, counts) {
+  leases.emplace(on, of, share);
+  turns.emplace(of.state(), [&on](std::function<void()> work) { on.post(std::move(work)); });
+  if (directory.empty()) return;
   backup_directory = directory + "/client-backup";
   detail::remove_tree(backup_directory);  // of a process that died during a backup
 }
 
 CONFMAN_DECL server::~server() = default;
 
-CONFMAN_DECL void server::accept(native_socket descriptor, connection_limiter::ticket ticket) {
-  std::shared_ptr<connection> client;
-  try {
-    client = std::make_shared<connection>(*this, std::move(ticket));
-    connections_.emplace(client.get(), client);
-  } catch (const std::bad_alloc&) {
-    detail::close_descriptor(descriptor);
-    return;
-  }
-  client->begin(descriptor);
+CONFMAN_DECL void server::accept(std::unique_ptr<byte_stream> stream, connection_ticket ticket) {
+  if (!stream) return;
+  if (finished_) return stream->close();
+  share.enter(work_class::handshake);
+  const std::uint64_t number = ++last_connection_;
+  const auto client = std::make_shared<connection>(*this, number, std::move(stream), std::move(ticket));
+  connections_.emplace(number, client);
+  client->begin();
   plan_round();
 }
 
-CONFMAN_DECL std::chrono::nanoseconds server::throttle() {
-  const clock::time_point now = clock::now();
-  // The thread's clock costs a system call.
-  if (ended_ || now - settled_at_ < std::chrono::milliseconds(1)) return {};
-  const std::chrono::nanoseconds use = detail::processor_time_of_this_thread();
-  const std::chrono::nanoseconds pause =
-      share.settle(now - std::exchange(settled_at_, now), use - std::exchange(settled_use_, use),
-                   source.state().revision());
-  paused_ += pause;
-  return pause;
+CONFMAN_DECL std::chrono::milliseconds server::dead_after() const noexcept {
+  return 2 * std::max(settings.clients.idle_timeout, settings.clients.stall_timeout);
+}
+
+CONFMAN_DECL void server::end() {
+  ended_ = true;
+  share.lift_limits();
+  if (leases) leases->flush();
 }
 
 CONFMAN_DECL void server::finish() {
   ended_ = finished_ = true;
-  timer_.cancel();
+  timer_->cancel();
   if (readers) readers->finish();
   handshake_queue_.clear();
   while (!connections_.empty()) std::shared_ptr(connections_.begin()->second)->finish();
+  share.lift_limits();
+  share.finish();
+  turns.reset();
   left_locks_.clear();
 }
 
@@ -74,7 +79,7 @@ CONFMAN_DECL void server::report(severity how, event_kind kind, std::error_code 
                                  const std::string& what) {
   constexpr std::chrono::seconds period{10};
   constexpr unsigned most = 5;
-  const clock::time_point now = clock::now();
+  const loop_time now = loop.now();
   told& lately = told_[{kind, code.value()}];
   if (lately.events == 0 || now - lately.since >= period) lately = {now, 0, lately.left_out};
   if (lately.events == most) return void(++lately.left_out);
@@ -86,26 +91,44 @@ CONFMAN_DECL void server::report(severity how, event_kind kind, std::error_code 
 }
 
 CONFMAN_DECL void server::queue_handshake(const std::shared_ptr<connection>& who) {
-  if (handshakes_ == settings.clients.max_handshakes) return handshake_queue_.push_back(who);
-  ++handshakes_;
-  who->shake_hands();
+  handshake_queue_.push_back(who);
+  plan_handshake();
 }
 
-CONFMAN_DECL void server::end_handshake() {
-  // The newest first: after a rush the oldest have little time left, or have given up.
-  while (!handshake_queue_.empty()) {
+CONFMAN_DECL void server::end_handshake() noexcept {
+  --handshakes_;
+  plan_handshake();
+}
+
+CONFMAN_DECL void server::plan_handshake() noexcept {
+  if (handshake_planned_ || handshake_queue_.empty() || handshakes_ >= settings.clients.max_handshakes)
+    return;
+  try {
+    share.defer(work_class::handshake, [this] { start_handshake(); });
+    handshake_planned_ = true;
+  } catch (const std::bad_alloc&) {  // NOLINT(bugprone-empty-catch): the next round tries again
+  }
+}
+
+// The newest comes first, because after a rush the oldest have little time left, or have given up.
+CONFMAN_DECL void server::start_handshake() {
+  handshake_planned_ = false;
+  while (!handshake_queue_.empty() && handshakes_ < settings.clients.max_handshakes) {
     const std::shared_ptr<connection> next = handshake_queue_.back().lock();
     handshake_queue_.pop_back();
-    if (next && connections_.count(next.get()) != 0) return next->shake_hands();
+    if (!next || next->closed()) continue;
+    ++handshakes_;
+    next->shake_hands();
+    break;
   }
-  --handshakes_;
+  plan_handshake();
 }
 
-CONFMAN_DECL void server::forget(const connection& closed) {
-  connections_.erase(&closed);
+CONFMAN_DECL void server::leave_handler() noexcept {
+  if (handshakes_ != 0) share.enter(work_class::handshake);
 }
 
-CONFMAN_DECL void server::keep_until(std::shared_ptr<client_lock> lock, clock::time_point until) {
+CONFMAN_DECL void server::keep_until(std::shared_ptr<client_lock> lock, loop_time until) {
   left_locks_.emplace(until, std::move(lock));
   left_locks_quota_.set(left_locks_.size());
 }
@@ -122,35 +145,43 @@ CONFMAN_DECL std::shared_ptr<void> server::count_combination(const watch_options
           }};
 }
 
-CONFMAN_DECL std::vector<std::shared_ptr<connection>> server::all_connections() const {
-  std::vector<std::shared_ptr<connection>> all;
-  all.reserve(connections_.size());
-  for (const auto& each : connections_) all.push_back(each.second);
-  return all;
+CONFMAN_DECL log_index server::members_at(const node_status& now) {
+  if (now.members != members_) {
+    members_ = now.members;
+    members_at_ = std::max(now.last, now.applied);
+  }
+  return members_at_;
 }
 
 // One timer looks after all deadlines. With many connections it does so less often, and costs the same.
 CONFMAN_DECL void server::plan_round() {
   if (round_planned_ || finished_ || (connections_.empty() && left_locks_.empty())) return;
   const auto looked_at = static_cast<std::int64_t>(connections_.size() + used[resource::watches]);
-  timer_.expires_after(std::chrono::milliseconds(100) + std::chrono::microseconds(50) * looked_at);
-  timer_.async_wait([this](std::error_code) {
-    round_planned_ = false;
-    if (finished_) return;
-    plan_round();  // first: the round may throw
-    make_round();
-  });
+  timer_->set(loop.now() + std::chrono::milliseconds(100) + std::chrono::microseconds(50) * looked_at);
   round_planned_ = true;
 }
 
 CONFMAN_DECL void server::make_round() {
-  const clock::time_point now = clock::now();
+  round_planned_ = false;
+  plan_round();  // This comes first, because the round may throw.
+  share.enter(work_class::urgent);
+  const loop_time now = loop.now();
   left_locks_.erase(left_locks_.begin(), left_locks_.upper_bound(now));
   left_locks_quota_.set(left_locks_.size());
   std::erase_if(handshake_queue_, [](const std::weak_ptr<connection>& each) { return each.expired(); });
+  if (leases) leases->prune(now);
+  if (used[resource::watches] != 0) {
+    // Three quarters of the history are left for the notice's way, and for the client's next failover.
+    const std::uint64_t floor = source.state().watches().floor(), newest = source.state().revision();
+    old_revision = newest - (newest - std::min(floor, newest)) / 4;
+  }
   const bool running = source.status().running;
-  for (const std::shared_ptr<connection>& client : all_connections())
-    client->guard([&] { client->look(now, running); });
+  for (auto next = connections_.begin(); next != connections_.end();) {
+    const std::shared_ptr<connection> client = (next++)->second;  // It may remove itself.
+    client->look(now, running);
+  }
+  plan_handshake();
+  leave_handler();
 }
 
 }  // namespace confman::detail::service

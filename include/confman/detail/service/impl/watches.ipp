@@ -9,7 +9,6 @@
 #include <string>
 #include <utility>
 
-#include "confman/detail/async/application_post.hpp"
 #include "confman/detail/map/watch.hpp"
 #include "confman/detail/service/requests.hpp"
 
@@ -28,10 +27,15 @@ class watch_task final : public task {
   ~watch_task() override { detach(); }
 
   void begin() {
+    const timeline_id timeline = client_.home.source.timeline();
+    if (!what_.after || !what_.timeline) what_.timeline = timeline;
     if (!what_.after) what_.after = state().revision();
-    if (!attach()) return;
+    // A member that is starting may not know its timeline yet, and a resync would give the client an old
+    // state.
+    if (!(what_.timeline == timeline ? attach() : catch_up())) return;
     protocol::watch_answer first;
     first.batch.through = told_ = *what_.after;
+    first.batch.timeline = timeline_of(what_.timeline);
     answer(std::move(first), false);
     // A watch that begins in the past fetches its changes only when the client asks for them.
     if (*what_.after < state().revision()) detach();
@@ -46,13 +50,15 @@ class watch_task final : public task {
     if (allowed_ != 0 && news_) client_.schedule(*this);
   }
 
-  void look(clock::time_point now) override {
+  void look(loop_time now) override {
     put_off_ = false;
     if (allowed_ != 0) {
-      // A notice of progress each second; more rarely where that would be thousands.
+      // A notice of progress is due each second, or more rarely where that would be thousands. It is always
+      // due if the client's position would otherwise fall out of the history.
       const auto watches = static_cast<std::int64_t>(client_.home.used[resource::watches]);
       const auto pause = std::chrono::milliseconds(std::max<std::int64_t>(1000, 2 * watches));
-      if (now - answered_at_ >= pause && state().revision() > told_) news_ = notice_due_ = true;
+      if (told_ < client_.home.old_revision || (now - answered_at_ >= pause && state().revision() > told_))
+        news_ = notice_due_ = true;
       if (news_) client_.schedule(*this);
     } else if (in_difference_) {
       if (now - answered_at_ > client_.home.settings.clients.stall_timeout)
@@ -71,6 +77,14 @@ class watch_task final : public task {
   [[nodiscard]] std::weak_ptr<watch_task> weak() {
     return std::static_pointer_cast<watch_task>(shared_from_this());
   }
+  [[nodiscard]] timeline_id timeline_of(timeline_id known) const noexcept {
+    return client_.speaks() >= 2 ? known : timeline_id();
+  }
+  // A revision has a meaning only together with its timeline.
+  void reach(std::uint64_t through) noexcept {
+    what_.after = through;
+    if (taken_.timeline) what_.timeline = taken_.timeline;
+  }
 
   // The more watches there are, the less each may have waiting. In powers of two: equal limits share a
   // buffer.
@@ -82,8 +96,8 @@ class watch_task final : public task {
 
   // False: the watch has ended.
   [[nodiscard]] bool attach() {
-    const auto notify = [executor = client_.home.executor, self = weak()] {
-      (void)detail::post_to_application(executor, [self] {
+    const auto notify = [loop = &client_.home.loop, self = weak()] {
+      try_post(*loop, [self] {
         if (const std::shared_ptr<watch_task> watch = self.lock()) watch->wake();
       });
     };
@@ -130,7 +144,7 @@ class watch_task final : public task {
     news_ = taken_.more || taken_.error;
     if (!taken_.changes.empty() || taken_.anew) return true;
     if (taken_.error.code == errc::watch_lagged) {
-      if (taken_.through != 0) what_.after = taken_.through;
+      if (taken_.through != 0) reach(taken_.through);
       detach();
     } else if (taken_.error) {
       end(taken_.error, taken_.restart_at);
@@ -141,21 +155,24 @@ class watch_task final : public task {
     // The end of a difference has to be told at once.
     if (in_difference_ || notice_due_) return true;
     place_.set(0);
-    what_.after = std::max(*what_.after, taken_.through);
+    if (taken_.through > *what_.after) reach(taken_.through);
     return false;
   }
 
-  // Up to where the next part of `taken_` reaches: a revision isn't cut, a difference anywhere.
+  // Returns where the next part of `taken_` ends. A revision is never cut, but a difference may be cut
+  // anywhere.
   [[nodiscard]] std::size_t end_of_part(std::size_t& size) const {
     const std::vector<change>& all = taken_.changes;
-    std::size_t end = next_;
-    for (const std::size_t most = client_.page_bytes(); end < all.size(); ++end) {
-      const std::size_t one = wire_bytes(all[end].entry) + wire_bytes(all[end].erasure) +
-                              (all[end].kind == change_kind::put ? wire_bytes(taken_.before[end]) : 0) + 20;
-      if (end != next_ && size + one > most &&
-          (taken_.from_snapshot || all[end].revision() != all[end - 1].revision()))
-        break;
-      size += one;
+    const std::size_t most = client_.page_bytes();
+    std::size_t end = next_, sum = 0;
+    for (std::size_t i = next_; i < all.size(); ++i) {
+      sum += wire_bytes(all[i].entry) + wire_bytes(all[i].erasure) +
+             (all[i].kind == change_kind::put ? wire_bytes(taken_.before[i]) : 0) + 20;
+      if (end != next_ && sum > most) break;
+      if (i + 1 == all.size() || taken_.from_snapshot || all[i + 1].revision() != all[i].revision()) {
+        end = i + 1;
+        size = sum;
+      }
     }
     return end;
   }
@@ -168,6 +185,7 @@ class watch_task final : public task {
                   "the changes of one revision exceed the maximum response size: read the keys again, then "
                   "watch after the revision of that read"},
                  state().revision());
+    if (size > ordinary_page_bytes && client_.redirects() && redirect(size)) return;
     const bool whole = stop == taken_.changes.size();
     const bool goes_on = !whole || taken_.more;
     // What is left to send keeps values or a whole state in memory, as a listing does.
@@ -180,13 +198,30 @@ class watch_task final : public task {
     protocol::watch_answer part{cut(stop)};
     const std::uint64_t through = part.batch.through;
     in_difference_ = goes_on && through == 0;
-    if (through != 0) what_.after = told_ = through;
+    if (through != 0) reach(told_ = through);
     news_ = news_ || goes_on;
     notice_due_ = false;
     answer(std::move(part), false);
     if (whole) forget_taken();
     place_.set(goes_on ? 1 : 0);
     if (!may_keep) detach();
+  }
+
+  // Brings the client up to the revision before a large part, and then sends it to a bulk connection. Returns
+  // false if the watch needs every change, and the history may lose this one before the client resumes.
+  [[nodiscard]] bool redirect(std::size_t size) {
+    const std::uint64_t before = taken_.from_snapshot ? 0 : taken_.changes[next_].revision() - 1;
+    if (what_.every_change &&
+        (state().watches().floor() > before || size > client_.home.settings.watch_history_bytes / 2))
+      return false;
+    if (before <= told_) return answer(protocol::use_bulk{}, true), true;
+    reach(told_ = before);
+    protocol::watch_answer notice;
+    notice.batch.through = before;
+    notice.batch.timeline = timeline_of(what_.timeline);
+    news_ = true;
+    answer(std::move(notice), false);
+    return true;
   }
 
   [[nodiscard]] watch_batch cut(std::size_t stop) {
@@ -199,6 +234,7 @@ class watch_task final : public task {
     move_over(taken_.changes, part.changes);
     move_over(taken_.before, part.before);
     part.from_snapshot = taken_.from_snapshot;
+    part.timeline = timeline_of(taken_.timeline ? taken_.timeline : what_.timeline);
     part.anew = taken_.anew && next_ == 0;
     part.more = !whole || taken_.more;
     if (!part.changes.empty()) {
@@ -213,6 +249,7 @@ class watch_task final : public task {
   void end(failure why, std::uint64_t restart_at = 0) {
     protocol::watch_answer last;
     last.batch.through = in_difference_ ? 0 : *what_.after;
+    last.batch.timeline = timeline_of(what_.timeline);
     last.batch.restart_at = restart_at;
     answer(std::move(last), true, std::move(why));
   }

@@ -25,37 +25,15 @@ namespace confman::detail::service {
   return {};
 }
 
-// A client's write on its way. The time share counts it while it lives, to tell it from others' writes.
-class client_write {
- public:
-  [[nodiscard]] static result<std::shared_ptr<client_write>> begin(const request_context& o,
-                                                                   const protocol::session_name& session) {
-    if (failure foreign = check_session(o.client, session)) return foreign;
-    result<call_pointer> waits = o.begin_call();
-    if (!waits) return waits.error();
-    return std::make_shared<client_write>(*std::move(waits), o.bytes);
-  }
-  client_write(call_pointer waits, std::size_t bytes) noexcept : call_(std::move(waits)) {
-    time_share& share = client().home.share;
-    share.begin_write(bytes > max_piece_bytes ? bytes / max_piece_bytes + 2 : 1);
-    share.charge(cost_of_call + cost_of_bytes(std::min<std::size_t>(bytes, 4096)));  // larger ones have paid
-  }
-  client_write(client_write&&) = delete;
-  ~client_write() { client().home.share.end_write(); }
-
-  [[nodiscard]] connection& client() const noexcept { return *call_->client; }
-  void answer(failure error, protocol::answer_body body) const {
-    call_->answer(std::move(error), std::move(body));
-  }
-  // `subject`: "key '/a'".
-  void answer(std::error_code code, const std::string& subject, const apply_result& done) const {
-    answer(code ? failure(code, subject + ": " + code.message()) : failure(), protocol::write_answer{done});
-  }
-
- private:
-  call_pointer call_;
-};
-using write_pointer = std::shared_ptr<client_write>;
+[[nodiscard]] inline result<call_pointer> begin_write(const request_context& o,
+                                                      const protocol::session_name& session) {
+  if (failure foreign = check_session(o.client, session)) return foreign;
+  result<call_pointer> waits = o.begin_call();
+  // A large request has paid for the rest as it arrived.
+  if (waits)
+    o.client.home.share.charge(cost_of_call + cost_of_bytes(std::min(o.bytes, protocol::bulk_bytes)));
+  return waits;
+}
 
 [[nodiscard]] inline once token_of(const protocol::once_token& token) noexcept {
   return {token.session.id, token.sequence, token.acknowledged};
@@ -71,12 +49,20 @@ using write_pointer = std::shared_ptr<client_write>;
                                 "not exceed the sequence. Without a session (id 0), the sequence must be 0"};
 }
 
-inline void write_plainly(const write_pointer& waiting, const protocol::write& r) {
-  waiting->client().home.map().write(
-      r.kind, r.key, r.value, r.expected_revision, token_of(r.once),
-      [waiting, key = r.key](std::error_code code, const apply_result& done) {
-        waiting->client().guard(
-            [&] { waiting->answer(code, code ? "key " + detail::quoted(key) : "", done); });
+[[nodiscard]] inline failure check_order(const protocol::once_token& t, std::uint64_t after) {
+  if (after == 0 || (t.session.id != 0 && after < t.sequence)) return {};
+  return {errc::bad_option, "the write with sequence " + std::to_string(t.sequence) +
+                                " can't follow sequence " + std::to_string(after) +
+                                ": an ordered write needs a session, and must name an earlier write of it"};
+}
+
+// The key is `waiting->subject`, so that it is not copied.
+inline void write_plainly(const call_pointer& waiting, const protocol::write& r) {
+  waiting->client->home.map().write(
+      r.kind, waiting->subject, r.value, r.expected_revision, token_of(r.once), r.after,
+      [waiting](std::error_code code, const apply_result& done) {
+        waiting->finish(
+            [&] { waiting->answer(code, code ? "key " + detail::quoted(waiting->subject) : "", done); });
       });
 }
 
@@ -151,34 +137,37 @@ struct sighting {
 // No key has this revision, so a comparison with it fails. A guess could pass for the truth.
 inline constexpr std::uint64_t forgotten_revision = ~std::uint64_t{0};
 
-inline void write_unnamed(const write_pointer& waiting, const protocol::write& r, errc why,
+inline void write_unnamed(const call_pointer& waiting, const protocol::write& r, errc why,
                           const char* because) {
-  connection& client = waiting->client();
+  connection& client = *waiting->client;
   client.home.report(
       severity::warning, event_kind::security, why,
       client.name() + " writes " + detail::quoted(r.key) +
           ". The write proceeds, but the client can't be recorded as the actor in the key's history: " +
           because);
+  waiting->subject = r.key;
   write_plainly(waiting, r);
 }
 
-inline void write_named(const write_pointer& waiting, const std::shared_ptr<const protocol::write>& r) {
+inline void write_named(const call_pointer& waiting, const std::shared_ptr<const protocol::write>& r) {
   const bool puts = r->kind == command_kind::put || r->kind == command_kind::compare_exchange;
   const bool compares = r->kind == command_kind::compare_exchange || r->kind == command_kind::compare_erase;
   transaction t;
-  t.note(waiting->client().who().actor, {});
+  t.note(waiting->client->who().actor, {});
   if (compares) t.expect(r->key, r->expected_revision);
   puts ? t.put(r->key, r->value) : t.erase(r->key);
   if (t.problem())
     return write_unnamed(waiting, *r, errc::value_too_large,
                          "only values of less than 16 MiB can have audit metadata");
-  served_map& map = waiting->client().home.map();
+  served_map& map = waiting->client->home.map();
   const sighting earlier = sight(map.state(), r->key);
   map.commit(
-      t, token_of(r->once), [waiting, r, earlier, compares](std::error_code code, const commit_result& c) {
-        server& home = waiting->client().home;
-        waiting->client().guard([&] {
-          if (code == errc::format_unsupported && !home.ended())
+      t, token_of(r->once), r->after,
+      [waiting, r, earlier, compares](std::error_code code, const commit_result& c) {
+        server& home = waiting->client->home;
+        waiting->finish([&] {
+          // The client repeats an ordered write without its order, which may be what is unsupported.
+          if (code == errc::format_unsupported && r->after == 0 && !home.ended())
             return write_unnamed(waiting, *r, errc::format_unsupported,
                                  "recording the actor needs a transaction, and some members may not support "
                                  "transactions; upgrade the older members, and start those that are down");
@@ -204,16 +193,19 @@ CONFMAN_DECL void handle(const request_context& o, protocol::write&& r) {
   if (failure wrong = validate_value(r.key, r.value.size(), o.client.home.settings.max_value_bytes))
     return o.refuse(std::move(wrong));
   if (failure wrong = check_token(r.once)) return o.refuse(std::move(wrong));
-  const result<write_pointer> waits = client_write::begin(o, r.once.session);
+  if (failure wrong = check_order(r.once, r.after)) return o.refuse(std::move(wrong));
+  const result<call_pointer> waits = begin_write(o, r.once.session);
   if (!waits) return o.refuse(waits.error());
-  if (o.client.who().actor.empty()) return write_plainly(*waits, r);
-  write_named(*waits, std::make_shared<const protocol::write>(std::move(r)));
+  if (!o.client.who().actor.empty())
+    return write_named(*waits, std::make_shared<const protocol::write>(std::move(r)));
+  (*waits)->subject.swap(r.key);
+  write_plainly(*waits, r);
 }
 
-CONFMAN_DECL void handle(const request_context& o, protocol::commit&& r) {
+inline void start_commit(const request_context& o, const protocol::commit& r) {
   const result<transaction> t = transaction::decoded(r.items, o.client.who().actor);
   if (!t) return o.refuse(t.error());
-  const result<write_pointer> waits = client_write::begin(o, r.once.session);
+  const result<call_pointer> waits = begin_write(o, r.once.session);
   if (!waits) return o.refuse(waits.error());
   // Each change is work for every member, and a directory may have thousands.
   std::int64_t changes = 0;
@@ -222,11 +214,57 @@ CONFMAN_DECL void handle(const request_context& o, protocol::commit&& r) {
     changes += item.kind == detail::item_kind::erase_below ? 100 : 1;
   o.client.home.share.charge(std::chrono::microseconds(3) * changes);
   o.client.home.map().commit(
-      *t, token_of(r.once), [waiting = *waits](std::error_code code, const commit_result& done) {
-        waiting->client().guard([&] {
+      *t, token_of(r.once), r.after, [waiting = *waits](std::error_code code, const commit_result& done) {
+        waiting->finish([&] {
           waiting->answer(code ? failure(code, done.what) : failure(), protocol::commit_answer{done});
         });
       });
+}
+
+[[nodiscard]] inline bool compares_hidden_value(const caller& who, const detail::transaction_item& item) {
+  return item.kind == detail::item_kind::expect_value && authorize(who, protocol::get{std::string(item.key)});
+}
+
+// A caller must not find out by guessing a value that it may not read. Each such comparison therefore becomes
+// one of revisions, which can hold only if the key belongs to the caller's lease.
+inline void hide_values(const connection& client, protocol::commit& r) {
+  const map_snapshot now = client.home.map().state().snapshot();
+  std::string items;
+  detail::transaction_item item;
+  for (detail::transaction_reader reader(r.items); reader.next(item); detail::append_item(items, item)) {
+    if (!compares_hidden_value(client.who(), item)) continue;
+    const record* const found = now.find(item.key);
+    const bool holds = found != nullptr && found->owner() == r.lease.id && found->value() == item.value;
+    item = {detail::item_kind::expect_revision,
+            item.key,
+            {},
+            holds ? found->modify_revision() : forgotten_revision};
+  }
+  r.items = std::move(items);
+}
+
+inline void commit_with_lease(const request_context& o, protocol::commit&& r) {
+  bool hides = false;
+  detail::transaction_item item;
+  for (detail::transaction_reader reader(r.items); !hides && reader.next(item);)
+    hides = compares_hidden_value(o.client.who(), item);
+  if (!hides) return start_commit(o, r);
+  o.when_fresh({protocol::freshness::level::linearizable, {}},
+               [o, asked = std::move(r)](const failure& stale) mutable {
+                 if (stale) return o.refuse({errc::busy, "nothing was done: " + stale.what});
+                 hide_values(o.client, asked);
+                 start_commit(o, asked);
+               });
+}
+
+CONFMAN_DECL void handle(const request_context& o, protocol::commit&& r) {
+  if (failure wrong = check_order(r.once, r.after)) return o.refuse(std::move(wrong));
+  if (r.lease.id == 0) return start_commit(o, r);
+  // The map itself refuses a lease that has ended, unless the session has the result of an earlier attempt.
+  const protocol::lease_name lease = r.lease;
+  verify_lease(o, lease, 0, [o, asked = std::move(r)](const failure& refused, bool) mutable {
+    refused ? o.refuse(refused) : commit_with_lease(o, std::move(asked));
+  });
 }
 
 // --- sessions
@@ -236,13 +274,13 @@ CONFMAN_DECL void handle(const request_context& o, protocol::open_session&& r) {
     return o.refuse({errc::bad_option, "a session's time to live is " + std::to_string(r.time_to_live_ms) +
                                            " ms, which is out of range: choose 1 to " +
                                            std::to_string(max_session_ttl_ms) + " ms (7 days)"});
-  const result<write_pointer> waits = client_write::begin(o, {});
+  const result<call_pointer> waits = begin_write(o, {});
   if (!waits) return o.refuse(waits.error());
   o.client.home.map().session(
       command_kind::session_open, 0, to_time(r.time_to_live_ms),
       [waiting = *waits](std::error_code code, const apply_result& done) {
-        connection& client = waiting->client();
-        client.guard([&] {
+        connection& client = *waiting->client;
+        waiting->finish([&] {
           if (code) return waiting->answer({code, "no session was opened: " + code.message()}, {});
           const std::uint64_t proof =
               prove_session(client.home.map().status().members, client.who().role, done.revision);
@@ -255,12 +293,12 @@ inline void change_session(const request_context& o, command_kind kind,
                            const protocol::session_name& session) {
   if (session.id == 0)
     return o.refuse({errc::bad_option, "0 is not a valid session id: open a session first"});
-  const result<write_pointer> waits = client_write::begin(o, session);
+  const result<call_pointer> waits = begin_write(o, session);
   if (!waits) return o.refuse(waits.error());
   o.client.home.map().session(
       kind, session.id, {},
       [waiting = *waits, id = session.id](std::error_code code, const apply_result& done) {
-        waiting->client().guard([&] { waiting->answer(code, "session " + std::to_string(id), done); });
+        waiting->finish([&] { waiting->answer(code, "session " + std::to_string(id), done); });
       });
 }
 

@@ -22,7 +22,7 @@ struct relay_port::handshake {
 
   loose_socket socket;
   asio::steady_timer deadline;
-  service::connection_limiter::ticket ticket;
+  service::connection_ticket ticket;
   std::array<char, client_preamble.size()> first{};
   std::size_t size = 0;  // the number of bytes received in `first`
 };
@@ -30,7 +30,8 @@ struct relay_port::handshake {
 CONFMAN_DECL relay_port::relay_port(const asio::io_context::executor_type& on, service::served_source& served,
                                     std::shared_ptr<service::feed_server> feeds, const options& o)
     : limiter_(o.clients.max_connections, counters_),
-      server_(on, served, std::move(feeds), o, *counters_),
+      loop_(on),
+      server_(loop_, served, std::move(feeds), o, *counters_),
       acceptor_(on),
       pause_(on) {}
 
@@ -75,7 +76,7 @@ CONFMAN_DECL void relay_port::await() {
 // Asio's own accept would leak the descriptor to programs that the application starts.
 CONFMAN_DECL void relay_port::accept() {
   if (!acceptor_.is_open()) return;
-  const auto who = std::make_shared<handshake>(server_.executor);
+  const auto who = std::make_shared<handshake>(loop_.executor());
   std::error_code error = accept_into(who->socket, acceptor_, protocol_);
   if (error == asio::error::would_block) return await();
   if (error) {
@@ -115,7 +116,7 @@ CONFMAN_DECL void relay_port::read_preamble(std::list<std::shared_ptr<handshake>
   handshakes_.erase(place);
   if (error || std::string_view(who->first.data(), who->first.size()) != client_preamble) return;
   const native_socket descriptor = who->socket.release(error);
-  if (!error) server_.accept(descriptor, std::move(who->ticket));
+  if (!error) server_.accept(loop_.adopt(descriptor, server_.dead_after()), std::move(who->ticket));
 }
 
 CONFMAN_DECL void relay_port::close() {
