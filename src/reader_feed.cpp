@@ -8,6 +8,7 @@
 #include "confman/detail/reader/source_list.hpp"
 #include "confman/detail/reader/state_file.hpp"
 
+#include "confman/detail/reader/impl/cluster_pin.ipp"
 #include "confman/detail/reader/impl/feed_items.ipp"
 #include "confman/detail/reader/impl/feed_messages.ipp"
 #include "confman/detail/reader/impl/feed_source.ipp"

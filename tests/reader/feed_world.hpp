@@ -68,9 +68,10 @@ struct process : reader_owner, member_owner {
 
   world& in;
   const std::string address;
-  const duration offset;  // no two clocks agree
-  bool silent = false;    // it neither sends nor receives, and no connection is reset
-  bool cut_off = false;   // a member that hears nothing of the others
+  const duration offset;     // no two clocks agree
+  bool silent = false;       // it neither sends nor receives, and no connection is reset
+  bool cut_off = false;      // a member that hears nothing of the others
+  std::string cannot_reach;  // Its connections to this address are refused.
   std::unique_ptr<map_state> state;
   std::unique_ptr<member_feed> member;
   std::unique_ptr<reader_core> core;
@@ -237,8 +238,9 @@ inline instant process::now() const {
 inline void process::dial(link_id source, const std::string& to) {
   ++dials;
   const link_id id = dialled[source] = ++in.last_link_;
-  in.links_[id] = {this, in.find(to), source};
-  if (in.find(to) == nullptr) in.end(id, true);
+  process* const there = to == cannot_reach ? nullptr : in.find(to);
+  in.links_[id] = {this, there, source};
+  if (there == nullptr) in.end(id, true);
 }
 inline void process::close(link_id source) {
   in.end(dialled.at(source), false);

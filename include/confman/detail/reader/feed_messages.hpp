@@ -24,29 +24,39 @@ using gossip::instant;
 using link_id = std::uint64_t;
 
 inline constexpr std::uint8_t feed_version = 1;
-inline constexpr std::size_t max_depth = 16;   // relays between a member and a reader
-inline constexpr std::size_t max_others = 32;  // sources that one answer names
+inline constexpr std::size_t max_depth = 16;    // relays between a member and a reader
+inline constexpr std::size_t max_others = 32;   // sources that one answer names
+inline constexpr std::size_t max_members = 16;  // members among them
+inline constexpr std::size_t max_cluster_name = 4096;
 inline constexpr std::size_t max_page_bytes = std::size_t{256} << 10;
 // No answer is larger, whatever the values: they travel in pieces.
 inline constexpr std::size_t max_answer_bytes = 2 * max_page_bytes;
 
-// Which cluster a state is of. Either part may be unknown: a cluster needs no name, and may get one later.
+// This identifies the cluster and the history that a state belongs to. Any part may be unknown: a cluster
+// needs no name and may get one later, and a source of release 0.2.0 sends only the name and the id.
 struct cluster_identity {
   std::string name;
   cluster_id id;
+  timeline_id timeline{};
+  std::string replaces{};  // The cluster was restored as the successor of the one with this name.
 
-  [[nodiscard]] bool contradicts(const cluster_identity& other) const noexcept {
+  [[nodiscard]] bool is_other_cluster(const cluster_identity& other) const noexcept {
     if (id && other.id) return id != other.id;
     return !name.empty() && !other.name.empty() && name != other.name;
   }
+  [[nodiscard]] bool contradicts(const cluster_identity& other) const noexcept {
+    return is_other_cluster(other) || (timeline && other.timeline && timeline != other.timeline);
+  }
   // Returns whether `other` is known to be this cluster. An unknown identity confirms nothing.
   [[nodiscard]] bool confirms(const cluster_identity& other) const noexcept {
-    if (id && other.id) return id == other.id;
-    return !name.empty() && name == other.name;
+    return !contradicts(other) && ((id && other.id) || (!name.empty() && name == other.name));
   }
+  // Takes the parts that `other` knows. Precondition: it does not contradict this identity.
+  CONFMAN_DECL void merge(const cluster_identity& other);
   // This label keeps the gossip of two clusters apart.
   [[nodiscard]] CONFMAN_DECL cluster_id in_gossip() const noexcept;
   friend bool operator==(const cluster_identity&, const cluster_identity&) = default;
+  // Messages and files append the other parts at their end, where release 0.2.0 ignores them.
   template <class Archive>
   void serialize(Archive& archive) {
     archive(name, id);

@@ -79,6 +79,10 @@ class feed_source {
   CONFMAN_DECL void on_change(instant now);
   // All readers should hear of the standing now.
   CONFMAN_DECL void notify_all_readers(instant now);
+  // The members have changed, so the next answer to each reader lists the other sources.
+  CONFMAN_DECL void announce_members() noexcept;
+  // Drops all readers, because the map now holds the state of another cluster. Update the standing first.
+  CONFMAN_DECL void refuse_all(instant now);
   CONFMAN_DECL void on_time(instant now);
   // When to call on_time(); instant::max(): never.
   [[nodiscard]] instant next_time() const noexcept { return due_; }
@@ -113,6 +117,7 @@ class feed_source {
     instant answered{0};   // when the last answer left
     bool waiting = false;  // the request is unanswered
     bool welcomed = false;
+    bool knows_members = false;  // An answer has listed the current members.
     bool crowded = false;
     bool blocked = false;  // its delivery has to wait for others to end
     // No key of the prefix has changed from `revision`, the reader's, to this state.
@@ -137,6 +142,7 @@ class feed_source {
                                                  duration held, std::uint64_t revision, instant now);
   [[nodiscard]] CONFMAN_DECL instant deadline(const fed& r) const noexcept;
   CONFMAN_DECL void serve_all(instant now, bool heartbeat);
+  CONFMAN_DECL reader_map::iterator evict(reader_map::iterator reader, verdict why, instant now);
   CONFMAN_DECL reader_map::iterator forget(reader_map::iterator reader);
   [[nodiscard]] std::size_t welcome() const noexcept { return standing_.leads ? 0 : options_.fan_out; }
 

@@ -39,8 +39,10 @@ class member_feed {
   member_feed& operator=(const member_feed&) = delete;
 
   // Whether this member leads, and the addresses of the other members. Call it before the first request, and
-  // about once a second while there are requests.
-  CONFMAN_DECL void describe(bool leads, std::vector<std::string> other_members);
+  // at least once a second while there are requests. A member may learn its timeline, and the name of the
+  // cluster that its own `replaces`, after its start; 0 and an empty name change nothing.
+  CONFMAN_DECL void describe(bool leads, std::vector<std::string> other_members, timeline_id timeline = {},
+                             std::string replaces = {});
 
   // Precondition: the caller's role may read request.prefix. You number the links.
   CONFMAN_DECL void on_request(link_id link, feed_request request, instant now);

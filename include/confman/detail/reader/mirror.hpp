@@ -23,6 +23,8 @@ class state_builder {
   CONFMAN_DECL void add(const record& r);
   [[nodiscard]] std::uint64_t hash() const noexcept { return state_->hash; }
   [[nodiscard]] std::uint64_t bytes() const noexcept { return state_->record_bytes; }
+  // Returns whether the diff that watches compute from `old` leads to this state.
+  [[nodiscard]] CONFMAN_DECL bool diff_is_exact(const map_snapshot& old) const;
   // Once.
   [[nodiscard]] CONFMAN_DECL loaded_map finish(version at);
 
@@ -44,12 +46,20 @@ class mirror {
   [[nodiscard]] std::uint64_t revision() const noexcept { return state_.applied().index.value(); }
   // Changes when a key does.
   [[nodiscard]] std::uint64_t hash() const noexcept { return hash_; }
+  // Returns the revision after which the next delivery must begin. 0 stands for a full state.
+  [[nodiscard]] std::uint64_t resumes_after() const noexcept { return replaced_ ? 0 : revision(); }
+  // Declares that the next delivery is the full state of a successor, which has another history.
+  void expect_successor() noexcept {
+    abandon();
+    replaced_ = true;
+  }
   // 0: no delivery is under way.
   [[nodiscard]] CONFMAN_DECL std::uint32_t next_page() const noexcept;
 
   // Page 0 begins a delivery. After an error nothing of the delivery is kept. Errors: bad_frame; state_full;
-  // history_lost (the source's past isn't this mirror's).
-  [[nodiscard]] CONFMAN_DECL failure take(const feed_page& page);
+  // history_lost (the source's past isn't this mirror's, or a successor reuses this mirror's revisions). A
+  // new state belongs to `timeline`.
+  [[nodiscard]] CONFMAN_DECL failure take(const feed_page& page, timeline_id timeline = {});
   // Gives up the delivery under way.
   CONFMAN_DECL void abandon() noexcept;
   // Precondition: the state has only keys of the prefix, and isn't older than this one.
@@ -60,17 +70,18 @@ class mirror {
  private:
   struct delivery;
 
-  [[nodiscard]] CONFMAN_DECL failure take_items(const feed_page& page);
+  [[nodiscard]] CONFMAN_DECL failure take_items(const feed_page& page, timeline_id timeline);
   [[nodiscard]] CONFMAN_DECL static failure merge(delivery& d, const change& c);
   CONFMAN_DECL static void keep_until(delivery& d, std::optional<std::string_view> key);
   [[nodiscard]] CONFMAN_DECL failure finish_changes(delivery& d);
-  [[nodiscard]] CONFMAN_DECL failure finish_state(delivery& d);
+  [[nodiscard]] CONFMAN_DECL failure finish_state(delivery& d, timeline_id timeline);
 
   map_state state_;
   const std::string prefix_;
   const std::size_t max_bytes_;
   std::uint64_t hash_ = 0;
   std::uint64_t bytes_ = 0;  // of the records
+  bool replaced_ = false;    // The mirror waits for a successor's state.
   std::unique_ptr<delivery> delivery_;
 };
 

@@ -45,6 +45,7 @@ enum class reader_event : std::uint8_t {
   stale,          // warning, once until the state is fresh again: the source itself is cut off or lags
   from_disk,      // warning: the saved state was published
   other_history,  // error: wrong_cluster or history_lost. The cluster was restored or founded anew
+  followed,       // warning: the reader has taken the state of its cluster's declared successor
   save_failed,    // warning, once until a save succeeds
 };
 
@@ -80,11 +81,13 @@ struct core_status {
   failure problem;          // why there is no fresh source; nothing while there is one
 };
 
-// The first answer from an address in core_options::sources pins the reader's cluster, even if it is a
-// refusal. Any other address may have passed to another cluster, so its answers must match the pin.
+// The first answer from an address in core_options::sources pins the reader's cluster and timeline, even if
+// it is a refusal. Any other address may have passed to another cluster, so its answers must match the pin.
 //
-// A reader never goes back. So if its cluster is restored or founded anew, it keeps its state, reports
-// other_history and grows old. After a restart it takes the new cluster's state, whatever it had saved.
+// If a configured address shows a cluster that `replaces` the pinned one and has a higher revision, the
+// reader loads the full state of that successor. Its map, pin and saved state change when that is complete.
+// After any other restore or wipe the reader keeps its state and reports other_history, because it never goes
+// back. After a restart it takes the new cluster's state, whatever it had saved.
 //
 // Threads: map() as any map_reader; everything else on one thread. `now` never goes back, and should count
 // the time in which the machine was suspended. Any call may move next_time() and change the status.
@@ -111,8 +114,10 @@ class reader_core {
   CONFMAN_DECL void on_answer(link_id source, const feed_answer& answer, instant now);
   // The connection couldn't be made, was refused, or has ended.
   CONFMAN_DECL void on_lost(link_id source, const failure& why, instant now);
-  // The addresses of members, as sources have named them.
-  [[nodiscard]] std::vector<std::string> members() const { return known_sources_.members(); }
+  // Returns the addresses of the members of cluster(), as sources or the saved state have named them.
+  [[nodiscard]] const std::vector<std::string>& members() const noexcept { return members_; }
+  // Returns the name that a source's cluster must have or replace. It is empty if other names are acceptable.
+  [[nodiscard]] CONFMAN_DECL std::string required_name() const;
 
   // --- to a relay: as those of member_feed
   CONFMAN_DECL void on_request(link_id reader, feed_request request, instant now);
@@ -182,11 +187,25 @@ class reader_core {
   [[nodiscard]] CONFMAN_DECL failure check_answer(const link& from, const feed_answer& answer,
                                                   instant now) const;
   CONFMAN_DECL void note(const failure& why);
-  // The cluster.
+  // The cluster and its members.
+  [[nodiscard]] const cluster_identity& wanted_cluster() const noexcept {
+    return successor_ ? *successor_ : cluster_;
+  }
+  [[nodiscard]] CONFMAN_DECL bool accepts_name(const std::string& name) const noexcept;
   [[nodiscard]] CONFMAN_DECL bool is_configured(const std::string& address) const noexcept;
   [[nodiscard]] CONFMAN_DECL bool may_pin(const std::string& address) const noexcept;
   CONFMAN_DECL void pin(const link& from, const feed_answer& answer);
-  [[nodiscard]] CONFMAN_DECL std::error_code other_cluster_code(const std::string& address) const;
+  [[nodiscard]] CONFMAN_DECL bool is_successor(const cluster_identity& theirs) const noexcept;
+  [[nodiscard]] CONFMAN_DECL bool may_follow(const link& from, const feed_answer& answer) const noexcept;
+  CONFMAN_DECL void follow(std::string address, const feed_answer& answer, instant now);
+  CONFMAN_DECL void adopt_identity(const cluster_identity& theirs, bool first_state);
+  [[nodiscard]] CONFMAN_DECL failure check_cluster(const link& from, const feed_answer& answer) const;
+  [[nodiscard]] CONFMAN_DECL std::error_code mismatch_code(const std::string& address, errc code) const;
+  CONFMAN_DECL void report_other_history();
+  CONFMAN_DECL void update_members();
+  CONFMAN_DECL void forget_removed_members(const link& from, const feed_answer& answer);
+  CONFMAN_DECL void keep_saved(saved_state&& saved);
+  CONFMAN_DECL void recall_members();
   [[nodiscard]] CONFMAN_DECL instant silent_at() const noexcept;
   // The search for another.
   CONFMAN_DECL void hear_candidate(link from, const feed_answer& answer, instant now);
@@ -211,6 +230,7 @@ class reader_core {
   [[nodiscard]] CONFMAN_DECL gossip::source offer() const;
   [[nodiscard]] CONFMAN_DECL std::vector<gossip::source> others(std::string_view prefix);
   [[nodiscard]] CONFMAN_DECL bool unsaved() const noexcept;
+  [[nodiscard]] CONFMAN_DECL state_to_save to_save();
   [[nodiscard]] CONFMAN_DECL duration jittered(duration time);
 
   core_options options_;
@@ -226,11 +246,15 @@ class reader_core {
   instant due_ = instant::max();
   cluster_identity cluster_;
   std::string pinned_by_;  // the configured address that named cluster_; empty if none has
+  std::optional<cluster_identity> successor_;  // It replaces cluster_ when its state has arrived.
+  std::string followed_;  // the name of the latest successor, which options_.cluster then stands for
+  std::vector<std::string> members_;  // most recently heard of first
   std::optional<instant> fresh_as_of_;
   instant advanced_{0};  // when the mirror got its revision
   bool from_disk_ = false;
   failure problem_;
   bool told_no_source_ = false, told_stale_ = false, told_other_history_ = false, told_save_failed_ = false;
+  bool told_watches_ = false;  // The watches were ended because the history is lost.
 
   std::optional<link> source_;
   source_news news_;
@@ -244,7 +268,8 @@ class reader_core {
 
   std::optional<saved_state> saved_;  // not published yet
   instant started_{0};
-  std::optional<std::uint64_t> saved_hash_;  // of the state in the file, or on its way there
+  // It is the hash of the state in the file or on its way there, and is empty if the file is outdated.
+  std::optional<std::uint64_t> saved_hash_;
   bool saving_ = false;
   instant next_save_{0};
   instant next_collect_ = instant::max();
@@ -253,6 +278,7 @@ class reader_core {
 }  // namespace confman::detail::readers
 
 #if !defined(CONFMAN_COMPILED)
+#include "confman/detail/reader/impl/cluster_pin.ipp"
 #include "confman/detail/reader/impl/reader_core.ipp"
 #include "confman/detail/reader/impl/source_search.ipp"
 #endif

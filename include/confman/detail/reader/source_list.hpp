@@ -16,11 +16,11 @@ namespace confman::detail::readers {
 // The list keeps all configured addresses, and a limited number of the newest others. It is not thread-safe.
 class source_list {
  public:
-  static constexpr std::size_t max_relays = 24, max_members = 16;
+  static constexpr std::size_t max_relays = 24;
 
   struct criteria {
     bool for_relay = false;             // Relays prefer the top of the tree, where others make room.
-    bool members_first = false;         // If it is false, members rank after relays.
+    bool members_first = false;         // Members and configured addresses take turns, before all others.
     bool needs_room = false;            // Skips sources that are known to be full.
     urgency need = urgency::if_room;    // Skips sources that are known to refuse this urgency.
     std::uint32_t deepest = max_depth;  // the maximum depth of a relay
@@ -31,6 +31,10 @@ class source_list {
 
   // Adds or updates a source. Depth 0 denotes a member.
   CONFMAN_DECL void learn(const gossip::source& heard);
+  // Removes the learned members that are not among `current`.
+  CONFMAN_DECL void keep_members(const std::vector<std::string_view>& current);
+  // Removes all that was learned, also about the configured addresses.
+  CONFMAN_DECL void reset();
   // Returns the best available source, and breaks ties at random.
   [[nodiscard]] CONFMAN_DECL std::optional<std::string> pick(const criteria& wanted, instant now);
 
@@ -48,6 +52,8 @@ class source_list {
   // omits configured addresses that are not yet known to be members.
   [[nodiscard]] CONFMAN_DECL std::vector<std::string> members() const;
   [[nodiscard]] CONFMAN_DECL std::size_t relays() const noexcept;
+  // Returns whether each configured address has answered or failed.
+  [[nodiscard]] CONFMAN_DECL bool tried_all_given() const noexcept;
 
  private:
   struct entry {
@@ -56,18 +62,20 @@ class source_list {
     bool has_room = true;
     bool given = false;  // The address comes from the options.
     bool failed = false;
-    std::uint64_t heard = 0;  // a sequence number that is larger for more recent news
+    std::uint64_t heard = 0;   // a sequence number that is larger for more recent news
+    std::uint64_t picked = 0;  // a sequence number that is larger for a more recent pick()
     instant backoff_until = instant::min();
     urgency takes = urgency::if_room;  // the lowest urgency that the source accepts
     instant takes_until = instant::min();
   };
 
   [[nodiscard]] CONFMAN_DECL entry* find(std::string_view address) noexcept;
-  [[nodiscard]] CONFMAN_DECL static std::optional<unsigned> rank(const entry& e, const criteria& wanted,
-                                                                 instant now);
+  [[nodiscard]] CONFMAN_DECL static std::optional<std::uint64_t> rank(const entry& e, const criteria& wanted,
+                                                                      instant now);
 
   std::vector<entry> entries_;
   std::uint64_t heard_ = 0;
+  std::uint64_t picked_ = 0;
   random_source random_;
 };
 

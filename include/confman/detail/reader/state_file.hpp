@@ -19,17 +19,38 @@ namespace confman::detail::readers {
 
 inline constexpr std::string_view state_file_name = "reader.state";
 
+// The reader has found its cluster with these options, and has learned of these members.
+struct saved_contacts {
+  std::string cluster_option{};
+  std::vector<std::string> addresses_option{};
+  std::vector<std::string> members{};
+
+  friend bool operator==(const saved_contacts&, const saved_contacts&) = default;
+  template <class Archive>
+  void serialize(Archive& archive) {
+    archive(cluster_option, addresses_option, members);
+  }
+};
+
 // May go to any thread, and outlive the reader.
 struct state_to_save {
   cluster_identity cluster;
   std::string prefix;
   map_snapshot state;
+  saved_contacts contacts{};
 };
 
 struct saved_state {
   cluster_identity cluster;
   std::string prefix;
   loaded_map state;
+  saved_contacts contacts{};
+
+  // Returns whether the state belongs to the cluster `name` or to a successor. An empty name matches any.
+  [[nodiscard]] bool matches(std::string_view name) const noexcept {
+    return name.empty() || name == cluster.name || name == cluster.replaces ||
+           name == contacts.cluster_option;
+  }
 };
 
 // The file's bytes, from the first to the last. `read` fills all of its argument unless the file ends, and

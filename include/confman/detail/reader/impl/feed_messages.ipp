@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string>
+#include <type_traits>
 
 #include "confman/api/map/limits.hpp"
 #include "confman/detail/reader/feed_messages.hpp"
@@ -11,13 +12,20 @@ namespace confman::detail::readers {
 
 namespace message_bytes {
 
-inline constexpr std::size_t max_cluster_name = 4096;
+// Release 0.2.0 neither sends nor reads these fields.
+template <class Archive, class Message>
+void appended(Archive& archive, Message& m) {
+  archive(m.cluster.timeline);
+  if constexpr (std::is_same_v<std::remove_const_t<Message>, feed_answer>) archive(m.cluster.replaces);
+}
 
 template <class Message>
 [[nodiscard]] std::string write(const Message& m) {
   std::string bytes;
   bounded_writer out(bytes);
   out(feed_version, m);
+  if (m.cluster.timeline || (std::is_same_v<Message, feed_answer> && !m.cluster.replaces.empty()))
+    appended(out, m);
   return bytes;
 }
 
@@ -36,7 +44,9 @@ template <class Message, class Check>
   if (bytes.size() > max_answer_bytes) in.fail("it is too large");
   Message m;
   in(m);
-  if (m.cluster.name.size() > max_cluster_name) in.fail("the cluster's name is too long");
+  if (in.remaining() != 0) appended(in, m);
+  if (std::max(m.cluster.name.size(), m.cluster.replaces.size()) > max_cluster_name)
+    in.fail("the cluster's name is too long");
   if (const char* const reason = wrong(m)) in.fail(reason);
   if (!in.ok())  // later releases may add fields at the end
     return failure(errc::bad_frame, in.error(errc::bad_frame, what + " is malformed").what +
@@ -45,6 +55,13 @@ template <class Message, class Check>
 }
 
 }  // namespace message_bytes
+
+CONFMAN_DECL void cluster_identity::merge(const cluster_identity& other) {
+  if (!other.name.empty()) name = other.name;
+  if (other.id) id = other.id;
+  if (other.timeline) timeline = other.timeline;
+  if (!other.replaces.empty()) replaces = other.replaces;
+}
 
 CONFMAN_DECL cluster_id cluster_identity::in_gossip() const noexcept {
   return id ? id : cluster_id(std::uint64_t{crc32c(name)} + 1);

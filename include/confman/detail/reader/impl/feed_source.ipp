@@ -46,13 +46,27 @@ CONFMAN_DECL verdict feed_source::admit(const feed_request& request, instant now
   if (!relay || relays_ == readers_.size()) return verdict::full;
   auto plain = std::prev(readers_.end());
   while (plain->second.request.relay != 0) --plain;
-  const fed& r = plain->second;
-  if (r.waiting)
-    owner_.answer(plain->first, compose(r.request, verdict::full, true, now - r.asked, map_.revision(), now));
-  else
-    owner_.hang_up(plain->first);
-  forget(plain);
+  evict(plain, verdict::full, now);
   return verdict::feeding;
+}
+
+CONFMAN_DECL feed_source::reader_map::iterator feed_source::evict(reader_map::iterator reader, verdict why,
+                                                                  instant now) {
+  const fed& r = reader->second;
+  const bool with_others = why != verdict::other_cluster;
+  if (r.waiting)
+    owner_.answer(reader->first, compose(r.request, why, with_others, now - r.asked, map_.revision(), now));
+  else
+    owner_.hang_up(reader->first);
+  return forget(reader);
+}
+
+CONFMAN_DECL void feed_source::refuse_all(instant now) {
+  while (!readers_.empty()) evict(readers_.begin(), verdict::other_cluster, now);
+}
+
+CONFMAN_DECL void feed_source::announce_members() noexcept {
+  for (auto& each : readers_) each.second.knows_members = false;
 }
 
 CONFMAN_DECL void feed_source::on_request(link_id link, feed_request request, instant now) {
@@ -164,8 +178,8 @@ CONFMAN_DECL bool feed_source::serve(link_id link, fed& r, const map_snapshot& s
                        : behind    ? verdict::behind
                        : r.blocked ? verdict::full
                                    : verdict::feeding;
-  feed_answer answer =
-      compose(r.request, said, newcomer || r.request.wants_others, now - r.asked, state.revision(), now);
+  const bool with_others = !std::exchange(r.knows_members, true) || r.request.wants_others;
+  feed_answer answer = compose(r.request, said, with_others, now - r.asked, state.revision(), now);
   answer.crowded = r.crowded || r.blocked;
   answer.page = std::move(page);
   r.waiting = false;

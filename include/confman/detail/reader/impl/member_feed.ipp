@@ -26,17 +26,21 @@ CONFMAN_DECL member_feed::~member_feed() {
   if (watch_) map_.watches().remove(*watch_);
 }
 
-CONFMAN_DECL void member_feed::describe(bool leads, std::vector<std::string> other_members) {
+CONFMAN_DECL void member_feed::describe(bool leads, std::vector<std::string> other_members,
+                                        timeline_id timeline, std::string replaces) {
+  source_.standing().cluster.merge({{}, {}, timeline, std::move(replaces)});
   std::erase_if(other_members, [](const std::string& a) { return !gossip::well_formed({a, "", 0, 0}); });
   source_.standing().leads = leads && !other_members.empty();  // a lone member has nobody to leave it to
+  if (other_members != members_) source_.announce_members();
   members_ = std::move(other_members);
 }
 
 CONFMAN_DECL std::vector<gossip::source> member_feed::others(std::string_view prefix) {
-  constexpr std::size_t of_each = 8;
+  constexpr std::size_t of_relays = 8;
   if (now_ >= relays_.next_tick()) relays_.tick(now_);
-  std::vector<gossip::source> all = relays_.sample(prefix, of_each);
-  for (std::size_t i = 0; i < std::min(of_each, members_.size()); ++i) all.push_back({members_[i], "", 0, 0});
+  std::vector<gossip::source> all = relays_.sample(prefix, of_relays);
+  for (std::size_t i = 0; i < std::min(max_members, members_.size()); ++i)
+    all.push_back({members_[i], "", 0, 0});
   return all;
 }
 

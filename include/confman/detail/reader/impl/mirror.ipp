@@ -5,6 +5,7 @@
 #include <unordered_set>
 #include <utility>
 
+#include "confman/api/map/difference.hpp"
 #include "confman/detail/reader/mirror.hpp"
 
 namespace confman::detail::readers {
@@ -17,6 +18,16 @@ CONFMAN_DECL void state_builder::add(const record& r) {
   ++state_->count;
   state_->hash += r.content_hash();
   state_->record_bytes += r.heap_bytes();
+}
+
+// A diff skips subtrees whose records have the same revisions and times, which is exact only within a
+// timeline.
+CONFMAN_DECL bool state_builder::diff_is_exact(const map_snapshot& old) const {
+  std::uint64_t sum = old.state_hash();
+  detail::difference_walk walk(root_of(old), state_->tree.root(), "");
+  while (const detail::difference_walk::found next = walk.next())
+    sum += (next.after ? next.after->content_hash() : 0) - (next.before ? next.before->content_hash() : 0);
+  return sum == state_->hash;
 }
 
 CONFMAN_DECL loaded_map state_builder::finish(version at) {
@@ -35,6 +46,11 @@ namespace refusals {
 [[nodiscard]] inline failure other_past(std::uint64_t revision) {
   return {errc::history_lost,
           "at revision " + std::to_string(revision) + " the source's keys differ from this reader's"};
+}
+
+[[nodiscard]] inline failure reused_revisions() {
+  return {errc::history_lost,
+          "the restored cluster uses revisions that this reader has already seen for other changes"};
 }
 
 }  // namespace refusals
@@ -63,19 +79,21 @@ CONFMAN_DECL void mirror::abandon() noexcept {
   delivery_.reset();
 }
 
-CONFMAN_DECL failure mirror::take(const feed_page& page) {
+CONFMAN_DECL failure mirror::take(const feed_page& page, timeline_id timeline) {
   if (page.number == 0) abandon();
-  failure failed = take_items(page);
+  failure failed = take_items(page, timeline);
   if (failed || page.last) abandon();
   return failed;
 }
 
-CONFMAN_DECL failure mirror::take_items(const feed_page& page) {
+CONFMAN_DECL failure mirror::take_items(const feed_page& page, timeline_id timeline) {
   const std::uint64_t through = page.through.index.value();
   const bool one_by_one = page.kind == delivery_kind::changes;
-  if (page.kind == delivery_kind::none || page.after != revision() || page.through.index > highest_index ||
+  if (page.kind == delivery_kind::none || page.after != resumes_after() ||
+      page.through.index > highest_index || (replaced_ && page.kind != delivery_kind::everything) ||
       through < page.after + (one_by_one ? 0 : 1))
     return refusals::bad_page("it doesn't start at this reader's current revision");
+  if (replaced_ && through <= revision()) return refusals::reused_revisions();
   if (page.number == 0 && page.last && one_by_one && page.items.empty()) {  // nearly every heartbeat
     if (page.hash != hash_) return refusals::other_past(page.after);
     state_.reach(page.through);
@@ -113,7 +131,7 @@ CONFMAN_DECL failure mirror::take_items(const feed_page& page) {
   if (!one_by_one) d.changes.clear();
   if (!page.last) return {};
   if (d.items.unfinished()) return refusals::bad_page("the last value is truncated");
-  return one_by_one ? finish_changes(d) : finish_state(d);
+  return one_by_one ? finish_changes(d) : finish_state(d, timeline);
 }
 
 // The keys between two items of a difference are as they were.
@@ -143,14 +161,17 @@ CONFMAN_DECL failure mirror::merge(delivery& d, const change& c) {
   return {};
 }
 
-CONFMAN_DECL failure mirror::finish_state(delivery& d) {
+CONFMAN_DECL failure mirror::finish_state(delivery& d, timeline_id timeline) {
   keep_until(d, std::nullopt);
   if (d.built->hash() != d.next.hash)
     return d.next.kind == delivery_kind::difference ? refusals::other_past(d.next.after)
                                                     : refusals::bad_page("the keys don't match their hash");
   if (d.built->bytes() > max_bytes_) return too_many_keys();
+  if (replaced_ && !d.built->diff_is_exact(*d.old)) return refusals::reused_revisions();
+  replaced_ = false;
   hash_ = d.next.hash;
   bytes_ = d.built->bytes();
+  state_.set_timeline(timeline);
   state_.adopt(d.built->finish(d.next.through));
   return {};
 }

@@ -1,4 +1,5 @@
-// This file handles the current source and the relay. source_search.ipp searches for another source.
+// This file handles the current source and the relay. source_search.ipp searches for another source, and
+// cluster_pin.ipp decides which cluster the reader belongs to.
 #pragma once
 
 #include <algorithm>
@@ -32,8 +33,7 @@ CONFMAN_DECL reader_core::~reader_core() = default;
 CONFMAN_DECL void reader_core::start(instant now, std::optional<saved_state> saved) {
   running_ = true;
   started_ = next_sample_ = next_climb_ = next_save_ = now;
-  if (saved && (options_.cluster.empty() || saved->cluster.name == options_.cluster))
-    saved_ = std::move(saved);
+  if (saved && saved->matches(options_.cluster)) keep_saved(*std::move(saved));
   settle(now);
 }
 
@@ -50,19 +50,23 @@ CONFMAN_DECL std::optional<state_to_save> reader_core::stop() {
   }
   relay_.reset();
   if (!unsaved()) return std::nullopt;
-  return state_to_save{cluster_, options_.prefix, mirror_.map().snapshot()};
+  return to_save();
 }
 
 CONFMAN_DECL void reader_core::on_answer(link_id source, const feed_answer& answer, instant now) {
   if (!running_) return;
   const auto is_it = [&](const link& l) { return l.id == source && l.number == answer.number; };
   if (source_ && is_it(*source_)) {
-    hear_source(answer, now);
+    may_follow(*source_, answer) ? follow(source_->address, answer, now) : hear_source(answer, now);
   } else if (const auto c = std::find_if(candidates_.begin(), candidates_.end(), is_it);
              c != candidates_.end()) {
-    link from = std::move(*c);
-    candidates_.erase(c);
-    hear_candidate(std::move(from), answer, now);
+    if (may_follow(*c, answer)) {
+      follow(c->address, answer, now);
+    } else {
+      link from = std::move(*c);
+      candidates_.erase(c);
+      hear_candidate(std::move(from), answer, now);
+    }
   }
   settle(now);
 }
@@ -75,7 +79,7 @@ CONFMAN_DECL void reader_core::on_lost(link_id source, const failure& why, insta
   const std::string& address = c != candidates_.end() ? c->address : source_->address;
   failure told(why ? why.code : make_error_code(errc::unreachable),
                why.what.find(address) != std::string::npos ? why.what : address + ": " + why.what);
-  if (told.code == errc::wrong_cluster) told.code = other_cluster_code(address);
+  if (told.code == errc::wrong_cluster) told.code = mismatch_code(address, errc::wrong_cluster);
   known_sources_.failed(address, now + options_.heartbeat / 4);
   if (c != candidates_.end()) {
     candidates_.erase(c);
@@ -89,9 +93,9 @@ CONFMAN_DECL void reader_core::on_lost(link_id source, const failure& why, insta
 CONFMAN_DECL void reader_core::ask(link& to, bool first, instant now) {
   feed_request request;
   request.number = to.number = ++last_number_;
-  request.cluster = first && may_pin(to.address) ? cluster_identity{options_.cluster, {}} : cluster_;
+  request.cluster = first && may_pin(to.address) ? cluster_identity{required_name(), {}} : wanted_cluster();
   request.prefix = options_.prefix;
-  request.revision = mirror_.revision();
+  request.revision = mirror_.resumes_after();
   request.page = first ? 0 : mirror_.next_page();
   request.wait_ms =
       static_cast<std::uint32_t>(std::chrono::ceil<std::chrono::milliseconds>(options_.heartbeat).count());
@@ -117,9 +121,13 @@ CONFMAN_DECL void reader_core::hear_source(const feed_answer& answer, instant no
   if (failed) {
     // A source that has sent wrong keys will probably do so again, and each try may cost a whole state.
     known_sources_.back_off(from.address, now + options_.heartbeat * (failed.code == errc::busy ? 2 : 25));
-    // Any other source has as many keys.
-    if (failed.code == errc::state_full) next_search_ = now + jittered(300 * options_.heartbeat);
-    return lose_source(failed, true);
+    // Any other source has the same keys.
+    const bool unusable_successor = successor_ && failed.code == errc::history_lost;
+    if (failed.code == errc::state_full || unusable_successor)
+      next_search_ = now + jittered(300 * options_.heartbeat);
+    lose_source(failed, true);
+    if (unusable_successor) report_other_history();
+    return;
   }
   if (!from.first) observe(from, answer, now);
   silent_ = false;
@@ -130,7 +138,9 @@ CONFMAN_DECL void reader_core::hear_source(const feed_answer& answer, instant no
                                "the cluster or lagging, or the cluster has no leader"});
   if (!stale) {
     if (problem_) problem_ = {};
-    told_no_source_ = told_stale_ = told_other_history_ = false;
+    told_no_source_ = told_stale_ = false;
+    if (!successor_) told_other_history_ = told_watches_ = false;
+    forget_removed_members(from, answer);
   }
   news_.path = answer.path;
   news_.stale = stale;
@@ -150,11 +160,12 @@ CONFMAN_DECL failure reader_core::take_page(const feed_answer& answer, instant n
   const feed_page& page = answer.page;
   const std::uint64_t before = mirror_.revision();
   // The source before may have brought the reader on, while this one was being asked.
-  if (page.kind == delivery_kind::none || page.after != before) {
+  if (page.kind == delivery_kind::none || page.after != mirror_.resumes_after()) {
     mirror_.abandon();
     return {};
   }
-  if (failure failed = mirror_.take(page)) {
+  const timeline_id timeline = answer.cluster.timeline ? answer.cluster.timeline : wanted_cluster().timeline;
+  if (failure failed = mirror_.take(page, timeline)) {
     failed.what = "this reader rejected the data from " + source_->address + ": " + failed.what;
     return failed;
   }
@@ -163,8 +174,7 @@ CONFMAN_DECL failure reader_core::take_page(const feed_answer& answer, instant n
     const instant fresh = readers::fresh_as_of(source_->asked, now, answer.held_us, *page.age_us);
     fresh_as_of_ = std::max(fresh_as_of_.value_or(fresh), fresh);
   }
-  if (answer.cluster.id) cluster_.id = answer.cluster.id;
-  if (!answer.cluster.name.empty()) cluster_.name = answer.cluster.name;
+  adopt_identity(answer.cluster, before == 0);
   if (page.age_us || mirror_.revision() != before) from_disk_ = false;
   if (mirror_.revision() != before) on_published(now);
   return {};
@@ -177,37 +187,8 @@ CONFMAN_DECL void reader_core::on_published(instant now) {
   if (relay_) relay_->changed = true;
 }
 
-CONFMAN_DECL bool reader_core::is_configured(const std::string& address) const noexcept {
-  return std::find(options_.sources.begin(), options_.sources.end(), address) != options_.sources.end();
-}
-
-// Until the reader has a state, the address that set the pin may change it. For example, a relay of a cluster
-// that was restored under a new name has been restarted there.
-CONFMAN_DECL bool reader_core::may_pin(const std::string& address) const noexcept {
-  return mirror_.revision() == 0 && (pinned_by_.empty() ? is_configured(address) : address == pinned_by_);
-}
-
-CONFMAN_DECL void reader_core::pin(const link& from, const feed_answer& answer) {
-  const cluster_identity& theirs = answer.cluster;
-  if (!may_pin(from.address) || theirs == cluster_identity{}) return;
-  if (!options_.cluster.empty() && theirs.name != options_.cluster) return;
-  cluster_ = theirs;
-  // Any configured address may overrule a stale source, which may be a relay of a cluster that no longer
-  // runs.
-  pinned_by_ = is_fresh(answer) ? from.address : std::string();
-}
-
-// wrong_cluster tells the operator to act, and stops the reader's writes. A referral that is merely out of
-// date needs neither: its source is just no longer reachable at that address.
-CONFMAN_DECL std::error_code reader_core::other_cluster_code(const std::string& address) const {
-  const std::vector<std::string> known = known_sources_.members();
-  const bool was_member =
-      mirror_.revision() != 0 && std::find(known.begin(), known.end(), address) != known.end();
-  return is_configured(address) || was_member ? errc::wrong_cluster : errc::unreachable;
-}
-
 CONFMAN_DECL void reader_core::learn_from(const link& from, const feed_answer& answer, instant now) {
-  if (!cluster_.confirms(answer.cluster)) return;
+  if (!wanted_cluster().confirms(answer.cluster)) return;
   // A fresh answer proves that this cluster runs, so the saved state of another one must not be published.
   if (saved_ && is_fresh(answer) && saved_->cluster.contradicts(answer.cluster)) saved_.reset();
   if (!answer.others.empty() || from.first)
@@ -218,7 +199,7 @@ CONFMAN_DECL void reader_core::learn_from(const link& from, const feed_answer& a
     if (search_.why == reason::crowded && other.room != 0 && search_.resumes > now + 8 * options_.heartbeat)
       search_.resumes = now + jittered(5 * options_.heartbeat);
   }
-  if (relay_ && !answer.others.empty()) relay_->learnt = true;
+  if (!answer.others.empty() || from.first) update_members();
 }
 
 // Each hop may add a heartbeat to the age. The limit grows faster, so that the relay next to a member that is
@@ -233,17 +214,7 @@ CONFMAN_DECL failure reader_core::check_answer(const link& from, const feed_answ
   const auto refused = [&](std::error_code code, const std::string& why) {
     return failure(code, "the source " + from.address + " " + why);
   };
-  if (answer.said == verdict::other_cluster || answer.cluster.contradicts(cluster_) ||
-      (!options_.cluster.empty() && answer.cluster.name != options_.cluster)) {
-    const auto named = [](const cluster_identity& c) {
-      return c.name.empty() ? "an unnamed cluster" : "'" + c.name + "'";
-    };
-    return refused(other_cluster_code(from.address), "belongs to another cluster, " + named(answer.cluster) +
-                                                         ", while this reader's cluster is " +
-                                                         named(cluster_));
-  }
-  if (!cluster_.confirms(answer.cluster) && !is_configured(from.address))
-    return refused(errc::busy, "can't be used yet, because it has not found out which cluster it belongs to");
+  if (failure other = check_cluster(from, answer)) return other;
   if (answer.revision < mirror_.revision() && answer.age_us &&
       readers::fresh_as_of(from.asked, now, answer.held_us, *answer.age_us) > advanced_)
     return refused(errc::history_lost,
@@ -326,6 +297,7 @@ CONFMAN_DECL void reader_core::on_time(instant now) {
 CONFMAN_DECL void reader_core::settle(instant now) {
   const bool may_start = saved_ && (!source_ || silent_);
   if (may_start && now >= started_ + options_.first_timeout) start_from_disk(now);
+  if (saved_ && known_sources_.tried_all_given()) recall_members();
   run_search(now);
   if (relay_) run_relay(now);
   collect_and_save(now);
@@ -342,7 +314,11 @@ CONFMAN_DECL instant reader_core::next_time() const noexcept {
 }
 
 CONFMAN_DECL void reader_core::start_from_disk(instant now) {
+  if (cluster_.contradicts(saved_->cluster)) known_sources_.reset();
   cluster_ = saved_->cluster;
+  recall_members();
+  update_members();
+  mirror_.map().set_timeline(cluster_.timeline);
   mirror_.adopt(std::move(saved_->state));
   saved_hash_ = mirror_.hash();
   from_disk_ = true;
@@ -359,6 +335,13 @@ CONFMAN_DECL bool reader_core::unsaved() const noexcept {
   return options_.save_every && mirror_.revision() != 0 && saved_hash_ != mirror_.hash();
 }
 
+CONFMAN_DECL state_to_save reader_core::to_save() {
+  constexpr std::size_t most_addresses = 64;  // The file stores them in one block.
+  saved_contacts contacts{options_.cluster, options_.sources, members_};
+  contacts.addresses_option.resize(std::min(options_.sources.size(), most_addresses));
+  return {cluster_, options_.prefix, mirror_.map().snapshot(), std::move(contacts)};
+}
+
 CONFMAN_DECL void reader_core::collect_and_save(instant now) {
   if (now >= next_collect_) {
     const std::optional<duration> again = mirror_.collect();
@@ -367,7 +350,7 @@ CONFMAN_DECL void reader_core::collect_and_save(instant now) {
   if (saving_ || now < next_save_ || !unsaved()) return;
   saving_ = true;
   saved_hash_ = mirror_.hash();
-  owner_.save({cluster_, options_.prefix, mirror_.map().snapshot()});
+  owner_.save(to_save());
 }
 
 CONFMAN_DECL void reader_core::on_saved(const failure& outcome, instant now) {
@@ -392,6 +375,12 @@ CONFMAN_DECL core_status reader_core::status() const {
   s.cluster = cluster_;
   s.readers = relay_ ? relay_->source.readers() : 0;
   if (!source_ || silent_ || news_.stale) s.problem = problem_;
+  // This code also stops the reader's writes, which would go to the replaced cluster.
+  if (successor_ && s.problem.code != errc::history_lost)
+    s.problem = {errc::wrong_cluster,
+                 "cluster " + detail::quoted(successor_->name) +
+                     " replaces this reader's cluster, and the reader has not loaded its state yet" +
+                     (s.problem ? ": " + s.problem.what : "")};
   return s;
 }
 
@@ -426,21 +415,17 @@ CONFMAN_DECL std::optional<gossip::message> reader_core::on_gossip(const gossip:
 }
 
 CONFMAN_DECL gossip::source reader_core::offer() const {
-  const bool fed = source_ && !news_.stale;
+  const bool fed = source_ && !news_.stale && !successor_;
   return {options_.address, options_.prefix,
           static_cast<std::uint32_t>(source_ ? news_.path.size() + 1 : max_depth),
           static_cast<std::uint32_t>(fed ? std::min<std::size_t>(relay_->source.room(), 1u << 30) : 0)};
 }
 
 CONFMAN_DECL std::vector<gossip::source> reader_core::others(std::string_view prefix) {
-  constexpr std::size_t of_each = 8;
+  constexpr std::size_t of_relays = 8;
   std::vector<gossip::source> all;
-  if (relay_->swim) all = relay_->swim->sample(prefix, of_each);
-  std::vector<std::string> members = known_sources_.members();
-  members.resize(std::min(members.size(), of_each));
-  for (std::string& address : members)
-    if (gossip::source member{std::move(address), "", 0, 0}; gossip::well_formed(member))
-      all.push_back(std::move(member));
+  if (relay_->swim) all = relay_->swim->sample(prefix, of_relays);
+  for (const std::string& address : members_) all.push_back({address, "", 0, 0});
   return all;
 }
 
@@ -451,13 +436,16 @@ CONFMAN_DECL void reader_core::run_relay(instant now) {
                          std::equal(news_.path.begin(), news_.path.end(), standing.path.begin());
   const bool recovered = std::exchange(relay_->stale, news_.stale) && !news_.stale;
   const bool changed = std::exchange(relay_->changed, false);
+  const bool replaced = standing.cluster.contradicts(cluster_);
   standing.cluster = cluster_;
   standing.fresh_as_of = fresh_as_of_;
-  standing.outlived = told_other_history_;
+  standing.outlived = told_other_history_ || successor_;
   if (!same_path) {
     standing.path = news_.path;
     standing.path.push_back(relay_number_);
   }
+  // A delivery that is under way would give the old cluster's keys the successor's identity.
+  if (replaced) relay_->source.refuse_all(now);
   // Two relays may take each other at the same time. The new paths go down at once, and show them the loop.
   if (std::exchange(standing.adrift, adrift) != adrift || !same_path || recovered)
     relay_->source.notify_all_readers(now);
@@ -473,10 +461,8 @@ CONFMAN_DECL void reader_core::run_gossip(instant now) {
     relay.swim_of = of;
     relay.moved = relay.learnt = true;
   }
-  if (std::exchange(relay.learnt, false)) {
-    std::vector<std::string> members = known_sources_.members();
-    relay.swim->set_members(members.empty() ? options_.sources : std::move(members));
-  }
+  if (std::exchange(relay.learnt, false))
+    relay.swim->set_members(members_.empty() ? options_.sources : members_);
   const gossip::source self = offer();
   relay.swim->describe(self.prefix, self.depth, self.room);
   if (source_ && std::exchange(relay.moved, false)) relay.swim->meet(source_->address);

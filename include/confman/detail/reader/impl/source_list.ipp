@@ -45,35 +45,51 @@ CONFMAN_DECL void source_list::learn(const gossip::source& heard) {
   e->failed = false;
 }
 
+CONFMAN_DECL void source_list::keep_members(const std::vector<std::string_view>& current) {
+  std::erase_if(entries_, [&](const entry& e) {
+    return !e.given && e.depth == 0 && std::find(current.begin(), current.end(), e.address) == current.end();
+  });
+}
+
+CONFMAN_DECL void source_list::reset() {
+  std::erase_if(entries_, [](const entry& e) { return !e.given; });
+  for (entry& e : entries_) e = {.address = e.address, .given = true};
+}
+
 // Returns the source's rank, where lower is better, or nothing if the source is not eligible.
-CONFMAN_DECL std::optional<unsigned> source_list::rank(const entry& e, const criteria& wanted, instant now) {
+CONFMAN_DECL std::optional<std::uint64_t> source_list::rank(const entry& e, const criteria& wanted,
+                                                            instant now) {
   const bool member = e.depth == 0;
   if (now < e.backoff_until || (now < e.takes_until && wanted.need < e.takes) || e.depth > wanted.deepest)
     return std::nullopt;
   if (wanted.needs_room && !member && (e.failed || (!e.has_room && !wanted.for_relay))) return std::nullopt;
   if (std::find(wanted.but.begin(), wanted.but.end(), e.address) != wanted.but.end()) return std::nullopt;
-  constexpr unsigned step = 2 * max_depth + 2;
-  const unsigned last = e.failed ? 4 * step : 0;
+  // Stale relays keep answering, so they would outrank for ever a member that has failed once.
+  if (wanted.members_first && (member || e.given)) return e.picked;
+  constexpr std::uint64_t step = 2 * max_depth + 2;
+  const std::uint64_t last = (std::uint64_t{1} << 63) + (e.failed ? 4 * step : 0);
   if (wanted.for_relay) return last + 2 * e.depth + (member || e.has_room ? 0 : 1);
   // Plain readers leave the members to the relays. They rank the first two levels equally, because otherwise
   // all of them would choose the few relays of the first level.
-  if (member) return last + (wanted.members_first ? 0 : 2 * step);
+  if (member) return last + 2 * step;
   const unsigned depth = std::max<unsigned>(e.depth, 2);
   return last + depth + (e.has_room ? 0 : wanted.need == urgency::if_room ? 3 * step : step);
 }
 
 CONFMAN_DECL std::optional<std::string> source_list::pick(const criteria& wanted, instant now) {
-  const entry* best = nullptr;
-  unsigned best_rank = 0;
+  entry* best = nullptr;
+  std::uint64_t best_rank = 0;
   std::uint64_t equals = 0;
-  for (const entry& e : entries_) {
-    const std::optional<unsigned> r = rank(e, wanted, now);
+  for (entry& e : entries_) {
+    const std::optional<std::uint64_t> r = rank(e, wanted, now);
     if (!r || (best != nullptr && *r > best_rank)) continue;
     equals = best != nullptr && *r == best_rank ? equals + 1 : 1;
     best_rank = *r;
     if (random_.below(equals) == 0) best = &e;
   }
-  return best != nullptr ? std::optional(best->address) : std::nullopt;
+  if (best == nullptr) return std::nullopt;
+  best->picked = ++picked_;
+  return best->address;
 }
 
 CONFMAN_DECL void source_list::answered(std::string_view address, std::uint32_t depth) {
@@ -126,6 +142,11 @@ CONFMAN_DECL std::size_t source_list::relays() const noexcept {
   std::size_t count = 0;
   for (const entry& e : entries_) count += e.depth != 0 && !e.failed ? 1 : 0;
   return count;
+}
+
+CONFMAN_DECL bool source_list::tried_all_given() const noexcept {
+  return std::all_of(entries_.begin(), entries_.end(),
+                     [](const entry& e) { return !e.given || e.failed || e.heard != 0; });
 }
 
 }  // namespace confman::detail::readers

@@ -78,8 +78,9 @@ CONFMAN_DECL void reader_core::age_candidates(instant now) {
 CONFMAN_DECL bool reader_core::ask_another(bool nobody_pending, instant now) {
   const bool lost = search_.why == reason::lost;
   const bool needy = search_.why >= reason::stale;
-  // Nobody else will find a source for this reader: it has none, or is fed by a member.
-  const bool on_its_own = lost || (needy && news_.path.empty());
+  // Nobody else will find a source for this reader: it has none, is fed by a member, or has waited for its
+  // relay for three rounds.
+  const bool on_its_own = lost || (needy && (news_.path.empty() || search_.rounds >= 3));
   // A reader that has lost its source has no time for refusals, and moves on later if it was one too many.
   // Readers that start give the relays that start with them some time first.
   const urgency most = !needy                             ? urgency::if_room
@@ -134,8 +135,7 @@ CONFMAN_DECL void reader_core::end_round(instant now) {
   }
   if (search_.why < reason::stale) return;
   if (problem_.code == errc::history_lost || problem_.code == errc::wrong_cluster) {
-    if (!std::exchange(told_other_history_, true))
-      owner_.report(reader_event::other_history, severity::error, problem_);
+    report_other_history();
   } else if (search_.why == reason::stale) {
     if (search_.rounds >= 2 && !std::exchange(told_stale_, true))
       owner_.report(

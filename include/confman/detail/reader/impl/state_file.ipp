@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -79,6 +80,20 @@ class block_reader {
       return damaged("the header is invalid");
     return h;
   }
+  // Release 0.2.0 writes no trailer, and stops reading before it.
+  [[nodiscard]] failure read_trailer(cluster_identity& cluster, saved_contacts& contacts) {
+    const std::uint64_t begin = offset_;
+    if (failure failed = next())
+      return offset_ == begin && failed.code == errc::snapshot_damaged ? failure() : failed;
+    bounded_reader in(bytes);
+    in(cluster.timeline, cluster.replaces, contacts);  // Later releases may append fields.
+    const bool named_well =
+        std::all_of(contacts.members.begin(), contacts.members.end(), [](const std::string& a) {
+          return gossip::well_formed({a, "", 0, 0});
+        });
+    const bool valid = in.ok() && named_well && cluster.replaces.size() <= max_cluster_name;
+    return valid ? failure() : damaged("the trailer is invalid");
+  }
 
   std::string bytes;
   bool last = false;
@@ -107,7 +122,11 @@ CONFMAN_DECL failure write_state(const state_to_save& what, const file_sink& wri
     file_format::seal(block, last);
     if (failure failed = write(block)) return failed;
   }
-  return {};
+  if (!what.cluster.timeline && what.cluster.replaces.empty() && what.contacts == saved_contacts{}) return {};
+  block.resize(file_format::block_head_bytes);
+  out(what.cluster.timeline, what.cluster.replaces, what.contacts);
+  file_format::seal(block, true);
+  return write(block);
 }
 
 CONFMAN_DECL result<saved_state> read_state(const file_supply& read, const std::string& path,
@@ -139,7 +158,10 @@ CONFMAN_DECL result<saved_state> read_state(const file_supply& read, const std::
     }
   }
   if (items.unfinished() || hash != head->hash) return blocks.damaged("the keys don't match their hash");
-  return saved_state{std::move(head->cluster), std::string(prefix), built.finish(head->at)};
+  saved_contacts contacts;
+  if (failure failed = blocks.read_trailer(head->cluster, contacts)) return failed;
+  return saved_state{std::move(head->cluster), std::string(prefix), built.finish(head->at),
+                     std::move(contacts)};
 }
 
 }  // namespace confman::detail::readers
