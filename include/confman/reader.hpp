@@ -61,7 +61,8 @@ class reader_access {
 
 // A reader is a replica of the map that is fed by a source: a member, or another reader that acts as a relay.
 // It has no vote, and no write waits for it. It shows only states that the cluster had, and never goes back
-// to an older one. If its source fails, it resumes at another without interrupting watches or settings.
+// to an older one. If its source fails, it resumes at another without interrupting watches or settings. It
+// follows a restored cluster that replaces its own in the same way, and keys may then return to older values.
 // docs/develop/readers.md is the guide.
 //
 // A reader shares many operations with any_config_map. config_map.hpp documents their signatures, completion,
@@ -172,9 +173,9 @@ class reader : private any_config_map {
   // Writes go to a member through client(). Each takes effect at most once, and concurrent writes may be
   // applied in any order. A write within the prefix completes when the local replica has it. Errors: those of
   // confman::client; outcome_unknown also if the write does not reach the replica within
-  // reader_options.request_timeout; bad_option for a compare_exchange, compare_erase or update outside the
-  // prefix; not_a_member for a write with a `once`; wrong_cluster or history_lost while status() reports that
-  // problem, in which case nothing was sent.
+  // reader_options.request_timeout, or if the reader follows a restore meanwhile; bad_option for a
+  // compare_exchange, compare_erase or update outside the prefix; not_a_member for a write with a `once`;
+  // wrong_cluster or history_lost while status() reports that problem, in which case nothing was sent.
   using any_config_map::async_commit;
   using any_config_map::async_compare_erase;
   using any_config_map::async_compare_exchange;
@@ -212,5 +213,6 @@ class reader : private any_config_map {
 #include "confman/detail/node/reader/impl/reader_links.ipp"
 #include "confman/detail/node/reader/impl/reader_node.ipp"
 #include "confman/detail/node/reader/impl/reader_requests.ipp"
+#include "confman/detail/node/reader/impl/reader_runtime.ipp"
 #include "confman/detail/node/reader/impl/relay_port.ipp"
 #endif

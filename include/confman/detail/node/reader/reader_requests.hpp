@@ -1,7 +1,6 @@
 // reader_requests holds a reader's pending writes, and the reads that wait for a state that is fresh enough.
 #pragma once
 
-#include <asio/io_context.hpp>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -12,11 +11,12 @@
 #include <system_error>
 
 #include "confman/api/reader/options.hpp"
-#include "confman/client.hpp"
 #include "confman/config.hpp"
 #include "confman/detail/group/operation.hpp"
 #include "confman/detail/map/map_reader.hpp"
 #include "confman/detail/reader/feed_messages.hpp"
+#include "confman/detail/transport/event_loop.hpp"
+#include "confman/transaction.hpp"
 
 namespace confman::detail {
 
@@ -26,24 +26,49 @@ namespace confman::detail {
                                   "operations also work through reader::client()"};
 }
 
+// Returns the time that a reader's ages count in. It includes the time in which the machine was suspended.
+[[nodiscard]] inline readers::instant reader_time(const event_loop& on) noexcept {
+  return std::chrono::duration_cast<readers::instant>(on.boot_now());
+}
+
+// A reader sends its writes through this interface of its client. The client copies the arguments, enforces
+// the deadlines, and calls each handler once, later, on the reader's loop.
+class write_sender {
+ public:
+  using write_handler = std::function<void(std::error_code, const apply_result&)>;
+  using commit_handler = std::function<void(std::error_code, const commit_result&)>;
+
+  // The command is a put, erase, compare_exchange or compare_erase.
+  virtual void send_write(const command_view& command, write_handler done) = 0;
+  virtual void send_commit(const transaction& items, commit_handler done) = 0;
+  // Returns the error of the client's latest failed call.
+  [[nodiscard]] virtual failure last_client_failure() const = 0;
+
+ protected:
+  ~write_sender() = default;
+};
+
 // A write goes through the client, and then waits until the feed has brought the local map to its revision. A
-// linearizable read waits until the map is known to be fresh as of the read's arrival. Only the reader's
+// linearizable read waits until the map is known to be fresh as of the read's arrival. Only the loop's
 // thread may use this class.
 class reader_requests {
  public:
   using instant = readers::instant;
 
   // `answered` is called when complete_due() has work, and `refused` with a failure to report as an event.
-  CONFMAN_DECL reader_requests(const asio::io_context::executor_type& queue, client& members,
-                               const map_reader& map, const reader_options& o, std::function<void()> answered,
+  CONFMAN_DECL reader_requests(const event_loop& on, write_sender& members, const map_reader& map,
+                               const reader_options& o, std::function<void()> answered,
                                std::function<void(const failure&)> refused);
 
-  // `cancelled` says that the write was cancelled while queued. `problem` comes from the core's status.
-  CONFMAN_DECL void accept(write_operation& write, bool cancelled, const failure& problem);
+  // `cancelled` is the error of a write that was cancelled while queued. `problem` comes from the core's
+  // status.
+  CONFMAN_DECL void accept(write_operation& write, std::error_code cancelled, const failure& problem);
   CONFMAN_DECL void accept(read_operation& read);
   // Completes `read` when the age is at most `max_age`. It has no deadline.
   CONFMAN_DECL void accept(read_operation& read, readers::duration max_age);
-  CONFMAN_DECL void cancel(std::uint64_t operation);
+  CONFMAN_DECL void cancel(std::uint64_t operation, std::error_code why);
+  // Fails the pending writes, because they went to a cluster that the reader no longer follows.
+  CONFMAN_DECL void on_cluster_replaced();
 
   // Completes the requests that are satisfied or overdue. Returns the latest time for the next call.
   [[nodiscard]] CONFMAN_DECL instant complete_due(std::optional<instant> fresh_as_of, instant now);
@@ -70,8 +95,8 @@ class reader_requests {
   [[nodiscard]] CONFMAN_DECL bool full() const noexcept;
   CONFMAN_DECL void expire_overdue(instant now);
 
-  const asio::io_context::executor_type queue_;
-  client& members_;
+  const event_loop& loop_;
+  write_sender& members_;
   const map_reader& map_;
   const reader_options& options_;
   const std::function<void()> answered_;

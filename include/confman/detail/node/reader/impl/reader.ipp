@@ -141,7 +141,7 @@ CONFMAN_DECL void reader::make_node(executor_type executor, reader_options&& o, 
   if (invalid) o = {};  // The node is built from defaults, and its start fails.
   // The process may change its working directory before the start, as daemon() does.
   if (!o.directory.empty()) o.directory = detail::from_here(o.directory);
-  const auto node = std::make_shared<detail::reader_node>(std::move(executor), own_callbacks, std::move(o),
+  const auto node = std::make_shared<detail::reader_node>(std::move(executor), own_callbacks, o,
                                                           given_options(), std::move(invalid));
   own_node_ = node.get();
   live_in(node);

@@ -1,7 +1,10 @@
 #pragma once
 
 #include <algorithm>
+#include <chrono>
+#include <functional>
 #include <utility>
+#include <variant>
 
 #include "confman/detail/node/reader/reader_links.hpp"
 #include "confman/transport/address.hpp"
@@ -34,39 +37,46 @@ class security_of_reader final : public security {
   const std::shared_ptr<security> own_;
 };
 
-CONFMAN_DECL reader_links::reader_links(const asio::io_context::executor_type& on, const reader_options& o,
-                                        receiver& to)
+CONFMAN_DECL reader_links::reader_links(event_loop& on, const reader_options& o, receiver& to)
     : loop_(on),
-      cluster_(o.cluster),
       roles_(o.clients.roles),
       tls_(o.tls ? std::make_shared<security_of_reader>(o.tls) : nullptr),
       to_(&to) {}
 
-CONFMAN_DECL reader_links::peer* reader_links::open(const std::string& address, readers::link_id source) {
+CONFMAN_DECL reader_links::peer* reader_links::open(const std::string& address, readers::link_id source,
+                                                    const std::string& cluster) {
   if (!parse_address(address)) return nullptr;
-  auto made = std::make_unique<peer>(
-      peer{.whom = {address, known_member::origin::learned, circuit_breaker(1), 0}, .source = source});
-  made->whom.met = true;  // A source that closes silently is stopping, not an old release.
-  made->link = std::make_shared<member_link>(loop_, shared_from_this(), made->whom);
-  made->link->takes_relays = true;
-  peer& there = *made;
-  peers_.emplace(there.link.get(), std::move(made));
-  there.link->dial(tls_, {.cluster = cluster_}, dials_++);
+  // The peer joins the list only with its link, in case an allocation fails.
+  peer_list made;
+  peer& there =
+      made.emplace_back(peer{.whom = {address, known_member::origin::learned, circuit_breaker(1), 0},
+                             .source = source,
+                             .heard_at = loop_.now()});
+  there.whom.met = true;  // A source that closes silently is stopping, not an old release.
+  there.link = std::make_shared<member_link>(loop_, shared_from_this(), there.whom);
+  there.link->takes_relays = true;
+  peers_.splice(peers_.end(), made);
+  there.link->dial(tls_, {.cluster = cluster, .follows = true}, dials_++);
   return &there;
 }
 
-CONFMAN_DECL reader_links::peer_map::iterator reader_links::find(readers::link_id source) {
-  return std::find_if(peers_.begin(), peers_.end(),
-                      [=](const auto& each) { return each.second->source == source; });
+CONFMAN_DECL reader_links::peer_list::iterator reader_links::find(readers::link_id source) {
+  return std::find_if(peers_.begin(), peers_.end(), [=](const peer& each) { return each.source == source; });
 }
 
-CONFMAN_DECL reader_links::peer_map::iterator reader_links::drop(peer_map::iterator which) {
-  which->second->link->close();
+CONFMAN_DECL reader_links::peer_list::iterator reader_links::find(const member_link& link) {
+  return std::find_if(peers_.begin(), peers_.end(),
+                      [&](const peer& each) { return each.link.get() == &link; });
+}
+
+CONFMAN_DECL reader_links::peer_list::iterator reader_links::drop(peer_list::iterator which) {
+  which->link->close();
   return peers_.erase(which);
 }
 
-CONFMAN_DECL void reader_links::dial(readers::link_id source, const std::string& address) {
-  if (open(address, source)) return;
+CONFMAN_DECL void reader_links::dial(readers::link_id source, const std::string& address,
+                                     const std::string& cluster) {
+  if (open(address, source, cluster)) return;
   loop_.post([self = shared_from_this(), source, why = parse_address(address).error()] {
     if (self->to_) self->to_->on_lost(source, why);
   });
@@ -75,7 +85,7 @@ CONFMAN_DECL void reader_links::dial(readers::link_id source, const std::string&
 CONFMAN_DECL void reader_links::ask(readers::link_id source, const readers::feed_request& what) {
   const auto found = find(source);
   if (found == peers_.end()) return;
-  member_link& link = *found->second->link;
+  member_link& link = *found->link;
   (void)link.ask(protocol::feed{encode(what)}, {});
   link.flush();
 }
@@ -84,13 +94,13 @@ CONFMAN_DECL void reader_links::close(readers::link_id source) {
   if (const auto found = find(source); found != peers_.end()) drop(found);
 }
 
-CONFMAN_DECL void reader_links::send_gossip(const gossip::envelope& what) {
+CONFMAN_DECL void reader_links::send_gossip(const gossip::envelope& what, const std::string& cluster) {
   peer* to = nullptr;
-  for (const auto& [link, each] : peers_)
-    if (each->source == 0 && each->whom.address == what.to) to = each.get();
-  if (!to && peers_.size() < max_gossip_links) to = open(what.to, 0);
+  for (peer& each : peers_)
+    if (each.source == 0 && each.whom.address == what.to) to = &each;
+  if (!to && peers_.size() < max_gossip_links) to = open(what.to, 0, cluster);
   if (!to || to->link->requests() >= max_gossip_unanswered) return;
-  if (to->link->requests() == 0) to->heard_at = std::chrono::steady_clock::now();
+  if (to->link->requests() == 0) to->heard_at = loop_.now();
   (void)to->link->ask(protocol::gossip{encode(what.body)}, {});
   to->link->flush();
 }
@@ -111,8 +121,8 @@ CONFMAN_DECL failure reader_links::check_role(const tls_identity* source) const 
 }
 
 CONFMAN_DECL void reader_links::on_answer(member_link& from, protocol::answer&& answer) {
-  peer& there = *peers_.at(&from);
-  there.heard_at = std::chrono::steady_clock::now();
+  peer& there = *find(from);
+  there.heard_at = loop_.now();
   if (std::holds_alternative<protocol::welcome>(answer.body)) {
     if (failure refused = check_role(from.peer())) on_lost(from, std::move(refused));
     return;
@@ -134,28 +144,26 @@ CONFMAN_DECL void reader_links::on_answer(member_link& from, protocol::answer&& 
 }
 
 CONFMAN_DECL void reader_links::on_lost(member_link& which, failure why) {
-  const auto found = peers_.find(&which);
-  const readers::link_id source = found->second->source;
+  const auto found = find(which);
+  const readers::link_id source = found->source;
   drop(found);
   source != 0 ? to_->on_lost(source, why) : to_->on_gossip_answer(nullptr);
 }
 
 CONFMAN_DECL void reader_links::close_idle() {
-  const client_time old = std::chrono::steady_clock::now() - gossip_link_lasts;
+  const loop_time old = loop_.now() - gossip_link_lasts;
   for (auto each = peers_.begin(); each != peers_.end();)
-    each = each->second->source == 0 && each->second->heard_at < old ? drop(each) : std::next(each);
+    each = each->source == 0 && each->heard_at < old ? drop(each) : std::next(each);
 }
 
 CONFMAN_DECL bool reader_links::gossip_pending() const noexcept {
-  return std::any_of(peers_.begin(), peers_.end(), [](const auto& each) {
-    return each.second->source == 0 && each.second->link->requests() != 0;
-  });
+  return std::any_of(peers_.begin(), peers_.end(),
+                     [](const peer& each) { return each.source == 0 && each.link->requests() != 0; });
 }
 
 CONFMAN_DECL void reader_links::stop() {
   to_ = nullptr;
   while (!peers_.empty()) drop(peers_.begin());
-  loop_.stop();
 }
 
 }  // namespace confman::detail

@@ -1,7 +1,8 @@
 #pragma once
 
 #include <algorithm>
-#include <random>
+#include <asio/bind_executor.hpp>
+#include <asio/error.hpp>
 #include <utility>
 
 #include "confman/detail/async/caught.hpp"
@@ -16,20 +17,6 @@
 
 namespace confman::detail {
 
-[[nodiscard]] inline readers::core_options core_options_of(const reader_options& o) {
-  readers::core_options core;
-  core.sources = o.addresses;
-  core.cluster = o.cluster;
-  core.prefix = o.prefix;
-  core.first_timeout = o.start_timeout;
-  if (!o.directory.empty()) core.save_every = o.save_interval;
-  core.history = {o.watch_history_changes, o.watch_history_bytes, o.history_bytes};
-  core.max_state_bytes = o.max_state_bytes;
-  core.address = o.listen;  // open_port() replaces it with the actual address.
-  core.relay = service::source_options_of(o.clients);
-  return core;
-}
-
 [[nodiscard]] inline client_options client_options_of(const reader_options& o, const options& of_map) {
   client_options members;
   members.addresses = o.addresses;
@@ -41,34 +28,29 @@ namespace confman::detail {
   return members;
 }
 
-CONFMAN_DECL reader_with_core::reader_with_core(const reader_options& o)
-    : core_(core_options_of(o), *this, service::draw_seed()) {}
+CONFMAN_DECL reader_with_runtime::reader_with_runtime(const reader_options& o)
+    : runtime_(o, *this, service::draw_seed()) {}
 
 // The service at a relay's port uses the node through this class.
 class reader_node::relay final : public service::feed_server, public service::served_source {
  public:
-  explicit relay(reader_node& of) : feed_server(of.queue()), node_(of) {}
+  explicit relay(reader_node& of) : node_(of) {}
 
  private:
   void on_request(readers::link_id link, readers::feed_request&& request) override {
-    node_.core_.on_request(link, std::move(request), service::feed_time());
-    node_.settle();
+    node_.runtime_.on_request(link, std::move(request));
   }
-  void on_gone(readers::link_id link) override {
-    node_.core_.on_gone(link);
-    node_.settle();
-  }
-  std::optional<confman::detail::gossip::message> on_gossip(
-      const confman::detail::gossip::message& m) override {
-    std::optional<confman::detail::gossip::message> reply = node_.core_.on_gossip(m, service::feed_time());
-    node_.settle();
-    return reply;
+  void on_gone(readers::link_id link) override { node_.runtime_.on_gone(link); }
+  std::optional<gossip::message> on_gossip(const gossip::message& m) override {
+    return node_.runtime_.on_gossip(m);
   }
 
   map_reader& state() override { return node_.map(); }
   bool ready() const override { return node_.ready(); }
   node_status status() const override { return node_.status(); }
   void report(event what) override { node_.report(std::move(what)); }
+  timeline_id timeline() const override { return node_.timeline(); }
+  std::string replaces() const override { return node_.replaces(); }
 
   reader_node& node_;
 };
@@ -79,7 +61,7 @@ class reader_node::freshness_request final : public node_request {
   void deliver(request_receiver& to) override {
     const std::unique_ptr<freshness_request> own(this);
     reader_node& node = static_cast<reader_node&>(to);
-    node.running() ? node.waiting_.accept(who_, max_age_) : who_.complete(errc::stopped);
+    node.running() ? node.runtime_.accept(who_, max_age_) : who_.complete(errc::stopped);
   }
   void discard() noexcept override { std::unique_ptr<freshness_request>(this)->who_.abandon(); }
 
@@ -88,24 +70,19 @@ class reader_node::freshness_request final : public node_request {
   const std::chrono::milliseconds max_age_;
 };
 
-CONFMAN_DECL reader_node::reader_node(asio::any_io_executor callbacks, bool own_callbacks, reader_options o,
-                                      const options& of_map, failure invalid)
-    : reader_with_core(o),
+CONFMAN_DECL reader_node::reader_node(asio::any_io_executor callbacks, bool own_callbacks,
+                                      const reader_options& o, const options& of_map, failure invalid)
+    : reader_with_runtime(o),
       any_node({std::move(callbacks), own_callbacks, std::move(invalid), of_map.on_event, of_map.on_log,
                 "confman reader"},
-               core_.map(), {o.watch_buffer_changes, o.watch_buffer_bytes}),
-      options_(std::move(o)),
+               runtime_.map(), {o.watch_buffer_changes, o.watch_buffer_bytes}),
       of_relay_(of_map),
+      loop_(queue()),
       incoming_(options_.max_pending_requests),
-      client_(std::make_unique<client>(executor(), client_options_of(options_, of_map))),
-      waiting_(
-          queue(), *client_, map(), options_, [this] { settle(); },
-          [this](const failure& why) {
-            if (std::exchange(last_refusal_, why.what) != why.what)
-              report_failure(event_source::application, why);
-          }) {}
+      client_(std::make_unique<client>(executor(), client_options_of(options_, of_map))) {}
 
 CONFMAN_DECL reader_node::~reader_node() {
+  runtime_.destroy_timer();
   incoming_.take([](node_request& request) { request.discard(); });
 }
 
@@ -114,7 +91,7 @@ CONFMAN_DECL reader_node::~reader_node() {
 CONFMAN_DECL std::optional<std::chrono::milliseconds> reader_node::age() const noexcept {
   const std::int64_t then = fresh_as_of_.load(std::memory_order_acquire);
   if (then == never) return std::nullopt;
-  return std::chrono::ceil<std::chrono::milliseconds>(service::feed_time() - readers::instant(then));
+  return std::chrono::ceil<std::chrono::milliseconds>(reader_time(loop_) - readers::instant(then));
 }
 
 CONFMAN_DECL reader_status reader_node::own_status() const {
@@ -122,7 +99,7 @@ CONFMAN_DECL reader_status reader_node::own_status() const {
   if (forked()) {
     now.problem = failure(errc::process_forked);
   } else {
-    // This comes first, because settle() updates shown_ before it sets the readiness.
+    // This comes first, because publish() updates shown_ before it sets the readiness.
     const bool is_ready = ready();
     const std::lock_guard lock(mutex_);
     now = shown_;
@@ -165,6 +142,12 @@ CONFMAN_DECL node_status reader_node::status() const {
   return now;
 }
 
+CONFMAN_DECL std::string reader_node::replaces() const {
+  if (forked()) return {};
+  const std::lock_guard lock(mutex_);
+  return replaces_;
+}
+
 CONFMAN_DECL confman::metrics reader_node::metrics() const {
   confman::metrics m;
   if (forked()) return m;
@@ -178,17 +161,13 @@ CONFMAN_DECL confman::metrics reader_node::metrics() const {
 // --- the life cycle
 
 CONFMAN_DECL void reader_node::open() {
-  timer_.emplace(queue());
-  links_ = std::make_shared<reader_links>(queue(), options_, static_cast<receiver&>(*this));
   if (const failure refused = options_.listen.empty() ? failure() : open_port()) return begin_stop(refused);
   result<std::optional<readers::saved_state>> saved = open_directory();
   if (!saved) return begin_stop(saved.error());
   if (options_.tls)
     observes_certificate_ = options_.tls->observe([this](const event& what) { report(what); });
   state_ = state::running;
-  started_at_ = service::feed_time();
-  core_.start(started_at_, *std::move(saved));
-  settle();
+  runtime_.start(loop_, *std::move(saved));
   complete_start();
   drain();
 }
@@ -199,7 +178,7 @@ CONFMAN_DECL failure reader_node::open_port() {
   if (failure refused = port_->listen(options_.listen)) return refused;
   host_port told = *parse_address(options_.advertise.empty() ? options_.listen : options_.advertise);
   if (told.port == 0) told.port = port_->port();
-  core_.listen_at(to_string(told));
+  runtime_.listen_at(to_string(told));
   const std::lock_guard lock(mutex_);
   shown_.address = to_string(told);
   return {};
@@ -215,7 +194,7 @@ CONFMAN_DECL result<std::optional<readers::saved_state>> reader_node::open_direc
   if (!lock) return lock.error();
   lock_ = *std::move(lock);
   auto saved = readers::load_state(files_, options_.directory, options_.prefix, options_.max_state_bytes);
-  if (saved && *saved && !options_.cluster.empty() && (*saved)->cluster.name != options_.cluster)
+  if (saved && *saved && !(*saved)->matches(options_.cluster))
     saved = failure(errc::wrong_cluster, "'" + options_.directory +
                                              "' holds the state of another cluster, not of '" +
                                              options_.cluster + "' (reader_options.cluster)");
@@ -228,18 +207,14 @@ CONFMAN_DECL result<std::optional<readers::saved_state>> reader_node::open_direc
 CONFMAN_DECL void reader_node::leave() {
   if (!running()) return;
   state_ = state::leaving;
-  waiting_.end();
   if (port_) port_->close();
-  if (std::optional<readers::state_to_save> last = core_.stop()) save(*std::move(last));
-  leaves_by_ = service::feed_time() + std::chrono::milliseconds(100);
-  settle();
+  runtime_.leave();
 }
 
 CONFMAN_DECL bool reader_node::release() {
-  waiting_.end();
+  runtime_.close();
   if (port_) port_->close();
-  if (links_) links_->stop();
-  if (timer_) timer_->cancel();
+  loop_.stop();
   observes_certificate_.reset();
   saver_.close();
   lock_.reset();
@@ -279,57 +254,11 @@ CONFMAN_DECL failure reader_node::explain_exception() const {
 CONFMAN_DECL void reader_node::drain() {
   if (state_ == state::opening) return;
   take_requests();
-  settle();
+  runtime_.settle();
 }
 
 CONFMAN_DECL std::size_t reader_node::take_requests() {
   return incoming_.take([this](node_request& request) { request.deliver(*this); });
-}
-
-CONFMAN_DECL void reader_node::settle() {
-  const readers::instant now = service::feed_time();
-  if (state_ == state::leaving)
-    return links_->gossip_pending() && now < leaves_by_ ? wake_by(leaves_by_, now) : begin_stop({});
-  if (!running()) return;
-  pin_client();
-  readers::core_status seen = core_.status();
-  if (seen.fresh_as_of) fresh_as_of_.store(seen.fresh_as_of->count(), std::memory_order_release);
-  {
-    const std::lock_guard lock(mutex_);
-    shown_.from_disk = seen.from_disk;
-    shown_.revision = seen.revision;
-    shown_.source = std::move(seen.source);
-    shown_.depth = seen.depth;
-    shown_.problem = std::move(seen.problem);
-    shown_.readers = seen.readers;
-  }
-  if (relay_ && of_relay_.cluster.empty() && seen.revision != 0) of_relay_.cluster = seen.cluster.name;
-  const readers::instant anything_from = started_at_ + options_.start_timeout;
-  const bool will_do = seen.fresh_as_of >= started_at_ || (now >= anything_from && seen.revision != 0);
-  if (will_do && !ready()) ready_.set_ready();
-  if (!ready() && now < anything_from) wake_by(anything_from, now);
-  wake_by(waiting_.complete_due(ready() ? seen.fresh_as_of : std::nullopt, now), now);
-  wake_by(core_.next_time(), now);
-}
-
-CONFMAN_DECL void reader_node::pin_client() {
-  if (cluster_of_client_ == core_.cluster()) return;
-  cluster_of_client_ = core_.cluster();
-  client_->engine_->pin(cluster_of_client_.name, cluster_of_client_.id);
-}
-
-// The timer only moves to an earlier time, because most deadlines are extended before they expire.
-CONFMAN_DECL void reader_node::wake_by(readers::instant due, readers::instant now) {
-  if (due >= timer_due_) return;
-  timer_due_ = due;
-  timer_->expires_after(std::max(due, now) - now);
-  timer_->async_wait([this](std::error_code replaced) {
-    if (replaced || state_ == state::stopped) return;
-    timer_due_ = readers::instant::max();
-    if (running()) core_.on_time(service::feed_time());
-    links_->close_idle();
-    settle();
-  });
 }
 
 // --- users' requests
@@ -340,11 +269,12 @@ CONFMAN_DECL void reader_node::copy(version, std::string, std::function<void(res
 
 CONFMAN_DECL void reader_node::accept(write_operation& operation) {
   if (!running()) return operation.complete(errc::stopped, {});
-  waiting_.accept(operation, numbers_.was_cancelled(operation.id), core_.status().problem);
+  const std::error_code aborted = asio::error::operation_aborted;
+  runtime_.accept(operation, numbers_.was_cancelled(operation.id) ? aborted : std::error_code());
 }
 
 CONFMAN_DECL void reader_node::accept(read_operation& operation) {
-  running() ? waiting_.accept(operation) : operation.complete(errc::stopped);
+  running() ? runtime_.accept(operation) : operation.complete(errc::stopped);
 }
 
 CONFMAN_DECL void reader_node::accept(cluster_operation& operation) {
@@ -353,30 +283,54 @@ CONFMAN_DECL void reader_node::accept(cluster_operation& operation) {
 
 CONFMAN_DECL void reader_node::accept_cancel(std::uint64_t operation) {
   numbers_.cancelled(operation);
-  waiting_.cancel(operation);
+  runtime_.cancel(operation, asio::error::operation_aborted);
 }
 
-// --- sources' messages
+// --- the runtime's output
 
-CONFMAN_DECL void reader_node::on_feed(readers::link_id source, const readers::feed_answer& answer) {
-  core_.on_answer(source, answer, service::feed_time());
-  pin_client();  // This must happen before the client learns any address.
-  // The first write may come when all members of reader_options.addresses have been replaced.
-  if (!answer.others.empty()) client_->engine_->hear_of(core_.members());
-  settle();
+CONFMAN_DECL void reader_node::send_write(const command_view& command, write_handler done) {
+  auto bound = asio::bind_executor(queue(), std::move(done));
+  if (command.kind == command_kind::put)
+    client_->async_put(command.key, command.value, std::move(bound));
+  else if (command.kind == command_kind::erase)
+    client_->async_erase(command.key, std::move(bound));
+  else if (command.kind == command_kind::compare_exchange)
+    client_->async_compare_exchange(command.key, command.expected_revision, command.value, std::move(bound));
+  else
+    client_->async_compare_erase(command.key, command.expected_revision, std::move(bound));
 }
 
-CONFMAN_DECL void reader_node::on_lost(readers::link_id source, const failure& why) {
-  core_.on_lost(source, why, service::feed_time());
-  settle();
+CONFMAN_DECL void reader_node::send_commit(const transaction& items, commit_handler done) {
+  client_->async_commit(items, asio::bind_executor(queue(), std::move(done)));
 }
 
-CONFMAN_DECL void reader_node::on_gossip_answer(const confman::detail::gossip::message* answer) {
-  if (answer) (void)core_.on_gossip(*answer, service::feed_time());
-  settle();
+CONFMAN_DECL void reader_node::pin_client(const readers::cluster_identity& cluster) {
+  client_->engine_->pin(cluster.name, cluster.id, cluster.timeline);
 }
 
-// --- the core's output
+CONFMAN_DECL void reader_node::tell_client(const std::vector<std::string>& addresses) {
+  client_->engine_->hear_of(addresses);
+}
+
+CONFMAN_DECL void reader_node::publish(readers::core_status&& seen, bool is_ready) {
+  if (seen.fresh_as_of) fresh_as_of_.store(seen.fresh_as_of->count(), std::memory_order_release);
+  {
+    const std::lock_guard lock(mutex_);
+    shown_.from_disk = seen.from_disk;
+    shown_.revision = seen.revision;
+    shown_.source = std::move(seen.source);
+    shown_.depth = seen.depth;
+    shown_.problem = std::move(seen.problem);
+    shown_.readers = seen.readers;
+    replaces_ = std::move(seen.cluster.replaces);
+  }
+  if (relay_ && seen.revision != 0) of_relay_.cluster = seen.cluster.name;
+  if (is_ready && !ready()) ready_.set_ready();
+}
+
+CONFMAN_DECL void reader_node::report_refusal(const failure& why) {
+  report_failure(event_source::application, why);
+}
 
 CONFMAN_DECL void reader_node::answer(readers::link_id reader, readers::feed_answer&& what) {
   relay_->deliver(reader, what);
@@ -391,11 +345,7 @@ CONFMAN_DECL void reader_node::save(readers::state_to_save&& what) {
     return caught("to save a reader's state",
                   [&] { return readers::save_state(files_, options_.directory, last); });
   };
-  (void)saver_.run(queue(), write, [this](const failure& outcome) {
-    if (!running()) return outcome ? report_failure(event_source::disk, outcome) : void();
-    core_.on_saved(outcome, service::feed_time());
-    settle();
-  });
+  (void)saver_.run(queue(), write, [this](const failure& outcome) { runtime_.on_saved(outcome); });
 }
 
 CONFMAN_DECL void reader_node::report(readers::reader_event what, severity level, const failure& why) {

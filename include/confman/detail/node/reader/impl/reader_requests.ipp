@@ -1,14 +1,11 @@
 #pragma once
 
 #include <algorithm>
-#include <asio/bind_executor.hpp>
-#include <asio/error.hpp>
 #include <utility>
 
 #include "confman/detail/client/retry_rules.hpp"
 #include "confman/detail/map/transaction_plan.hpp"
 #include "confman/detail/node/reader/reader_requests.hpp"
-#include "confman/detail/service/feed_server.hpp"
 
 namespace confman::detail {
 
@@ -33,11 +30,11 @@ CONFMAN_DECL void reader_requests::waiter::complete(std::error_code instead) con
   instead ? write->complete(instead, {}) : write->complete(code, outcome);
 }
 
-CONFMAN_DECL reader_requests::reader_requests(const asio::io_context::executor_type& queue, client& members,
+CONFMAN_DECL reader_requests::reader_requests(const event_loop& on, write_sender& members,
                                               const map_reader& map, const reader_options& o,
                                               std::function<void()> answered,
                                               std::function<void(const failure&)> refused)
-    : queue_(queue),
+    : loop_(on),
       members_(members),
       map_(map),
       options_(o),
@@ -51,7 +48,8 @@ CONFMAN_DECL bool reader_requests::full() const noexcept {
 
 // --- writes
 
-CONFMAN_DECL void reader_requests::accept(write_operation& write, bool cancelled, const failure& problem) {
+CONFMAN_DECL void reader_requests::accept(write_operation& write, std::error_code cancelled,
+                                          const failure& problem) {
   result<command_view> command = only_for_members("leases, locks or ephemeral keys");
   if (!write.live) command = decode(write.command);
   if (!command) {
@@ -64,7 +62,7 @@ CONFMAN_DECL void reader_requests::accept(write_operation& write, bool cancelled
   }
   const auto large = uploads_.extract(command->upload);
   if (large) command->value = large.mapped();
-  if (cancelled) return write.complete(asio::error::operation_aborted, {});
+  if (cancelled) return write.complete(cancelled, {});
   // Another cluster would accept the write, and evaluate its conditions against unrelated revisions.
   if (problem.code == errc::wrong_cluster || problem.code == errc::history_lost) {
     write.why = "nothing was written, because " + problem.what;
@@ -89,24 +87,16 @@ CONFMAN_DECL failure reader_requests::send(write_operation& write, const command
                                   ", so it can't make a conditional write to " + detail::quoted(command.key) +
                                   ": use reader::client(), or widen reader_options.prefix"};
   const std::int64_t number = ++last_number_;
-  auto done = asio::bind_executor(queue_, [this, number](std::error_code code, const apply_result& outcome) {
-    written(number, code, outcome);
-  });
-  if (kind == command_kind::put) {
-    members_.async_put(command.key, command.value, std::move(done));
-  } else if (kind == command_kind::erase) {
-    members_.async_erase(command.key, std::move(done));
-  } else if (kind == command_kind::compare_exchange) {
-    members_.async_compare_exchange(command.key, command.expected_revision, command.value, std::move(done));
-  } else if (kind == command_kind::compare_erase) {
-    members_.async_compare_erase(command.key, command.expected_revision, std::move(done));
+  if (kind != command_kind::transaction) {
+    members_.send_write(command, [this, number](std::error_code code, const apply_result& outcome) {
+      written(number, code, outcome);
+    });
   } else {
     const result<transaction> items = transaction::decoded(command.value);
     if (!items) return items.error();
-    members_.async_commit(*items, asio::bind_executor(queue_, [this, number](std::error_code code,
-                                                                             const commit_result& outcome) {
+    members_.send_commit(*items, [this, number](std::error_code code, const commit_result& outcome) {
       written(number, code, as_applied(outcome));
-    }));
+    });
   }
   sent_.emplace(number, waiter{.write = &write, .held_here = held_here});
   return {};
@@ -125,13 +115,13 @@ CONFMAN_DECL void reader_requests::written(std::int64_t number, std::error_code 
     return one.complete({});
   }
   if (!one.held_here) return one.complete({});
-  one.deadline = service::feed_time() + options_.request_timeout;
+  one.deadline = reader_time(loop_) + options_.request_timeout;
   for_revision_.emplace(order_of(outcome.at.index.value()), one);
   answered_();
 }
 
 CONFMAN_DECL std::string reader_requests::message_for(std::error_code code) {
-  const failure last = members_.last_failure();
+  const failure last = members_.last_client_failure();
   if (last.code != code) return {};
   if (needs_operator(code)) refused_(last);
   return last.what;
@@ -141,7 +131,7 @@ CONFMAN_DECL std::string reader_requests::message_for(std::error_code code) {
 
 CONFMAN_DECL void reader_requests::accept(read_operation& read) {
   if (full()) return read.complete(errc::busy);
-  const instant now = service::feed_time();
+  const instant now = reader_time(loop_);
   const waiter one{.read = &read, .deadline = now + options_.request_timeout};
   if (read.mode == read_mode::read_index)
     for_time_.emplace(now.count(), one);
@@ -188,11 +178,26 @@ CONFMAN_DECL void reader_requests::expire_overdue(instant now) {
     }
 }
 
-CONFMAN_DECL void reader_requests::cancel(std::uint64_t operation) {
+CONFMAN_DECL void reader_requests::cancel(std::uint64_t operation, std::error_code why) {
   for (waiters* const all : {&sent_, &for_time_, &for_revision_, &for_age_})
     for (auto each = all->begin(); each != all->end(); ++each)
       if (const waiter& one = each->second; (one.read ? one.read->id : one.write->id) == operation)
-        return all->extract(each).mapped().complete(asio::error::operation_aborted);
+        return all->extract(each).mapped().complete(why);
+}
+
+// The successor's higher revision would otherwise pass for the arrival of a write that the restore has lost.
+CONFMAN_DECL void reader_requests::on_cluster_replaced() {
+  for (waiters* const all : {&sent_, &for_revision_})
+    for (auto next = all->begin(); next != all->end();) {
+      const auto each = next++;
+      if (each->second.read) continue;
+      const waiter lost = all->extract(each).mapped();
+      lost.write->why =
+          "the cluster was restored while this write was pending, so the write may be lost: read the key, "
+          "and "
+          "repeat the write if necessary";
+      lost.complete(errc::outcome_unknown);
+    }
 }
 
 CONFMAN_DECL void reader_requests::end() {

@@ -1,0 +1,167 @@
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "confman/detail/node/reader/reader_runtime.hpp"
+#include "confman/detail/service/feed_server.hpp"
+
+namespace confman::detail {
+
+// A relay that stops waits this long for its peers to hear of it.
+inline constexpr std::chrono::milliseconds relay_leaves_within{100};
+
+[[nodiscard]] inline readers::core_options core_options_of(const reader_options& o) {
+  readers::core_options core;
+  core.sources = o.addresses;
+  core.cluster = o.cluster;
+  core.prefix = o.prefix;
+  core.first_timeout = o.start_timeout;
+  if (!o.directory.empty()) core.save_every = o.save_interval;
+  core.history = {o.watch_history_changes, o.watch_history_bytes, o.history_bytes};
+  core.max_state_bytes = o.max_state_bytes;
+  core.address = o.listen;  // listen_at() replaces it with the actual address.
+  core.relay = service::source_options_of(o.clients);
+  return core;
+}
+
+CONFMAN_DECL reader_runtime::reader_runtime(reader_options o, owner& of, std::uint64_t seed)
+    : options_(std::move(o)), owner_(of), core_(core_options_of(options_), *this, seed) {}
+
+// --- the life cycle
+
+CONFMAN_DECL void reader_runtime::start(event_loop& on, std::optional<readers::saved_state> saved) {
+  loop_ = &on;
+  timer_ = on.make_timer([this] { on_time(); });
+  links_ = std::make_shared<reader_links>(on, options_, static_cast<reader_links::receiver&>(*this));
+  waiting_.emplace(
+      on, owner_, core_.map(), options_, [this] { settle(); },
+      [this](const failure& why) {
+        if (std::exchange(last_refusal_, why.what) != why.what) owner_.report_refusal(why);
+      });
+  phase_ = phase::running;
+  started_at_ = now();
+  core_.start(started_at_, std::move(saved));
+  settle();
+}
+
+CONFMAN_DECL void reader_runtime::leave() {
+  if (phase_ != phase::running) return;
+  phase_ = phase::leaving;
+  waiting_->end();
+  if (std::optional<readers::state_to_save> last = core_.stop()) owner_.save(*std::move(last));
+  leaves_by_ = now() + relay_leaves_within;
+  settle();
+}
+
+CONFMAN_DECL void reader_runtime::close() {
+  phase_ = phase::closed;
+  if (waiting_) waiting_->end();
+  if (links_) links_->stop();
+  if (timer_) timer_->cancel();
+}
+
+// --- each input ends with these functions
+
+CONFMAN_DECL void reader_runtime::settle() {
+  if (phase_ == phase::leaving) {
+    if (links_->gossip_pending() && now() < leaves_by_) return wake_by(leaves_by_);
+    close();
+    return owner_.on_left();
+  }
+  if (phase_ != phase::running) return;
+  direct_client();
+  const readers::instant time = now(), anything_from = started_at_ + options_.start_timeout;
+  const std::optional<readers::instant> fresh_as_of = core_.fresh_as_of();
+  ready_ = ready_ || fresh_as_of >= started_at_ || (time >= anything_from && core_.revision() != 0);
+  owner_.publish(core_.status(), ready_);
+  if (!ready_ && time < anything_from) wake_by(anything_from);
+  wake_by(waiting_->complete_due(ready_ ? fresh_as_of : std::nullopt, time));
+  wake_by(core_.next_time());
+}
+
+// The client must know its cluster before it learns any address.
+CONFMAN_DECL void reader_runtime::direct_client() {
+  if (cluster_of_client_ != core_.cluster()) {
+    if (had_state_ && cluster_of_client_.contradicts(core_.cluster())) waiting_->on_cluster_replaced();
+    cluster_of_client_ = core_.cluster();
+    owner_.pin_client(cluster_of_client_);
+  }
+  had_state_ = core_.revision() != 0;
+  if (members_of_client_ == core_.members()) return;
+  members_of_client_ = core_.members();
+  owner_.tell_client(members_of_client_);
+}
+
+// The timer only moves to an earlier time, because most deadlines are extended before they expire.
+CONFMAN_DECL void reader_runtime::wake_by(readers::instant due) {
+  if (due >= timer_due_) return;
+  timer_due_ = due;
+  const readers::instant time = now();
+  timer_->set(loop_->now() + (std::max(due, time) - time));
+}
+
+// --- inputs
+
+CONFMAN_DECL void reader_runtime::on_time() {
+  timer_due_ = readers::instant::max();
+  core_.on_time(now());
+  links_->close_idle();
+  settle();
+}
+
+CONFMAN_DECL void reader_runtime::accept(write_operation& write, std::error_code cancelled) {
+  waiting_->accept(write, cancelled, core_.status().problem);
+}
+
+CONFMAN_DECL void reader_runtime::cancel(std::uint64_t operation, std::error_code why) {
+  if (waiting_) waiting_->cancel(operation, why);
+}
+
+CONFMAN_DECL void reader_runtime::on_saved(const failure& outcome) {
+  if (phase_ != phase::running) {
+    if (outcome) owner_.report(readers::reader_event::save_failed, severity::warning, outcome);
+    return;
+  }
+  core_.on_saved(outcome, now());
+  settle();
+}
+
+CONFMAN_DECL void reader_runtime::on_request(readers::link_id reader, readers::feed_request&& request) {
+  if (phase_ != phase::running) return owner_.hang_up(reader);
+  core_.on_request(reader, std::move(request), now());
+  settle();
+}
+
+CONFMAN_DECL void reader_runtime::on_gone(readers::link_id reader) {
+  core_.on_gone(reader);
+  settle();
+}
+
+CONFMAN_DECL std::optional<reader_runtime::gossip_message> reader_runtime::on_gossip(
+    const gossip_message& m) {
+  if (phase_ != phase::running) return std::nullopt;
+  std::optional<gossip_message> reply = core_.on_gossip(m, now());
+  settle();
+  return reply;
+}
+
+CONFMAN_DECL void reader_runtime::on_feed(readers::link_id source, const readers::feed_answer& what) {
+  core_.on_answer(source, what, now());
+  // The client drops the addresses that its own member does not list, so it hears each list again.
+  if (!what.others.empty()) members_of_client_.clear();
+  settle();
+}
+
+CONFMAN_DECL void reader_runtime::on_lost(readers::link_id source, const failure& why) {
+  core_.on_lost(source, why, now());
+  settle();
+}
+
+CONFMAN_DECL void reader_runtime::on_gossip_answer(const gossip_message* reply) {
+  if (reply) (void)core_.on_gossip(*reply, now());
+  settle();
+}
+
+}  // namespace confman::detail
