@@ -22,13 +22,14 @@ struct reader_options {
   // the reader learns of further sources, and of the members that take its writes.
   std::vector<std::string> addresses{};
   // The reader rejects sources whose options.cluster differs from this name. If it is empty, the first
-  // of `addresses` to answer determines the cluster, and all other sources must belong to that one.
+  // of `addresses` to answer determines the cluster, and all other sources must belong to that one. In both
+  // cases the reader follows a restored cluster that declares itself the successor of the reader's.
   std::string cluster{};
   // The reader holds only the keys that start with this prefix, and treats others as absent. End it with '/'.
   std::string prefix = "/";
-  // This directory stores the last good state, for a start at which no source answers. It is created if
-  // it is missing, and only one reader may use it at a time. A relative path is resolved when the reader is
-  // constructed. If it is empty, nothing is saved.
+  // This directory stores the last good state and the members' addresses, for a start at which none of
+  // `addresses` answers. It is created if it is missing, and only one reader may use it at a time. A relative
+  // path is resolved when the reader is constructed. If it is empty, nothing is saved.
   std::string directory{};
   // The role of this client certificate (see confman/tls.hpp) must be allowed to read `prefix`. With it the
   // reader never connects in plain text. A relay's must also be valid for a server: use make-certificates.sh
