@@ -207,7 +207,9 @@ std::optional<result<message>> network::take(std::uint32_t slot) {
     return {};
   }
   if (message* m = std::get_if<message>(&taken.m)) return std::move(*m);
-  return decode_message(std::get<shared_bytes>(taken.m), newest_format);
+  result<message> decoded = decode_message(std::get<shared_bytes>(taken.m), newest_format);
+  if (decoded) decoded->reads = newest_format;  // A transport learns this from the handshake.
+  return decoded;
 }
 
 }  // namespace confman::sim::detail

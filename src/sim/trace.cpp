@@ -67,7 +67,8 @@ inline constexpr const char* names_of_messages[] = {
     "heartbeat_response", "commit_notice",     "read_index_request", "read_index_response",
     "stale_term",         "refused",           "forward_request",    "forward_response",
     "timeout_now",        "snapshot_piece",    "snapshot_response",  "join_request",
-    "join_response",      "live_request",      "live_response",      "host_message"};
+    "join_response",      "live_request",      "live_response",      "host_message",
+    "extended_forward",   "renewal_request",   "renewal_response",   "metadata_notice"};
 
 inline constexpr const char* reasons[] = {"cut", "lost", "connection broke", "damaged", "nobody there"};
 
@@ -104,6 +105,10 @@ struct message_digest {
   std::uint64_t operator()(const live_request& b) const noexcept { return b.number; }
   std::uint64_t operator()(const live_response& b) const noexcept { return b.number; }
   std::uint64_t operator()(const host_message& b) const noexcept { return b.bytes.size() << 8 | b.service; }
+  std::uint64_t operator()(const extended_forward_request& b) const noexcept { return b.request; }
+  std::uint64_t operator()(const lease_renewal_request& b) const noexcept { return b.number; }
+  std::uint64_t operator()(const lease_renewal_response& b) const noexcept { return b.number; }
+  std::uint64_t operator()(const metadata_notice& b) const noexcept { return b.timeline.value(); }
   std::uint64_t operator()(const join_request& b) const noexcept { return b.as_learner ? 1 : 0; }
   std::uint64_t operator()(const join_response& b) const noexcept {
     return static_cast<std::uint64_t>(b.status) << 24 | b.code;

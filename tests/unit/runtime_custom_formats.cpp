@@ -76,7 +76,7 @@ TEST_CASE("custom transport: members of 0.1.0 and 0.2.0 are upgraded one by one,
       }
       CHECK_FALSE(write_in_format_2(c));
       check_serving(c);
-      CHECK(c[c.leader()].map.format() == newest_format);
+      CHECK(c[c.leader()].map.format() == stored_format(newest_format));
       CHECK(c.rejected == 0);
     }
 }
@@ -188,7 +188,8 @@ TEST_CASE("custom transport: the decoder reports no format that an old sender ma
   CHECK(shown(heartbeat_response{9}, 1) == 1);
   CHECK(shown(heartbeat_response{9}, 2) == 2);
   CHECK(shown(heartbeat{}, 2) == 2);
-  CHECK(shown(heartbeat{}, 3) == 3);
+  CHECK(shown(heartbeat{}, 3) == 2);
+  CHECK(shown(heartbeat{}, 4) == 4);
 }
 
 TEST_CASE("custom transport: members that announce format 2 move to the next format, and one goes back") {

@@ -64,6 +64,9 @@ TEST_CASE("each message has the lane that its waiting asks for") {
   CHECK(lane_of(snapshot_piece{}) == lane::bulk);
   CHECK(lane_of(append_request{}) == lane::ordinary);
   CHECK(lane_of(forward_request{}) == lane::ordinary);
+  CHECK(lane_of(extended_forward_request{}) == lane::ordinary);
+  CHECK(lane_of(lease_renewal_request{}) == lane::urgent);
+  CHECK(lane_of(metadata_notice{}) == lane::urgent);
   CHECK(lane_of(commit_notice{}) == lane::ordinary);  // never before the entries it speaks of
   CHECK(lane_of(forward_response{}) == lane::urgent);
   CHECK(lane_of(forward_response{1, forward_status::applied, {}, kib_100}) == lane::ordinary);

@@ -72,6 +72,10 @@ std::vector<message> one_of_each() {
   all.push_back(wrap(live_request{18, {19, 20}}));
   all.push_back(wrap(live_response{18, {21}}));
   all.push_back(wrap(host_message{1, shared_bytes::copy("between hosts")}));
+  all.push_back(wrap(extended_forward_request{7, shared_bytes::copy("command"), true, 22, 23}));
+  all.push_back(wrap(lease_renewal_request{24, {{25, 26}, {27, 28}}}));
+  all.push_back(wrap(lease_renewal_response{24, {1, 0}}));
+  all.push_back(wrap(metadata_notice{timeline_id(29), "billing", {{node_id(2), 3, 30}}, true, false, true}));
   return all;
 }
 
@@ -103,6 +107,18 @@ TEST_CASE("every message comes back as the same message, and each type occurs in
     }
   }
   for (const bool s : seen) CHECK(s);
+}
+
+TEST_CASE("a connection of format 2 accepts no message of format 3") {
+  std::size_t newer = 0;
+  for (const message& m : one_of_each()) {
+    CHECK(static_cast<bool>(decode_message(encode(m), 2)) == (format_of(m) <= 2));
+    if (format_of(m) == 3) ++newer;
+  }
+  CHECK(newer == 4);
+  metadata_notice notice;
+  notice.replaces.assign(max_replaces_bytes + 1, 'n');
+  CHECK_FALSE(decode_message(encode(wrap(notice))));
 }
 
 TEST_CASE("entries come back with index and chain hash, as slices of the frame's block") {

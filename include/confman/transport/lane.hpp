@@ -36,7 +36,7 @@ inline constexpr std::size_t default_max_bulk_bytes = std::size_t{8} << 20;
   constexpr std::size_t large_answer = 16 * 1024;
   if (std::holds_alternative<snapshot_piece>(body)) return lane::bulk;
   if (std::holds_alternative<append_request>(body) || std::holds_alternative<forward_request>(body) ||
-      std::holds_alternative<commit_notice>(body))
+      std::holds_alternative<extended_forward_request>(body) || std::holds_alternative<commit_notice>(body))
     return lane::ordinary;
   if (const auto* answer = std::get_if<forward_response>(&body);
       answer && answer->result.size() > large_answer)

@@ -32,6 +32,8 @@ inline constexpr std::size_t shared_block_bytes = 4096;
 namespace detail {
 
 inline constexpr format_number format_not_given = 0;
+// metadata_notice::replaces has at most this size.
+inline constexpr std::size_t max_replaces_bytes = 4096;
 // Release 0.2.0 has this format, and is the last release that does not announce its format.
 inline constexpr format_number last_unannounced_format = 2;
 // A map with a custom transport announces its newest format in bits 56 to 62 of a heartbeat's round.

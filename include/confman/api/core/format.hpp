@@ -21,21 +21,33 @@ using format_number = std::uint16_t;
 
 inline constexpr format_number oldest_format = 1;
 #if defined(CONFMAN_NEXT_FORMAT)
-inline constexpr format_number newest_format = 3;
+inline constexpr format_number newest_format = 4;
 #else
-inline constexpr format_number newest_format = 2;
+inline constexpr format_number newest_format = 3;
 #endif
 
 // A cluster keeps writing this format until a request needs a later one, even if all members read later
 // formats. Users who avoid the newer features can therefore downgrade at any time.
-inline constexpr format_number unasked_format = CONFMAN_NEXT(2 +) 1;
+inline constexpr format_number unasked_format = CONFMAN_NEXT(3 +) 1;
 
 // Returns the name of the first release that reads `format`, for error messages.
 [[nodiscard]] constexpr const char* first_release(format_number format) noexcept {
   constexpr const char* releases[] = {"confman 0.1.0 or later", "confman 0.2.0 or later",
-                                      CONFMAN_NEXT("the next confman")};
+                                      "confman 0.3.0 or later", CONFMAN_NEXT("the next confman")};
   return format >= 1 && format <= sizeof releases / sizeof *releases ? releases[format - 1]
                                                                      : "a newer confman";
 }
+
+namespace detail {
+
+// This format adds only messages. No cluster raises its format to it, and no file is written in it.
+inline constexpr format_number messages_only_format = 3;
+
+// Returns the newest format of logs and snapshots that a build which reads up to `reads` supports.
+[[nodiscard]] constexpr format_number stored_format(format_number reads) noexcept {
+  return reads == messages_only_format ? format_number{2} : reads;
+}
+
+}  // namespace detail
 
 }  // namespace confman

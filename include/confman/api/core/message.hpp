@@ -1,6 +1,7 @@
 // Members exchange these messages.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <variant>
 #include <vector>
@@ -172,12 +173,69 @@ struct host_message {
   shared_bytes bytes;
 };
 
+// A follower sends this instead of a forward_request if the write is a client's or has a condition. Both
+// types share their request numbers and their response, whose status is `busy` if a condition is not met.
+struct extended_forward_request {
+  std::uint64_t request = 0;
+  shared_bytes command;
+  bool client = false;  // The write is a client's, and not the host application's.
+  // Unless this is 0, the write of the command's session with this sequence number must come first.
+  std::uint64_t after = 0;
+  // Unless this is 0, the command opens a client's lease, and the clients must have fewer leases than this.
+  std::uint64_t max_client_leases = 0;
+};
+
+// A member asks the leader to renew leases of clients.
+struct lease_renewal_request {
+  // The verifier shows that the client knows the lease's secret.
+  struct lease {
+    std::uint64_t id = 0;
+    std::uint64_t verifier = 0;
+
+    template <class Archive>
+    void serialize(Archive& archive) {
+      archive(id, verifier);
+    }
+  };
+  std::uint64_t number = 0;  // The sender repeats this number only with the same leases.
+  std::vector<lease> leases;
+};
+// The leader sends this after a majority has confirmed that it still led when the request arrived.
+struct lease_renewal_response {
+  std::uint64_t number = 0;
+  std::vector<std::uint8_t> renewed;  // It has a byte for each lease of the request, which is 1 or 0.
+};
+
+// A member tells a peer what it knows about the cluster beyond the log. The term of the envelope has no
+// effect on the receiver's term.
+struct metadata_notice {
+  // The member `id` last said that it reads formats up to `reads`. A higher `serial` is more recent.
+  struct member_format {
+    node_id id;
+    format_number reads = 0;
+    std::uint64_t serial = 0;
+
+    friend bool operator==(const member_format&, const member_format&) = default;
+    template <class Archive>
+    void serialize(Archive& archive) {
+      archive(id, reads, serial);
+    }
+  };
+  timeline_id timeline;  // It is 0 if the sender knows none.
+  std::string replaces;  // The cluster was restored as the successor of the one with this name.
+  std::vector<member_format> formats;
+  bool leads = false;        // The sender leads, and has committed an entry of its term.
+  bool hosts_write = false;  // The leader has lately received many writes of host applications.
+  bool is_answer = false;    // The notice answers another one, and gets no answer itself.
+};
+
 using message_body =
     std::variant<pre_vote_request, pre_vote_response, vote_request, vote_response, append_request, append_ok,
                  append_reject, heartbeat, heartbeat_response, commit_notice, read_index_request,
                  read_index_response, stale_term, refused, forward_request, forward_response, timeout_now,
                  snapshot_piece, snapshot_piece_response, join_request, join_response, live_request,
-                 live_response, host_message>;
+                 live_response, host_message, extended_forward_request, lease_renewal_request,
+                 lease_renewal_response, metadata_notice>;
 
 // A message wraps a body in its envelope, and is the unit that a transport carries.
 struct message {

@@ -48,6 +48,10 @@ namespace confman::conformance::detail {
       join_response{join_status::not_leader, 3, node_id(2), "127.0.0.1:7402"},
       live_request{11, {12, 13}},
       live_response{11, {14}},
+      extended_forward_request{15, bytes, true, 16, 17},
+      lease_renewal_request{18, {{19, 20}, {21, 22}}},
+      lease_renewal_response{18, {1, 0}},
+      metadata_notice{timeline_id(23), "predecessor", {{node_id(2), 3, 24}}, true, true, true},
   };
   return all;
 }

@@ -10,25 +10,34 @@
 #include "confman/api/map/command.hpp"
 #include "confman/config.hpp"
 #include "confman/detail/core/raft_core.hpp"
+#include "confman/detail/group/cluster_metadata.hpp"
 #include "confman/detail/group/group_owner.hpp"
 #include "confman/detail/group/operation.hpp"
 
 namespace confman::detail {
 
 // Every member listens, and the leader acts. A newer format is written only when *all* members, learners
-// included, have lately said that they read it: a member that is away may come back as an older build, so it
-// keeps the format where it is until it is back or removed. Free of I/O; belongs to a group and follows its
-// rules.
+// included, have said that they read it. A member that is away counts by what it last said, if that is known.
+// Free of I/O; belongs to a group and follows its rules.
 class cluster_format {
  public:
-  // `reads`: the newest format of this node. `timeout`: what a member said counts for that many
-  // ticks, more than an idle follower may be silent (raft_core::answer_due). `assured`: every member
-  // reads it, whether it has said so or not.
-  cluster_format(format_number reads, tick_count timeout, format_number assured = oldest_format)
-      : reads_(reads), timeout_(timeout), assured_(assured), wanted_(unasked()) {}
+  // `reads`: the newest format of this node. `timeout`: a member is away after that many ticks, more than an
+  // idle follower may be silent (raft_core::answer_due). `assured`: every member reads it, whether it has
+  // said so or not. `metadata`, if given, must outlive this object.
+  cluster_format(format_number reads, tick_count timeout, format_number assured = oldest_format,
+                 const cluster_metadata* metadata = nullptr)
+      : reads_(reads), timeout_(timeout), assured_(assured), metadata_(metadata), wanted_(unasked()) {}
 
   // A member of the cluster spoke: see message::reads.
   CONFMAN_DECL void heard(node_id from, format_number reads, tick_count now);
+
+  // The leader of `term` spoke. A process leads at most until it ends, so its format holds for the term.
+  void leader_heard(term_t term, format_number reads) noexcept { leader_ = {term, std::min(reads, reads_)}; }
+  // Returns the newest format that both this node and the current leader read, or 0 if that is unknown.
+  [[nodiscard]] format_number leader_reads(const raft_core& core) const noexcept {
+    if (core.role() == role::leader) return reads_;
+    return core.leader() && leader_.first == core.term() ? leader_.second : format_number{0};
+  }
 
   // The newest format that all members read, as far as is known now.
   [[nodiscard]] CONFMAN_DECL format_number common(const configuration& members, node_id self,
@@ -67,7 +76,7 @@ class cluster_format {
 
   // A proposed raise may still be on its way: members are not changed until it has arrived or is given up.
   [[nodiscard]] bool raising(format_number written, tick_count now) const noexcept {
-    return written < reads_ && now < next_;
+    return written < stored_format(reads_) && now < next_;
   }
 
  private:
@@ -76,7 +85,9 @@ class cluster_format {
     tick_count at = 0;
   };
 
-  // Members that haven't said lately that they read `needed`, by whether they have said anything.
+  // Returns the newest format that a member reads, or 0 if that is unknown.
+  [[nodiscard]] format_number reads_of(node_id id, tick_count now) const;
+  // Members that are not known to read `needed`, by whether their format is known.
   struct lacking {
     std::string old, silent;  // ids, for a person
   };
@@ -87,6 +98,8 @@ class cluster_format {
   format_number reads_;
   tick_count timeout_;
   format_number assured_;
+  const cluster_metadata* metadata_;
+  std::pair<term_t, format_number> leader_{};
   tick_count next_ = 0;
   format_number told_ = oldest_format;  // what the owner was told last
   format_number wanted_;

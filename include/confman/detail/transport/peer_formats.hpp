@@ -36,12 +36,13 @@ class peer_formats {
 
  private:
   struct peer {
-    format_number format = 0;  // It is 0 while unknown.
-    bool announces = false;    // The peer is newer than 0.2.0, and has a custom transport.
-    bool alive = false;        // It sends other messages, but does not answer heartbeats.
-    unsigned unanswered = 0;   // This counts heartbeats.
-    unsigned votes = 0;        // This counts the votes sent since the peer last showed its format.
-    term_t announced_in;       // The peer led this term, and its heartbeats had an announcement.
+    format_number format = 0;     // It is 0 while unknown.
+    bool announces = false;       // The peer is newer than 0.2.0, and has a custom transport.
+    bool alive = false;           // It sends other messages, but does not answer heartbeats.
+    unsigned unanswered = 0;      // This counts heartbeats.
+    unsigned votes = 0;           // This counts the votes sent since the peer last showed its format.
+    term_t announced_in;          // The peer led this term, and its heartbeats had an announcement.
+    format_number as_leader = 0;  // Those heartbeats announced this format.
   };
 
   [[nodiscard]] CONFMAN_DECL format_number usual_format(const peer& p) const noexcept;

@@ -198,7 +198,8 @@ CONFMAN_DECL std::error_code raft_core::dispatch(message& m) {
       [&](const refused& body) { return on_refused(m, body); },
       [](const detail::one_of<stale_term, forward_request, forward_response, snapshot_piece,
                               snapshot_piece_response, join_request, join_response, live_request,
-                              live_response, host_message> auto&) { return std::error_code{}; },
+                              live_response, host_message, extended_forward_request, lease_renewal_request,
+                              lease_renewal_response, metadata_notice> auto&) { return std::error_code{}; },
   };
   return std::visit(handlers, m.body);
 }

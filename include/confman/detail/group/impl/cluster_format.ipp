@@ -8,22 +8,34 @@ CONFMAN_DECL void cluster_format::heard(node_id from, format_number reads, tick_
   heard_[from] = {reads, now};
 }
 
+// A new leader first gives every member the time to speak, because one may just have been downgraded.
+CONFMAN_DECL format_number cluster_format::reads_of(node_id id, tick_count now) const {
+  const auto said = heard_.find(id);
+  if (said != heard_.end() && now - said->second.at <= timeout_) return said->second.reads;
+  if (!metadata_ || now - leads_since_ <= timeout_) return 0;
+  for (const member_format& last : metadata_->formats)
+    if (last.id == id) return last.reads;
+  return 0;
+}
+
 CONFMAN_DECL format_number cluster_format::common(const configuration& members, node_id self,
                                                   tick_count now) const {
   format_number all = reads_;
   for (const node_id id : members.ids()) {
     if (id == self) continue;
-    const auto found = heard_.find(id);
-    if (found == heard_.end() || now - found->second.at > timeout_) return assured_;
-    all = std::min(all, found->second.reads);
+    const format_number reads = reads_of(id, now);
+    if (reads == 0) return assured_;
+    all = std::min(all, reads);
   }
   return all;
 }
 
 CONFMAN_DECL shared_bytes cluster_format::proposal(const raft_core& core, format_number written,
                                                    tick_count now) {
-  if (written >= reads_ || now < next_ || !core.committed_in_term() || core.change_under_way()) return {};
-  const format_number all = std::min(common(core.members(), core.options().self, now), wanted_);
+  if (written >= stored_format(reads_) || now < next_) return {};
+  if (!core.committed_in_term() || core.change_under_way()) return {};
+  const format_number all =
+      stored_format(std::min(common(core.members(), core.options().self, now), wanted_));
   if (all <= written) return {};
   next_ = now + timeout_;
   command_view raise;
@@ -71,10 +83,9 @@ CONFMAN_DECL cluster_format::lacking cluster_format::who_lacks(const raft_core& 
   if (needed <= assured_) return found;
   for (const node_id id : core.members().ids()) {
     if (id == core.options().self) continue;
-    const auto said = heard_.find(id);
-    const bool silent = said == heard_.end() || now_ - said->second.at > timeout_;
-    if (!silent && said->second.reads >= needed) continue;
-    std::string& list = silent ? found.silent : found.old;
+    const format_number reads = reads_of(id, now_);
+    if (reads >= needed) continue;
+    std::string& list = reads == 0 ? found.silent : found.old;
     list += (list.empty() ? "" : ", ") + std::to_string(id.value());
   }
   return found;

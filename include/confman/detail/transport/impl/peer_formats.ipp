@@ -32,7 +32,7 @@ CONFMAN_DECL format_number peer_formats::usual_format(const peer& p) const noexc
 
 CONFMAN_DECL format_number peer_formats::heartbeat_format(peer& p, heartbeat& beat) const {
   beat.round |= std::uint64_t{reads_} << announcement_shift;
-  if (required_ >= reads_) return reads_;
+  if (required_ >= stored_format(reads_)) return usual_format(p);
   // The format may still be raised, and only answers show that a peer has not been downgraded.
   beat.round &= ~no_answer_needed;
   if (++p.unanswered % heartbeats_per_trial != 0) return usual_format(p);
@@ -63,6 +63,8 @@ CONFMAN_DECL bool peer_formats::sending(message& m) {
     const auto known = peers_.find(m.to);
     const peer to = known != peers_.end() ? known->second : peer{};
     m.reads = usual_format(to);
+    // A leader runs one release for its whole term, even if the connection to it was lost meanwhile.
+    if (format_of(m) > m.reads && to.announced_in == m.term) m.reads = std::max(m.reads, to.as_leader);
     // An old leader would take the announcement for a round.
     if (auto* answer = std::get_if<heartbeat_response>(&m.body); answer && to.announced_in == m.term)
       answer->round |= announced_by_follower | std::uint64_t{reads_} << announcement_shift;
@@ -88,7 +90,10 @@ CONFMAN_DECL void peer_formats::received(message& m) {
   }
   if (auto* beat = std::get_if<heartbeat>(&m.body)) {
     const format_number announced = take_announcement(beat->round);
-    if (announced != 0) peers_[m.from].announced_in = std::max(peers_[m.from].announced_in, m.term);
+    if (peer& p = peers_[m.from]; announced != 0 && m.term >= p.announced_in) {
+      p.announced_in = m.term;
+      p.as_leader = std::min(announced, reads_);
+    }
     return learn(m, announced);
   }
   if (auto* answer = std::get_if<heartbeat_response>(&m.body)) {
@@ -100,6 +105,12 @@ CONFMAN_DECL void peer_formats::received(message& m) {
   if (std::holds_alternative<vote_response>(m.body)) {
     peer& p = peers_[m.from];
     if (!p.announces) p.format = std::clamp(m.reads, oldest_format, reads_);
+  }
+  // No old release sends such a message, so it counts as an announcement.
+  if (format_of(m) > last_unannounced_format) {
+    peer& p = peers_[m.from];
+    p.format = std::max(p.format, format_of(m));
+    p.announces = true;
   }
   // Only a peer that has missed heartbeats and still sends other messages may be rejecting heartbeats.
   const auto known = peers_.find(m.from);

@@ -75,6 +75,14 @@ template <>
 inline constexpr std::uint8_t wire_tag<live_response> = 23;
 template <>
 inline constexpr std::uint8_t wire_tag<host_message> = 24;
+template <>
+inline constexpr std::uint8_t wire_tag<extended_forward_request> = 25;
+template <>
+inline constexpr std::uint8_t wire_tag<lease_renewal_request> = 26;
+template <>
+inline constexpr std::uint8_t wire_tag<lease_renewal_response> = 27;
+template <>
+inline constexpr std::uint8_t wire_tag<metadata_notice> = 28;
 
 // The format that brought a type of message; of its fields, those of a later one are named in a.since().
 template <class Body>
@@ -85,6 +93,14 @@ template <>
 inline constexpr format_number wire_format<live_response> = 2;
 template <>
 inline constexpr format_number wire_format<host_message> = 2;
+template <>
+inline constexpr format_number wire_format<extended_forward_request> = 3;
+template <>
+inline constexpr format_number wire_format<lease_renewal_request> = 3;
+template <>
+inline constexpr format_number wire_format<lease_renewal_response> = 3;
+template <>
+inline constexpr format_number wire_format<metadata_notice> = 3;
 
 // The fields of each message, in wire order; `M` is const when writing.
 template <class A>
@@ -116,7 +132,7 @@ template <class A>
 void wire_fields(A& a, heartbeat& m) {
   a(m.commit, m.round);
   a.since(2, m.clock);
-  CONFMAN_NEXT(a.since(3, m.marker);)
+  CONFMAN_NEXT(a.since(4, m.marker);)
 }
 template <class A>
 void wire_fields(A& a, heartbeat_response& m) {
@@ -192,6 +208,24 @@ void wire_fields(A& a, forward_request& m) {
 template <class A>
 void wire_fields(A& a, forward_response& m) {
   a(m.request, m.status, m.at, m.result);
+}
+template <class A>
+void wire_fields(A& a, extended_forward_request& m) {
+  a(m.request, m.command, m.client, m.after, m.max_client_leases);
+}
+template <class A>
+void wire_fields(A& a, lease_renewal_request& m) {
+  a(m.number, m.leases);
+}
+template <class A>
+void wire_fields(A& a, lease_renewal_response& m) {
+  a(m.number, m.renewed);
+}
+template <class A>
+void wire_fields(A& a, metadata_notice& m) {
+  a(m.timeline, m.replaces, m.formats, m.leads, m.hosts_write, m.is_answer);
+  if constexpr (std::is_same_v<A, bounded_reader>)
+    if (m.replaces.size() > max_replaces_bytes) a.fail("a cluster's name is too long");
 }
 
 // A table of (term, type, payload length), then all payloads: so the small bytes stay together and n large
@@ -304,7 +338,7 @@ void read_body(bounded_reader& a, std::uint8_t tag, message_body& body, std::ind
 [[nodiscard]] constexpr bool carries_payload(std::uint8_t tag) noexcept {
   return tag == wire_tag<append_request> || tag == wire_tag<forward_request> ||
          tag == wire_tag<forward_response> || tag == wire_tag<snapshot_piece> ||
-         tag == wire_tag<host_message>;
+         tag == wire_tag<host_message> || tag == wire_tag<extended_forward_request>;
 }
 
 [[nodiscard]] inline result<message> read_message(bounded_reader& a) {

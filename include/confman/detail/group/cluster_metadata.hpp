@@ -1,0 +1,39 @@
+// What a member knows about its cluster beyond the log, and the file in which it keeps that.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "confman/api/core/ids.hpp"
+#include "confman/api/core/message.hpp"
+#include "confman/config.hpp"
+
+namespace confman::detail {
+
+using member_format = metadata_notice::member_format;
+
+// Raft needs none of this. A member that has lost it learns it again from its peers.
+struct cluster_metadata {
+  // The data directory has taken part in the bootstrap, so its log shows the timeline.
+  bool founder = false;
+  timeline_id timeline;
+  std::string replaces;
+  std::vector<member_format> formats;
+
+  friend bool operator==(const cluster_metadata&, const cluster_metadata&) = default;
+};
+
+// Returns the bytes of the file, which belongs to one data directory (docs/format/log.md).
+[[nodiscard]] CONFMAN_DECL std::string encode_metadata(const cluster_metadata& known,
+                                                       incarnation_id directory);
+// Returns nothing if the bytes are damaged, or belong to another data directory.
+[[nodiscard]] CONFMAN_DECL std::optional<cluster_metadata> decode_metadata(std::string_view bytes,
+                                                                           incarnation_id directory);
+
+}  // namespace confman::detail
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/detail/group/impl/cluster_metadata.ipp"
+#endif

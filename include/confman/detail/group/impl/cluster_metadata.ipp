@@ -1,0 +1,37 @@
+#pragma once
+
+#include <cstdint>
+
+#include "confman/detail/group/cluster_metadata.hpp"
+#include "confman/detail/wire/archive.hpp"
+#include "confman/detail/wire/crc32c.hpp"
+#include "confman/wire/message_codec.hpp"
+
+namespace confman::detail {
+
+inline constexpr std::uint8_t metadata_file_version = 1;
+
+CONFMAN_DECL std::string encode_metadata(const cluster_metadata& known, incarnation_id directory) {
+  std::string bytes;
+  bounded_writer out(bytes);
+  out(metadata_file_version, directory, known.founder, known.timeline, known.replaces, known.formats);
+  out(crc32c(bytes));
+  return bytes;
+}
+
+CONFMAN_DECL std::optional<cluster_metadata> decode_metadata(std::string_view bytes,
+                                                             incarnation_id directory) {
+  bounded_reader in(bytes);
+  std::uint8_t file_version = 0;
+  incarnation_id written_in;
+  cluster_metadata known;
+  in(file_version, written_in, known.founder, known.timeline, known.replaces, known.formats);
+  const std::uint32_t expected = crc32c(bytes.substr(0, in.position()));
+  std::uint32_t checksum = 0;
+  in(checksum);
+  if (!in.complete() || checksum != expected || file_version != metadata_file_version) return std::nullopt;
+  if (written_in != directory || known.replaces.size() > max_replaces_bytes) return std::nullopt;
+  return known;
+}
+
+}  // namespace confman::detail
