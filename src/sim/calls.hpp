@@ -26,7 +26,7 @@ class world::write_call final : public write_operation {
     if (at_->dead()) return;  // nobody hears it any more
     if (owner_->shared_.judge.retired()) return lose();
     if (!code) owner_->check_visible(*at_, result.at.index);
-    client& c = owner_->clients_[who_];
+    world::client& c = owner_->clients_[who_];
     // Too many answers are kept for it; this client doesn't wait for the one that it lacks.
     const bool full = what_.session == c.session && !c.waiting.empty() &&
                       c.sequence - c.waiting.front() >= max_kept_answers;
@@ -52,7 +52,7 @@ class world::write_call final : public write_operation {
   void lose() {
     if (!try_again()) {
       owner_->shared_.clients.on_lost(at_->id(), id_, errc::outcome_unknown);
-      client& c = owner_->clients_[who_];
+      world::client& c = owner_->clients_[who_];
       if (what_.session == c.session) std::erase(c.waiting, what_.sequence);
     }
     end();

@@ -91,6 +91,7 @@ group_options node::options_of_group(const recovered_log& found) const {
   o.snapshots.transfer.bytes_per_tick = plan.transfer_bytes_per_tick;
   o.snapshots.transfer.retry = plan.election_ticks;
   o.snapshots.transfer.give_up = 10 * plan.election_ticks;
+  o.metadata = metadata_;
   if (joins_) {
     o.join.contacts = contacts_;
     o.join.request.as_learner = as_learner_;
@@ -207,12 +208,14 @@ void node::wipe(bool joins) {
   tail_syncs_ = 0;
   joins_ = joins;
   disk_.wipe();
+  metadata_ = {};
   world_.log.note(step::wiped, id_, wipes_);
   world_.judge.on_wiped(id_);
 }
 
 void node::put_back() {
   disk_.put_back(*image_);
+  metadata_ = {};
   world_.log.note(step::put_back, id_);
 }
 
@@ -407,7 +410,9 @@ void node::send(message&& m) {
   const effect_fuse::spark spark = fuse_.burn();
   if (spark == effect_fuse::spark::before || failed_) return;
   check_sent(m);
-  if (std::holds_alternative<forward_request>(m.body)) world_.counts.add(counted::forwards);
+  if (std::holds_alternative<forward_request>(m.body) ||
+      std::holds_alternative<extended_forward_request>(m.body))
+    world_.counts.add(counted::forwards);
   if (!world_.addresses.reaches(id_, m.to))
     return world_.net.lose(id_, m.to, loss::nobody, counted::unaddressed_messages);
   world_.net.send(std::move(m));

@@ -177,7 +177,9 @@ TEST_CASE("live sessions and their keys survive a snapshot, and keys without the
     map_state copy;
     adopt(copy, save(map));
     CHECK(copy.read().replica_hash() == map.read().replica_hash());
-    CHECK(*copy.live().image() == *map.live().image());
+    REQUIRE(copy.live().size() == map.live().size());
+    for (std::size_t i = 0; i < map.live().size(); ++i)
+      CHECK((*copy.live().image())[i] == (*map.live().image())[i]);
     for (const auto& s : *map.live().image()) CHECK(copy.live().keys_of(s.id) == map.live().keys_of(s.id));
     for (const std::uint64_t id : ids) {
       end(map, {id});

@@ -23,7 +23,8 @@ namespace confman::testing {
 using namespace confman::detail;
 
 [[nodiscard]] inline bool is_forward(const message& m) {
-  return std::holds_alternative<forward_request>(m.body);
+  return std::holds_alternative<forward_request>(m.body) ||
+         std::holds_alternative<extended_forward_request>(m.body);
 }
 [[nodiscard]] inline bool is_answer(const message& m) {
   return std::holds_alternative<forward_response>(m.body);
@@ -75,6 +76,7 @@ struct fake_storage {
   std::deque<failure> settled;  // not told the group yet
   std::vector<loaded_map> destroyed;
   memory_storage log;  // what is durable
+  cluster_metadata metadata;
   std::shared_ptr<small_file_system> files = std::make_shared<small_file_system>();
   std::atomic<bool> cancelled{false};
   std::unique_ptr<worker> snapshots = open();
@@ -123,6 +125,8 @@ struct recording_owner : group_owner {
   [[nodiscard]] confman::detail::boot_time boot_time() const override { return time; }
   [[nodiscard]] std::int64_t wall_time() const override { return wall; }
   void on_time(std::chrono::microseconds c) override { correction = c; }
+  void on_leases(const lease_view& all) override { leases = all; }
+  lease_view leases;
   confman::detail::boot_time time{std::chrono::hours(1)};
   std::int64_t wall = 0;  // without such a clock the cluster has no time
   std::chrono::microseconds correction{0};
@@ -152,6 +156,7 @@ struct fake_owner final : recording_owner {
     storage.settle_snapshot(file, good, sent);
   }
   void destroy(loaded_map&& state) override { storage.destroy(std::move(state)); }
+  void on_metadata(const cluster_metadata& known, bool) override { storage.metadata = known; }
 
   fake_transport& transport;
   fake_storage& storage;
@@ -263,6 +268,7 @@ class driven {
     std::construct_at(&map);
     recovered_log found = storage.log.recover(cluster_id(7), options.raft.incarnation);
     options.raft.boot = found.boot + 1;
+    options.metadata = storage.metadata;
     std::optional<snapshot_file> newest;
     if (auto loaded = *storage.snapshots->load_newest()) {
       found.snapshot = loaded->meta;

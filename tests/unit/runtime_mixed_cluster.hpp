@@ -26,11 +26,12 @@ class mixed_cluster {
   // tcp_transport.
   enum class link : std::uint8_t { tcp, custom };
 
-  // `reads`: the newest format of all members at first.
-  mixed_cluster(std::uint64_t voters, std::uint64_t learners, format_number reads = 1, link kind = link::tcp)
+  // `reads`: the newest format of all members at first. `bound` is as for driven_cluster.
+  mixed_cluster(std::uint64_t voters, std::uint64_t learners, format_number reads = 1, link kind = link::tcp,
+                bool bound = true)
       : kind_(kind), formats_(voters + learners) {
     for (std::uint64_t i = 1; i <= voters + learners; ++i) {
-      nodes_.push_back(std::make_unique<driven>(i, voters));
+      nodes_.push_back(std::make_unique<driven>(i, voters, nullptr, bound));
       for (std::uint64_t l = voters + 1; l <= voters + learners; ++l)
         nodes_.back()->bootstrap.learners.push_back({node_id(l), incarnation_id(l * 100 + 1)});
       reads_.push_back(reads);
@@ -58,6 +59,7 @@ class mixed_cluster {
     std::construct_at(&d.map, history_limits{}, max_sessions, reads);
     recovered_log found = d.storage.log.recover(cluster_id(7), d.options.raft.incarnation);
     d.options.raft.boot = found.boot + 1;
+    d.options.metadata = d.storage.metadata;
     d.g = std::make_unique<group>(d.options, d.bootstrap, std::move(found), d.observer, d.map);
   }
   // Starts a release later than 0.2.0.
@@ -190,6 +192,7 @@ class mixed_cluster {
       }
       if (!up_[to - 1] || !connects(from, to)) continue;
       const format_number agreed = std::min(reads_[from - 1], reads_[to - 1]);
+      if (format_of(m) > agreed) continue;
       gather_buffer bytes;
       encode_message(m, bytes, agreed);
       auto arrived = decode_message(bytes.str(), agreed);

@@ -38,6 +38,12 @@ class configuration_log {
   [[nodiscard]] const configuration& effective() const noexcept { return history_.back().second; }
   [[nodiscard]] log_index effective_index() const noexcept { return history_.back().first; }
 
+  // Returns the place of the entry that has replaced the bootstrap configuration. It returns 0 if there is
+  // none, or if the bootstrap configuration is forgotten.
+  [[nodiscard]] log_index first_entry() const noexcept {
+    return history_.size() > 1 && !history_.front().first ? history_[1].first : log_index{};
+  }
+
   void append(log_index at, configuration members) { history_.emplace_back(at, std::move(members)); }
   // The configuration in force at `index`, and where it stands. Precondition: not compacted beyond it.
   [[nodiscard]] const placed& at(log_index index) const noexcept {

@@ -144,6 +144,12 @@ class raft_core {
   [[nodiscard]] CONFMAN_DECL failure refuse_change(std::span<const member_change> changes) const;
   // Where the effective configuration stands in the log; 0: the bootstrap one.
   [[nodiscard]] log_index members_at() const noexcept { return configurations_.effective_index(); }
+  // Returns the chain hash of the entry that has replaced the bootstrap configuration, if that entry is
+  // committed and still in memory.
+  [[nodiscard]] std::optional<chain_hash> founding_hash() const noexcept {
+    const log_index first = configurations_.first_entry();
+    return first && first <= state_.commit ? log_.hash_at(first) : std::nullopt;
+  }
   // The effective configuration is joint, or not known to be committed.
   [[nodiscard]] bool change_under_way() const noexcept {
     return members().joint() || members_at() > state_.commit;

@@ -15,10 +15,13 @@
 #include "confman/detail/group/group_owner.hpp"
 #include "confman/detail/group/group_snapshots.hpp"
 #include "confman/detail/group/group_writes.hpp"
+#include "confman/detail/group/host_activity.hpp"
 #include "confman/detail/group/joining.hpp"
+#include "confman/detail/group/lease_writes.hpp"
 #include "confman/detail/group/live_sessions.hpp"
 #include "confman/detail/group/member_changes.hpp"
 #include "confman/detail/group/member_operations.hpp"
+#include "confman/detail/group/metadata_exchange.hpp"
 #include "confman/detail/group/read_waiters.hpp"
 #include "confman/detail/map/map_state.hpp"
 
@@ -43,6 +46,9 @@ struct group_options {
   // Before a majority founds the cluster, it waits up to this many ticks for each other voter to answer or to
   // be unreachable. With 0 a founder neither waits nor abstains, which suits a unanimous first election.
   tick_count founding_wait = 0;
+  // What group_owner::on_metadata() reported last in the previous run. Without a value the group exchanges no
+  // metadata, and so has no timeline and offers clients no leases.
+  std::optional<cluster_metadata> metadata = cluster_metadata{};
 };
 
 // Free of I/O, threads and clocks: under Asio it is a server, under the simulator the same code is a
@@ -124,6 +130,10 @@ class group {
   CONFMAN_DECL void submit(read_operation& operation);
 
   CONFMAN_DECL void submit(cluster_operation& operation);
+
+  // Performs a call on clients' leases. `deadline` is absolute.
+  CONFMAN_DECL void submit(lease_call call, tick_count deadline, lease_handler done);
+
   // Ends the live sessions of this process, but for those under which work runs: whoever waits for what they
   // own gets it at once. Call it before hand_over(), and wait for a moment until ending_live_sessions() is
   // false.
@@ -148,6 +158,20 @@ class group {
   // Refuses new work and fails what waits. A write in flight still ends with persisted().
   CONFMAN_DECL void stop();
 
+  // The timeline, the name of the cluster that this one replaces, and the members' formats.
+  [[nodiscard]] const cluster_metadata& metadata() const noexcept { return metadata_.known(); }
+  // If this is true when a linearizable read is submitted, metadata() has the timeline when the read
+  // completes, unless the leader knows none.
+  [[nodiscard]] bool knows_timeline() const noexcept {
+    return metadata_.knows_timeline(formats_.leader_reads(core_));
+  }
+  // Returns false while a member was last heard as 0.2.0 or older, and until most voters were heard once.
+  [[nodiscard]] bool offers_leases() const noexcept { return metadata_.offers_leases(); }
+  // Returns how many clients' leases were renewed through this member within their time to live.
+  [[nodiscard]] std::size_t leases_renewed_here() const noexcept { return live_.of_clients().renewed_here(); }
+  // Returns whether host applications anywhere in the cluster have been writing steadily in the last second.
+  [[nodiscard]] bool hosts_write() const noexcept { return hosts_.hosts_write(); }
+
   // What waits for an answer here.
   [[nodiscard]] std::size_t waiting_writes() const noexcept { return writes_.waiting(); }
   [[nodiscard]] std::size_t waiting_reads() const noexcept { return reads_.size(); }
@@ -171,8 +195,12 @@ class group {
 
   void pump_once();
 
+  // Passes a message to the core.
+  std::error_code step(message&& m);
+
   void apply(log_index first, log_index last);
   void notify_stamp();
+  void notify_leases();
 
   void wait_until_applied(log_index index, read_operation& operation);
 
@@ -186,7 +214,7 @@ class group {
   // the others know that member's already, or the transport needs none.
   [[nodiscard]] failure check_addresses(const std::vector<member_change>& changes) const;
 
-  // The first configuration is reported too.
+  // Reports changes of the configuration and of the metadata, and also the first ones.
   void notice_members();
 
   void end_cluster_operations();
@@ -240,12 +268,15 @@ class group {
   raft_core core_;
   group_owner& owner_;
   map_state& map_;
+  host_activity hosts_;
+  metadata_exchange metadata_;
   cluster_format formats_;
   write_gate gate_;
   cluster_clock clock_;
   group_writes writes_;
   read_waiters reads_;
   live_sessions live_;
+  lease_writes lease_writes_;
   group_snapshots snapshots_;
   joining joining_;
   member_changes changes_;
@@ -265,6 +296,7 @@ class group {
   node_id refused_by_;
   std::optional<log_index> members_at_;
   std::optional<term_t> members_term_;
+  std::uint64_t lease_changes_ = 0;
 };
 
 }  // namespace confman::detail

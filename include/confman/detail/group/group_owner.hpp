@@ -7,6 +7,7 @@
 
 #include "confman/api/map/command.hpp"
 #include "confman/detail/core/ready.hpp"
+#include "confman/detail/group/cluster_metadata.hpp"
 #include "confman/detail/group/lease_state.hpp"
 #include "confman/detail/group/snapshot_transfer.hpp"
 #include "confman/detail/map/map_state.hpp"
@@ -75,6 +76,11 @@ class group_owner {
   virtual void on_installed(const snapshot_meta&) {}
   // A snapshot is durable here; before those who asked for one are told.
   virtual void on_snapshot(const snapshot_meta&) {}
+  // The metadata may have changed. The owner stores it for group_options::metadata of the next run. A new
+  // timeline is reported before reads can see its entries.
+  virtual void on_metadata(const cluster_metadata&, bool /*offers_leases*/) {}
+  // Leases were opened, revoked or ended; before the writes that did so complete.
+  virtual void on_leases(const lease_view&) {}
   // Something a person may have to know; the group goes on.
   virtual void on_event(const failure&) {}
 

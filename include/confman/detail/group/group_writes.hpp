@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <deque>
 #include <map>
 #include <string>
@@ -17,7 +18,9 @@
 #include "confman/detail/group/cluster_format.hpp"
 #include "confman/detail/group/forwarding.hpp"
 #include "confman/detail/group/group_owner.hpp"
+#include "confman/detail/group/host_activity.hpp"
 #include "confman/detail/group/operation.hpp"
+#include "confman/detail/group/unapplied_writes.hpp"
 #include "confman/detail/map/map_state.hpp"
 #include "confman/error.hpp"
 
@@ -37,14 +40,25 @@ class write_gate {
     std::size_t bytes = 0;  // what the write can add to the state
     // The format that the write needs, if the cluster does not write it yet, or else 0. The leader decides.
     format_number needs = 0;
+    command_view command{};  // Its views point into the bytes that were checked.
   };
   [[nodiscard]] CONFMAN_DECL verdict check(const shared_bytes& command);
+
+  // Returns whether the leader's state contains all entries that it has not proposed in `term`. The next two
+  // functions need that.
+  [[nodiscard]] bool is_current(term_t term) const noexcept { return map_.applied().term == term; }
+  // Returns whether the write `after` of the command's session can no longer take effect after the command.
+  [[nodiscard]] CONFMAN_DECL bool is_in_order(const command_view& command, std::uint64_t after) const;
+  // Returns the number of clients' leases, including those that unapplied entries open.
+  [[nodiscard]] std::size_t client_leases() const {
+    return map_.live().image()->of_clients() + unapplied_.client_leases();
+  }
 
   // Returns the format that the cluster writes.
   [[nodiscard]] format_number written() const noexcept { return map_.format(); }
 
-  // Reserves `bytes` for the write at `at`, until an entry is applied at that index.
-  CONFMAN_DECL void proposed(log_index at, std::size_t bytes);
+  // Records the write at `at` and reserves its bytes, until an entry is applied at that index.
+  CONFMAN_DECL void proposed(log_index at, const verdict& passed, bool opens_client_lease);
   CONFMAN_DECL void applied(log_index last);
 
   // Drops all reservations, because their entries may be overwritten and the next leader keeps its own. They
@@ -69,6 +83,7 @@ class write_gate {
   const map_state& map_;
   std::size_t limit_;
   std::size_t in_flight_ = 0;
+  unapplied_writes unapplied_;
   std::deque<proposal> proposals_;  // ordered by index
   failure refused_;                 // the first refusal since the state was below 80% of its limit
   bool told_ = false;
@@ -190,20 +205,21 @@ struct write_limits {
 class group_writes {
  public:
   group_writes(const write_limits& limits, raft_core& core, group_owner& owner, write_gate& gate,
-               cluster_format& formats, cluster_clock& clock)
+               cluster_format& formats, cluster_clock& clock, host_activity& hosts)
       : limits_(limits),
         core_(core),
         owner_(owner),
         gate_(gate),
         formats_(formats),
         clock_(clock),
+        hosts_(hosts),
         forwarded_(core.options().boot, core.options().incarnation) {}
 
   [[nodiscard]] CONFMAN_DECL std::size_t waiting() const noexcept;
 
   CONFMAN_DECL void submit(write_operation& operation);
 
-  // Handles a forward_request or a forward_response.
+  // Handles a forward_request, an extended_forward_request or a forward_response.
   CONFMAN_DECL std::error_code receive(message&& m);
 
   // --- outcomes of entries ---
@@ -248,7 +264,7 @@ class group_writes {
   struct held_write {
     node_id from;
     term_t term;
-    forward_request request;
+    extended_forward_request request;
   };
   struct outcome {
     proposal p;
@@ -284,8 +300,21 @@ class group_writes {
   }
 
   // Proposes, forwards or refuses a write. Returns false if it must wait for a leader, for room, for a
-  // leadership transfer, for the members' formats, or for the outcome of earlier writes.
+  // leadership transfer, for the members' formats, or for earlier writes.
   bool offer(write_operation& operation);
+  // The leader checks a write's conditions with this, before it proposes the write. `queued` says that
+  // earlier writes from the same queue are waiting, of which one may be the predecessor.
+  enum class conditions : std::uint8_t { met, undecided, unmet };
+  template <class Write>
+  [[nodiscard]] conditions check_conditions(const Write& write, const command_view& command,
+                                            bool queued) const {
+    if (write.after == 0 && write.max_client_leases == 0) return conditions::met;
+    if (!gate_.is_current(core_.term())) return conditions::undecided;
+    if (write.max_client_leases != 0 && gate_.client_leases() >= write.max_client_leases)
+      return conditions::unmet;
+    if (gate_.is_in_order(command, write.after)) return conditions::met;
+    return queued ? conditions::undecided : conditions::unmet;
+  }
   // Returns whether this member is the command's author, so that its log can reveal the write's outcome.
   [[nodiscard]] bool ours(const shared_bytes& command) const noexcept {
     constexpr std::size_t author_at = 24;  // see encode(const command_view&)
@@ -333,8 +362,9 @@ class group_writes {
 
   void answer(const proposal& p, bool applied, const apply_result& result);
 
-  void accept(node_id from, term_t term, forward_request&& request);
-  void propose(node_id from, forward_request&& request);
+  void forward(std::uint64_t request, const write_operation& operation);
+  void accept(node_id from, term_t term, extended_forward_request&& request);
+  void propose(node_id from, extended_forward_request&& request);
 
   // Proposes the held writes if this member still leads in their term, and otherwise answers not_applied.
   void release_held();
@@ -352,6 +382,7 @@ class group_writes {
   write_gate& gate_;
   cluster_format& formats_;
   cluster_clock& clock_;
+  host_activity& hosts_;
   shared_bytes::packer packer_{16 * largest_packed};
   proposals proposals_;
   forwarded_writes forwarded_;
@@ -362,7 +393,8 @@ class group_writes {
   std::vector<write_operation*> lost_;
   std::vector<write_operation*> again_;   // the writes to retry: not applied, or repeatable
   std::vector<write_operation*> unsent_;  // the writes that wait for a leader or for room
-  // The writes that arrived during a leadership transfer, or before all members' formats were known.
+  // The writes that arrived during a leadership transfer, before all members' formats were known, or before
+  // their conditions could be checked.
   std::vector<held_write> held_;
   std::multimap<log_index, answered_write> unseen_;  // committed, but not yet applied here
   // The leader as it was last noticed, and whether the transport has reported no trouble with it since.

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -38,6 +39,10 @@ class joining {
   // A member's answer. A failure: it refuses, for a reason that asking again won't change; told once.
   [[nodiscard]] CONFMAN_DECL failure answered(node_id from, node_id self, const join_response& answer);
 
+  // Explains once why this node cannot join, if all its contacts wait to join too. Call it after each
+  // request.
+  [[nodiscard]] CONFMAN_DECL failure report(const raft_core& core);
+
  private:
   // A removed member doesn't ask to join again, and a demoted one doesn't ask for its vote. An entry of the
   // log that names us means nothing until it is committed: another leader may not have it. A newcomer
@@ -53,6 +58,8 @@ class joining {
   std::size_t turn_ = 0;
   node_id leader_;  // said to lead; asked once, then another contact is tried
   std::error_code refused_;
+  std::set<node_id> also_joining_;  // These contacts have answered that they are no members either.
+  bool reported_ = false;
 };
 
 // The leader's side: answers a request to join by what the members are now, and proposes the next step on the

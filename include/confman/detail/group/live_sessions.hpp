@@ -1,18 +1,22 @@
-// A group renews this process's leases (live sessions). As leader, it also confirms and expires all leases.
+// A group renews the leases of this process and of its clients. As leader, it confirms and expires all
+// leases.
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <memory>
 #include <set>
 #include <system_error>
+#include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "confman/config.hpp"
 #include "confman/detail/core/raft_core.hpp"
+#include "confman/detail/group/cluster_format.hpp"
 #include "confman/detail/group/group_owner.hpp"
 #include "confman/detail/group/group_writes.hpp"
 #include "confman/detail/group/keep_alive.hpp"
+#include "confman/detail/group/lease_renewals.hpp"
 #include "confman/detail/group/operation.hpp"
 #include "confman/detail/group/read_waiters.hpp"
 #include "confman/detail/map/map_state.hpp"
@@ -21,8 +25,8 @@ namespace confman::detail {
 
 // Expires leases on the leader, which proposes a session's end when its process has been silent for the time
 // to live plus an allowance for clock drift. The leader's own pauses do not count, so it first reads the
-// keep-alives that arrived meanwhile. A new leader restarts every timer. The class belongs to a group and
-// does no I/O.
+// keep-alives that arrived meanwhile. A new leader restarts every timer, which is the only time when it
+// looks at all leases. The class belongs to a group and does no I/O.
 class lease_expiry {
  public:
   lease_expiry(raft_core& core, const group_owner& owner, const map_state& map, const live_options& options)
@@ -31,11 +35,19 @@ class lease_expiry {
   CONFMAN_DECL void lead();
   CONFMAN_DECL void lose_leadership() noexcept;
 
+  // These three report the entries that change a lease, as each one is applied.
+  CONFMAN_DECL void opened(std::uint64_t id);
+  CONFMAN_DECL void revoked(std::uint64_t id);
+  CONFMAN_DECL void ended(std::uint64_t id);
+
   // Records a keep-alive from a process, which gives up the listed sessions.
   CONFMAN_DECL void heard(incarnation_id incarnation, const std::vector<std::uint64_t>& given_up);
   // Returns the process's sessions that are certainly alive. Precondition: since its keep-alive arrived, a
   // majority has confirmed this leader, and all entries that were committed then are applied.
   [[nodiscard]] CONFMAN_DECL std::vector<std::uint64_t> alive(incarnation_id incarnation) const;
+  // Renews those of these clients' leases that are alive and have the right verifier, and returns a 1 for
+  // each of them and a 0 for each other one. The precondition is that of alive().
+  [[nodiscard]] CONFMAN_DECL std::vector<std::uint8_t> renew(const std::vector<lease_proof>& leases);
 
   // Proposes the end of the expired sessions. Call it after each input, and so at least at each heartbeat.
   CONFMAN_DECL void end_due();
@@ -47,6 +59,14 @@ class lease_expiry {
 
  private:
   static constexpr tick_count never = ~tick_count{0};
+  // A renewal changes only `heard`. The check then finds that it is early, and is scheduled again.
+  struct timer {
+    tick_count heard = 0;  // the time of the last keep-alive, or of the revocation
+    tick_count check_at = never;
+    bool revoked = false;
+    bool given_up = false;
+    bool ending = false;  // The session's end is in the log.
+  };
 
   // Returns the time in ticks, without this process's pauses. The group's own count is unsuitable, because it
   // misses ticks on a busy machine.
@@ -54,10 +74,10 @@ class lease_expiry {
   [[nodiscard]] tick_count time_at(detail::boot_time when) const noexcept {
     return static_cast<tick_count>((when - stood_still_) / options_.tick);
   }
-  // Catches up with the sessions that the log has opened, revoked and ended.
-  void follow(tick_count now);
-  [[nodiscard]] tick_count last_heard(const detail::live_session_row& s) const;
-  [[nodiscard]] bool propose(const std::vector<std::uint64_t>& ids);
+  void start_timer(const detail::live_session_row& s, tick_count now);
+  void schedule(std::uint64_t id, timer& t, tick_count at);
+  [[nodiscard]] bool is_alive(const detail::live_session_row& s) const;
+  void propose(const std::vector<std::uint64_t>& ids);
 
   raft_core& core_;
   const group_owner& owner_;
@@ -66,14 +86,9 @@ class lease_expiry {
   detail::boot_time looked_at_{};    // when read_clock() ran last
   detail::boot_time stood_still_{};  // the sum of all pauses of this process
   bool leads_ = false;
-  tick_count leads_since_ = 0;
-  std::map<incarnation_id, tick_count> heard_;
-  std::map<std::uint64_t, tick_count> revoked_;  // the time of each revocation, by session
-  std::set<std::uint64_t> given_up_;
-  std::set<std::uint64_t> ending_;  // the sessions whose end is in the log
-  std::uint64_t newest_ = 0;        // the last session that was seen
-  std::uint64_t seen_ = 0;          // live_table::changes() when follow() ran last
-  tick_count next_ = never;
+  std::unordered_map<std::uint64_t, timer> timers_;        // A leader has one for each session.
+  std::set<std::pair<tick_count, std::uint64_t>> checks_;  // timer::check_at, and the session
+  tick_count paused_until_ = 0;
 };
 
 // A keep-alive is not a log entry. The leader confirms it like a linearizable read, by a heartbeat round that
@@ -82,12 +97,14 @@ class lease_expiry {
 class live_sessions {
  public:
   live_sessions(raft_core& core, group_owner& owner, const map_state& map, read_waiters& reads,
-                group_writes& writes, const live_options& options)
+                group_writes& writes, const cluster_format& formats, const live_options& options)
       : core_(core),
         owner_(owner),
         reads_(reads),
         writes_(writes),
+        formats_(formats),
         own_(core, owner, map, options),
+        of_clients_(core, map, options.tick),
         expiry_(core, owner, map, options),
         map_(map) {}
 
@@ -97,13 +114,20 @@ class live_sessions {
   void stop() { own_.stop(); }
   [[nodiscard]] bool any_given_up() const { return own_.any_given_up(); }
 
-  // Handles a live_request or a live_response.
+  [[nodiscard]] lease_renewals& of_clients() noexcept { return of_clients_; }
+  [[nodiscard]] const lease_renewals& of_clients() const noexcept { return of_clients_; }
+
+  // Call it with each entry, right after the entry is applied.
+  void applied(const entry& e) {
+    if (seen_ != map_.live().changes()) follow(e);
+  }
+  // Handles a live_request, a lease_renewal_request, or the response to one.
   CONFMAN_DECL std::error_code receive(const message& m, tick_count now);
   // Call it after each input, when reads were answered, and at each tick.
   CONFMAN_DECL void proceed(tick_count now);
   CONFMAN_DECL void leadership(bool leads, tick_count now);
   [[nodiscard]] tick_count next_in(tick_count now) const noexcept {
-    return std::min(own_.next_in(now), expiry_.next_in());
+    return of_clients_.waits() ? 1 : std::min(own_.next_in(now), expiry_.next_in());
   }
 
  private:
@@ -111,11 +135,14 @@ class live_sessions {
     node_id from;
     incarnation_id incarnation;
     std::uint64_t number = 0;
+    std::vector<lease_proof> of_clients{};  // It is empty in a member's own keep-alive.
   };
   class confirmation;
   class revocation;
 
+  CONFMAN_DECL void follow(const entry& e);
   void ask(const asked& by, tick_count now);
+  void answer(const asked& by, tick_count now);
   void revoke(std::uint64_t id, tick_count now);
   void watch_leaders(tick_count now);
 
@@ -123,12 +150,15 @@ class live_sessions {
   group_owner& owner_;
   read_waiters& reads_;
   group_writes& writes_;
+  const cluster_format& formats_;
   keep_alive own_;
+  lease_renewals of_clients_;
   lease_expiry expiry_;
   std::vector<asked> waiting_;        // the keep-alives for which the read queue had no room
   std::vector<asked> confirmed_;      // the keep-alives that are ready to be answered
   std::set<std::uint64_t> revoking_;  // sessions whose revocation is in flight
   const map_state& map_;
+  std::uint64_t seen_ = 0;         // live_table::changes() when follow() ran last
   tick_count led_since_ = 0;       // when the latest leader became known
   tick_count unstable_since_ = 0;  // no leader has outlasted a lease since then
 };

@@ -26,6 +26,16 @@ class write_operation {
   // The command carries a session and a sequence number: it has one effect however often it is proposed, so
   // it is passed on again even where nobody can tell what became of it. Others end with outcome_unknown then.
   bool repeatable = false;
+  // The write is a client's, so it does not count as the host application's load.
+  bool client = false;
+  // Unless this is 0, it is the sequence number of an earlier write of the command's session. The leader
+  // proposes this write only if that one is applied, acknowledged, or among its unapplied entries. Otherwise
+  // the write fails with busy, or with format_unsupported if the leader is too old to check. It was then not
+  // applied. If the group has already tried it in doubt, it fails with outcome_unknown instead.
+  std::uint64_t after = 0;
+  // Unless this is 0, the command opens a client's lease. It fails like a write with `after` if the clients
+  // have this many leases.
+  std::uint64_t max_client_leases = 0;
   // Opens a live session: the group makes the command, if there is none, and this is what the process may
   // believe from the answer on. The operation tells it: opened(), or give_up() if there is none.
   std::shared_ptr<detail::lease_state> live;

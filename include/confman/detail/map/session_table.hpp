@@ -100,6 +100,10 @@ class session_table {
   // The answer to the write that use() called fresh.
   CONFMAN_DECL void remember(const command_view& write, const apply_result& answer);
 
+  // Returns whether a write with this sequence number could still take effect. That is false once it has an
+  // answer or is acknowledged, and if there is no such session.
+  [[nodiscard]] CONFMAN_DECL bool awaits(std::uint64_t id, std::uint64_t sequence) const noexcept;
+
   [[nodiscard]] std::size_t size() const noexcept { return by_id_.size(); }
   // A sum over all sessions and answers; 0 without any.
   [[nodiscard]] std::uint64_t hash() const noexcept { return hash_; }

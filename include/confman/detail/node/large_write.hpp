@@ -21,6 +21,9 @@ struct prepared_write {
   command_view last;
   std::string key;
   shared_bytes value;
+  // write_operation describes these two.
+  bool client = false;
+  std::uint64_t after = 0;
 };
 
 // This operation sends each piece after the previous one is applied, and then the write that refers to them.
@@ -35,6 +38,7 @@ class large_write final : public write_operation, public node_request {
   large_write(std::weak_ptr<Node> node, write_operation& user, prepared_write&& what, std::uint64_t upload)
       : node_(std::move(node)), user_(&user), what_(std::move(what)), upload_(upload) {
     id = user.id;
+    client = what_.client;
     prepare();
   }
 
@@ -92,6 +96,7 @@ class large_write final : public write_operation, public node_request {
       last_ = true;
       repeatable = what_.repeatable;
     }
+    after = last_ ? what_.after : 0;
     next.key = what_.key;
     next.upload = upload_;
     in_doubt = false;

@@ -207,6 +207,9 @@ class node final : private group_owner {
   void on_members(const configuration& members) override;
   void on_installed(const snapshot_meta& meta) override;
   void on_event(const failure& event) override;
+  void on_metadata(const confman::detail::cluster_metadata& known, bool) override {
+    if (!dead()) metadata_ = known;
+  }
   [[nodiscard]] std::int64_t wall_time() const override { return world_.clients.wall_time(id_); }
 
   void send(message&& m) override;
@@ -304,6 +307,7 @@ class node final : private group_owner {
   std::deque<fetch_job> fetches_;
   std::deque<job> jobs_;
   std::uint32_t wipes_ = 0;
+  confman::detail::cluster_metadata metadata_;  // It survives a crash, as its file would.
   bool forgetful_ = false;
   bool loss_noticed_ = false;
   bool tail_hurt_ = false;            // since the last start

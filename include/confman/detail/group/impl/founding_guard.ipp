@@ -35,7 +35,41 @@ CONFMAN_DECL void founding_guard::sent(const message& m, tick_count now) {
   if (v && !v->asked_at) v->asked_at = now;
 }
 
+CONFMAN_DECL bool founding_guard::is_restored() const noexcept {
+  if (core_.members_at() || !core_.snapshot() || core_.snapshot()->at != core_.log().last()) return false;
+  const member* const me = core_.members().find_member(core_.options().self);
+  return me && !me->incarnation;
+}
+
+// An entry of the new cluster has both a later term and a higher index than the position of the restore.
+[[nodiscard]] inline bool may_continue(version base, version last) noexcept {
+  return last.term > base.term && last.index > base.index;
+}
+
+CONFMAN_DECL bool founding_guard::admit_restored(const message& m) {
+  const auto* const pre_vote = std::get_if<pre_vote_request>(&m.body);
+  const auto* const vote = std::get_if<vote_request>(&m.body);
+  if (!pre_vote && !vote)
+    return other_bases_.empty() || !(std::holds_alternative<pre_vote_response>(m.body) ||
+                                     std::holds_alternative<vote_response>(m.body));
+  if (!core_.members().is_voter(m.from)) return true;
+  // A voter with an empty log gets the restored state from the leader.
+  const version base = core_.log().last(), last = pre_vote ? pre_vote->last : vote->last;
+  if (!last.index || last == base || may_continue(base, last))
+    other_bases_.erase(m.from);
+  else
+    other_bases_.insert_or_assign(m.from, last);
+  return other_bases_.empty();
+}
+
+CONFMAN_DECL std::optional<message> founding_guard::counter_request(const message& m) const {
+  const auto* const pre_vote = std::get_if<pre_vote_request>(&m.body);
+  if (!pre_vote || !is_restored() || !may_continue(core_.log().last(), pre_vote->last)) return std::nullopt;
+  return core_.envelope(m.from, pre_vote_request{core_.term() + 1, core_.log().last()});
+}
+
 CONFMAN_DECL bool founding_guard::admit(const message& m, tick_count now) {
+  if (is_restored()) return admit_restored(m);
   voter* const v = find(m.from);
   if (!v || core_.check_envelope(m)) return true;
   const auto* const pre_vote = std::get_if<pre_vote_request>(&m.body);
@@ -84,6 +118,18 @@ CONFMAN_DECL bool founding_guard::awaits_answer(tick_count now) const noexcept {
 }
 
 CONFMAN_DECL failure founding_guard::explain() const {
+  if (is_restored() && !other_bases_.empty() && !core_.leader()) {
+    const auto& [other, base] = *other_bases_.begin();
+    const auto text = [](version at) {
+      return std::to_string(at.term.value()) + ":" + std::to_string(at.index.value());
+    };
+    return {errc::no_leader, "no leader: this member was restored at log position " +
+                                 text(core_.log().last()) + " (term:index), but " +
+                                 name_of(*core_.members().find_member(other)) + " at " + text(base) +
+                                 ", so this member will not bootstrap the cluster. Restore all members again "
+                                 "into empty directories, "
+                                 "from the same backup, with the same confman version and the same options"};
+  }
   const node_id id = founds() && !core_.leader() ? objector() : node_id{};
   if (!id) return {};
   const std::string why = voters_.at(id).takes == stance::other_cluster

@@ -12,12 +12,16 @@ CONFMAN_DECL group::group(const group_options& options, configuration bootstrap,
       core_(options.raft, std::move(bootstrap), std::move(recovered)),
       owner_(owner),
       map_(map),
-      formats_(map.reads(), 2 * options.raft.election_ticks, options.assured_format),
+      hosts_(options.live.tick, options.raft.election_ticks),
+      metadata_(core_, owner, hosts_, options.metadata ? map.reads() : oldest_format,
+                options.metadata.value_or(cluster_metadata{})),
+      formats_(map.reads(), 2 * options.raft.election_ticks, options.assured_format, &metadata_.known()),
       gate_(map, options.max_state_bytes),
       clock_(core_, owner, options.live.tick),
       writes_({options.max_waiting, options.max_forwarded, options.max_forwarded_bytes}, core_, owner, gate_,
-              formats_, clock_),
-      live_(core_, owner, map, reads_, writes_, options.live),
+              formats_, clock_, hosts_),
+      live_(core_, owner, map, reads_, writes_, formats_, options.live),
+      lease_writes_(core_, owner, map, reads_, writes_, metadata_),
       snapshots_(options.snapshots, core_, owner, map, newest_snapshot, since),
       joining_(options.join, core_),
       changes_(core_),
@@ -25,6 +29,7 @@ CONFMAN_DECL group::group(const group_options& options, configuration bootstrap,
       disk_(options.raft.election_ticks) {
   formats_.follow(map_.format(), owner_);
   notify_stamp();
+  notify_leases();
 }
 
 CONFMAN_DECL group::~group() {
@@ -63,20 +68,36 @@ CONFMAN_DECL bool group::idle() const {
 
 CONFMAN_DECL std::error_code group::receive(message&& m) {
   if (!running()) return errc::stopped;
+  if (const std::error_code error = core_.check_envelope(m)) return error;
+  // A node that asks to join is no member yet; its term says nothing here.
+  const bool joins =
+      std::holds_alternative<join_request>(m.body) || std::holds_alternative<join_response>(m.body);
+  if (m.term > highest_term && !joins) return errc::bad_command;
+  if (std::holds_alternative<metadata_notice>(m.body)) return metadata_.receive(std::move(m), now_);
+  if (const std::error_code error = metadata_.admit(m, now_)) return error;
   if (core_.members().contains(m.from)) {
     if (m.reads != 0) formats_.heard(m.from, m.reads, now_);  // peer_formats passes 0 for unknown
     clock_.heard(m);
   }
-  if (std::holds_alternative<forward_request>(m.body) || std::holds_alternative<forward_response>(m.body))
+  if (std::holds_alternative<forward_request>(m.body) || std::holds_alternative<forward_response>(m.body) ||
+      std::holds_alternative<extended_forward_request>(m.body))
     return writes_.receive(std::move(m));
-  if (std::holds_alternative<live_request>(m.body) || std::holds_alternative<live_response>(m.body))
+  if (std::holds_alternative<live_request>(m.body) || std::holds_alternative<live_response>(m.body) ||
+      std::holds_alternative<lease_renewal_request>(m.body) ||
+      std::holds_alternative<lease_renewal_response>(m.body))
     return live_.receive(m, now_);
-  if (std::holds_alternative<join_request>(m.body) || std::holds_alternative<join_response>(m.body))
-    return receive_join(m);
+  if (joins) return receive_join(m);
   if (std::holds_alternative<snapshot_piece>(m.body) ||
       std::holds_alternative<snapshot_piece_response>(m.body))
     return receive_snapshot(std::move(m));
+  return step(std::move(m));
+}
+
+CONFMAN_DECL std::error_code group::step(message&& m) {
   const node_id from = m.from;
+  const term_t term = m.term;
+  const format_number reads = m.reads;
+  if (std::optional<message> request = founding_.counter_request(m)) owner_.send(*std::move(request));
   if (!founding_.admit(m, now_)) {
     missed_.heard(from, now_);
     return {};
@@ -84,6 +105,7 @@ CONFMAN_DECL std::error_code group::receive(message&& m) {
   const std::error_code error = core_.step(std::move(m));
   if (!error) missed_.heard(from, now_);
   if (!error && from == core_.leader()) {
+    if (reads != 0 && term == core_.term()) formats_.leader_heard(term, reads);
     writes_.leader_heard();
     if (auto news = moved_.address_report(core_, now_)) owner_.send(core_.envelope(from, *std::move(news)));
   }
@@ -144,6 +166,8 @@ CONFMAN_DECL void group::snapshot_received(node_id, result<received_piece> outco
   if (!*replaced) return;
   formats_.follow(map_.format(), owner_);
   notify_stamp();
+  notify_leases();
+  notice_members();
   const log_index at = core_.applied();
   writes_.jumped(at);
   writes_.visible(at);
@@ -214,6 +238,14 @@ CONFMAN_DECL void group::submit(cluster_operation& operation) {
   }
 }
 
+CONFMAN_DECL void group::submit(lease_call call, tick_count deadline, lease_handler done) {
+  if (!running()) return done({failure(errc::stopped)});
+  if (call.what == lease_call::action::renew)
+    live_.of_clients().add(std::move(call.leases), deadline, std::move(done));
+  else
+    lease_writes_.submit(std::move(call), deadline, std::move(done));
+}
+
 CONFMAN_DECL void group::end_live_sessions() {
   if (!running()) return;
   live_.give_up_all();
@@ -238,6 +270,7 @@ CONFMAN_DECL bool group::pump() {
   }
   notice_changes();
   if (running()) {
+    lease_writes_.proceed();
     writes_.pass_on();
     live_.proceed(now_);
   }
@@ -253,6 +286,7 @@ CONFMAN_DECL void group::stop() {
 
 CONFMAN_DECL void group::tick_once() {
   clock_.tick(++now_);
+  hosts_.tick(now_);
   if (!running()) return;
   for (message& vote : founding_.release(now_)) (void)core_.step(std::move(vote));
   core_.tick();
@@ -272,6 +306,7 @@ CONFMAN_DECL void group::pump_once() {
   for (message& m : work.messages) {
     clock_.tell(m);
     founding_.sent(m, now_);
+    metadata_.before_send(m, now_);
     owner_.send(std::move(m));
   }
   for (const entry_fetch& f : work.fetches) owner_.fetch(f);
@@ -298,9 +333,11 @@ CONFMAN_DECL void group::apply(log_index first, log_index last) {
     owner_.on_applied(e, result);
     bytes += cost(e);
     changes_.applied({e.term, e.index});
+    live_.applied(e);
     writes_.applied(e, result, map_.stamps());
   });
   notify_stamp();
+  notify_leases();
   map_.publish();
   if (done != 0) {
     last = first + (done - 1);
@@ -318,6 +355,12 @@ CONFMAN_DECL void group::apply(log_index first, log_index last) {
 // Before readers see the entries.
 CONFMAN_DECL void group::notify_stamp() {
   if (map_.stamps().started()) owner_.on_stamp(map_.stamps().at(map_.applied().index.value()));
+}
+
+CONFMAN_DECL void group::notify_leases() {
+  const live_table& leases = map_.live();
+  if (std::exchange(lease_changes_, leases.changes()) != leases.changes())
+    owner_.on_leases({leases.image(), map_.fence_base()});
 }
 
 CONFMAN_DECL void group::wait_until_applied(log_index index, read_operation& operation) {
@@ -361,10 +404,13 @@ CONFMAN_DECL failure group::check_addresses(const std::vector<member_change>& ch
 }
 
 CONFMAN_DECL void group::notice_members() {
-  if (members_at_ == core_.members_at() && members_term_ == core_.log().term_at(core_.members_at())) return;
-  members_at_ = core_.members_at();
-  members_term_ = core_.log().term_at(*members_at_);
-  owner_.on_members(core_.members());
+  if (members_at_ != core_.members_at() || members_term_ != core_.log().term_at(core_.members_at())) {
+    members_at_ = core_.members_at();
+    members_term_ = core_.log().term_at(*members_at_);
+    owner_.on_members(core_.members());
+    metadata_.members_changed(now_);
+  }
+  metadata_.publish();
 }
 
 CONFMAN_DECL void group::end_cluster_operations() {
@@ -425,13 +471,13 @@ CONFMAN_DECL failure group::another_history(errc code, const std::string& found)
 }
 
 CONFMAN_DECL void group::ask_to_join() {
-  if (const node_id contact = joining_.ask(now_, core_))
-    owner_.send(core_.envelope(contact, joining_.request()));
+  const node_id contact = joining_.ask(now_, core_);
+  if (!contact) return;
+  owner_.send(core_.envelope(contact, joining_.request()));
+  if (const failure alone = joining_.report(core_)) owner_.on_event(alone);
 }
 
 CONFMAN_DECL std::error_code group::receive_join(const message& m) {
-  // A node that asks to join is no member yet; its term says nothing here.
-  if (const std::error_code error = core_.check_envelope(m)) return error;
   if (const auto* request = std::get_if<join_request>(&m.body)) {
     owner_.send(core_.envelope(m.from, answer_join(core_, m.from, m.incarnation, *request)));
     return {};
@@ -469,6 +515,8 @@ CONFMAN_DECL void group::expire() {
 CONFMAN_DECL void group::finish_all(std::error_code reason) {
   writes_.finish([](const write_operation&) { return true; }, errc::outcome_unknown, reason);
   finish_reads([](const read_operation&) { return true; }, reason);
+  live_.of_clients().fail_all({reason, reason.message()});
+  lease_writes_.fail_all({reason, reason.message()});
   // A change that was begun may still be committed.
   for (cluster_operation* o : changes_.take_if([](const cluster_operation&) { return true; }))
     o->complete(failure(errc::outcome_unknown), {});

@@ -23,7 +23,11 @@ CONFMAN_DECL void group_writes::submit(write_operation& operation) {
 
 CONFMAN_DECL std::error_code group_writes::receive(message&& m) {
   if (const std::error_code error = core_.admit(m)) return error;
-  if (auto* request = std::get_if<forward_request>(&m.body)) {
+  if (auto* plain = std::get_if<forward_request>(&m.body)) {
+    accept(m.from, m.term, {plain->request, std::move(plain->command)});
+    return {};
+  }
+  if (auto* request = std::get_if<extended_forward_request>(&m.body)) {
     accept(m.from, m.term, std::move(*request));
     return {};
   }
@@ -41,6 +45,11 @@ CONFMAN_DECL void group_writes::applied(const entry& e, const apply_result& resu
     if (own && p.local && stamps.started()) p.local->stamp = stamps.at(e.index.value());
     outcomes_.push_back({p, own, result});
   });
+  // An old leader reports no activity of hosts, so all writes through other members count as theirs.
+  const format_number leader_reads = formats_.leader_reads(core_);
+  if (leader_reads != 0 && leader_reads < messages_only_format && e.type == entry_type::command &&
+      !ours(e.payload))
+    if (const auto command = decode(e.payload); command && is_application_write(*command)) hosts_.wrote();
   if (forwarded_.size() == 0) return;
   if (e.term > forwarded_.term()) return end_forwarded();
   if (e.type != entry_type::command || !ours(e.payload)) return;
@@ -131,25 +140,45 @@ CONFMAN_DECL bool group_writes::offer(write_operation& operation) {
   const write_gate::verdict may = gate_.check(operation.command);
   if (may.code) return refuse(operation, may.code), true;
   if (undecided()) return false;
+  if (operation.after != 0 || operation.max_client_leases != 0) {
+    const format_number leader_reads = formats_.leader_reads(core_);
+    if (leader_reads == 0) return false;
+    if (leader_reads < messages_only_format) {
+      if (!operation.in_doubt) operation.why = cluster_format::blame(core_.leader(), messages_only_format);
+      return refuse(operation, errc::format_unsupported), true;
+    }
+  }
+  const bool is_load = !operation.client && is_application_write(may.command);
   if (core_.role() == role::leader) {
     if (core_.transferring_to()) return false;
+    const conditions are = check_conditions(operation, may.command, !unsent_.empty());
+    if (are == conditions::undecided) return false;
+    if (are == conditions::unmet) return refuse(operation, errc::busy), true;
     if (const auto may_now = may_write(may); may_now != cluster_format::answer::yes) {
       if (may_now == cluster_format::answer::soon) return false;
       if (!operation.in_doubt) operation.why = formats_.explain(core_, may.needs);
       return refuse(operation, errc::format_unsupported), true;
     }
     const raft_core::proposed proposed = propose_stamped(operation.command);
-    if (!proposed.code) gate_.proposed(proposed.at.index, may.bytes);
-    if (proposed.code)
-      refuse(operation, proposed.code);
-    else
-      proposals_.add({proposed.at, &operation, {}, 0});
+    if (proposed.code) return refuse(operation, proposed.code), true;
+    gate_.proposed(proposed.at.index, may, operation.max_client_leases != 0);
+    if (is_load) hosts_.wrote();
+    proposals_.add({proposed.at, &operation, {}, 0});
     return true;
   }
   if (!knows_leader() || forwarded_.full(limits_.max_forwarded, limits_.max_forwarded_bytes)) return false;
-  const std::uint64_t request = forwarded_.add(operation, {core_.term(), core_.applied()});
-  send(core_.leader(), forward_request{request, operation.command});
+  if (is_load) hosts_.wrote();
+  forward(forwarded_.add(operation, {core_.term(), core_.applied()}), operation);
   return true;
+}
+
+// offer() has checked that the leader of this term can check the write's conditions.
+CONFMAN_DECL void group_writes::forward(std::uint64_t request, const write_operation& operation) {
+  const bool extended = operation.client || operation.after != 0 || operation.max_client_leases != 0;
+  if (!extended || formats_.leader_reads(core_) < messages_only_format)
+    return send(core_.leader(), forward_request{request, operation.command});
+  send(core_.leader(), extended_forward_request{request, operation.command, operation.client, operation.after,
+                                                operation.max_client_leases});
 }
 
 CONFMAN_DECL void group_writes::refuse(write_operation& operation, std::error_code why) {
@@ -198,9 +227,7 @@ CONFMAN_DECL void group_writes::ask_again() {
   if (!asks_again_ || !knows_leader()) return;
   asks_again_ = false;
   if (forwarded_.term() != core_.term()) return;
-  forwarded_.for_each([this](std::uint64_t request, const write_operation& w) {
-    send(core_.leader(), forward_request{request, w.command});
-  });
+  forwarded_.for_each([this](std::uint64_t request, const write_operation& w) { forward(request, w); });
 }
 
 CONFMAN_DECL void group_writes::answer(const proposal& p, bool applied, const apply_result& result) {
@@ -214,7 +241,7 @@ CONFMAN_DECL void group_writes::answer(const proposal& p, bool applied, const ap
     respond(p.remote, {p.request, forward_status::not_applied, {}, {}});
 }
 
-CONFMAN_DECL void group_writes::accept(node_id from, term_t term, forward_request&& request) {
+CONFMAN_DECL void group_writes::accept(node_id from, term_t term, extended_forward_request&& request) {
   // There is no answer, because this may duplicate a request that this member accepted while it led, so
   // not_applied could be wrong. The sender learns of the failover, and finds the outcome in its log.
   if (term != core_.term() || core_.role() != role::leader) return;
@@ -224,13 +251,16 @@ CONFMAN_DECL void group_writes::accept(node_id from, term_t term, forward_reques
   propose(from, std::move(request));
 }
 
-CONFMAN_DECL void group_writes::propose(node_id from, forward_request&& request) {
+CONFMAN_DECL void group_writes::propose(node_id from, extended_forward_request&& request) {
   const write_gate::verdict may = gate_.check(request.command);
   if (may.code) {
     apply_result refused;
     refused.code = may.code;
     return respond(from, {request.request, forward_status::applied, {}, encode(refused)});
   }
+  const conditions are = check_conditions(request, may.command, !held_.empty());
+  if (are == conditions::undecided) return held_.push_back({from, core_.term(), std::move(request)});
+  if (are == conditions::unmet) return respond(from, {request.request, forward_status::busy, {}, {}});
   if (const auto may_now = may_write(may); may_now != cluster_format::answer::yes) {
     if (may_now == cluster_format::answer::soon)
       return held_.push_back({from, core_.term(), std::move(request)});
@@ -239,13 +269,14 @@ CONFMAN_DECL void group_writes::propose(node_id from, forward_request&& request)
     const std::string why = formats_.explain(core_, may.needs);
     return respond(from, {request.request, forward_status::applied, {}, encode(refused, why)});
   }
-  const raft_core::proposed proposed = propose_stamped(std::move(request.command));
+  const raft_core::proposed proposed = propose_stamped(request.command);
   if (proposed.code) {
     const bool full = proposed.code == errc::busy;
     return respond(from,
                    {request.request, full ? forward_status::busy : forward_status::not_applied, {}, {}});
   }
-  gate_.proposed(proposed.at.index, may.bytes);
+  gate_.proposed(proposed.at.index, may, request.max_client_leases != 0);
+  if (!request.client && is_application_write(may.command)) hosts_.wrote();
   proposals_.add({proposed.at, nullptr, from, request.request});
 }
 
@@ -265,7 +296,7 @@ CONFMAN_DECL void group_writes::answered(write_operation& operation, const forwa
       if (!decoded) return operation.complete(errc::outcome_unknown, {});
       // A leader of an older build can't say more than the code.
       if (decoded->code == errc::format_unsupported && operation.why.empty())
-        operation.why = cluster_format::blame(core_.leader(), newest_format);
+        operation.why = cluster_format::blame(core_.leader(), stored_format(newest_format));
       if (!forwarded_.adopt(decoded->at.index, operation)) return;
       // The caller may read here as soon as it is told, and must see its write, or the one that it lost
       // against.
@@ -288,12 +319,12 @@ CONFMAN_DECL write_gate::verdict write_gate::check(const shared_bytes& command) 
   const format_number format = format_of(*decoded);
   const format_number needs = format > map_.format() ? format : format_number{0};
   const std::size_t bytes = map_.growth(*decoded);
-  if (limit_ == 0 || bytes == 0) return {{}, bytes, needs};
+  if (limit_ == 0 || bytes == 0) return {{}, bytes, needs, *decoded};
   if (decoded->kind == command_kind::transaction ? decoded->guarded && detail::needs_no_room(decoded->value)
                                                  : decoded->key == detail::roomless_upload_key)
-    return {{}, 0, needs};
+    return {{}, 0, needs, *decoded};
   const std::size_t used = map_.state_bytes() + in_flight_;
-  if (used <= limit_ && bytes <= limit_ - used) return {{}, bytes, needs};
+  if (used <= limit_ && bytes <= limit_ - used) return {{}, bytes, needs, *decoded};
   if (!refused_) {
     const std::size_t value = decoded->kind == command_kind::upload_piece
                                   ? static_cast<std::size_t>(decoded->total_bytes)
@@ -308,7 +339,21 @@ CONFMAN_DECL write_gate::verdict write_gate::check(const shared_bytes& command) 
   return {make_error_code(errc::state_full), 0};
 }
 
-CONFMAN_DECL void write_gate::proposed(log_index at, std::size_t bytes) {
+// A retry of a write that has its place in the log only repeats that write's result.
+CONFMAN_DECL bool write_gate::is_in_order(const command_view& command, std::uint64_t after) const {
+  const auto has_place = [&](std::uint64_t sequence) {
+    return unapplied_.contains({command.session, sequence}) ||
+           !map_.sessions().awaits(command.session, sequence);
+  };
+  return after == 0 || after < command.acknowledged || has_place(after) || has_place(command.sequence);
+}
+
+CONFMAN_DECL void write_gate::proposed(log_index at, const verdict& passed, bool opens_client_lease) {
+  const command_view& command = passed.command;
+  // The writes of a partitioned map are guarded, and have no conditions.
+  if (command.sequence != 0 && !command.guarded) unapplied_.add(at, {command.session, command.sequence});
+  if (opens_client_lease) unapplied_.add_client_lease(at);
+  const std::size_t bytes = passed.bytes;
   if (limit_ == 0 || bytes == 0) return;
   while (!proposals_.empty() && proposals_.back().at >= at) drop(proposals_.back()), proposals_.pop_back();
   proposals_.push_back({at, bytes});
@@ -316,11 +361,13 @@ CONFMAN_DECL void write_gate::proposed(log_index at, std::size_t bytes) {
 }
 
 CONFMAN_DECL void write_gate::applied(log_index last) {
+  unapplied_.forget(last);
   while (!proposals_.empty() && proposals_.front().at <= last)
     drop(proposals_.front()), proposals_.pop_front();
 }
 
 CONFMAN_DECL void write_gate::lost_leadership() noexcept {
+  unapplied_.forget(log_index(~std::uint64_t{0}));
   proposals_.clear();
   in_flight_ = 0;
 }

@@ -24,11 +24,32 @@ CONFMAN_DECL std::optional<tick_count> joining::next_in(tick_count now, const ra
 CONFMAN_DECL failure joining::answered(node_id from, node_id self, const join_response& answer) {
   leader_ = answer.status == join_status::accepted ? from : answer.leader;
   if (leader_ == self) leader_ = node_id{};
+  if (answer.status == join_status::not_leader &&
+      answer.code == static_cast<std::uint16_t>(errc::not_a_member))
+    also_joining_.insert(from);
+  else
+    also_joining_.erase(from);
   if (answer.status != join_status::refused) return {};
   const std::error_code code = make_error_code(static_cast<errc>(answer.code));
   if (std::exchange(refused_, code) == code) return {};
   return {code, "node " + std::to_string(from.value()) +
                     " refused this member's request to join the cluster: " + code.message()};
+}
+
+CONFMAN_DECL failure joining::report(const raft_core& core) {
+  constexpr std::size_t least_requests = 5;  // A contact may be in the middle of joining a cluster itself.
+  if (reported_ || turn_ < least_requests || core.log().last_index()) return {};
+  std::vector<member> contacts;
+  for (const node_id id : plan_.contacts) {
+    if (!also_joining_.contains(id)) return {};
+    contacts.push_back({id, {}});
+  }
+  reported_ = true;
+  return {errc::no_leader,
+          "there is no cluster to join, because " + names_of(contacts) +
+              (contacts.size() == 1 ? " has" : " have") +
+              " options.join set too. To bootstrap a cluster, restart its first members without "
+              "options.join. To join an existing one, list one of its members in options.members"};
 }
 
 CONFMAN_DECL bool joining::has_reason(const raft_core& core) const {
@@ -46,6 +67,7 @@ CONFMAN_DECL join_response answer_join(raft_core& core, node_id from, incarnatio
   answer.leader = core.leader();
   if (core.role() != role::leader) {
     answer.status = join_status::not_leader;
+    if (core.members().incoming.empty()) answer.code = static_cast<std::uint16_t>(errc::not_a_member);
     if (const member* leader = core.members().find_member(core.leader()))
       answer.leader_address = leader->address;
     return answer;

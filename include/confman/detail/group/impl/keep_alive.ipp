@@ -33,8 +33,9 @@ CONFMAN_DECL void keep_alive::give_up_all() {
 }
 
 CONFMAN_DECL bool keep_alive::any_given_up() const {
-  const auto& all = *map_.live().image();
-  return std::any_of(all.begin(), all.end(), [this](const detail::live_session_row& s) {
+  const auto& all = map_.live().of_members();
+  return std::any_of(all.begin(), all.end(), [this](std::uint64_t id) {
+    const detail::live_session_row& s = *map_.live().find(id);
     if (s.incarnation != core_.options().incarnation) return false;
     return (!open_.contains(s.id) && !is_relied_on(s)) || needs_revocation_at_stop(s);
   });
@@ -102,7 +103,7 @@ CONFMAN_DECL tick_count keep_alive::settle() {
 
 // The map may have the row of a session that is being opened before this process knows its id.
 CONFMAN_DECL bool keep_alive::find_unwanted(tick_count now) {
-  seen_ = map_.live().changes();
+  seen_ = map_.live().changes_of_members();
   if (!started_) started_ = owner_.boot_time();
   std::erase_if(lost_, [this](const auto& session) { return !map_.live().find(session.first); });
   check_again_ = never;
@@ -115,7 +116,8 @@ CONFMAN_DECL bool keep_alive::find_unwanted(tick_count now) {
   const std::vector<std::uint64_t> before = std::exchange(unwanted_, {});
   std::uint64_t known = ~std::uint64_t{0};
   for (const begun& b : opening_) known = std::min(known, b.after);
-  for (const detail::live_session_row& s : *map_.live().image()) {
+  for (const std::uint64_t id : map_.live().of_members()) {
+    const detail::live_session_row& s = *map_.live().find(id);
     if (s.incarnation != core_.options().incarnation || s.id > known) continue;
     if (open_.contains(s.id)) {
       if (needs_revocation_at_stop(s)) to_revoke_.push_back(s.id);
@@ -165,8 +167,8 @@ CONFMAN_DECL void keep_alive::hurry_after_pause(tick_count now) {
 
 CONFMAN_DECL std::optional<live_request> keep_alive::next(tick_count now) {
   hurry_after_pause(now);
-  const bool news =
-      seen_ != map_.live().changes() || (news_->load(std::memory_order_acquire) && news_->exchange(false));
+  const bool news = seen_ != map_.live().changes_of_members() ||
+                    (news_->load(std::memory_order_acquire) && news_->exchange(false));
   if (!news && now < std::min(next_, check_again_) && opening_.empty()) return std::nullopt;
   const tick_count spent = settle();
   const bool urgent = find_unwanted(now);

@@ -72,15 +72,36 @@ CONFMAN_DECL shared_bytes live_sessions::begin(const std::shared_ptr<detail::lea
 
 CONFMAN_DECL std::error_code live_sessions::receive(const message& m, tick_count now) {
   if (const std::error_code error = core_.admit(m)) return error;
-  if (const auto* answer = std::get_if<live_response>(&m.body)) {
-    own_.answered(*answer, now);
+  if (const auto* response = std::get_if<live_response>(&m.body)) {
+    own_.answered(*response, now);
+  } else if (const auto* renewed = std::get_if<lease_renewal_response>(&m.body)) {
+    of_clients_.answered(*renewed, now);
+  } else if (core_.role() != role::leader) {
     return {};
+  } else if (const auto* batch = std::get_if<lease_renewal_request>(&m.body)) {
+    if (batch->leases.empty() || batch->leases.size() > max_renewed_together) return errc::bad_command;
+    ask({m.from, m.incarnation, batch->number, batch->leases}, now);
+  } else {
+    const auto& request = std::get<live_request>(m.body);
+    expiry_.heard(m.incarnation, request.given_up);
+    ask({m.from, m.incarnation, request.number}, now);
   }
-  const auto& request = std::get<live_request>(m.body);
-  if (core_.role() != role::leader) return {};
-  expiry_.heard(m.incarnation, request.given_up);
-  ask({m.from, m.incarnation, request.number}, now);
   return {};
+}
+
+CONFMAN_DECL void live_sessions::follow(const entry& e) {
+  seen_ = map_.live().changes();
+  // The change may have been a snapshot's, which a leader never installs.
+  if (e.type != entry_type::command) return;
+  const result<command_view> command = decode(e.payload, map_.reads());
+  if (!command) return;
+  if (command->kind == command_kind::live_open) expiry_.opened(e.index.value());
+  if (command->kind == command_kind::live_revoke) expiry_.revoked(packed_number(command->value, 0));
+  if (command->kind != command_kind::live_end) return;
+  for (std::size_t i = 0; i < count_packed(command->value); ++i) {
+    expiry_.ended(packed_number(command->value, i));
+    of_clients_.ended(packed_number(command->value, i));
+  }
 }
 
 // If other reads have filled the core's queue, the keep-alive waits in `waiting_` and isn't refused.
@@ -94,20 +115,33 @@ CONFMAN_DECL void live_sessions::ask(const asked& by, tick_count now) {
   if (waiting_.size() < most_waiting) waiting_.push_back(by);
 }
 
+CONFMAN_DECL void live_sessions::answer(const asked& by, tick_count now) {
+  const auto respond = [&](auto response, auto& here) {
+    if (by.from == core_.options().self)
+      here.answered(response, now);
+    else
+      owner_.send(core_.envelope(by.from, std::move(response)));
+  };
+  if (by.of_clients.empty())
+    respond(live_response{by.number, expiry_.alive(by.incarnation)}, own_);
+  else
+    respond(lease_renewal_response{by.number, expiry_.renew(by.of_clients)}, of_clients_);
+}
+
 CONFMAN_DECL void live_sessions::proceed(tick_count now) {
+  const raft_options& self = core_.options();
   expiry_.end_due();
   for (const asked& by : std::exchange(waiting_, {})) ask(by, now);
-  for (const asked& by : std::exchange(confirmed_, {})) {
-    live_response answer{by.number, expiry_.alive(by.incarnation)};
-    if (by.from == core_.options().self)
-      own_.answered(answer, now);
+  for (const asked& by : std::exchange(confirmed_, {})) answer(by, now);
+  for (lease_renewal_request& batch : of_clients_.next(formats_.leader_reads(core_), now)) {
+    if (core_.leader() == self.self)
+      ask({self.self, self.incarnation, batch.number, std::move(batch.leases)}, now);
     else
-      owner_.send(core_.envelope(by.from, std::move(answer)));
+      owner_.send(core_.envelope(core_.leader(), std::move(batch)));
   }
   const std::optional<live_request> request = own_.next(now);
   for (const std::uint64_t id : own_.take_revocations()) revoke(id, now);
   if (!request) return;
-  const raft_options& self = core_.options();
   if (core_.leader() != self.self) return owner_.send(core_.envelope(core_.leader(), *request));
   expiry_.heard(self.incarnation, request->given_up);
   ask({self.self, self.incarnation, request->number}, now);
@@ -147,48 +181,98 @@ CONFMAN_DECL tick_count lease_expiry::read_clock() {
 }
 
 CONFMAN_DECL tick_count lease_expiry::next_in() const noexcept {
-  if (next_ == never) return never;
-  const tick_count now = time_at(owner_.boot_time());
+  if (checks_.empty()) return never;
+  const tick_count now = time_at(owner_.boot_time()), next = checks_.begin()->first;
   // The group's ticks may be longer than those here.
-  return now < next_ ? std::max<tick_count>(options_.shortest(next_ - now), 1) : 1;
+  return now < next ? std::max<tick_count>(options_.shortest(next - now), 1) : 1;
 }
 
 CONFMAN_DECL void lease_expiry::lead() {
   leads_ = true;
   looked_at_ = owner_.boot_time();
   const tick_count now = read_clock();
-  leads_since_ = now;
-  const auto& all = *map_.live().image();
-  newest_ = all.empty() ? 0 : all.back().id;
-  follow(now);  // includes earlier revocations
+  for (const detail::live_session_row& s : *map_.live().image()) start_timer(s, now);
 }
 
 CONFMAN_DECL void lease_expiry::lose_leadership() noexcept {
   leads_ = false;
-  heard_.clear();
-  revoked_.clear();
-  given_up_.clear();
-  ending_.clear();
-  next_ = never;
+  timers_.clear();
+  checks_.clear();
+}
+
+inline void lease_expiry::start_timer(const detail::live_session_row& s, tick_count now) {
+  timer& t = timers_.try_emplace(s.id, timer{now, never, s.revoked}).first->second;
+  schedule(s.id, t, t.heard + timeout(s.time_to_live_ms));
+}
+
+inline void lease_expiry::schedule(std::uint64_t id, timer& t, tick_count at) {
+  checks_.erase({std::exchange(t.check_at, at), id});
+  checks_.emplace(at, id);
+}
+
+// The entry that opens a session counts as its first keep-alive.
+CONFMAN_DECL void lease_expiry::opened(std::uint64_t id) {
+  if (const detail::live_session_row* const s = leads_ ? map_.live().find(id) : nullptr)
+    start_timer(*s, read_clock());
+}
+
+// A revoked session is never confirmed again, so its timer runs from the revocation.
+CONFMAN_DECL void lease_expiry::revoked(std::uint64_t id) {
+  const auto found = timers_.find(id);
+  if (found == timers_.end() || std::exchange(found->second.revoked, true)) return;
+  found->second.heard = read_clock();
+}
+
+CONFMAN_DECL void lease_expiry::ended(std::uint64_t id) {
+  const auto found = timers_.find(id);
+  if (found == timers_.end()) return;
+  checks_.erase({found->second.check_at, id});
+  timers_.erase(found);
 }
 
 CONFMAN_DECL void lease_expiry::heard(incarnation_id incarnation,
                                       const std::vector<std::uint64_t>& given_up) {
   const tick_count now = read_clock();
-  heard_[incarnation] = now;
-  for (const std::uint64_t id : given_up) {
+  const auto timer_of = [&](std::uint64_t id) -> timer* {
     const detail::live_session_row* const s = map_.live().find(id);
-    if (!s || s->incarnation != incarnation || ending_.contains(id)) continue;
-    given_up_.insert(id);
-    next_ = now;
+    const auto found =
+        s && !s->is_of_client() && s->incarnation == incarnation ? timers_.find(id) : timers_.end();
+    return found == timers_.end() || found->second.ending ? nullptr : &found->second;
+  };
+  for (const std::uint64_t id : map_.live().of_members())
+    if (timer* const t = timer_of(id); t && !t->revoked) t->heard = now;
+  for (const std::uint64_t id : given_up) {
+    timer* const t = timer_of(id);
+    if (!t) continue;
+    t->given_up = true;
+    schedule(id, *t, now);
   }
+}
+
+inline bool lease_expiry::is_alive(const detail::live_session_row& s) const {
+  const auto found = timers_.find(s.id);
+  return found != timers_.end() && !s.revoked && !found->second.ending;
 }
 
 CONFMAN_DECL std::vector<std::uint64_t> lease_expiry::alive(incarnation_id incarnation) const {
   std::vector<std::uint64_t> ids;
-  for (const detail::live_session_row& s : *map_.live().image())
-    if (s.incarnation == incarnation && !s.revoked && !ending_.contains(s.id)) ids.push_back(s.id);
+  for (const std::uint64_t id : map_.live().of_members())
+    if (const detail::live_session_row& s = *map_.live().find(id);
+        s.incarnation == incarnation && is_alive(s))
+      ids.push_back(id);
   return ids;
+}
+
+CONFMAN_DECL std::vector<std::uint8_t> lease_expiry::renew(const std::vector<lease_proof>& leases) {
+  const tick_count now = read_clock();
+  std::vector<std::uint8_t> renewed(leases.size());
+  for (std::size_t i = 0; i < leases.size(); ++i) {
+    const detail::live_session_row* const s = map_.live().find(leases[i].id);
+    if (!s || !s->is_verified_by(leases[i].verifier) || !is_alive(*s)) continue;
+    timers_.at(s->id).heard = now;
+    renewed[i] = 1;
+  }
+  return renewed;
 }
 
 CONFMAN_DECL tick_count lease_expiry::timeout(std::uint64_t time_to_live_ms) const noexcept {
@@ -197,68 +281,45 @@ CONFMAN_DECL tick_count lease_expiry::timeout(std::uint64_t time_to_live_ms) con
   return longest / static_cast<std::uint64_t>(options_.tick.count()) + 2;
 }
 
-// An entry that opens a session counts as a keep-alive of its process.
-CONFMAN_DECL void lease_expiry::follow(tick_count now) {
-  seen_ = map_.live().changes();
-  const auto& all = *map_.live().image();
-  for (auto s = all.rbegin(); s != all.rend() && s->id > newest_; ++s) heard_[s->incarnation] = now;
-  if (!all.empty()) newest_ = std::max(newest_, all.back().id);
-  const auto gone = [this](std::uint64_t id) { return !map_.live().find(id); };
-  std::erase_if(ending_, gone);
-  std::erase_if(given_up_, gone);
-  std::erase_if(revoked_, [&](const auto& r) { return gone(r.first); });
-  for (const detail::live_session_row& s : all)
-    if (s.revoked) revoked_.emplace(s.id, now);
-  next_ = now;
-}
-
-// A revoked session is never confirmed again, so its timer runs from the revocation.
-CONFMAN_DECL tick_count lease_expiry::last_heard(const detail::live_session_row& s) const {
-  if (const auto since = revoked_.find(s.id); since != revoked_.end()) return since->second;
-  const auto spoke = heard_.find(s.incarnation);
-  return spoke == heard_.end() ? leads_since_ : spoke->second;
-}
-
 CONFMAN_DECL void lease_expiry::end_due() {
-  if (!leads_) return;
-  if (map_.live().size() == 0 && seen_ == map_.live().changes()) {
-    next_ = never;
-    return;
-  }
+  if (checks_.empty()) return;
   const tick_count now = read_clock();
-  if (seen_ != map_.live().changes()) follow(now);
-  if (now < next_ || !core_.committed_in_term()) return;
-  next_ = never;
+  if (now < paused_until_ || !core_.committed_in_term()) return;
   std::vector<std::uint64_t> due;
   std::size_t keys = 0;
-  for (const detail::live_session_row& s : *map_.live().image()) {
-    if (ending_.contains(s.id)) continue;
-    const tick_count at = given_up_.contains(s.id) ? now : last_heard(s) + timeout(s.time_to_live_ms);
+  while (checks_.begin()->first <= now) {
+    const std::uint64_t id = checks_.begin()->second;
+    timer& t = timers_.at(id);
+    const tick_count at = t.given_up ? now : t.heard + timeout(map_.live().find(id)->time_to_live_ms);
     if (at > now) {
-      next_ = std::min(next_, at);
+      schedule(id, t, at);
       continue;
     }
     // One entry erases no more than a transaction may.
-    keys += 1 + map_.live().keys_of(s.id).size();
+    keys += 1 + map_.live().keys_of(id).size();
     if (!due.empty() && keys > max_transaction_keys) {
-      next_ = now + 1;
+      paused_until_ = now + 1;
       break;
     }
-    due.push_back(s.id);
+    due.push_back(id);
+    schedule(id, t, now + 1);  // The log may have no room now.
   }
-  if (!due.empty() && !propose(due)) next_ = now + 1;
+  if (!due.empty()) propose(due);
 }
 
-CONFMAN_DECL bool lease_expiry::propose(const std::vector<std::uint64_t>& ids) {
+CONFMAN_DECL void lease_expiry::propose(const std::vector<std::uint64_t>& ids) {
   const std::string value = detail::pack_numbers(ids);
   command_view end;
   end.kind = command_kind::live_end;
   end.value = value;
   end.author = core_.options().self;
   end.timestamp = owner_.wall_time();
-  if (core_.propose(encode(end)).code) return false;
-  ending_.insert(ids.begin(), ids.end());
-  return true;
+  if (core_.propose(encode(end)).code) return;
+  for (const std::uint64_t id : ids) {
+    timer& t = timers_.at(id);
+    t.ending = true;
+    checks_.erase({t.check_at, id});
+  }
 }
 
 }  // namespace confman::detail

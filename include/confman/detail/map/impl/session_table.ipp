@@ -164,6 +164,15 @@ CONFMAN_DECL void session_table::remember(const command_view& write, const apply
   bytes_ += sizeof(kept_answer);
 }
 
+CONFMAN_DECL bool session_table::awaits(std::uint64_t id, std::uint64_t sequence) const noexcept {
+  const auto found = by_id_.find(id);
+  if (found == by_id_.end()) return false;
+  const session& s = at(found->second.slot);
+  if (sequence < s.acknowledged) return false;
+  const kept_answer* const known = std::lower_bound(s.begin(), s.end(), sequence, before);
+  return known == s.end() || known->sequence != sequence;
+}
+
 CONFMAN_DECL bool session_table::restore(const session& s) {
   if (by_id_.size() == limit_ || by_id_.contains(s.id)) return false;
   add(s);

@@ -20,6 +20,8 @@ CONFMAN_DECL std::error_code send_write(const std::shared_ptr<any_node>& node, w
   } else {
     operation.command = std::move(write.command);
     operation.repeatable = write.repeatable;
+    operation.client = write.client;
+    operation.after = write.after;
     refused = node->send(request);
   }
   if (!refused) return {};

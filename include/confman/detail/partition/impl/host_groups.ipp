@@ -34,6 +34,7 @@ CONFMAN_DECL hosted_replica& host_groups::start(recovered_replica&& found, confi
   own.raft.seed = hash_numbers(raft().seed, id.group.value(), raft().self.value());
   own.raft.priority_check_ticks = 0;  // the shard map says who should lead
   own.assured_format = 2;             // the first that has hosts
+  own.metadata.reset();
   own.join.request.as_learner = true;
   if (id.group == meta_group)
     own.max_state_bytes = 0;
