@@ -18,9 +18,11 @@ struct node_status {
   log_index commit;   // Entries up to this index are known to be committed.
   log_index applied;  // Reads can see the entries up to this index.
   bool running = false;
-  log_index first;                // The log in memory begins at this index.
-  log_index snapshot;             // The newest durable snapshot ends at this index; 0 means there is none.
-  configuration members;          // This configuration is in effect, but may not be committed yet.
+  log_index first;     // The log in memory begins at this index.
+  log_index snapshot;  // The newest durable snapshot ends at this index; 0 means there is none.
+  // This configuration is in effect, but may not be committed yet. It is empty while a running member waits
+  // for a cluster to accept its request to join.
+  configuration members;
   bool change_under_way = false;  // A membership change is in progress.
   // This peer says that `id` is bound to another data directory; 0 means none.
   node_id refused_by;

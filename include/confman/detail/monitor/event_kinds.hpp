@@ -46,7 +46,7 @@ enum class event_source : std::uint8_t {
   const bool stuck =
       source == event_source::group &&
       (code == errc::no_leader || code == errc::two_leaders || code == errc::wrong_incarnation ||
-       code == errc::already_a_member || code == errc::log_damaged);
+       code == errc::already_a_member || code == errc::log_damaged || code == errc::wrong_cluster);
   return {stuck || source == event_source::end ? severity::error : severity::warning, kind_of(source, code),
           code, what.what};
 }

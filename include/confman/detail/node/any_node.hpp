@@ -3,6 +3,7 @@
 #pragma once
 
 #include <atomic>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -14,6 +15,8 @@
 #include "confman/api/monitor/node_status.hpp"
 #include "confman/clock/hybrid_clock.hpp"
 #include "confman/config.hpp"
+#include "confman/detail/group/lease_call.hpp"
+#include "confman/detail/map/live_table.hpp"
 #include "confman/detail/map/map_reader.hpp"
 #include "confman/detail/monitor/request_meter.hpp"
 #include "confman/detail/node/node_base.hpp"
@@ -50,6 +53,21 @@ class any_node : public node_base {
   // Counts a write that failed before it was queued.
   void count_refused_write(std::error_code why) noexcept { requests_.refused_write(why); }
   [[nodiscard]] request_meter& requests() noexcept { return requests_; }
+
+  // --- Only a member overrides these functions, with which it serves clients.
+
+  // Returns false while a member was last heard as 0.2.0 or older.
+  [[nodiscard]] virtual bool offers_leases() const noexcept { return false; }
+  // Returns all leases as of the last applied entry, in constant time.
+  [[nodiscard]] virtual lease_view leases() const { return {}; }
+  // Returns how many clients' leases were renewed through this member within their time to live.
+  [[nodiscard]] virtual std::size_t leases_renewed_here() const noexcept { return 0; }
+  // Returns whether host applications anywhere in the cluster have been writing steadily in the last second.
+  [[nodiscard]] virtual bool hosts_write() const noexcept { return false; }
+
+  // Queues a call on clients' leases, which takes at most the request timeout. `done` runs on the node's
+  // thread and must not block. It runs before this function returns if the node refuses the call.
+  CONFMAN_DECL void submit_lease_call(lease_call call, lease_handler done);
 
   // Copies the snapshot at `at`, or a newer one, to `path`. It then calls done(result<version>) on the Raft
   // thread, even if the node stops meanwhile. The caller must be an operation that the group is completing.

@@ -6,6 +6,7 @@
 #include <system_error>
 #include <type_traits>
 
+#include "confman/detail/group/lease_call.hpp"
 #include "confman/detail/group/member_operations.hpp"
 #include "confman/detail/group/operation.hpp"
 #include "confman/detail/monitor/request_meter.hpp"
@@ -64,6 +65,9 @@ class request_receiver {
   virtual void accept(read_operation& operation) = 0;
   virtual void accept(cluster_operation& operation) = 0;
   virtual void accept_cancel(std::uint64_t operation) = 0;
+  virtual void accept_lease_call(lease_call&&, lease_handler&& done) {
+    done({failure(errc::not_a_member, "only a member serves clients' leases: connect to one")});
+  }
 
  protected:
   ~request_receiver() = default;

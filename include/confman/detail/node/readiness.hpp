@@ -45,8 +45,8 @@ class readiness final : private read_operation {
   }
 
   // Returns the read that a member should submit now, if any. There is at most one in each tick.
-  [[nodiscard]] read_operation* next_read(tick_count now, bool leader_known) noexcept {
-    if (ready() || asking_ || !leader_known || now < again_at_) return nullptr;
+  [[nodiscard]] read_operation* next_read(tick_count now, bool may_ask) noexcept {
+    if (ready() || asking_ || !may_ask || now < again_at_) return nullptr;
     asking_ = true;
     again_at_ = now + 1;
     return this;

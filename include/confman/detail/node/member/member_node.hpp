@@ -5,6 +5,7 @@
 #include <asio/any_io_executor.hpp>
 #include <asio/defer.hpp>
 #include <asio/error.hpp>
+#include <atomic>
 #include <chrono>
 #include <concepts>
 #include <cstddef>
@@ -30,6 +31,7 @@
 #include "confman/detail/monitor/node_monitor.hpp"
 #include "confman/detail/node/any_node.hpp"
 #include "confman/detail/node/boot_clock.hpp"
+#include "confman/detail/node/member/metadata_file.hpp"
 #include "confman/detail/node/member/standby_thread.hpp"
 #include "confman/detail/node/node_options.hpp"
 #include "confman/detail/node/raft_runtime.hpp"
@@ -92,6 +94,21 @@ class member_node final : public any_node, private group_owner, private request_
     return m;
   }
 
+  [[nodiscard]] timeline_id timeline() const noexcept override { return machine_->timeline(); }
+  [[nodiscard]] std::string replaces() const override {
+    if (forked()) return {};
+    const std::lock_guard lock(status_mutex_);
+    return metadata_.replaces;
+  }
+  [[nodiscard]] bool offers_leases() const noexcept override { return offers_leases_; }
+  [[nodiscard]] lease_view leases() const override {
+    if (forked()) return {};
+    const std::lock_guard lock(status_mutex_);
+    return leases_;
+  }
+  [[nodiscard]] std::size_t leases_renewed_here() const noexcept override { return renewed_here_; }
+  [[nodiscard]] bool hosts_write() const noexcept override { return hosts_write_; }
+
  private:
   using traits = storage_traits<Storage>;
   using worker = snapshot_worker<typename traits::file_system>;
@@ -112,6 +129,7 @@ class member_node final : public any_node, private group_owner, private request_
     std::optional<snapshot_file> snapshot;
     std::chrono::seconds snapshot_time{0};  // It counts from 1970, and is 0 if the time is unknown.
     executed_entries replayed;
+    cluster_metadata metadata;
   };
   struct last_snapshot final : cluster_operation {
     void complete(const failure&, version) override { ended = true; }
@@ -143,7 +161,9 @@ class member_node final : public any_node, private group_owner, private request_
     auto opened = storage_.open(options_.directory, options_.log, log);
     if (!opened) return opened;
     remember_cluster(options_, storage_);
-    auto store = worker::open(storage_.make_file_system(), options_.directory, options_.snapshots, cancelled);
+    files_ = storage_.make_file_system();
+    recovered_.metadata = detail::load_metadata(*files_, options_.directory, log.incarnation);
+    auto store = worker::open(files_, options_.directory, options_.snapshots, cancelled);
     if (!store) return store.error();
     snapshots_ = *std::move(store);
     auto loaded = snapshots_->load_newest();
@@ -175,6 +195,8 @@ class member_node final : public any_node, private group_owner, private request_
     cluster_ = g.raft.cluster.value();
     detail::set_identity(g.raft, found.log.incarnation, found.log.boot);
     g.live.relied_on_until = &detail::relied_on_until(found.log.incarnation);
+    g.metadata = found.metadata;
+    publish_metadata(found.metadata);
     group_.emplace(g, options_.members, std::move(found.log), static_cast<group_owner&>(*this), *machine_,
                    found.snapshot, found.replayed);
     transport_handlers handlers = runtime_.default_handlers();
@@ -219,6 +241,10 @@ class member_node final : public any_node, private group_owner, private request_
     operation.deadline = is_snapshot ? no_deadline : request_deadline();
     group_->submit(operation);
   }
+  void accept_lease_call(lease_call&& call, lease_handler&& done) override {
+    if (!running()) return done({failure(errc::stopped)});
+    group_->submit(std::move(call), request_deadline(), std::move(done));
+  }
   void accept_cancel(std::uint64_t operation) override {
     numbers_.cancelled(operation);
     if (group_) group_->cancel(operation, asio::error::operation_aborted);
@@ -244,7 +270,8 @@ class member_node final : public any_node, private group_owner, private request_
   }
 
   bool work() {
-    if (read_operation* const read = ready_.next_read(group_->now(), bool(group_->core().leader()))) {
+    const bool may_ask = may_become_ready();
+    if (read_operation* const read = ready_.next_read(group_->now(), may_ask)) {
       read->deadline = group_->now() + 2 * options_.group.raft.election_ticks;
       group_->submit(*read);
     }
@@ -258,7 +285,10 @@ class member_node final : public any_node, private group_owner, private request_
       }
     }
     follow_answers();
-    return more;
+    return more || (!may_ask && may_become_ready());
+  }
+  [[nodiscard]] bool may_become_ready() const noexcept {
+    return !ready_.ready() && group_->core().leader() && group_->knows_timeline();
   }
   void follow_answers() {
     delays_notices_ = runtime_.batching_queue().follow_answers() && group_->waiting_writes() <= few_writes;
@@ -271,6 +301,8 @@ class member_node final : public any_node, private group_owner, private request_
   void update_status() {
     if (!group_) return;
     monitor_.end_turn(*group_, *machine_, running(), *this);
+    renewed_here_.store(group_->leases_renewed_here(), std::memory_order_relaxed);
+    hosts_write_.store(group_->hosts_write(), std::memory_order_relaxed);
     const raft_core& core = group_->core();
     const member* const listed = core.members().find_member(self());
     const bool accepted = listed && listed->incarnation == core.options().incarnation;
@@ -463,6 +495,35 @@ class member_node final : public any_node, private group_owner, private request_
   }
   void destroy(loaded_map&& loaded) override { runtime_.destroy(std::move(loaded)); }
 
+  // --- the group's metadata and leases
+
+  void publish_metadata(const cluster_metadata& known) {
+    {
+      const std::lock_guard lock(status_mutex_);
+      metadata_ = known;
+    }
+    machine_->set_timeline(known.timeline);
+  }
+  void on_metadata(const cluster_metadata& known, bool offers) override {
+    offers_leases_ = offers;
+    if (known == metadata_) return;
+    publish_metadata(known);
+    if constexpr (traits::blocks)
+      on_snapshot_thread(
+          [this, bytes = encode_metadata(known, group_->core().options().incarnation)](worker&) {
+            return caught("to store the cluster's metadata",
+                          [&] { return detail::store_metadata(*files_, options_.directory, bytes); });
+          },
+          [this](const failure& error) {
+            if (error.code == errc::sync_failed) return group_->storage_failed(error);
+            if (error) report_failure(source::disk, error);
+          });
+  }
+  void on_leases(const lease_view& all) override {
+    const std::lock_guard lock(status_mutex_);
+    leases_ = all;
+  }
+
   // --- the group's clocks and reports
 
   [[nodiscard]] detail::boot_time boot_time() const override { return detail::boot_now(); }
@@ -498,8 +559,9 @@ class member_node final : public any_node, private group_owner, private request_
   runtime runtime_{*this, options_};
   background_thread watch_thread_{"confman watches"};  // It delivers a change that matches many watches.
   recovered_state recovered_;
-  std::unique_ptr<worker> snapshots_;  // After the start only the snapshot thread uses it.
-  last_snapshot last_snapshot_;        // It precedes the group, whose destructor may abandon it.
+  std::unique_ptr<worker> snapshots_;                    // After the start only the snapshot thread uses it.
+  std::shared_ptr<typename traits::file_system> files_;  // The same holds for its file system.
+  last_snapshot last_snapshot_;  // It precedes the group, whose destructor may abandon it.
   std::optional<group> group_;
   std::vector<message> commit_notices_;
   bool delays_notices_ = false;
@@ -509,8 +571,13 @@ class member_node final : public any_node, private group_owner, private request_
   // A storage that does not block writes inside group::pump(). work() reports the result afterwards.
   std::optional<write_seq> written_;
   failure write_failure_;
-  mutable std::mutex status_mutex_;
+  std::atomic<bool> offers_leases_{false};
+  std::atomic<bool> hosts_write_{false};
+  std::atomic<std::size_t> renewed_here_{0};
+  mutable std::mutex status_mutex_;  // It guards the fields below, which only the Raft thread changes.
   node_status status_;
+  cluster_metadata metadata_;
+  lease_view leases_;
 };
 
 }  // namespace confman::detail
