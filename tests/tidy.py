@@ -64,7 +64,7 @@ SIM_SEES = {'core', 'clock', 'platform', 'wire', 'storage', 'transport', 'gossip
 STANDING_APART = {'sim': SIM_SEES, 'check': set(), 'files': {'platform', 'wire', 'map'}}
 CHECK_LIBRARIES = {'fmt', 'rapidjson', 'cereal'}
 ASIO_LAYERS = {'transport', 'conformance', 'async', 'monitor', 'disk', 'node', 'node/member', 'watch',
-               'locks', 'client', 'service', 'features', 'node/reader', 'node/host'}
+               'locks', 'client', 'features', 'node/reader', 'node/host'}
 # Of the top-level headers only these may include Asio themselves, because it takes seconds to compile.
 ASIO_FRONTS = {'client', 'config_map', 'lock', 'options', 'partitioned_map', 'reader'}
 

@@ -479,6 +479,14 @@ struct request {
   request_body body{};
 };
 
+// Returns whether the request is about a client's lease, which version 1 does not have.
+[[nodiscard]] inline bool concerns_leases(const request_body& body) noexcept {
+  if (const auto* const owned = std::get_if<commit>(&body)) return owned->lease.id != 0;
+  return std::holds_alternative<open_lease>(body) || std::holds_alternative<renew_leases>(body) ||
+         std::holds_alternative<close_lease>(body) || std::holds_alternative<await_turn>(body) ||
+         std::holds_alternative<list_leases>(body) || std::holds_alternative<revoke_lock>(body);
+}
+
 // --- as bytes. All throw std::bad_alloc alone.
 
 // Each appends one whole frame.

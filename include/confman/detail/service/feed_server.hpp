@@ -41,9 +41,6 @@ class feed_server : public std::enable_shared_from_this<feed_server> {
 
  protected:
   feed_server() = default;
-  // The argument is unused, because the connections know their loop.
-  template <class Executor>
-  explicit feed_server(const Executor&) noexcept {}
 
   virtual void on_request(readers::link_id link, readers::feed_request&& request) = 0;
   virtual void on_gone(readers::link_id link) = 0;

@@ -12,7 +12,6 @@
 #include <string>
 
 #include "confman/config.hpp"
-#include "confman/detail/node/boot_clock.hpp"
 #include "confman/detail/reader/feed_messages.hpp"
 #include "confman/detail/service/connection_limiter.hpp"
 #include "confman/detail/service/server.hpp"
@@ -22,11 +21,6 @@
 namespace confman::detail {
 
 namespace service {
-
-// Returns the time for feeds. It includes time during which the machine was suspended, as ages must.
-[[nodiscard]] inline readers::instant feed_time() noexcept {
-  return std::chrono::duration_cast<readers::instant>(detail::boot_now());
-}
 
 [[nodiscard]] inline std::uint64_t draw_seed() {
   std::random_device device;

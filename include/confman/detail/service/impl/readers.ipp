@@ -151,7 +151,7 @@ class member_feed_server final : public feed_server, private readers::member_own
       if (id != status.id) others.push_back(status.members.find_member(id)->address);
     // A member that is alone has nobody to send its readers to.
     const bool leads = status.role == role::leader && !others.empty();
-    feed_->describe(leads, std::move(others));
+    feed_->describe(leads, std::move(others), home_.source.timeline(), home_.source.replaces());
   }
 
   // The timer is only ever brought forward: most deadlines move on before they are reached.

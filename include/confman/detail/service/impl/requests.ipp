@@ -265,7 +265,7 @@ inline void handle(const request_context& o, protocol::take_snapshot&&) {
   if (const auto* const r = std::get_if<protocol::write>(&asked)) return r->after != 0;
   if (const auto* const r = std::get_if<protocol::commit>(&asked)) return r->after != 0 || r->lease.id != 0;
   if (const auto* const r = std::get_if<protocol::watch>(&asked)) return static_cast<bool>(r->what.timeline);
-  return asked.index() >= kind_of<protocol::open_lease>();
+  return protocol::concerns_leases(asked);
 }
 
 CONFMAN_DECL void serve(connection& client, protocol::request&& asked, std::size_t bytes, bool urgent) {

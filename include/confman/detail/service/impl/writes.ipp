@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "confman/detail/map/lock_queue.hpp"
 #include "confman/detail/map/watch.hpp"
 #include "confman/detail/service/requests.hpp"
 
@@ -243,7 +244,24 @@ inline void hide_values(const connection& client, protocol::commit& r) {
   r.items = std::move(items);
 }
 
+// The value of a place in a lock's queue begins with the certificate's name, so that no client can pass for
+// another holder.
+inline void name_holders(const std::string& actor, protocol::commit& r) {
+  std::string items, who;
+  detail::transaction_item item;
+  detail::transaction_reader reader(r.items);
+  for (; reader.next(item); detail::append_item(items, item)) {
+    if (item.kind != detail::item_kind::put ||
+        !is_place(item.key.substr(item.key.rfind('/') + 1), r.lease.id))
+      continue;
+    who = item.value.empty() ? actor : actor + ": " + std::string(item.value);
+    item.value = who;
+  }
+  if (!reader.damaged()) r.items = std::move(items);
+}
+
 inline void commit_with_lease(const request_context& o, protocol::commit&& r) {
+  if (!o.client.who().actor.empty()) name_holders(o.client.who().actor, r);
   bool hides = false;
   detail::transaction_item item;
   for (detail::transaction_reader reader(r.items); !hides && reader.next(item);)
