@@ -4,6 +4,8 @@
 #include "confman/detail/client/impl/core_cluster.ipp"
 #include "confman/detail/client/impl/core_links.ipp"
 #include "confman/detail/client/impl/core_writes.ipp"
+#include "confman/detail/client/impl/lease_port.ipp"
+#include "confman/detail/client/impl/lock_router.ipp"
 #include "confman/detail/client/impl/member_link.ipp"
 #include "confman/detail/client/impl/member_roster.ipp"
 #include "confman/detail/client/impl/options.ipp"

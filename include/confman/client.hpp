@@ -10,6 +10,7 @@
 
 #include <asio/any_io_executor.hpp>
 #include <asio/associated_executor.hpp>
+#include <asio/bind_executor.hpp>
 #include <asio/execution_context.hpp>
 #include <chrono>
 #include <concepts>
@@ -25,10 +26,12 @@
 #include "confman/api/client/arguments.hpp"
 #include "confman/api/client/handles.hpp"
 #include "confman/api/client/options.hpp"
+#include "confman/api/locks/elected.hpp"
 #include "confman/api/map/key_prefix.hpp"
 #include "confman/api/watch/watch_handle.hpp"
 #include "confman/api/watch/watch_reader.hpp"
 #include "confman/detail/client/plans.hpp"
+#include "confman/detail/locks/holder_watch.hpp"
 
 namespace confman {
 
@@ -37,6 +40,7 @@ using write_result = apply_result;
 namespace detail {
 
 class client_engine;
+class client_locks;
 class reader_node;
 struct command_line;
 
@@ -85,9 +89,9 @@ class client {
   client(const client&) = delete;
   client& operator=(const client&) = delete;
   // Fails pending operations and watches with stopped, or with outcome_unknown if a change was already sent.
-  // Releases the locks and closes the session, and waits up to close_timeout for that. It also waits until a
-  // pending async_backup() has removed its file. You may destroy the client inside any callback, and while
-  // other threads are blocked in a call.
+  // Releases the locks and announcements, closes the session, and waits up to close_timeout for that. It also
+  // waits until a pending async_backup() has removed its file. You may destroy the client inside any
+  // callback, and while other threads are blocked in a call.
   CONFMAN_DECL ~client();
 
   // Returns the default executor for handlers: the application's, or that of the client's callback thread.
@@ -308,13 +312,15 @@ class client {
 
   // --- locks, which share their queues with the members' locks (confman/lock.hpp) ---
 
-  // Acquires the lock, in the order of the requests. The client keeps trying until how.wait expires, even if
-  // members fail; after a failover it joins the end of the queue. Signature: void(std::error_code,
-  // client_lock). Further errors: lock_taken (how.wait expired), key_*, state_full, format_unsupported.
-  // Cancellation: any type removes the request from the queue.
+  // Acquires the lock, in the order of the requests. The client keeps trying until how.wait expires, and
+  // keeps its place in the queue if members fail. Signature: void(std::error_code, client_lock). Further
+  // errors: lock_taken (how.wait expired), key_*, state_full, format_unsupported. Cancellation: any type
+  // removes the request from the queue.
   template <class CompletionToken>
   auto async_lock(std::string_view key, const lock_options& how, CompletionToken&& token) {
-    return start(detail::plan_lock(key, how), std::forward<CompletionToken>(token));
+    return asio::async_initiate<CompletionToken, void(std::error_code, client_lock)>(
+        detail::basic_initiate_call<detail::lock_manager>{locks(), calling().executor}, token,
+        detail::plan_lock(key, how));
   }
   template <class CompletionToken>
   auto async_lock(std::string_view key, CompletionToken&& token) {
@@ -329,6 +335,49 @@ class client {
     return start(detail::plan_holder(key), std::forward<CompletionToken>(token));
   }
   [[nodiscard]] CONFMAN_DECL std::optional<map_entry> holder(std::string_view key, error_out error = {});
+  // Calls on_change(const std::optional<map_entry>&) with the current holder before it returns, and then
+  // whenever the holder changes. The argument is empty if nobody holds the lock. The later calls follow the
+  // rules of watch(), and on_log hears if the watch ends with an error. It blocks like list(), and throws
+  // failure_exception if that fails or `key` cannot name a lock.
+  template <class OnChange>
+  [[nodiscard]] client_watch watch_holder(std::string_view key, OnChange on_change) {
+    const auto executor = asio::get_associated_executor(on_change, executor_);
+    const listing queue = list_queue(key);
+    detail::holder_watch<OnChange> follower(key, std::move(on_change));
+    watch_options what = follower.begin(queue.entries, queue.at.index.value());
+    return watch(std::move(what), asio::bind_executor(executor, std::move(follower)));
+  }
+
+  // --- ephemeral keys and leases, which need release 0.3 or later on all members ---
+
+  // Creates an ephemeral key in the background, and returns at once. The cluster erases the key when this
+  // client is destroyed or is silent for `time_to_live`; a client that recovers creates it again. 0 selects
+  // the default of lock_options::time_to_live. Call it again to replace the value. If the key cannot be
+  // created, the client tells on_log once and keeps trying: for example while another writer's key exists, a
+  // member is too old (format_unsupported), or `time_to_live` is below the members' minimum. Errors: key_*,
+  // value_too_large (over 127 KiB) and bad_option, which also go to on_log; stopped, process_forked.
+  CONFMAN_DECL failure announce(std::string_view key, std::string_view value,
+                                std::chrono::milliseconds time_to_live = {});
+  // Erases a key that announce() created, and returns at once. An invalid key is reported to on_log.
+  CONFMAN_DECL void withdraw(std::string_view key);
+  // Lists the ephemeral keys of all processes that begin with `prefix`, in key order. They include the
+  // holders and waiters of locks. A long list may combine several revisions. The client must be allowed to
+  // administer. Signature: void(std::error_code, std::vector<lease_info>). Further errors: key_*,
+  // format_unsupported, value_too_large (max_result_bytes).
+  template <class CompletionToken>
+  auto async_leases(std::string_view prefix, CompletionToken&& token) {
+    return start(detail::plan_leases(prefix), std::forward<CompletionToken>(token));
+  }
+  [[nodiscard]] CONFMAN_DECL result<std::vector<lease_info>> leases(std::string_view prefix = "/");
+  // Revokes the lease of the lock's holder, if the holder has the fencing token `fence`. The lock passes on
+  // when the holder has given it up or the lease has expired, so it never has two holders. All other keys of
+  // that lease go with it. The client must be allowed to administer. Signature: void(std::error_code).
+  // Further errors: compare_failed (the lock has another holder or none), key_*, format_unsupported.
+  template <class CompletionToken>
+  auto async_revoke(std::string_view lock_key, std::uint64_t fence, CompletionToken&& token) {
+    return start(detail::plan_revoke(lock_key, fence), std::forward<CompletionToken>(token));
+  }
+  CONFMAN_DECL failure revoke(std::string_view lock_key, std::uint64_t fence);
 
   // --- the cluster ---
 
@@ -393,6 +442,7 @@ class client {
   [[nodiscard]] CONFMAN_DECL failure backup(const std::string& path, const backup_progress& progress = {});
 
  private:
+  friend class elected;
   friend class detail::reader_node;
   friend struct detail::command_line;
 
@@ -417,6 +467,8 @@ class client {
                                                         bool every_change);
   [[nodiscard]] CONFMAN_DECL std::vector<map_entry> list_entries(std::string_view prefix,
                                                                  consistency freshness, error_out error);
+  [[nodiscard]] CONFMAN_DECL listing list_queue(std::string_view lock_key);
+  [[nodiscard]] CONFMAN_DECL std::shared_ptr<detail::lock_manager> locks() const;
   CONFMAN_DECL write_result update_by(std::string_view key, const edit_function& edit_of, error_out error);
   // Returns the initiator of asynchronous operations, and starts the callback thread if the client owns one.
   [[nodiscard]] CONFMAN_DECL detail::initiate_call calling() const;
@@ -425,6 +477,7 @@ class client {
   std::shared_ptr<detail::owned_context> owned_;  // It is null if the application supplies the executor.
   executor_type executor_;
   std::shared_ptr<detail::client_engine> engine_;
+  std::shared_ptr<detail::client_locks> locks_;
 };
 
 }  // namespace confman

@@ -22,11 +22,13 @@
 #include <system_error>
 #include <thread>
 #include <utility>
+#include <vector>
 
 #include "confman/api/locks/elected.hpp"
 #include "confman/api/locks/held_lock.hpp"
 #include "confman/api/node/lock_options.hpp"
 #include "confman/config_map.hpp"
+#include "confman/detail/locks/holder_watch.hpp"
 #include "confman/detail/locks/lock_errors.hpp"
 #include "confman/detail/locks/lock_manager.hpp"
 #include "confman/detail/map/lock_queue.hpp"
@@ -89,22 +91,11 @@ watch_handle any_config_map::watch_holder(std::string_view key, OnChange on_chan
   if (const failure wrong = detail::check_lock_key(key)) detail::throw_failure(wrong);
   const auto executor = asio::get_associated_executor(on_change, get_executor());
   const map_snapshot then = snapshot();
-  const std::optional<map_entry> first = detail::first_place(then, key);
-  on_change(first);
-  watch_options what;
-  what.prefixes = {std::string(key) + "/"};
-  what.after = then.revision();
-  return watch(
-      what, asio::bind_executor(executor,
-                                [node = std::weak_ptr(node_), queue = detail::lock_queue(key),
-                                 on_change = std::move(on_change),
-                                 told = first ? first->create_revision() : 0](const change_batch&) mutable {
-                                  const std::shared_ptr<detail::any_node> of = node.lock();
-                                  if (!of || of->forked()) return;  // the map has gone meanwhile
-                                  const std::optional<map_entry> now = queue.first(of->map().snapshot());
-                                  const std::uint64_t revision = now ? now->create_revision() : 0;
-                                  if (std::exchange(told, revision) != revision) on_change(now);
-                                }));
+  std::vector<map_entry> places;
+  detail::for_each_place(then, key, [&](const record& r) { places.emplace_back(r); });
+  detail::holder_watch<OnChange> follower(key, std::move(on_change));
+  const watch_options what = follower.begin(places, then.revision());
+  return watch(what, asio::bind_executor(executor, std::move(follower)));
 }
 
 // Creates an ephemeral key in the background, and returns at once. The cluster erases the key when this

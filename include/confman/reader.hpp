@@ -73,7 +73,7 @@ class reader_access {
 // and watches may outlive the reader, but guards must not.
 //
 // A reader runs one thread of its own. It adds one for callbacks if it has no executor, one that saves the
-// state if it has a directory, and one for its client from the first write on.
+// state if it has a directory, and one for its client from the first write, lock or announcement on.
 class reader : private any_config_map {
  public:
   using executor_type = any_config_map::executor_type;
@@ -170,9 +170,9 @@ class reader : private any_config_map {
 
   // --- writes ---
 
-  // Writes go to a member through client(). Each takes effect at most once, and concurrent writes may be
-  // applied in any order. A write within the prefix completes when the local replica has it. Errors: those of
-  // confman::client; outcome_unknown also if the write does not reach the replica within
+  // Writes go to a member through client(). Each takes effect at most once, and those of one key are
+  // applied in call order. A write within the prefix completes when the local replica has it. Errors: those
+  // of confman::client; outcome_unknown also if the write does not reach the replica within
   // reader_options.request_timeout, or if the reader follows a restore meanwhile; bad_option for a
   // compare_exchange, compare_erase or update outside the prefix; not_a_member for a write with a `once`;
   // wrong_cluster or history_lost while status() reports that problem, in which case nothing was sent.
@@ -189,13 +189,24 @@ class reader : private any_config_map {
   using any_config_map::put;
   using any_config_map::update;
 
+  // --- locks and ephemeral keys ---
+
+  // These work through client(), for any key. Include confman/lock.hpp to use them or confman::elected. The
+  // local replica may lag when a lock is granted, so read the data that it protects with `linearizable`.
+  // Errors: also those of confman::client. Announcements and elections begin when the reader is ready.
+  // Like the client, all of them outlast stop(), and end with the destructor.
+  using any_config_map::announce;
+  using any_config_map::async_lock;
+  using any_config_map::lock;
+  using any_config_map::withdraw;
+
   // --- other interfaces ---
 
-  // Returns a client for locks, keys outside the prefix and cluster operations. It uses the reader's
+  // Returns a client for keys outside the prefix and cluster operations. It uses the reader's
   // addresses, certificate and executor, connects at its first call, and lives as long as the reader. In a
   // callback that runs during the reader's destructor, its calls fail with errc::stopped.
   [[nodiscard]] CONFMAN_DECL confman::client& client() noexcept;
-  // Returns this reader as an any_config_map. Operations that need a member (sessions, locks, announcements,
+  // Returns this reader as an any_config_map. Operations that need a member (sessions, open_live(),
   // membership changes, taking snapshots) fail with not_a_member.
   [[nodiscard]] any_config_map& as_map() noexcept { return *this; }
   [[nodiscard]] const any_config_map& as_map() const noexcept { return *this; }

@@ -5,11 +5,13 @@
 #include <asio/use_future.hpp>
 #include <atomic>
 #include <chrono>
+#include <functional>
 #include <future>
 #include <memory>
 #include <optional>
 #include <string>
 
+#include "confman/detail/locks/lock_core.hpp"
 #include "confman/detail/transport/asio_loop.hpp"
 #include "confman/lock.hpp"
 #include "net_harness.hpp"
@@ -21,7 +23,7 @@ namespace {
 // Like a client's manager, this one does not know the election timeout, and does not own its thread.
 class lent_locks final : public detail::lock_manager {
  public:
-  explicit lent_locks(asio::io_context& io) : lock_manager(std::nullopt, 2s), loop_(io.get_executor()) {}
+  explicit lent_locks(asio::io_context& io) : lock_manager(std::nullopt), loop_(io.get_executor()) {}
 
   [[nodiscard]] std::string value(const std::string& key) const { return cluster_.value(key); }
   void end() {
@@ -40,7 +42,10 @@ class lent_locks final : public detail::lock_manager {
 
  private:
   [[nodiscard]] detail::event_loop& loop() noexcept override { return loop_; }
-  [[nodiscard]] detail::lock_port& port() override { return port_; }
+  [[nodiscard]] std::shared_ptr<detail::lock_backend> make_backend(
+      std::function<void(const failure&)> on_problem) override {
+    return std::make_shared<detail::lock_core>(loop_, port_, std::move(on_problem), 2s);
+  }
 
   detail::asio_loop loop_;
   lock_test::lock_cluster cluster_{loop_};

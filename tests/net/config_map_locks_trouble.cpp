@@ -297,7 +297,8 @@ TEST_CASE("fences after recover_lost_majority() are above those that the survivo
   const temporary_directory directory;
   options o = quick_options(3, {{3, c.address(3)}}, directory / "new");
   o.cluster = "recovered";
-  REQUIRE(recover_lost_majority(c.directory(3), o, lost_writes::i_know_that_acknowledged_writes_may_be_lost));
+  REQUIRE(recover_lost_majority(c.directory(3), o, lost_writes::i_know_that_acknowledged_writes_may_be_lost,
+                                {.keep_revisions = true}));
   config_map map(o);
   REQUIRE_FALSE(map.start());
   const held_lock lock = map.lock("/l", lock_for(longest_life));

@@ -50,6 +50,7 @@ struct fake_member {
   bool takes_bulk = true;
   protocol::welcome welcome{};
   log_index members_at{};
+  std::uint64_t revision = 0;
   std::deque<received> asked{};  // The test has not taken these requests yet.
   std::vector<std::shared_ptr<connection>> connections{};
   unsigned dials = 0, statuses = 0, mores = 0;
@@ -180,8 +181,8 @@ class network final : public confman_test::manual_loop {
       if (hello->bulk && !m.takes_bulk) return send(r.on, {0, true, {errc::busy, "too many connections"}});
       reply(w);
     } else if (std::holds_alternative<protocol::ping>(r.body)) {
-      reply(protocol::pong{w.leader, 0, w.ready, protocol::incarnations_of(w.members), w.timeline, false,
-                           m.members_at});
+      reply(protocol::pong{w.leader, m.revision, w.ready, protocol::incarnations_of(w.members), w.timeline,
+                           false, m.members_at});
     } else if (std::holds_alternative<protocol::status>(r.body)) {
       ++m.statuses;
       protocol::status_answer told;

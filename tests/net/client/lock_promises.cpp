@@ -1,6 +1,9 @@
 // Nobody gets a lock while its previous holder may rely on it, whichever process stops or restarts.
 #include "net/client/harness.hpp"
 
+#include "confman/detail/client/engine.hpp"
+#include "confman/detail/client/lock_call.hpp"
+#include "confman/detail/node/boot_clock.hpp"
 #include "confman/lock.hpp"
 
 namespace confman::testing {
@@ -19,10 +22,36 @@ std::chrono::steady_clock::time_point promise_of(const Lock& lock) {
   return until;
 }
 
+// A member holds this lock for its client, as it does while the cluster is too old for clients' leases.
+class member_held_lock {
+ public:
+  explicit member_held_lock(const std::string& address)
+      : engine_(
+            std::make_shared<detail::client_engine>(patient({address}), asio::any_io_executor(), nullptr)) {
+    const auto done = [this](const failure&, const detail::lock_grant& got) {
+      granted_.set_value(got.lease);
+    };
+    const detail::wanted_lock asked{.key = "/lock", .how = {.time_to_live = lease_time}, .done = done};
+    auto answer = granted_.get_future();
+    engine_->submit(engine_->next_number(), std::make_shared<detail::lock_call>(asked, nullptr), {});
+    lease_ = answer.get();
+  }
+  member_held_lock(const member_held_lock&) = delete;
+  ~member_held_lock() { engine_->close(); }
+
+  [[nodiscard]] bool still_held(std::chrono::nanoseconds margin = {}) const {
+    return lease_ && lease_->holds(detail::boot_now(), margin);
+  }
+
+ private:
+  const std::shared_ptr<detail::client_engine> engine_;
+  std::promise<std::shared_ptr<detail::lease_state>> granted_;
+  std::shared_ptr<detail::lease_state> lease_;
+};
+
 TEST_CASE("client: its lease outlasts a quick restart of the member that holds its lock") {
   served_cluster cluster(1);
-  client c(patient({cluster.address(1)}));
-  const client_lock mine = c.lock("/lock", {.time_to_live = lease_time});
+  const member_held_lock mine(cluster.address(1));
   const auto promised = promise_of(mine);
   cluster.destroy(1);
   REQUIRE_FALSE(cluster.start(1));

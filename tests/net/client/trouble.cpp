@@ -334,7 +334,7 @@ TEST_CASE("client: a lock is at risk without its member, and lost before anybody
     relay.set(fault::swallow);
   }
   SUBCASE("a broken connection") {
-    relay.cut();
+    relay.cut(fault::hang_up);
   }
   const held_lock theirs = cluster[1].lock("/lock");
   CHECK((!mine.still_held() && theirs.fence() > mine.fence()));

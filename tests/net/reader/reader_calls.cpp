@@ -112,8 +112,6 @@ TEST_CASE("reader: a write ends when the reader has it, and says what a member's
 
   map.put("/n", "1", once{1, 1, 0}, code);
   CHECK(code == errc::not_a_member);
-  CHECK_FALSE(map.as_map().lock("/lock", {}, code));
-  CHECK(code == errc::not_a_member);
   CHECK_ENDS(map.as_map().transfer_leadership(0), errc::not_a_member);
   CHECK(map.client().lock("/lock").still_held());
 }

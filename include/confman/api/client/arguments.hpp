@@ -1,6 +1,7 @@
 // These argument and result types are specific to a client's calls.
 #pragma once
 
+#include <chrono>
 #include <concepts>
 #include <cstdint>
 #include <functional>
@@ -99,6 +100,14 @@ struct member_status {
   std::uint64_t keys = 0;             // The map has this many keys at hash_revision.
   std::uint64_t oldest_revision = 0;  // The member's history begins at this revision.
   confman::metrics metrics{};
+};
+
+// A lease_info describes an ephemeral key: an announcement, or a place in a lock's queue.
+struct lease_info {
+  map_entry entry{};        // Its owner() is the lease, and the value of a place is lock_options::who.
+  std::uint64_t fence = 0;  // The owner of a place has this fencing token when it holds the lock.
+  std::chrono::milliseconds time_to_live{};
+  bool revoked = false;  // The lease is no longer renewed, and will expire.
 };
 
 // The callback receives the bytes written and the total. `done` goes back if a failover restarts the backup.

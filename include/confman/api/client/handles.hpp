@@ -7,6 +7,7 @@
 #include <string_view>
 #include <utility>
 
+#include "confman/api/locks/held_lock.hpp"
 #include "confman/config.hpp"
 #include "confman/error.hpp"
 
@@ -15,7 +16,7 @@ namespace confman {
 namespace detail {
 
 class watch_stream;
-struct client_lease;
+class client_engine;
 
 }  // namespace detail
 
@@ -52,8 +53,9 @@ class client_watch {
 };
 
 // A client_lock owns a lock that a client has acquired. Use its fencing token as you would that of a
-// held_lock. One member holds the lock for the client, so it is also lost if that member or the connection
-// fails. The client then calls at_risk, and still_held() stays true until the last lease expires.
+// held_lock. The lock survives the loss of any member or connection, if the client reaches a member with a
+// leader before the lease expires. While the cluster has a member of release 0.2, one member holds the lock
+// for the client instead, so it is also lost if that member or the connection fails.
 //
 // Lifetime: the handle may outlive the client, whose destructor releases the lock. If at_risk is set, or
 // still_held() has returned true for a margin, that destructor lets the lock expire instead. Thread safety:
@@ -61,35 +63,35 @@ class client_watch {
 class client_lock {
  public:
   client_lock() noexcept = default;
-  explicit client_lock(std::shared_ptr<detail::client_lease> lease) noexcept : lease_(std::move(lease)) {}
-  client_lock(client_lock&&) noexcept = default;
-  client_lock& operator=(client_lock&& other) noexcept {
-    release();
-    lease_ = std::move(other.lease_);
-    return *this;
-  }
-  ~client_lock() { release(); }
+  client_lock(held_lock lock, std::shared_ptr<detail::client_engine> of) noexcept
+      : lock_(std::move(lock)), engine_(std::move(of)) {}
 
   // Returns still_held().
   [[nodiscard]] explicit operator bool() const noexcept { return still_held(); }
   // Returns whether the lock is certain to be held now and for `margin` longer. The check is local. Once it
   // has returned false without a margin, it never returns true again.
-  [[nodiscard]] CONFMAN_DECL bool still_held(std::chrono::nanoseconds margin = {}) const noexcept;
+  [[nodiscard]] bool still_held(std::chrono::nanoseconds margin = {}) const noexcept {
+    return lock_.still_held(margin);
+  }
   // Returns the fencing token, which is greater than that of every earlier holder, whether client or map.
-  [[nodiscard]] CONFMAN_DECL std::uint64_t fence() const noexcept;
+  [[nodiscard]] std::uint64_t fence() const noexcept { return lock_.fence(); }
   // Starts to release the lock and returns at once. The next waiter acquires it shortly afterwards.
-  CONFMAN_DECL void release() noexcept;
+  void release() noexcept {
+    lock_.release();
+    engine_.reset();
+  }
   // Releases the lock, and blocks for up to request_timeout until the cluster has done so. After an error, it
   // is freed at the latest when its time to live expires. Errors: timed_out, and those of client::holder().
   CONFMAN_DECL failure release_and_wait();
 
   // Returns the key that exists while this lock is held. transaction::expect(lock) checks that key.
-  [[nodiscard]] CONFMAN_DECL std::string_view key() const noexcept;
+  [[nodiscard]] std::string_view key() const noexcept { return lock_.key(); }
   // Returns the revision that created key().
-  [[nodiscard]] CONFMAN_DECL std::uint64_t revision() const noexcept;
+  [[nodiscard]] std::uint64_t revision() const noexcept { return lock_.revision(); }
 
  private:
-  std::shared_ptr<detail::client_lease> lease_;
+  held_lock lock_;
+  std::shared_ptr<detail::client_engine> engine_;
 };
 
 }  // namespace confman

@@ -47,9 +47,9 @@ struct client_options {
   // once per backoff_max. Calls fail at once while all breakers are open, unless wait_for_cluster is set.
   unsigned breaker_failures = 5;
 
-  // These fields limit the pending calls, watches and locks, and the bytes of their values. Further calls
-  // fail with errc::busy. A single value may exceed max_pending_bytes. Values and transactions above 64 KiB
-  // have a second allowance of that size, so they never make a small call fail.
+  // These fields limit the pending calls and watches, and the bytes of their values. Locks have a separate,
+  // equal limit. Further calls fail with errc::busy. A single value may exceed max_pending_bytes. Values and
+  // transactions above 64 KiB have a second allowance of that size, so they never make a small call fail.
   std::size_t max_pending_requests = 4096;
   std::size_t max_pending_bytes = std::size_t{256} << 20;
   // The client fails a list, history, diff or watch resync with value_too_large if it exceeds this size.

@@ -1,4 +1,4 @@
-// This header declares leader election. Include confman/lock.hpp to use it.
+// This header declares leader election. confman/lock.hpp and confman/client.hpp include it.
 #pragma once
 
 #include <chrono>
@@ -15,6 +15,8 @@
 namespace confman {
 
 class any_config_map;
+class client;
+class reader;
 
 // A term_of_office represents one period of leadership, and `elected` passes it to its work function.
 // Lifetime: copies may outlive the leadership. Thread safety: any thread may call it.
@@ -46,9 +48,9 @@ class term_of_office {
 // An `elected` is a candidate in a leader election. It runs `work` in one process of the cluster at a time.
 // `work` runs on a dedicated thread, and may continue for as long as the leadership lasts. No other process
 // is elected until `work` has returned or this process's lease has expired. One second after `work` returns,
-// this process becomes a candidate again. Exceptions from `work` go to on_event. The map's holder() and
-// watch_holder() tell who leads. Thread safety: any thread may call in_office(). Lifetime: the map must
-// outlive this object.
+// this process becomes a candidate again. Exceptions from `work` go to on_event, or to a client's on_log.
+// holder() and watch_holder() tell who leads. Thread safety: any thread may call in_office(). Lifetime: the
+// map, client or reader must outlive this object.
 class elected {
  public:
   using work_function = std::function<void(const term_of_office&)>;
@@ -56,6 +58,15 @@ class elected {
   // Enters the election `key` until this object is destroyed, so do not create a temporary. Others read `who`
   // as holder()->value(). Throws failure_exception for an invalid key or time to live, or an empty `work`.
   [[nodiscard]] CONFMAN_DECL elected(any_config_map& map, std::string_view key,
+                                     std::chrono::milliseconds time_to_live, work_function work,
+                                     std::string who = {});
+  // These enter the election through a client or a reader. The minimum time to live depends on the members,
+  // so a shorter one is only reported, as is format_unsupported while a member is older than release 0.3.
+  // They also throw std::system_error if the client's thread cannot be created.
+  [[nodiscard]] CONFMAN_DECL elected(client& through, std::string_view key,
+                                     std::chrono::milliseconds time_to_live, work_function work,
+                                     std::string who = {});
+  [[nodiscard]] CONFMAN_DECL elected(reader& through, std::string_view key,
                                      std::chrono::milliseconds time_to_live, work_function work,
                                      std::string who = {});
   elected(const elected&) = delete;

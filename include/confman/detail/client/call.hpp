@@ -44,6 +44,13 @@ struct client_link final : member_link {
   std::uint64_t revision = 0;
   std::vector<std::uint64_t> incarnations{};
 
+  std::uint64_t renewed_in = 0;  // Its latest renewal had this position among the client's attempts.
+  // After a missed renewal, the member must answer a ping within this time.
+  std::optional<client_time::duration> patience{};
+  // The client knew this revision at that time, so the member should reach it soon after.
+  std::uint64_t expected_revision = 0;
+  client_time expected_since{};
+
   // The bulk link beside this one has last failed in this way.
   failure bulk_failure{};
   client_time bulk_failed_at{};
@@ -120,6 +127,7 @@ class client_call : public std::enable_shared_from_this<client_call> {
   bool left_to_expire = false;     // The lock's holder may rely on it, so no cancellation is sent.
   bool holds_writes = false;       // It is a watch "from now on" that does not know its revision yet.
   bool prefers_leader = false;     // A member without a leader serves it only if no other does.
+  bool urgent = false;             // It concerns a lease, and is sent before the calls of the user.
   which_member target{};
   client_time deadline{};
   client_time waits_until{};  // Until this time it waits even if all breakers are open.

@@ -16,7 +16,10 @@ using client_time = std::chrono::steady_clock::time_point;
 class backoff {
  public:
   backoff(std::chrono::milliseconds least, std::chrono::milliseconds most, std::uint64_t seed) noexcept
-      : least_(least), most_(most), random_(seed) {}
+      : least_(least), configured_(most), most_(most), random_(seed) {}
+
+  // Replaces the previous limit. No later pause exceeds it.
+  void limit(std::chrono::microseconds most) noexcept { most_ = std::min(most, configured_); }
 
   // After so many failures in a row, at least one.
   [[nodiscard]] std::chrono::microseconds pause(unsigned failures) noexcept {
@@ -33,6 +36,7 @@ class backoff {
   }
 
   std::chrono::microseconds least_;
+  std::chrono::microseconds configured_;
   std::chrono::microseconds most_;
   random_source random_;
 };
@@ -61,6 +65,7 @@ class circuit_breaker {
     failures_ = threshold_;
     pause_ends_ = now + times.longest_pause();
   }
+  void end_pause_by(client_time latest) noexcept { pause_ends_ = std::min(pause_ends_, latest); }
   // A pause goes on: a member that serves some requests and refuses others is overloaded.
   void succeeded() noexcept { failures_ = 0; }
 

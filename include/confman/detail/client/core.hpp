@@ -126,6 +126,13 @@ class client_core final : public client_dispatcher,
   // These return links to two different members that have a leader, or null. Do not keep the pointers.
   [[nodiscard]] CONFMAN_DECL client_link* main_link();
   [[nodiscard]] CONFMAN_DECL client_link* standby_link();
+  // Returns the link whose turn it is to carry a renewal, or null. Breakers do not apply to renewals.
+  [[nodiscard]] CONFMAN_DECL client_link* renewal_link();
+  // Pings the member, and replaces the link if it stays silent for `patience`. The link may be closed.
+  CONFMAN_DECL void probe(client_link& link, client_time::duration patience);
+  // Keeps the pauses after failures below `most`, so that they cannot outlast a lease.
+  void limit_pauses(std::chrono::microseconds most) { roster_.limit_pauses(most, loop_.now()); }
+  [[nodiscard]] failure why_no_member() const { return roster_.explain(); }
   // Sends a request other than a write or a stream on this link, ahead of all waiting calls and outside all
   // limits. It is never retried: `done` gets the answer, or the error that has ended the wait. Returns the
   // call's number.
@@ -215,6 +222,7 @@ class client_core final : public client_dispatcher,
   CONFMAN_DECL void drop(client_link& link);
   CONFMAN_DECL void check_silence(client_link& link, turn_state& look);
   CONFMAN_DECL void check_leader(client_link& link, turn_state& look);
+  CONFMAN_DECL void check_lag(client_link& link, client_time now);
   CONFMAN_DECL void find_members(turn_state& look);
   CONFMAN_DECL void keep_up(client_link& link, turn_state& look);
   [[nodiscard]] CONFMAN_DECL std::chrono::milliseconds idle_interval() const noexcept;
@@ -256,7 +264,8 @@ class client_core final : public client_dispatcher,
 
   std::map<std::uint64_t, call_pointer> calls_;  // The key is the call's number.
   call_schedule schedule_;
-  std::uint64_t last_place_ = 0;
+  std::uint64_t last_urgent_place_ = 0;
+  std::uint64_t last_place_ = std::uint64_t{1} << 62;
   std::set<std::uint64_t> holding_writes_;  // The places of the calls that have holds_writes set.
   write_order order_;
   // A write that is still pending limits how far the later ones of its session can get, so bulk writes have

@@ -39,10 +39,12 @@ class client_engine final : public client_dispatcher,
   CONFMAN_DECL void with(std::uint64_t number, call_visitor work) noexcept override;
   [[nodiscard]] bool forked() const noexcept override { return context_.forked(); }
 
-  // Runs work(core) on the engine's thread, after all that was submitted before. Errors: stopped,
-  // process_forked, no_more_threads().
-  [[nodiscard]] CONFMAN_DECL failure with_core(std::function<void(client_core&)> work);
-  // Runs work() on a thread of its own, for which close() waits. Errors: those of with_core().
+  // Starts the thread unless it runs. Errors: stopped, process_forked, no_more_threads().
+  [[nodiscard]] CONFMAN_DECL failure start_thread();
+  // Runs work() on the engine's thread, after all that was submitted before. It does not start the thread,
+  // and drops the work after close().
+  CONFMAN_DECL void post(std::function<void()> work);
+  // Runs work() on a thread of its own, for which close() waits. Errors: those of start_thread().
   [[nodiscard]] CONFMAN_DECL failure run_in_thread(const char* name, std::function<void()> work);
   // Posts `work` to the executor of the client's callbacks.
   CONFMAN_DECL void call_application(std::function<void()> work) noexcept;
@@ -52,8 +54,13 @@ class client_engine final : public client_dispatcher,
   CONFMAN_DECL void pin(std::string name, cluster_id id, timeline_id timeline = {});
   // Ends all calls and joins the engine's thread, unless it runs on that thread. Call it at most once.
   CONFMAN_DECL void close();
+  // Makes close() begin with `first`, which runs on the engine's thread if that has started. Call this before
+  // any other function.
+  void before_close(std::function<void()> first) { before_close_ = std::move(first); }
 
   [[nodiscard]] const client_options& options() const noexcept { return core_->options(); }
+  // client_core says which of its functions other threads may call.
+  [[nodiscard]] const std::shared_ptr<client_core>& core() const noexcept { return core_; }
   [[nodiscard]] CONFMAN_DECL bool closed() const;
   [[nodiscard]] CONFMAN_DECL version seen() const;
   [[nodiscard]] CONFMAN_DECL failure last_failure() const;
@@ -95,6 +102,7 @@ class client_engine final : public client_dispatcher,
   asio_loop loop_;
   std::string members_file_;  // The path is absolute. It is empty if the client writes no file.
   const std::shared_ptr<client_core> core_;
+  std::function<void()> before_close_;
 
   mutable std::mutex mutex_;  // It guards this group of fields.
   bool started_ = false;

@@ -1,4 +1,4 @@
-// A client's lock call waits in a member's queue, and then keeps renewing its lease with that member.
+// This call asks a member to hold a lock for the client, which is the only way in version 1 of the protocol.
 #pragma once
 
 #include <algorithm>
@@ -7,40 +7,45 @@
 #include <functional>
 #include <memory>
 #include <optional>
-#include <string>
 #include <utility>
 #include <variant>
 
-#include "confman/api/node/lock_options.hpp"
-#include "confman/detail/async/longest_wait.hpp"
 #include "confman/detail/client/core.hpp"
-#include "confman/detail/client/granted_lease.hpp"
+#include "confman/detail/locks/lock_backend.hpp"
 
 namespace confman::detail {
 
+// The call waits in the lock's queue, and then renews its lease with the same member until release().
 class lock_call final : public client_call {
  public:
-  using lease_pointer = std::shared_ptr<client_lease>;
-  using done_function = std::function<void(failure, lease_pointer)>;
+  // If `use_lease` is set and the chosen member speaks version 2, the call ends and calls only that.
+  lock_call(wanted_lock asked, std::function<void()> use_lease)
+      : client_call(
+            call_kind::lock,
+            protocol::lock{
+                asked.key, static_cast<std::uint64_t>(asked.how.time_to_live.count()), {}, asked.how.who},
+            "lock " + detail::quoted(asked.key)),
+        wait_(asked.how.wait),
+        at_risk_(std::move(asked.how.at_risk)),
+        done_(std::move(asked.done)),
+        use_lease_(std::move(use_lease)) {}
 
-  // `done` gets the lease, or an error and null. `on_risk` runs on the core's thread in place of how.at_risk.
-  lock_call(const std::string& key, const lock_options& how, done_function done,
-            std::function<void(const lease_pointer&)> on_risk)
-      : client_call(call_kind::lock,
-                    protocol::lock{key, static_cast<std::uint64_t>(how.time_to_live.count()), {}, how.who},
-                    "lock " + detail::quoted(key)),
-        wait_(how.wait),
-        at_risk_(how.at_risk ? std::move(on_risk) : nullptr),
-        done_(std::move(done)) {
-    if (wait_ && *wait_ > longest_wait) wait_.reset();
+  void release(client_core& core) {
+    lease_->give_up();
+    left_to_expire = false;
+    core.finish(*this);
   }
 
   void admitted(client_core& core) override {
-    waits_until = wait_ ? began + std::max(*wait_, std::chrono::milliseconds(0)) : client_time::max();
+    waits_until = wait_ ? began + *wait_ : client_time::max();
     // The member says lock_taken at the end of the wait; this is for when it doesn't.
     deadline = wait_ ? std::max(deadline, waits_until + core.options().silence_timeout) : waits_until;
   }
-  void prepare(client_core&, const client_link&, client_time now) override {
+  void prepare(client_core& core, const client_link& to, client_time now) override {
+    if (use_lease_ && to.welcome().version >= 2) {
+      core.finish(*this);
+      return use_lease_();
+    }
     granted_.reset();
     renewal_ = 0;
     const auto left = std::chrono::ceil<std::chrono::milliseconds>(std::max(waits_until, now) - now);
@@ -52,7 +57,7 @@ class lock_call final : public client_call {
     if (answer.id != id) return;
     if (answer.error) {
       core.finish(*this);
-      return fail(core, std::move(answer.error));
+      return fail(core, {answer.error.code, name() + ": " + answer.error.what});
     }
     if (held) return;
     granted_ = std::get<protocol::lock_answer>(std::move(answer.body));
@@ -63,14 +68,14 @@ class lock_call final : public client_call {
   }
 
   void fail(client_core&, failure why) override {
-    if (!held) return done_(std::move(why), nullptr);
+    if (!held) return done_(why, {});
     // Without its connection the member keeps its promise.
-    if (why.code != errc::unreachable) lease_->state.give_up();
+    if (why.code != errc::unreachable) lease_->give_up();
     if (why.code != errc::stopped) warn();
   }
 
   void client_ends() override {
-    if (held && lease_->state.give_up_unless_working()) left_to_expire = false;
+    if (held && lease_->give_up_unless_working()) left_to_expire = false;
   }
 
   client_time look(client_core& core, client_time now) override {
@@ -78,13 +83,14 @@ class lock_call final : public client_call {
     if (!link) return next;
     if (held) {
       const boot_time boot = core.loop().boot_now();
-      if (!lease_->state.holds(boot)) {
+      if (!lease_->holds(boot)) {
         left_to_expire = false;
         core.fail(*this, {errc::session_expired, "the lock is lost: its lease was not renewed in time"});
         return next;
       }
-      const boot_time left = lease_->state.until() - boot;
+      const boot_time left = lease_->until() - boot;
       if (left <= risky_) warn();
+      if (ended) return next;  // The callback has released the lock.
       next = now + (warned_ ? left : left - risky_);
     }
     if (!granted_ || renewal_ != 0) return next;
@@ -112,7 +118,7 @@ class lock_call final : public client_call {
     const boot_time left = until - core.loop().boot_now();
     renew_at_ = std::max(renew_at_, now + left / 4);
     if (held) {
-      lease_->state.confirmed(until);
+      lease_->confirmed(until - lease_->time_to_live());
       warned_ = warned_ && left <= risky_;
     } else if (left > risky_) {
       grant(core, until);
@@ -120,33 +126,33 @@ class lock_call final : public client_call {
   }
 
   void grant(client_core& core, boot_time until) {
-    lease_ = std::make_shared<client_lease>();
-    lease_->number = number;
-    lease_->lock = std::get<protocol::lock>(request).key;
-    lease_->granted = *granted_;
-    lease_->state.sent(until);
-    lease_->state.opened(0, 0);
-    if (at_risk_) lease_->promise.make(lease_->state);
+    lease_ = std::make_shared<lease_state>(
+        std::chrono::duration_cast<std::chrono::milliseconds>(time_of(granted_->time_to_live_ms)),
+        lease_holder::client);
+    // Each renewal reports its own duration, whereas a lease_state counts its time to live from the request.
+    lease_->sent(until - lease_->time_to_live());
+    lease_->opened(0, granted_->fence - granted_->revision);
     held = left_to_expire = true;
     repeatable = false;
     deadline = client_time::max();
     core.saw({term_t(), log_index(granted_->revision)});
-    done_({}, lease_);
+    done_({}, {lease_, granted_->place, granted_->revision});
   }
 
   void warn() {
-    if (!std::exchange(warned_, true) && at_risk_) at_risk_(lease_);
+    if (!std::exchange(warned_, true) && at_risk_) at_risk_();
   }
 
-  std::optional<std::chrono::milliseconds> wait_;
-  const std::function<void(const lease_pointer&)> at_risk_;
-  const done_function done_;
+  const std::optional<std::chrono::milliseconds> wait_;
+  const std::function<void()> at_risk_;
+  const std::function<void(const failure&, lock_grant)> done_;
+  const std::function<void()> use_lease_;
   std::optional<protocol::lock_answer> granted_;
   std::uint64_t renewal_ = 0;  // the id of the one under way
   boot_time asked_at_{};
   client_time renew_at_{};
-  boot_time risky_{};                    // the lock is at risk with less time than this
-  std::shared_ptr<client_lease> lease_;  // once it is held
+  boot_time risky_{};                   // the lock is at risk with less time than this
+  std::shared_ptr<lease_state> lease_;  // once it is held
   bool warned_ = false;
 };
 

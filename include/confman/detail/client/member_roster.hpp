@@ -99,6 +99,8 @@ class member_roster {
   // Records incarnations that the members of the client's cluster have or once had.
   CONFMAN_DECL void note_incarnations(const std::vector<std::uint64_t>& incarnations);
   [[nodiscard]] bool knows_cluster() const noexcept { return !incarnations_.empty(); }
+  // No pause lasts longer than this from now on, including those that have begun.
+  CONFMAN_DECL void limit_pauses(std::chrono::microseconds most, client_time now);
   // Forgets addresses that nobody needs any more.
   CONFMAN_DECL void tidy(client_time now);
 

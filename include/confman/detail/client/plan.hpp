@@ -12,24 +12,25 @@
 namespace confman::detail {
 
 // A plan owns copies of the call's arguments, because a completion token may defer the start.
-template <class Result>
+template <class Result, class Dispatcher = client_dispatcher>
 struct client_plan {
-  std::function<void(client_dispatcher&, std::uint64_t number, completion<Result>&)>
-      start;  // It is called once.
+  std::function<void(Dispatcher&, std::uint64_t number, completion<Result>&)> start;  // It is called once.
   bool has_effect = false;
 };
 
-struct initiate_call {
+// A Dispatcher numbers calls with next_number(), and has cancel(number).
+template <class Dispatcher>
+struct basic_initiate_call {
   using executor_type = asio::any_io_executor;
-  std::shared_ptr<client_dispatcher> dispatcher;
+  std::shared_ptr<Dispatcher> dispatcher;
   executor_type executor;
   [[nodiscard]] executor_type get_executor() const noexcept { return executor; }
 
   template <class Handler, class Result>
   // NOLINTNEXTLINE(performance-unnecessary-value-param): the handler may destroy the caller's plan
-  void operator()(Handler&& handler, client_plan<Result> plan) const {
+  void operator()(Handler&& handler, client_plan<Result, Dispatcher> plan) const {
     // The handler may destroy this object, on another thread, before plan.start() returns.
-    const std::shared_ptr<client_dispatcher> to = dispatcher;
+    const std::shared_ptr<Dispatcher> to = dispatcher;
     const std::uint64_t number = to->next_number();
     // The client's own thread does the work, so only the handler's executor is kept busy.
     using handler_type = std::decay_t<Handler>;
@@ -41,5 +42,6 @@ struct initiate_call {
     plan.start(*to, number, done);
   }
 };
+using initiate_call = basic_initiate_call<client_dispatcher>;
 
 }  // namespace confman::detail

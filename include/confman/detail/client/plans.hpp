@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -18,6 +19,7 @@
 #include "confman/config.hpp"
 #include "confman/detail/async/update.hpp"
 #include "confman/detail/client/plan.hpp"
+#include "confman/detail/locks/lock_manager.hpp"
 #include "confman/transaction.hpp"
 
 namespace confman::detail {
@@ -38,7 +40,12 @@ using entry_plan = client_plan<std::optional<map_entry>>;
                                                                           std::optional<std::uint64_t> to,
                                                                           std::string_view prefix);
 [[nodiscard]] CONFMAN_DECL client_plan<transaction> plan_revert(std::string_view what, std::uint64_t to);
-[[nodiscard]] CONFMAN_DECL client_plan<client_lock> plan_lock(std::string_view key, const lock_options& how);
+// `blocked` names the thread that waits for the lock, and is empty for an asynchronous call.
+[[nodiscard]] CONFMAN_DECL client_plan<client_lock, lock_manager> plan_lock(std::string_view key,
+                                                                            const lock_options& how,
+                                                                            std::thread::id blocked = {});
+[[nodiscard]] CONFMAN_DECL client_plan<std::vector<lease_info>> plan_leases(std::string_view prefix);
+[[nodiscard]] CONFMAN_DECL client_plan<no_result> plan_revoke(std::string_view lock, std::uint64_t fence);
 [[nodiscard]] CONFMAN_DECL entry_plan plan_holder(std::string_view key);
 [[nodiscard]] CONFMAN_DECL client_plan<member_status> plan_status(which_member of,
                                                                   std::optional<std::uint64_t> hash_at);

@@ -19,6 +19,7 @@ enum class call_kind : std::uint8_t {
   snapshot,    // takes long, and stays with its member
   watch,
   lock,
+  lease,  // opens a lease or writes under one, without a session: must not be done twice
 };
 
 enum class next_step : std::uint8_t {
@@ -48,14 +49,14 @@ struct call_record {
   bool in_doubt = false;  // a try may have had its effect, or may still have it
 
   [[nodiscard]] bool has_effect() const noexcept {
-    return kind == call_kind::write || kind == call_kind::change;
+    return kind == call_kind::write || kind == call_kind::change || kind == call_kind::lease;
   }
   [[nodiscard]] bool lasts() const noexcept { return kind == call_kind::watch || kind == call_kind::lock; }
 
   // A request was sent, and nobody will read its answer. False: it must not be sent again.
   bool lost() noexcept {
     in_doubt = has_effect();
-    return kind != call_kind::change;
+    return kind != call_kind::change && kind != call_kind::lease;
   }
 
   // `from_log`: an entry of the log gave this answer, and not a member that refused to propose one.
@@ -71,6 +72,7 @@ struct call_record {
       return refused ? next_step::again : next_step::deliver;
     }
     if (code == errc::outcome_unknown) in_doubt = has_effect();
+    if (kind == call_kind::lease && in_doubt) return next_step::unknown;
     // A member bounds watches and locks by themselves: it may well serve all other calls.
     if (code == errc::not_leader || code == errc::upload_expired || code == errc::watch_lagged ||
         (code == errc::busy && lasts()))

@@ -17,34 +17,13 @@
 #include "confman/api/node/lock_options.hpp"
 #include "confman/config.hpp"
 #include "confman/detail/group/lease_state.hpp"
+#include "confman/detail/locks/lock_backend.hpp"
 #include "confman/detail/locks/lock_port.hpp"
 #include "confman/detail/transport/event_loop.hpp"
 #include "confman/error.hpp"
 #include "confman/transaction.hpp"
 
 namespace confman::detail {
-
-// The lock_use decides which lease a lock shares, and who relies on that lease.
-enum class lock_use : std::uint8_t {
-  plain,     // The lock shares its lease with the application's other locks.
-  election,  // The lock has its own lease, under which work runs: see lease_state::begin_work().
-  client,    // The lock has its own lease, which a member holds for a client of protocol 1.
-};
-
-// The lock is held for as long as the lease holds, or until it is released.
-struct lock_grant {
-  std::shared_ptr<lease_state> lease{};
-  std::string place{};
-  std::uint64_t revision = 0;  // This revision created the place.
-};
-
-struct wanted_lock {
-  std::string key{};
-  lock_options how{};  // at_risk runs on the loop.
-  lock_use use = lock_use::plain;
-  std::uint64_t thread = 0;  // It identifies the thread that blocks for the answer, or is 0.
-  std::function<void(const failure&, lock_grant)> done{};
-};
 
 // A lock's queue consists of the keys below it (places), in the order of their creation, and the first one
 // holds the lock. The core never reads the map, and trusts its caller to have checked keys and times.
@@ -53,32 +32,25 @@ struct wanted_lock {
 // longer wanted, its lease is retired: it gets no new users, and closes with its last one. Until then, the
 // core erases the key again at doubling intervals.
 //
-// Only the loop's thread may use the core, and a shared_ptr must own it. Callbacks may call any function.
-// The loop and the port must live until stop().
-class lock_core : public std::enable_shared_from_this<lock_core> {
+// A shared_ptr must own the core. The loop and the port must live until stop().
+class lock_core final : public lock_backend, public std::enable_shared_from_this<lock_core> {
  public:
   // `report` gets the problems that no caller waits for. When lock_options::wait has passed, a request may
   // take `grace` longer to learn whether the lock is free.
   CONFMAN_DECL lock_core(event_loop& loop, lock_port& port, std::function<void(const failure&)> report,
                          std::chrono::milliseconds grace = {});
 
-  // Requests a lock under a number that was never used. `asked.done` runs once, and inside this call only
-  // after stop().
-  CONFMAN_DECL void lock(std::uint64_t number, wanted_lock asked);
-  // Answers a request that is still waiting with `why`. It does not affect a granted lock.
-  CONFMAN_DECL void cancel(std::uint64_t number, const failure& why);
-  // Releases a granted lock. Each one needs this call, even after it was lost.
-  CONFMAN_DECL void release(std::uint64_t number);
-
+  CONFMAN_DECL void lock(std::uint64_t number, wanted_lock asked) override;
+  CONFMAN_DECL void cancel(std::uint64_t number, const failure& why) override;
+  CONFMAN_DECL void release(std::uint64_t number) override;
   CONFMAN_DECL void announce(const std::string& key, std::string value,
-                             std::chrono::milliseconds time_to_live);
-  CONFMAN_DECL void withdraw(const std::string& key);
+                             std::chrono::milliseconds time_to_live) override;
+  CONFMAN_DECL void withdraw(const std::string& key) override;
+  CONFMAN_DECL void stop() override;
 
   // The core notices by itself when a lease expires. The port's owner calls this after it has ended leases
   // early with lease_state::give_up(), as it must do with all of them when the cluster's timeline changes.
   CONFMAN_DECL void examine_leases();
-  // Answers all waiters with `stopped`, and closes each lease under which no work runs.
-  CONFMAN_DECL void stop();
 
  private:
   using milliseconds = std::chrono::milliseconds;

@@ -1,4 +1,4 @@
-// A lock_manager lets any thread use a lock_core that runs on an event loop.
+// A lock_manager lets any thread use a lock_backend that runs on an event loop.
 #pragma once
 
 #include <asio/any_io_executor.hpp>
@@ -19,15 +19,16 @@
 #include "confman/api/node/lock_options.hpp"
 #include "confman/config.hpp"
 #include "confman/detail/async/completion.hpp"
-#include "confman/detail/locks/lock_core.hpp"
-#include "confman/detail/locks/lock_port.hpp"
+#include "confman/detail/locks/lock_backend.hpp"
 #include "confman/detail/transport/event_loop.hpp"
 #include "confman/error.hpp"
 
 namespace confman::detail {
 
-// A derived class provides the loop, its thread and the port. A shared_ptr must own the manager. Calls that
-// precede the start of the thread wait for it.
+class node_base;
+
+// A derived class provides the loop, its thread and the backend. A shared_ptr must own the manager. Calls
+// that precede the start of the thread wait for it.
 class lock_manager : public std::enable_shared_from_this<lock_manager> {
  public:
   lock_manager(const lock_manager&) = delete;
@@ -40,6 +41,13 @@ class lock_manager : public std::enable_shared_from_this<lock_manager> {
   // executor runs. Both throw std::system_error if the thread cannot be created.
   virtual void start() = 0;
   virtual void start_with_application() { start(); }
+  // Starts the thread when `node` is ready, so that a server may fork until then. With `or_ended` it also
+  // starts when the node ends without having been ready. Call this at most once.
+  CONFMAN_DECL void start_when_ready(node_base& node, bool or_ended);
+  // Retries a start that failed in the background. Throws as start() does.
+  void start_if_overdue() {
+    if (lacks_thread_) start();
+  }
   // Handlers and at_risk run on this executor.
   [[nodiscard]] virtual asio::any_io_executor application() const = 0;
   // Tells the application of a problem that no caller waits for.
@@ -65,34 +73,37 @@ class lock_manager : public std::enable_shared_from_this<lock_manager> {
   CONFMAN_DECL void start_thread(std::function<void()> begin);
 
  protected:
-  // If the election timeout is unknown, the port settles and checks times to live. lock_core describes
-  // `grace`.
-  lock_manager(std::optional<std::chrono::milliseconds> election_timeout, std::chrono::milliseconds grace)
-      : election_timeout_(election_timeout), grace_(grace) {}
+  // If the election timeout is unknown, the port settles and checks times to live.
+  explicit lock_manager(std::optional<std::chrono::milliseconds> election_timeout)
+      : election_timeout_(election_timeout) {}
 
-  // Any thread may call loop(). Only the loop calls port(), and not after end_here().
+  // Any thread may call these two. post() throws std::bad_alloc, and may drop its work after end_here().
   [[nodiscard]] virtual event_loop& loop() noexcept = 0;
-  [[nodiscard]] virtual lock_port& port() = 0;
+  CONFMAN_DECL virtual void post(std::function<void()> work);
+  // The loop calls this at most once, and not after end_here().
+  [[nodiscard]] virtual std::shared_ptr<lock_backend> make_backend(
+      std::function<void(const failure&)> on_problem) = 0;
 
+  // Calls start() where no caller can be told of an error.
+  CONFMAN_DECL static void start_or_report(const std::weak_ptr<lock_manager>& manager);
   [[nodiscard]] bool ended() const noexcept { return ended_; }
-  // Calls lock_core::examine_leases(). It must run on the loop.
-  CONFMAN_DECL void examine_leases();
-  // Stops the core. It must run on the loop, or when the loop has no thread, before the manager is destroyed.
-  // A request that is still queued gets `stopped` when the loop runs or drops it.
+  // Stops the backend. It must run on the loop, or when the loop has no thread, before the manager is
+  // destroyed. A request that is still queued gets `stopped` when the loop runs or drops it.
   CONFMAN_DECL void end_here();
 
  private:
   struct pending_lock;
+  class starter;
 
-  CONFMAN_DECL void run(std::function<void(lock_core&)> work);
+  CONFMAN_DECL void run(std::function<void(lock_backend&)> work);
   CONFMAN_DECL void start_threads();
 
   const std::optional<std::chrono::milliseconds> election_timeout_;
-  const std::chrono::milliseconds grace_;
   std::atomic<std::uint64_t> last_number_{0};
   std::atomic<bool> ended_{false};
+  std::atomic<bool> lacks_thread_{false};  // A start has failed where no caller could be told.
   // The rest belongs to the loop.
-  std::shared_ptr<lock_core> core_;
+  std::shared_ptr<lock_backend> backend_;
   std::vector<std::function<void()>> unstarted_;
   std::unique_ptr<loop_timer> start_again_;
 };

@@ -3,13 +3,16 @@
 #include <asio/io_context.hpp>
 #include <asio/post.hpp>
 #include <memory>
+#include <thread>
 #include <utility>
 
 #include "confman/client.hpp"
+#include "confman/detail/client/client_locks.hpp"
 #include "confman/detail/client/engine.hpp"
 #include "confman/detail/client/impl/plans.ipp"
 #include "confman/detail/client/replies.hpp"
 #include "confman/detail/client/watch_consumers.hpp"
+#include "confman/detail/locks/lock_errors.hpp"
 #include "confman/detail/platform/fork_mark.hpp"
 #include "confman/detail/settings/setting_value.hpp"
 
@@ -50,7 +53,10 @@ inline void drain_and_stop(asio::io_context& context) {
 
 CONFMAN_DECL client::client(executor_type executor, client_options o)
     : executor_(std::move(executor)),
-      engine_(std::make_shared<detail::client_engine>(std::move(o), detail::idle(executor_), nullptr)) {}
+      engine_(std::make_shared<detail::client_engine>(std::move(o), detail::idle(executor_), nullptr)),
+      locks_(std::make_shared<detail::client_locks>(engine_, detail::idle(executor_), nullptr)) {
+  locks_->attach();
+}
 
 CONFMAN_DECL client::client(client_options o) {
   // A callback that throws must not end the process; last_failure() tells of it.
@@ -62,11 +68,14 @@ CONFMAN_DECL client::client(client_options o) {
   });
   executor_ = owned_->get_executor();
   engine_ = std::make_shared<detail::client_engine>(std::move(o), executor_, owned_);
+  locks_ = std::make_shared<detail::client_locks>(engine_, executor_, owned_);
+  locks_->attach();
   *engine = engine_;
 }
 
 CONFMAN_DECL client::~client() {
   if (engine_->forked() || (owned_ && owned_->forked())) {
+    detail::keep_for_ever(std::move(locks_));
     detail::keep_for_ever(std::move(engine_));
     detail::keep_for_ever(std::move(owned_));
     return;
@@ -216,11 +225,55 @@ CONFMAN_DECL watch_reader client::watch(const watch_options& what) {
 }
 
 CONFMAN_DECL client_lock client::lock(std::string_view key, const lock_options& how, error_out error) {
-  return detail::blocking(engine_, detail::plan_lock(key, how), error);
+  const std::shared_ptr<detail::lock_manager> manager = locks_;  // Another thread may destroy the client.
+  const auto call = detail::make_blocking<detail::blocking_completion<detail::completion<client_lock>>>();
+  detail::plan_lock(key, how, std::this_thread::get_id()).start(*manager, manager->next_number(), *call);
+  detail::call_outcome<client_lock> outcome = call->wait();
+  error.set(std::move(outcome.error));
+  return std::move(outcome.value);
 }
 
 CONFMAN_DECL std::optional<map_entry> client::holder(std::string_view key, error_out error) {
   return detail::blocking(engine_, detail::plan_holder(key), error);
+}
+
+CONFMAN_DECL listing client::list_queue(std::string_view lock_key) {
+  if (const failure wrong = detail::check_lock_key(lock_key)) throw failure_exception(wrong);
+  return list(list_options{.prefix = std::string(lock_key) + "/"});
+}
+
+CONFMAN_DECL std::shared_ptr<detail::lock_manager> client::locks() const {
+  return locks_;
+}
+
+// --- leases
+
+CONFMAN_DECL failure client::announce(std::string_view key, std::string_view value,
+                                      std::chrono::milliseconds time_to_live) {
+  failure wrong = validate(engine_->options());
+  if (!wrong) wrong = engine_->start_thread();
+  if (!wrong) wrong = locks_->announce(key, value, time_to_live);
+  // Few callers look at the result.
+  if (wrong && wrong.code != errc::stopped) locks_->report(wrong);
+  return engine_->noted(std::move(wrong));
+}
+
+CONFMAN_DECL void client::withdraw(std::string_view key) {
+  if (const failure wrong = locks_->withdraw(key)) locks_->report(wrong);
+}
+
+CONFMAN_DECL result<std::vector<lease_info>> client::leases(std::string_view prefix) {
+  return detail::blocking(engine_, detail::plan_leases(prefix));
+}
+
+CONFMAN_DECL failure client::revoke(std::string_view lock_key, std::uint64_t fence) {
+  return detail::wait_for(engine_, detail::plan_revoke(lock_key, fence)).error;
+}
+
+CONFMAN_DECL elected::elected(client& through, std::string_view key, std::chrono::milliseconds time_to_live,
+                              work_function work, std::string who)
+    : elected(through.locks(), key, time_to_live, std::move(work), std::move(who)) {
+  through.locks_->start();
 }
 
 // --- the cluster

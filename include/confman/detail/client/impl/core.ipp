@@ -61,7 +61,7 @@ CONFMAN_DECL void client_core::submit(std::uint64_t number, call_pointer call, f
 CONFMAN_DECL void client_core::admit(const call_pointer& call) {
   call->began = call->target_since = call->waits_since = loop_.now();
   call->deadline = call->began + options_.request_timeout + std::chrono::seconds(call->bytes >> 20);
-  call->place = ++last_place_;
+  call->place = call->urgent ? ++last_urgent_place_ : ++last_place_;
   try {
     calls_.emplace_hint(calls_.end(), call->number, call);
   } catch (const std::bad_alloc&) {
@@ -241,7 +241,9 @@ CONFMAN_DECL void client_core::close() {
   for (const auto& [number, call] : std::map(calls_)) {
     // A session that is being opened has to be closed, too.
     const bool opens = call->link && std::holds_alternative<protocol::open_session>(call->request);
-    if (call->ended || opens || std::holds_alternative<protocol::close_session>(call->request)) continue;
+    const bool closes = std::holds_alternative<protocol::close_session>(call->request) ||
+                        std::holds_alternative<protocol::close_lease>(call->request);
+    if (call->ended || opens || closes) continue;
     call->client_ends();
     if (!call->ended) fail(*call, client_has_ended());
   }

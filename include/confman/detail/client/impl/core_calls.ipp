@@ -132,7 +132,11 @@ CONFMAN_DECL client_link* client_core::bulk_link(client_call& call, client_link&
 // Sends the call to this member, unless it has to wait.
 CONFMAN_DECL void client_core::send(client_call& call, client_link& ordinary, turn_state& look) {
   const bool writes = call.record.kind == call_kind::write;
-  const bool changes = writes || call.record.kind == call_kind::change || call.record.kind == call_kind::lock;
+  const bool changes = call.record.has_effect() || call.record.kind == call_kind::lock;
+  if (ordinary.welcome().version < 2 && protocol::concerns_leases(call.request))
+    return fail(call, {errc::format_unsupported, ordinary.member.name() +
+                                                     " is too old for clients' leases: upgrade all members "
+                                                     "to confman 0.3 or later"});
   if (changes && !one_cluster(call, look)) return;
   if (const auto* const write = std::get_if<protocol::write>(&call.request))
     if (failure wrong = validate_value(write->key, call.bytes,
@@ -160,7 +164,8 @@ CONFMAN_DECL void client_core::transmit(client_call& call, client_link& link, cl
   std::visit(
       [&](auto& body) {
         if constexpr (requires { body.once; }) {
-          body.once = {call.session->name, call.sequence, call.session->numbers.acknowledged()};
+          if (call.session)
+            body.once = {call.session->name, call.sequence, call.session->numbers.acknowledged()};
           body.after = call.after;
         }
         if constexpr (requires { body.fresh; }) {
@@ -180,7 +185,7 @@ CONFMAN_DECL void client_core::transmit(client_call& call, client_link& link, cl
   call.listed.clear();
   link.used_at = now;
   link.evacuated = false;
-  link.had_locks = link.had_locks || call.record.kind == call_kind::lock;
+  link.had_locks = link.had_locks || std::holds_alternative<protocol::lock>(call.request);
   if (call.record.kind == call_kind::snapshot)
     call.time_left = std::exchange(call.deadline, now + longest_snapshot) - now;
   wake_followers(call);
@@ -217,7 +222,8 @@ CONFMAN_DECL void client_core::refused(client_call& call, protocol::answer&& ans
     slot_of(call).open.reset();
   const next_step step = call.record.answered(why.code, from_log);
   // Each member has its own history, and its own room for what lasts. It may well serve all other calls.
-  const bool no_room = why.code == errc::busy && (call.paged || call.record.lasts());
+  const bool no_room =
+      why.code == errc::busy && (call.paged || call.record.lasts() || call.record.kind == call_kind::lease);
   const bool forgotten =
       why.code == errc::compacted && !std::holds_alternative<protocol::status>(call.request);
   const bool asks_others = call.repeatable && (no_room || forgotten);

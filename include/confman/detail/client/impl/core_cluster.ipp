@@ -161,6 +161,8 @@ CONFMAN_DECL bool client_core::observe(client_link& from, const protocol::answer
   if (const auto* const pong = std::get_if<protocol::pong>(&answer.body)) {
     if (!heard_timeline(from, pong->timeline) || !heard(from, pong->leader && pong->ready, now)) return false;
     from.revision = pong->revision;
+    from.patience.reset();
+    if (!from.bulk) check_lag(from, now);
     if (!from.bulk) check_members(from, *pong, now);
     timer_due_.reset();  // An idle client need not wake for the end of this ping's timeout.
   }

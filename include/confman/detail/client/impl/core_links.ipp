@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <type_traits>
 #include <utility>
 #include <variant>
@@ -49,6 +50,30 @@ CONFMAN_DECL client_link* client_core::main_link() {
 CONFMAN_DECL client_link* client_core::standby_link() {
   (void)roster_.serving(true, loop_.now());
   return link_to(roster_.standby());
+}
+
+CONFMAN_DECL client_link* client_core::renewal_link() {
+  const client_link *const main = main_link(), *const standby = standby_link();
+  const auto order = [&](const client_link& link) {
+    return std::tuple(link.member.leaderless_since.has_value(), link.patience.has_value(),
+                      &link != main && &link != standby, link.renewed_in);
+  };
+  client_link* best = nullptr;
+  for (const link_pointer& link : links_) {
+    // Another cluster would answer that the leases have ended.
+    if (link->bulk || !link->of_cluster || link->welcome().version < 2 ||
+        link->member.from == known_member::origin::named)
+      continue;
+    if (!best || order(*link) < order(*best)) best = link.get();
+  }
+  if (best) best->renewed_in = attempts_ + 1;
+  return best;
+}
+
+CONFMAN_DECL void client_core::probe(client_link& link, client_time::duration patience) {
+  link.patience = std::min(patience, link.patience.value_or(patience));
+  if (!link.silent_since()) link.ping(loop_.now());
+  ask_for_turn();
 }
 
 CONFMAN_DECL void client_core::want_standby(bool wanted) {
@@ -238,8 +263,10 @@ CONFMAN_DECL void client_core::check_silence(client_link& link, turn_state& look
   if (!since) return;
   // A member takes its time for a large value, and one that is left too early never gets to answer.
   client_link* const bulk = link_to(&who, true);
-  const auto limit = options_.silence_timeout * (1 + std::min(who.breaker.failures(), 2u)) +
-                     std::chrono::milliseconds((bulk ? bulk : &link)->bytes() >> 14);
+  const auto limit =
+      std::min<client_time::duration>(options_.silence_timeout * (1 + std::min(who.breaker.failures(), 2u)) +
+                                          std::chrono::milliseconds((bulk ? bulk : &link)->bytes() >> 14),
+                                      link.patience.value_or(client_time::duration::max()));
   if (who.state != known_member::link::silent && look.now < *since + limit)
     return look.wake_by(*since + limit);
   const std::vector<call_pointer> there = calls_at(link);
@@ -275,6 +302,19 @@ CONFMAN_DECL void client_core::check_leader(client_link& link, turn_state& look)
     if (!call->ended && call->repeatable && !call->has_target() && !stays)
       interrupted(*call, {errc::no_leader, at.name() + " has no known leader"}, look.now);
   }
+}
+
+// Moves the waits for locks away from a member that lags, because it would grant them late.
+CONFMAN_DECL void client_core::check_lag(client_link& link, client_time now) {
+  if (!wants_standby_ || now < link.expected_since + options_.silence_timeout) return;
+  if (link.revision < link.expected_revision)
+    for (const call_pointer& call : calls_at(link))
+      if (std::holds_alternative<protocol::await_turn>(call->request))
+        pass_over(*call, link.member.id, {}, now);
+  link.expected_since = now;
+  link.expected_revision = seen_.index.value();
+  for (const link_pointer& other : links_)
+    if (other->of_cluster) link.expected_revision = std::max(link.expected_revision, other->revision);
 }
 
 // A client without calls wakes this often.

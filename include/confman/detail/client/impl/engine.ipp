@@ -88,9 +88,21 @@ CONFMAN_DECL void client_engine::submit(std::uint64_t number, call_pointer call,
   entry.call->fail(*core_, noted(std::move(wrong)));
 }
 
-CONFMAN_DECL failure client_engine::with_core(std::function<void(client_core&)> work) {
-  handover entry{nullptr, std::move(work)};
-  return forked() ? client_was_forked() : hand_over(entry);
+CONFMAN_DECL failure client_engine::start_thread() {
+  if (forked()) return client_was_forked();
+  const std::lock_guard lock(mutex_);
+  if (failure error = start()) return error;
+  wake();
+  return {};
+}
+
+CONFMAN_DECL void client_engine::post(std::function<void()> work) {
+  // If the work is dropped, it must not be destroyed under the mutex.
+  handover entry{nullptr, [later = std::move(work)](client_core&) { later(); }};
+  const std::lock_guard lock(mutex_);
+  if (closed_) return;
+  if (started_) wake();
+  inbox_.push_back(std::move(entry));
 }
 
 CONFMAN_DECL void client_engine::tell_if_running(std::function<void(client_core&)> work) {
@@ -152,6 +164,8 @@ CONFMAN_DECL failure client_engine::run_in_thread(const char* name, std::functio
 }
 
 CONFMAN_DECL void client_engine::close() {
+  const std::function<void()> first = std::exchange(before_close_, nullptr);
+  std::vector<handover> never_run;
   std::list<helper> helpers;
   bool runs = false;
   {
@@ -161,10 +175,16 @@ CONFMAN_DECL void client_engine::close() {
     runs = started_;
     if (runs) {
       wake();
+      if (first) inbox_.push_back({nullptr, [first](client_core&) { first(); }});
       inbox_.push_back({nullptr, [](client_core& core) { core.close(); }});
+    } else {
+      never_run.swap(inbox_);
     }
   }
-  if (!runs) on_closed();
+  if (!runs) {
+    if (first) first();
+    on_closed();
+  }
   const bool here = context_.running_in_this_thread();
   context_.finish();
   for (helper& h : helpers)

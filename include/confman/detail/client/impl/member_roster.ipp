@@ -246,6 +246,12 @@ CONFMAN_DECL member_roster::comparison member_roster::compare_addresses(client_t
   return found;
 }
 
+CONFMAN_DECL void member_roster::limit_pauses(std::chrono::microseconds most, client_time now) {
+  times_.limit(most);
+  for (known_member& m : all_)
+    if (m.breaker.pause_ends() - now > most) m.breaker.end_pause_by(now + times_.longest_pause());
+}
+
 CONFMAN_DECL void member_roster::tidy(client_time now) {
   all_.remove_if([&](const known_member& m) {
     return !serves_all(m) && m.state == known_member::link::none && !m.breaker.pauses(now) &&

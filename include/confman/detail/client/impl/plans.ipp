@@ -1,14 +1,17 @@
 #pragma once
 
+#include <algorithm>
+#include <asio/error.hpp>
 #include <string>
 #include <utility>
 
 #include "confman/detail/async/caught.hpp"
+#include "confman/detail/client/client_locks.hpp"
 #include "confman/detail/client/impl/backup_file.ipp"
 #include "confman/detail/client/impl/paged_calls.ipp"
-#include "confman/detail/client/lock_call.hpp"
 #include "confman/detail/client/plans.hpp"
 #include "confman/detail/client/replies.hpp"
+#include "confman/detail/locks/lock_errors.hpp"
 #include "confman/transport/address.hpp"
 
 namespace confman::detail {
@@ -139,28 +142,95 @@ CONFMAN_DECL client_plan<transaction> plan_revert(std::string_view what, std::ui
 
 // --- locks
 
-CONFMAN_DECL client_plan<client_lock> plan_lock(std::string_view key, const lock_options& how) {
-  return plan_by<client_lock>([key = std::string(key), how](client_engine& engine, std::uint64_t number,
-                                                            owned_reply<client_lock> owned) {
-    failure wrong = validate_key(key);
-    if (constexpr std::size_t most = protocol::request_overhead_bytes / 2; !wrong && how.who.size() > most)
-      wrong = {errc::value_too_large, "lock_options::who has " + std::to_string(how.who.size()) +
-                                          " bytes: at most " + std::to_string(most) + " are allowed"};
-    if (!wrong && how.time_to_live.count() < 0)
-      wrong = {errc::bad_option,
-               "lock_options.time_to_live is negative: use a positive value, or 0 for the default"};
-    const auto reply = std::make_shared<owned_reply<client_lock>>(std::move(owned));
-    const auto done = [&engine, reply](failure error, lock_call::lease_pointer lease) {
-      if (lease) lease->engine = engine.shared_from_this();
-      (*reply)(std::move(error), client_lock(std::move(lease)));
-    };
-    const auto on_risk = [&engine, at_risk = how.at_risk](const lock_call::lease_pointer& lease) {
-      engine.call_application([lease, at_risk] {
-        if (!lease->released) at_risk();
-      });
-    };
-    engine.submit(number, std::make_shared<lock_call>(key, how, done, on_risk), std::move(wrong));
+// This completion wraps a held_lock in a client_lock, and deletes itself.
+class lock_reply final : public completion<held_lock> {
+ public:
+  lock_reply(std::shared_ptr<client_engine> engine, owned_reply<client_lock> reply)
+      : engine_(std::move(engine)), reply_(std::move(reply)) {}
+
+  void finish(failure error, held_lock got) override {
+    const std::unique_ptr<lock_reply> self(this);
+    if (!error) return reply_({}, client_lock(std::move(got), engine_));
+    reply_(error.code == asio::error::operation_aborted ? std::move(error)
+                                                        : engine_->noted(std::move(error)));
+  }
+
+ private:
+  const std::shared_ptr<client_engine> engine_;
+  owned_reply<client_lock> reply_;
+};
+
+CONFMAN_DECL client_plan<client_lock, lock_manager> plan_lock(std::string_view key, const lock_options& how,
+                                                              std::thread::id blocked) {
+  return {[key = std::string(key), how, blocked](lock_manager& locks, std::uint64_t number,
+                                                 completion<client_lock>& to) {
+    owned_reply<client_lock> reply(to);
+    const std::shared_ptr<client_engine>& engine = static_cast<client_locks&>(locks).engine();
+    if (failure error = engine->start_thread()) return reply(engine->noted(std::move(error)));
+    locks.ask(number, key, how, lock_use::plain, *new lock_reply(engine, std::move(reply)), blocked);
+  }};
+}
+
+// Each page is a request of its own, so another member continues where the last one has stopped.
+class leases_call final : public client_call {
+ public:
+  leases_call(const std::string& prefix, owned_reply<std::vector<lease_info>> reply)
+      : client_call(call_kind::read, protocol::list_leases{prefix}, call_name("leases below", prefix)),
+        reply_(std::move(reply)) {}
+
+  void take(client_core& core, protocol::answer&& answer, client_time now) override {
+    if (answer.error) {
+      core.finish(*this);
+      return reply_(std::move(answer.error));
+    }
+    auto& page = std::get<protocol::lease_page>(answer.body);
+    std::string& after = std::get<protocol::list_leases>(request).start_after;
+    const std::size_t before = found_.size();
+    for (protocol::lease_entry& each : page.entries) {
+      if (!each.key || each.key.key() <= after) continue;
+      after = each.key.key();
+      size_ += client_bytes(each.key);
+      const std::chrono::milliseconds time_to_live(
+          static_cast<std::int64_t>(std::min(each.time_to_live_ms, max_live_ttl_ms)));
+      found_.push_back({std::move(each.key), each.fence, time_to_live, each.revoked});
+    }
+    if (size_ > core.options().max_result_bytes)
+      return core.fail(*this, {errc::value_too_large,
+                               "the result is larger than client_options.max_result_bytes: pass a longer "
+                               "prefix, or raise that limit"});
+    if (!page.truncated) {
+      core.finish(*this);
+      return reply_({}, std::move(found_));
+    }
+    if (found_.size() != before) deadline = now + core.options().request_timeout;
+    core.take_back(*this, now);
+  }
+  void fail(client_core&, failure why) override { reply_(std::move(why)); }
+  void timeline_changed(client_core&) override {
+    std::get<protocol::list_leases>(request).start_after.clear();
+    found_.clear();
+    size_ = 0;
+  }
+
+ private:
+  owned_reply<std::vector<lease_info>> reply_;
+  std::vector<lease_info> found_;
+  std::size_t size_ = 0;
+};
+
+CONFMAN_DECL client_plan<std::vector<lease_info>> plan_leases(std::string_view prefix) {
+  using list = std::vector<lease_info>;
+  return plan_by<list>([prefix = std::string(prefix)](client_engine& engine, std::uint64_t number,
+                                                      owned_reply<list> reply) {
+    engine.submit(number, std::make_shared<leases_call>(prefix, std::move(reply)), validate_prefix(prefix));
   });
+}
+
+CONFMAN_DECL client_plan<no_result> plan_revoke(std::string_view lock, std::uint64_t fence) {
+  return plan_single<no_result, protocol::write_answer>(
+      {call_kind::change, protocol::revoke_lock{std::string(lock), fence},
+       call_name("the revocation of", lock), check_lock_key(lock)},
+      [](const protocol::write_answer&, const failure&) { return no_result(); });
 }
 
 CONFMAN_DECL entry_plan plan_holder(std::string_view key) {

@@ -14,7 +14,7 @@ void write_order::each_key(Self& self, const client_call& write, const Use& use)
   if (const auto* const one = std::get_if<protocol::write>(&write.request))
     return use(self.changed_, std::string_view(one->key));
   const auto* const commit = std::get_if<protocol::commit>(&write.request);
-  if (!commit) return;
+  if (!commit || write.record.kind != call_kind::write) return;
   transaction_item item;
   for (transaction_reader items(commit->items); items.next(item);) {
     if (item.expects())

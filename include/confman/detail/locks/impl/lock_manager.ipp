@@ -31,6 +31,36 @@ struct lock_manager::pending_lock {
   std::weak_ptr<lock_place> place;
 };
 
+// The object deletes itself when the node is ready or has ended.
+class lock_manager::starter final : public read_operation {
+ public:
+  starter(std::weak_ptr<lock_manager> manager, bool or_ended)
+      : manager_(std::move(manager)), or_ended_(or_ended) {}
+  void complete(std::error_code ended) override {
+    const std::unique_ptr<starter> self(this);
+    if (!ended || or_ended_) start_or_report(manager_);
+  }
+
+ private:
+  std::weak_ptr<lock_manager> manager_;
+  const bool or_ended_;
+};
+
+CONFMAN_DECL void lock_manager::start_when_ready(node_base& node, bool or_ended) {
+  node.when_run_and_ready(*new starter(weak_from_this(), or_ended));
+}
+
+CONFMAN_DECL void lock_manager::start_or_report(const std::weak_ptr<lock_manager>& manager) {
+  const std::shared_ptr<lock_manager> self = manager.lock();
+  if (!self) return;
+  try {
+    self->start();
+  } catch (const std::system_error&) {
+    self->lacks_thread_ = true;
+    self->report(no_more_threads());
+  }
+}
+
 CONFMAN_DECL failure lock_manager::settle(std::chrono::milliseconds& time_to_live) const {
   if (election_timeout_) time_to_live = settle_time_to_live(time_to_live, *election_timeout_);
   return check_time_to_live(time_to_live, election_timeout_.value_or(std::chrono::milliseconds()));
@@ -42,7 +72,7 @@ CONFMAN_DECL void lock_manager::ask(std::uint64_t number, std::string key, lock_
   if (forked()) return call->finish(failure(errc::process_forked));
   if (failure wrong = check_lock_key(key)) return call->finish(std::move(wrong));
   if (const failure wrong = settle(how.time_to_live)) return call->finish(of_call("lock", key, wrong));
-  // The core calls these functions only before end_here(), so `this` is valid in them.
+  // The backend calls these functions only before end_here(), so `this` is valid in them.
   const bool guarded = static_cast<bool>(how.at_risk);
   if (guarded)
     how.at_risk = [this, call, at_risk = std::move(how.at_risk)] {
@@ -65,7 +95,7 @@ CONFMAN_DECL void lock_manager::ask(std::uint64_t number, std::string key, lock_
   };
   const std::uint64_t thread = blocked == std::thread::id() ? 0 : std::hash<std::thread::id>()(blocked);
   run([number, asked = wanted_lock{std::move(key), std::move(how), use, thread, done}](
-          lock_core& core) mutable { core.lock(number, std::move(asked)); });
+          lock_backend& backend) mutable { backend.lock(number, std::move(asked)); });
 }
 
 CONFMAN_DECL held_lock lock_manager::lock(std::string_view key, const lock_options& how, failure& error) {
@@ -78,13 +108,13 @@ CONFMAN_DECL held_lock lock_manager::lock(std::string_view key, const lock_optio
 }
 
 CONFMAN_DECL void lock_manager::cancel(std::uint64_t number) {
-  run([number](lock_core& core) {
-    core.cancel(number, failure(asio::error::operation_aborted, "the wait was cancelled"));
+  run([number](lock_backend& backend) {
+    backend.cancel(number, failure(asio::error::operation_aborted, "the wait was cancelled"));
   });
 }
 
 CONFMAN_DECL void lock_manager::release(std::uint64_t number) {
-  run([number](lock_core& core) { core.release(number); });
+  run([number](lock_backend& backend) { backend.release(number); });
 }
 
 CONFMAN_DECL failure lock_manager::announce(std::string_view key, std::string_view value,
@@ -93,20 +123,19 @@ CONFMAN_DECL failure lock_manager::announce(std::string_view key, std::string_vi
   if (!wrong) wrong = settle(time_to_live);
   if (wrong) return of_call("announce", key, wrong);
   if (forked()) return failure(errc::process_forked);
-  run([own_key = std::string(key), own_value = std::string(value), time_to_live](lock_core& core) mutable {
-    core.announce(own_key, std::move(own_value), time_to_live);
-  });
+  run([own_key = std::string(key), own_value = std::string(value), time_to_live](
+          lock_backend& backend) mutable { backend.announce(own_key, std::move(own_value), time_to_live); });
   return {};
 }
 
 CONFMAN_DECL failure lock_manager::withdraw(std::string_view key) {
   if (const failure wrong = validate_key(key)) return {wrong.code, "withdraw() had no effect: " + wrong.what};
-  run([own_key = std::string(key)](lock_core& core) { core.withdraw(own_key); });
+  run([own_key = std::string(key)](lock_backend& backend) { backend.withdraw(own_key); });
   return {};
 }
 
 CONFMAN_DECL void lock_manager::start_thread(std::function<void()> begin) {
-  run([this, begin = std::move(begin)](lock_core&) {
+  run([this, begin = std::move(begin)](lock_backend&) {
     unstarted_.push_back(begin);
     start_threads();
   });
@@ -122,29 +151,27 @@ CONFMAN_DECL void lock_manager::start_threads() {
   }
 }
 
-CONFMAN_DECL void lock_manager::run(std::function<void(lock_core&)> work) {
+CONFMAN_DECL void lock_manager::run(std::function<void(lock_backend&)> work) {
   if (forked() || ended_) return;  // In a child, a thread of the parent may have held the loop's mutex.
-  const bool posted = loop().post([weak = weak_from_this(), work = std::move(work)] {
+  post([weak = weak_from_this(), work = std::move(work)] {
     const std::shared_ptr<lock_manager> self = weak.lock();
     if (!self || self->ended_) return;
-    if (!self->core_)
-      self->core_ = std::make_shared<lock_core>(
-          self->loop(), self->port(), [manager = self.get()](const failure& why) { manager->report(why); },
-          self->grace_);
-    work(*self->core_);
+    if (!self->backend_)
+      self->backend_ =
+          self->make_backend([manager = self.get()](const failure& why) { manager->report(why); });
+    work(*self->backend_);
   });
-  if (!posted) throw std::bad_alloc();
 }
 
-CONFMAN_DECL void lock_manager::examine_leases() {
-  if (core_) core_->examine_leases();
+CONFMAN_DECL void lock_manager::post(std::function<void()> work) {
+  if (!loop().post(std::move(work))) throw std::bad_alloc();
 }
 
 CONFMAN_DECL void lock_manager::end_here() {
   ended_ = true;
   start_again_.reset();
   unstarted_.clear();
-  if (core_) core_->stop();
+  if (backend_) backend_->stop();
 }
 
 }  // namespace confman::detail

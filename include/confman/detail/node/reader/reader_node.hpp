@@ -46,6 +46,7 @@ class reader_node final : private reader_with_runtime, public any_node, private 
   [[nodiscard]] const std::string& prefix() const noexcept { return options_.prefix; }
   // After close() the client's calls fail with errc::stopped.
   [[nodiscard]] client& members() noexcept { return *client_; }
+  [[nodiscard]] CONFMAN_DECL std::shared_ptr<lock_manager> locks();
   [[nodiscard]] CONFMAN_DECL std::optional<std::chrono::milliseconds> age() const noexcept;
   [[nodiscard]] CONFMAN_DECL reader_status own_status() const;
   CONFMAN_DECL void when_fresh(read_operation& who, std::chrono::milliseconds max_age);
@@ -105,6 +106,7 @@ class reader_node final : private reader_with_runtime, public any_node, private 
   asio_loop loop_;
   mailbox<node_request> incoming_;
   std::unique_ptr<client> client_;
+  std::once_flag locks_used_;
 
   static constexpr std::int64_t never = INT64_MIN;
   std::atomic<std::int64_t> fresh_as_of_{never};  // It counts microseconds of boot_now().

@@ -23,6 +23,7 @@
 #include "confman/detail/async/caught.hpp"
 #include "confman/detail/async/owned_context.hpp"
 #include "confman/detail/features/config_map_events.hpp"
+#include "confman/detail/locks/lock_core.hpp"
 #include "confman/detail/locks/lock_errors.hpp"
 #include "confman/detail/locks/lock_manager.hpp"
 #include "confman/detail/locks/lock_port.hpp"
@@ -99,19 +100,12 @@ class member_locks final : public lock_manager, public part_of_map {
  public:
   // The map must outlive end().
   member_locks(any_config_map& map, std::function<void(const failure&)> to_application)
-      : lock_manager(map.options_.election_timeout, {}),
+      : lock_manager(map.options_.election_timeout),
         map_(map),
         node_(map.node_),
         application_(map.get_executor()),
         report_(std::move(to_application)) {}
 
-  // Starts the lock thread when the member is ready, so that a server may fork until then. Only a caller that
-  // waits for an answer starts it earlier. Call this once.
-  void start_when_ready() { map_.node_->when_run_and_ready(*new starter(weak_from_this())); }
-  // Retries a start that failed in the background. Throws as start() does.
-  void start_if_overdue() {
-    if (lacks_thread_) start();
-  }
   void start() override {
     if (forked()) return;
     const std::lock_guard guard(start_mutex_);
@@ -156,32 +150,11 @@ class member_locks final : public lock_manager, public part_of_map {
   }
 
  private:
-  // Starts the lock thread when the member is ready or has ended. The object deletes itself.
-  class starter final : public read_operation {
-   public:
-    explicit starter(std::weak_ptr<lock_manager> manager) : manager_(std::move(manager)) {}
-    void complete(std::error_code) override {
-      const std::unique_ptr<starter> self(this);
-      start_or_report(manager_);
-    }
-
-   private:
-    std::weak_ptr<lock_manager> manager_;
-  };
-  static void start_or_report(const std::weak_ptr<lock_manager>& manager) {
-    const auto self = std::static_pointer_cast<member_locks>(manager.lock());
-    if (!self) return;
-    try {
-      self->start();
-    } catch (const std::system_error&) {
-      self->lacks_thread_ = true;
-      self->report(no_more_threads());
-    }
-  }
-
   [[nodiscard]] event_loop& loop() noexcept override { return loop_; }
-  [[nodiscard]] lock_port& port() override {
-    return port_ ? *port_ : port_.emplace(map_, map_.node_, context_.keep_alive());
+  [[nodiscard]] std::shared_ptr<lock_backend> make_backend(
+      std::function<void(const failure&)> on_problem) override {
+    return std::make_shared<lock_core>(loop_, port_.emplace(map_, map_.node_, context_.keep_alive()),
+                                       std::move(on_problem));
   }
   void leave_map() {
     end_here();
@@ -197,7 +170,6 @@ class member_locks final : public lock_manager, public part_of_map {
   std::optional<member_port> port_;  // It belongs to the lock thread.
   std::mutex start_mutex_;           // It serializes start() and end().
   std::atomic<bool> started_{false};
-  std::atomic<bool> lacks_thread_{false};  // A start has failed where no caller could be told.
 };
 
 }  // namespace confman::detail
@@ -209,7 +181,7 @@ CONFMAN_DECL std::shared_ptr<detail::lock_manager> any_config_map::locks() {
   std::call_once(locks_made_, [this] {
     const auto made = std::make_shared<detail::member_locks>(
         *this, [events = events_](const failure& event) { events->report(event); });
-    made->start_when_ready();
+    made->start_when_ready(*node_, true);
     locks_ = made;
   });
   auto manager = std::static_pointer_cast<detail::member_locks>(locks_);

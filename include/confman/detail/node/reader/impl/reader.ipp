@@ -145,6 +145,7 @@ CONFMAN_DECL void reader::make_node(executor_type executor, reader_options&& o, 
                                                           given_options(), std::move(invalid));
   own_node_ = node.get();
   live_in(node);
+  borrow_locks([own = own_node_] { return own->locks(); });
 }
 
 CONFMAN_DECL failure reader::wait_until_ready(std::chrono::milliseconds limit) {
@@ -192,6 +193,10 @@ CONFMAN_DECL failure reader::attach(settings& which, std::string_view below) {
                 ": correct the prefix that you pass to attach(), or change reader_options.prefix"};
   return any_config_map::attach(which, below);
 }
+
+CONFMAN_DECL elected::elected(reader& through, std::string_view key, std::chrono::milliseconds time_to_live,
+                              work_function work, std::string who)
+    : elected(through.as_map().locks(), key, time_to_live, std::move(work), std::move(who)) {}
 
 CONFMAN_DECL client& reader::client() noexcept {
   return own_node_->members();

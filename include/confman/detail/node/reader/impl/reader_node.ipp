@@ -7,6 +7,7 @@
 
 #include "confman/detail/async/caught.hpp"
 #include "confman/detail/async/longest_wait.hpp"
+#include "confman/detail/client/client_locks.hpp"
 #include "confman/detail/client/engine.hpp"
 #include "confman/detail/monitor/event_kinds.hpp"
 #include "confman/detail/node/reader/reader_node.hpp"
@@ -79,7 +80,17 @@ CONFMAN_DECL reader_node::reader_node(asio::any_io_executor callbacks, bool own_
       of_relay_(of_map),
       loop_(queue()),
       incoming_(options_.max_pending_requests),
-      client_(std::make_unique<client>(executor(), client_options_of(options_, of_map))) {}
+      client_(std::make_unique<client>(executor(), client_options_of(options_, of_map))) {
+  client_->locks_->also_report_to(of_map.on_event);
+}
+
+CONFMAN_DECL std::shared_ptr<lock_manager> reader_node::locks() {
+  std::shared_ptr<lock_manager> manager = client_->locks();
+  // A reader whose start has failed must not announce anything.
+  std::call_once(locks_used_, [&] { manager->start_when_ready(*this, false); });
+  manager->start_if_overdue();
+  return manager;
+}
 
 CONFMAN_DECL reader_node::~reader_node() {
   runtime_.destroy_timer();

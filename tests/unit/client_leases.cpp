@@ -1,0 +1,280 @@
+// Tests how a client opens, renews and closes its leases, and when it asks a member to hold a lock instead.
+#include "confman/detail/client/lock_router.hpp"
+#include "unit/client_script.hpp"
+
+namespace confman::detail::scripted {
+namespace {
+
+struct with_leases : fixture {
+  using turn = protocol::turn_answer::state;
+  struct asked_lock {
+    std::uint64_t number = 0;
+    std::optional<failure> result{};
+    lock_grant grant{};
+    int warnings = 0;
+  };
+
+  ~with_leases() override { crash(); }
+
+  lock_router& router() {
+    if (!made)
+      made = lock_router::make(core().shared_from_this(),
+                               [this](const failure& why) { reports.push_back(why); });
+    return *made;
+  }
+  asked_lock& ask(const std::string& key, lock_options how = {}) {
+    asked_lock& one = locks.emplace_back(asked_lock{locks.size() + 1});
+    how.at_risk = [&one] { ++one.warnings; };
+    router().lock(one.number,
+                  {key, std::move(how), lock_use::plain, 0, [&one](const failure& why, lock_grant got) {
+                     one.result = why;
+                     one.grant = std::move(got);
+                   }});
+    net.run();
+    return one;
+  }
+  void open(const received& opening) {
+    REQUIRE(std::holds_alternative<protocol::open_lease>(opening.body));
+    net.answer(opening, protocol::lease_opened{++revision, 1000});
+  }
+  // Returns the request that waits for the turn.
+  received enqueue() {
+    open(only_request());
+    apply(only_request());
+    return only_request();
+  }
+  asked_lock& hold(const std::string& key, std::chrono::milliseconds time_to_live = {}) {
+    asked_lock& one = ask(key, {.time_to_live = time_to_live});
+    net.answer(enqueue(), protocol::turn_answer{turn::first});
+    REQUIRE(holds(one));
+    return one;
+  }
+  [[nodiscard]] bool holds(const asked_lock& one) const {
+    return one.grant.lease && one.grant.lease->holds(net.boot_now());
+  }
+  // Confirms all renewals for this long, leaves other requests to the test, and returns the renewals.
+  std::vector<received> serve(std::chrono::milliseconds time) {
+    std::vector<received> renewals;
+    for (; time > 0ms; time -= 10ms) {
+      net.pass(10ms);
+      const std::size_t before = renewals.size();
+      for (auto& [host, m] : net.members)
+        std::erase_if(m.asked, [&](const received& r) {
+          return std::holds_alternative<protocol::renew_leases>(r.body) && (renewals.push_back(r), true);
+        });
+      for (std::size_t i = before; i < renewals.size(); ++i) confirm(renewals[i]);
+    }
+    return renewals;
+  }
+  void confirm(const received& renewal) {
+    protocol::leases_renewed told;
+    for (const protocol::lease_name& lease : renewal.as<protocol::renew_leases>().leases)
+      told.alive.push_back(lease.id);
+    net.answer(renewal, told);
+  }
+  fake_member& member_of(const received& r) { return net.members[r.on->reached.host]; }
+  [[nodiscard]] bool is_quiet() const { return a.asked.empty() && b.asked.empty() && c.asked.empty(); }
+
+  std::shared_ptr<lock_router> made;
+  std::list<asked_lock> locks;
+  std::vector<failure> reports;
+};
+
+TEST_CASE_FIXTURE(with_leases, "client leases: one request renews all, at two members in turn") {
+  const asked_lock &first = hold("/1"), &second = hold("/2");
+  CHECK(first.grant.lease->fence_base() == 1000);
+  const std::uint64_t timers = net.timers_fired();
+  const std::vector<received> renewals = serve(100s);
+  REQUIRE(renewals.size() == 40);
+  for (std::size_t i = 1; i < renewals.size(); ++i) {
+    const auto& names = renewals[i].as<protocol::renew_leases>().leases;
+    CHECK((renewals[i].on != renewals[i - 1].on && names.size() == 2 && names[0].secret != names[1].secret));
+  }
+  CHECK((renewals[0].on->hello.holds_leases || renewals[1].on->hello.holds_leases));
+  CHECK((holds(first) && holds(second) && first.warnings == 0 && is_quiet() && net.sessions == 0));
+  CHECK(net.timers_fired() - timers < 100);
+}
+
+TEST_CASE_FIXTURE(with_leases, "client leases: a long lease is not renewed at the rate of a short one") {
+  hold("/short", 1s), hold("/long", 60s);
+  std::size_t both = 0;
+  for (const received& r : serve(60s)) both += r.as<protocol::renew_leases>().leases.size() - 1;
+  CHECK((both >= 4 && both <= 8));
+}
+
+TEST_CASE_FIXTURE(with_leases,
+                  "client leases: an opening whose answer is lost is repeated with a new secret") {
+  const asked_lock& one = ask("/l", {.wait = 0ms});
+  const received lost = only_request();
+  net.cut(member_of(lost));
+  net.pass(1s);
+  const received again = only_request();
+  CHECK(again.as<protocol::open_lease>().secret != lost.as<protocol::open_lease>().secret);
+  CHECK(!one.result);
+}
+
+TEST_CASE_FIXTURE(with_leases,
+                  "client leases: trust counts from the request, and a late answer revives nothing") {
+  const asked_lock& one = hold("/l");
+  net.pass(2500ms);
+  const boot_time sent = net.boot_now();
+  const received first = only_request();
+  net.pass(1s);
+  const received repeated = only_request();
+  CHECK(repeated.on != first.on);
+  confirm(first);
+  CHECK(one.grant.lease->until() == sent + 10s);
+  net.pass(9s);
+  CHECK((!holds(one) && one.warnings == 1));
+  confirm(repeated);
+  CHECK(!holds(one));
+  serve(10ms);
+  CHECK(serve(20s).empty());
+}
+
+TEST_CASE_FIXTURE(with_leases, "client leases: neither long timeouts nor open breakers outlast a lease") {
+  o.silence_timeout = o.backoff_max = 1min;
+  o.breaker_failures = 1;
+  const asked_lock& one = hold("/l", 3s);
+  serve(5s);
+  SUBCASE("both connections hang") {
+    for (auto& [host, m] : net.members)
+      if (m.open_connections() != 0) m.is = state::hung;
+  }
+  SUBCASE("all members restart") {
+    cut_all(state::down);
+    net.pass(1s);
+    cut_all();
+  }
+  serve(10s);
+  CHECK(holds(one));
+}
+
+TEST_CASE_FIXTURE(with_leases, "client leases: a lease that the cluster does not confirm is lost at once") {
+  const asked_lock& one = hold("/l");
+  bool working = false;
+  SUBCASE("it is closed") {}
+  SUBCASE("it expires, because work relies on it") {
+    working = true;
+    one.grant.lease->begin_work();
+  }
+  net.pass(2500ms);
+  net.answer(only_request(), protocol::leases_renewed{});
+  CHECK((!holds(one) && one.warnings == 1));
+  CHECK((working ? is_quiet() : std::holds_alternative<protocol::close_lease>(only_request().body)));
+}
+
+TEST_CASE_FIXTURE(with_leases, "client leases: a waiter keeps its place when it leaves its member") {
+  for (auto& [host, m] : net.members) m.revision = 100;
+  const asked_lock& one = ask("/l");
+  const received waiting = enqueue();
+  fake_member& first = member_of(waiting);
+  serve(30s);
+  REQUIRE(is_quiet());
+  SUBCASE("the member fails") {
+    net.cut(first, state::down);
+  }
+  SUBCASE("the member has no leader") {
+    first.welcome.leader = {};
+  }
+  SUBCASE("the member lags") {
+    for (auto& [host, m] : net.members) m.revision = &m == &first ? 100 : 101;
+  }
+  serve(20s);
+  const received moved = only_request();
+  CHECK((&member_of(moved) != &first &&
+         moved.as<protocol::await_turn>().place == waiting.as<protocol::await_turn>().place));
+  net.answer(moved, protocol::turn_answer{turn::first});
+  CHECK(holds(one));
+}
+
+TEST_CASE_FIXTURE(with_leases, "client leases: a release goes before the calls that wait for room") {
+  for (auto& [host, m] : net.members) m.welcome.max_requests = 1;
+  o.max_pending_requests = 3;
+  const asked_lock& one = hold("/l");
+  get("/1"), get("/2"), get("/3");
+  CHECK(get("/4").failed_with(errc::busy));
+  router().release(one.number);
+  net.answer(only_request(), protocol::value_answer{});
+  CHECK(std::holds_alternative<protocol::commit>(only_request().body));
+}
+
+TEST_CASE_FIXTURE(with_leases, "client leases: a cluster that has no room for a lease still serves calls") {
+  o.breaker_failures = 1;
+  const asked_lock& one = ask("/l", {.wait = 1s});
+  for (int i = 0; i < 400; ++i, net.pass(10ms))
+    while (!is_quiet()) refuse(only_request(), errc::busy);
+  CHECK((one.result && one.result->code == errc::busy));
+  CHECK(events.empty());
+}
+
+TEST_CASE_FIXTURE(with_leases, "client leases: none continues on another timeline") {
+  const asked_lock& one = hold("/l");
+  const std::uint64_t id = one.grant.lease->id();
+  router().announce("/here", "1", {});
+  net.run();
+  open(only_request());
+  apply(only_request());
+  cut_all();
+  found("shop", 2, {"a", "b", "c"});
+  net.pass(1s);
+  CHECK((!holds(one) && one.warnings == 1));
+  revision = id - 1;  // The new timeline gives out the same id again.
+  open(only_request());
+  apply(only_request());
+  router().release(one.number);
+  CHECK((serve(20s).size() == 8 && is_quiet()));
+}
+
+TEST_CASE_FIXTURE(with_leases, "client leases: at its end the client closes those under which no work runs") {
+  const asked_lock &plain = hold("/plain"), &working = hold("/working");
+  working.grant.lease->begin_work();
+  router().stop();
+  core().close();
+  net.run();
+  CHECK(only_request().as<protocol::close_lease>().lease.id == plain.grant.lease->id());
+  CHECK((!holds(plain) && !holds(working)));
+  net.pass(o.close_timeout);
+  CHECK(a.open_connections() + b.open_connections() + c.open_connections() == 0);
+}
+
+TEST_CASE_FIXTURE(with_leases, "client leases: a member holds the lock while the cluster is too old") {
+  bool old_protocol = false;
+  SUBCASE("the client's member is old") {
+    use_release_0_2();
+    old_protocol = true;
+  }
+  SUBCASE("another member is old") {}
+  const asked_lock& one = ask("/l");
+  if (!old_protocol) refuse(only_request(), errc::format_unsupported);
+  const received asked = only_request();
+  CHECK(asked.as<protocol::lock>().key == "/l");
+  net.answer(asked, protocol::lock_answer{1020, "/l/place", 20, 10'000});
+  const boot_time sent = net.boot_now();
+  net.pass(1s);
+  net.answer(only_request(), protocol::lease_answer{8000});
+  REQUIRE(holds(one));
+  CHECK(
+      (one.grant.lease->fence_base() + one.grant.revision == 1020 && one.grant.lease->until() == sent + 8s));
+  net.cut(member_of(asked));
+  net.run();
+  CHECK((holds(one) && one.warnings == 1));
+  net.pass(7s);
+  CHECK(!holds(one));
+}
+
+TEST_CASE_FIXTURE(with_leases, "client leases: an announcement waits for the upgrade of the cluster") {
+  use_release_0_2();
+  router().announce("/here", "1", {});
+  net.pass(1min);
+  REQUIRE(reports.size() == 1);
+  CHECK((reports[0].code == errc::format_unsupported && is_quiet()));
+  for (auto& [host, m] : net.members) m.welcome.version = 2;
+  cut_all();
+  net.pass(3s);
+  open(only_request());
+  CHECK(only_request().as<protocol::commit>().lease.id == revision);
+}
+
+}  // namespace
+}  // namespace confman::detail::scripted
