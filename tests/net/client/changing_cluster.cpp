@@ -154,8 +154,15 @@ TEST_CASE("client: watches, locks and lists for which a member has no room go to
   CHECK(told.all() == lines{"/b=1"});
   CHECK_ENDS(c.watch("/c", noting(told)).wait_until_begun().error(), errc::busy);
 
-  const client_lock first = c.lock("/locks/1"), second = c.lock("/locks/2", {.wait = 10s});
-  CHECK(c.holder("/locks/1")->author() != c.holder("/locks/2")->author());
+  // Only a lock that has to wait needs room.
+  client_lock first = c.lock("/locks/1"), second = c.lock("/locks/2");
+  auto after_first = c.async_lock("/locks/1", asio::use_future);
+  auto after_second = c.async_lock("/locks/2", asio::use_future);
+  REQUIRE(eventually([&] { return c.list("/locks/").size() == 4; }));
+  second.release();
+  CHECK(after_second.get().still_held());
+  first.release();
+  CHECK(after_first.get().still_held());
 
   for (int i = 0; i < 8; ++i) c.put("/many/" + std::to_string(i), std::string(200'000, 'v'));
   c.list_pages({.prefix = "/many/"}, [&](const listing&) {
@@ -294,7 +301,7 @@ TEST_CASE("client: a name that has moved to another machine is looked up anew") 
 }
 #endif
 
-TEST_CASE("client: its lock outlasts the leader, if another member holds it") {
+TEST_CASE("client: its lock outlasts the leader") {
   served_cluster cluster;
   std::atomic<bool> warned{false};
   client c(patient({cluster.address(cluster.follower())}));

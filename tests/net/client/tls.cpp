@@ -80,7 +80,7 @@ TEST_CASE(
 }
 
 #if !defined(_WIN32)  // where links need a privilege, and mingw-w64 makes none
-TEST_CASE("client: its watch goes on while the authority changes, in files that are swapped by a link") {
+TEST_CASE("client: its watch and lock go on while the authority changes, in files swapped by a link") {
   namespace fs = std::filesystem;
   const certificates old("1 billing"), next("1 billing");
   // As container platforms do it: each name leads through one link, which is replaced as a whole.
@@ -119,6 +119,8 @@ TEST_CASE("client: its watch goes on while the authority changes, in files that 
     c.put("/k", value);
   };
   c.put("/k", "0");
+  const std::chrono::seconds lease = CONFMAN_SLOWED_DOWN ? 12s : 3s;
+  const client_lock lock = c.lock("/lock", {.time_to_live = lease, .who = "importer"});
   mount(old, {&old, &next});
   take_step("1");
   mount(next, {&old, &next});
@@ -127,6 +129,12 @@ TEST_CASE("client: its watch goes on while the authority changes, in files that 
   take_step("3");
   REQUIRE(values.reaches(4));
   CHECK(values.all() == std::vector<std::string>{"0", "1", "2", "3"});
+  const auto until = std::chrono::steady_clock::now() + lease;
+  CHECK(eventually([&] { return lock.still_held(until - std::chrono::steady_clock::now()); }));
+  const std::optional<map_entry> holder = c.holder("/lock");
+  CHECK(value_of(holder) == std::string(holder->actor()) + ": importer");
+  CHECK_ENDS(c.leases().error(), errc::not_allowed);
+  CHECK_ENDS(c.revoke("/lock", lock.fence()), errc::not_allowed);
   o.tls = old.of("client-billing", &next);
   CHECK_ENDS(client(o).status().error(), errc::bad_certificate);
 }

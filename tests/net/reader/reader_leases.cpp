@@ -1,0 +1,57 @@
+// A reader has locks, elections and announcements through its client.
+#include "net/reader/harness.hpp"
+
+#include "confman/lock.hpp"
+
+namespace confman::testing {
+namespace {
+
+TEST_CASE("reader: it locks, announces and is elected, also beyond its prefix and its source's end") {
+  served_cluster cluster;
+  collected<std::error_code> events;
+  reader_options o = reading({cluster.address(1)});
+  o.prefix = "/app/";
+  o.on_event = [&](const failure& what) { events.add(what.code); };
+  auto map = std::make_unique<reader>(o);
+  REQUIRE_GOOD(map->as_map().announce("/services/7", "before the start", 5min));
+  REQUIRE_GOOD(map->start());
+  REQUIRE_GOOD(map->wait_until_ready(60s));
+  config_map& member = cluster[2];
+  CHECK(eventually([&] { return bool(member.get("/services/7")); }));
+
+  const held_lock lock = map->lock("/locks/a", {.time_to_live = 5min});
+  const std::uint64_t owner = member.get("/services/7")->owner();
+  cluster.destroy(1);
+  transaction t;
+  map->commit(t.expect(lock).put("/app/guarded", "1"));
+  CHECK((lock.still_held() && member.get("/services/7")->owner() == owner));
+  CHECK(map->async_lock("/locks/b", asio::use_future).get().fence() > lock.fence());
+  {
+    const elected candidate(*map, "/job", 5min, [](const term_of_office& office) { office.wait_for(1h); });
+    CHECK(eventually([&] { return candidate.in_office(); }));
+  }
+
+  member.put("/services/taken", "");
+  REQUIRE_GOOD(map->announce("/services/taken", "mine", 5min));
+  CHECK(eventually([&] {
+    const std::vector<std::error_code> all = events.all();
+    return std::count(all.begin(), all.end(), make_error_code(errc::compare_failed)) == 1;
+  }));
+  map->withdraw("/services/taken");
+  map.reset();
+  CHECK(!lock.still_held());
+  CHECK(eventually([&] { return !member.get("/services/7") && !member.holder("/locks/a"); }));
+}
+
+TEST_CASE("reader: one that never starts drops its announcements and candidates") {
+  served_cluster cluster(1);
+  {
+    reader map(reading({cluster.address(1)}));
+    REQUIRE_GOOD(map.announce("/here", "1"));
+    const elected candidate(map, "/job", 5min, [](const term_of_office&) {});
+  }
+  CHECK(cluster[1].list("/").empty());
+}
+
+}  // namespace
+}  // namespace confman::testing
