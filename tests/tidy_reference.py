@@ -22,7 +22,7 @@ STRUCTS = [
     ('api/partition/partitioned_results.hpp', 'partitioning', 'Partitions'),
     ('api/node/lock_options.hpp', 'lock_options', 'Locks'),
     ('api/map/watch_options.hpp', 'watch_options', 'Watches'),
-    ('api/partition/partitioned_batch.hpp', 'partitioned_watch_options', 'Watches'),
+    ('api/partition/partitioned_batch.hpp', 'partitioned_watch_options', 'Partitioned watches'),
     ('api/client/arguments.hpp', 'list_options', 'Lists'),
     ('files/read_file.hpp', 'read_options', 'Reading files'),
     ('files/write_file.hpp', 'write_options', 'Writing files'),
