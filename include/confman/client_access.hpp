@@ -55,7 +55,7 @@ struct client_access {
   std::size_t max_request_bytes = std::size_t{64} << 20;
   std::size_t max_answer_bytes_per_connection = std::size_t{1} << 20;
   std::size_t max_answer_bytes = std::size_t{64} << 20;
-  std::size_t max_watches_per_connection = 4096;  // Each key and prefix of a watch counts as one.
+  std::size_t max_watches_per_connection = 256;  // Each key and prefix of a watch counts as one.
   std::size_t max_watches = 32'768;
   // Watches of several keys or prefixes may use this many distinct sets. Each set costs CPU time per change.
   std::size_t max_watch_combinations = 1024;
