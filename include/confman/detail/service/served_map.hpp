@@ -77,7 +77,7 @@ struct lease_key {
 };
 // A row describes a lease of a client or of a member.
 struct lease_row {
-  std::uint64_t verifier = 0;  // A member's lease has the incarnation of its directory here.
+  std::uint64_t verifier = 0;  // It is 0 for a member's lease.
   std::chrono::milliseconds time_to_live{};
   std::uint64_t fence_base = 0;
   bool revoked = false;

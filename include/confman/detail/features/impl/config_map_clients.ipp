@@ -147,10 +147,28 @@ class client_service final : public part_of_map,
   [[nodiscard]] auto on_service_thread(Done done) {
     return asio::bind_executor(context_.get_executor(), std::move(done));
   }
-  template <class Result, class Done>
-  void refuse_as_unsupported(Done done) {
-    asio::post(context_.get_executor(),
-               [call = std::move(done)] { call(make_error_code(errc::format_unsupported), Result()); });
+  static void mark_as_clients(prepared_write& write, std::uint64_t after) noexcept {
+    write.client = true;
+    write.after = after;
+  }
+  void submit(result<prepared_write> write, std::uint64_t after, write_done done) {
+    if (write) mark_as_clients(*write, after);
+    initiate_write<any_node>(map_.node_that_calls())(on_service_thread(std::move(done)), std::move(write));
+  }
+  [[nodiscard]] static lease_handler as_write(write_done done) {
+    return [call = std::move(done)](const lease_outcome& got) {
+      call(got.error.code, {got.error.code, got.at, got.id, got.fence_base});
+    };
+  }
+  void submit(lease_call call, lease_handler done) {
+    // The tracked executor keeps the service's thread running until the member has answered.
+    auto executor = asio::require(context_.get_executor(), asio::execution::outstanding_work.tracked);
+    map_.node_that_calls()->submit_lease_call(
+        std::move(call), [executor, kept = std::move(done)](lease_outcome outcome) mutable {
+          (void)post_to_application(executor, [then = std::move(kept), got = std::move(outcome)]() mutable {
+            then(std::move(got));
+          });
+        });
   }
   void ask_cluster(cluster_request request, std::string path, cluster_done done) {
     map_.cluster<void(failure, version)>(std::move(request),
@@ -166,7 +184,7 @@ class client_service final : public part_of_map,
   cluster_id cluster() const override { return map_.node_->cluster(); }
   timeline_id timeline() const override { return map_.node_->timeline(); }
   std::string replaces() const override { return map_.node_->replaces(); }
-  bool hosts_write() const noexcept override { return false; }
+  bool hosts_write() const noexcept override { return map_.node_->hosts_write(); }
   metrics measure() const override { return map_.metrics(); }
   void report(event what) override { map_.node_->report(std::move(what)); }
   void count_refused_write(std::error_code why) override { map_.node_->count_refused_write(why); }
@@ -185,16 +203,17 @@ class client_service final : public part_of_map,
   }
   void write(command_kind kind, std::string_view key, std::string_view value, std::uint64_t expected,
              const once& token, std::uint64_t after, write_done done) override {
-    if (after != 0) return refuse_as_unsupported<apply_result>(std::move(done));
-    map_.write(kind, key, value, expected, token, on_service_thread(std::move(done)));
+    submit(prepare(map_.options_, kind, key, value, expected, token), after, std::move(done));
   }
   void commit(const transaction& t, const once& token, std::uint64_t after, commit_done done) override {
-    if (after != 0) return refuse_as_unsupported<commit_result>(std::move(done));
-    map_.async_commit(t, token, on_service_thread(std::move(done)));
+    result<prepared_commit> prepared = prepare_commit(map_.options_, t, token);
+    if (prepared) mark_as_clients(prepared->write, after);
+    initiate_commit<any_node>(map_.node_that_calls())(on_service_thread(std::move(done)),
+                                                      std::move(prepared));
   }
   void session(command_kind kind, std::uint64_t id, std::chrono::milliseconds time_to_live,
                write_done done) override {
-    map_.session(kind, id, time_to_live, on_service_thread(std::move(done)));
+    submit(prepare_session(map_.options_, kind, id, time_to_live), 0, std::move(done));
   }
   // Goes through the Raft thread, because the first lock starts the lock thread. That thread would otherwise
   // inherit this one's low priority, and pass it on to the application's work after an election.
@@ -212,25 +231,37 @@ class client_service final : public part_of_map,
     }));
   }
 
-  bool offers_leases() const override { return false; }
-  std::size_t client_leases() const override { return 0; }
-  result<service::lease_row> find_lease(std::uint64_t) const override {
-    return failure(errc::format_unsupported);
+  bool offers_leases() const override { return map_.node_->offers_leases(); }
+  std::size_t client_leases() const override { return map_.node_->leases().rows().of_clients(); }
+  result<service::lease_row> find_lease(std::uint64_t id) const override {
+    const lease_view all = map_.node_->leases();
+    const live_session_row* const row = all.rows().find(id);
+    if (!row) return failure(errc::session_expired);
+    return service::lease_row{row->is_of_client() ? row->incarnation.value() : 0,
+                              std::chrono::milliseconds(row->time_to_live_ms), all.fence_base(),
+                              row->revoked};
   }
   failure check_time_to_live(std::chrono::milliseconds time_to_live) const override {
     return map_.check_time_to_live(time_to_live);
   }
-  void open_lease(std::uint64_t, std::chrono::milliseconds, write_done done) override {
-    refuse_as_unsupported<apply_result>(std::move(done));
+  void open_lease(std::uint64_t verifier, std::chrono::milliseconds time_to_live, write_done done) override {
+    submit(lease_call::open(verifier, static_cast<std::uint64_t>(time_to_live.count()),
+                            map_.options_.clients.max_leases),
+           as_write(std::move(done)));
   }
-  void renew_leases(std::vector<service::lease_key>, renewal_done done) override {
-    refuse_as_unsupported<std::vector<std::uint64_t>>(std::move(done));
+  void renew_leases(std::vector<service::lease_key> leases, renewal_done done) override {
+    std::vector<lease_proof> proofs;
+    proofs.reserve(leases.size());
+    for (const service::lease_key& lease : leases) proofs.push_back({lease.id, lease.verifier});
+    submit(lease_call::renew(std::move(proofs)),
+           [call = std::move(done)](lease_outcome got) { call(got.error.code, std::move(got.alive)); });
   }
-  void close_lease(std::uint64_t, write_done done) override {
-    refuse_as_unsupported<apply_result>(std::move(done));
+  void close_lease(std::uint64_t id, write_done done) override {
+    const result<service::lease_row> row = find_lease(id);
+    submit(lease_call::close({id, row ? row->verifier : 0}), as_write(std::move(done)));
   }
   void revoke_lease(std::uint64_t id, write_done done) override {
-    map_.async_revoke_live(id, on_service_thread(std::move(done)));
+    submit(lease_call::revoke(id), as_write(std::move(done)));
   }
 
   void change_members(std::vector<member_change> changes, bool by_force, cluster_done done) override {

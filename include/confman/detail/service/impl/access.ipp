@@ -5,6 +5,7 @@
 #include <bit>
 #include <vector>
 
+#include "confman/detail/map/live_table.hpp"
 #include "confman/detail/service/access.hpp"
 #include "confman/detail/wire/archive.hpp"
 
@@ -232,7 +233,7 @@ CONFMAN_DECL std::uint64_t sip_hash(std::uint64_t key0, std::uint64_t key1, std:
 
 CONFMAN_DECL std::uint64_t lease_verifier(const protocol::lease_secret& secret,
                                           std::string_view role) noexcept {
-  return std::max<std::uint64_t>(sip_hash(secret[0], secret[1], role), 1);
+  return std::max<std::uint64_t>(stored_verifier(sip_hash(secret[0], secret[1], role)).value(), 2);
 }
 
 // By the order of the members' ids. Before a leader has bound any directory there is one, without a secret.
