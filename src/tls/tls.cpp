@@ -157,7 +157,9 @@ class file_security final : public security {
     const auto next = make_credentials(files, options_);
     if (!next) return next.error();
     const verified& now = (*next)->own;
-    if (now.who.cluster != before->own.who.cluster || now.who.member != before->own.who.member)
+    // A client or reader needs a certificate for the new name to follow a restored cluster.
+    if (now.who.member != before->own.who.member ||
+        (now.who.member && now.who.cluster != before->own.who.cluster))
       return {errc::bad_certificate, "'" + options_.certificate + "' is the certificate of " +
                                          to_string(now.who) + ", but this process is " +
                                          to_string(before->own.who) +

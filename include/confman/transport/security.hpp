@@ -95,7 +95,8 @@ class security {
   // Creates a channel with the current certificate. It may outlive this object. Throws std::bad_alloc.
   [[nodiscard]] virtual std::unique_ptr<secure_channel> make_channel(side which) = 0;
 
-  // Returns the identity in this side's certificate. A member's identity and a client's cluster never change.
+  // Returns the identity in this side's certificate. A member's identity never changes. A client's cluster
+  // changes if the client loads a certificate for a restored cluster.
   [[nodiscard]] virtual tls_identity self() const = 0;
   // Returns tls_options::stage.
   [[nodiscard]] virtual tls_stage stage() const noexcept = 0;

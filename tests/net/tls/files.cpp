@@ -155,6 +155,14 @@ TEST_CASE("reload takes a good new certificate; a bad one changes nothing, and i
   CHECK(log.with("valid until").size() == 1);
 }
 
+TEST_CASE("a client reloads a certificate for the name of a restored cluster") {
+  const authority ca("admin");
+  const auto tls = ca.load(ca.files("client-admin"));
+  ca.issue("admin", "restored");
+  CHECK_FALSE(tls->reload());
+  CHECK(tls->self().cluster == "restored");
+}
+
 TEST_CASE("changed files are noticed without a call, and a fault of theirs is told once") {
   const authority ca("1");
   tls_options o = ca.files("member-1");
