@@ -258,8 +258,8 @@ foreach(header IN LISTS confman_public_headers)
   list(APPEND confman_header_sources "${source}")
   # These have no bodies of their own, and read nearly all of the library's.
   # Those of config_map are its own last lines: the bodies behind them use their templates.
-  # The bodies of the service's requests come with service.hpp.
-  if(header MATCHES "^confman/(sim/|detail/service/requests|detail/features/config_map_async)")
+  # The internal headers of the upper layers get some of their bodies from the public header of their layer.
+  if(header MATCHES "^confman/(sim/|detail/(service|client|watch|node/reader)/|detail/features/config_map_async)")
     set_source_files_properties("${source}" PROPERTIES COMPILE_DEFINITIONS CONFMAN_COMPILED)
   endif()
 endforeach()
