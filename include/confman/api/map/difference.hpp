@@ -10,6 +10,7 @@
 #include "confman/api/map/map_view.hpp"
 #include "confman/api/map/record.hpp"
 #include "confman/config.hpp"
+#include "confman/detail/map/revision_skip.hpp"
 #include "confman/detail/map/trie_node.hpp"
 
 namespace confman {
@@ -57,8 +58,9 @@ class difference_walk {
     explicit operator bool() const noexcept { return before != nullptr || after != nullptr; }
   };
 
-  // Compares the keys that start with `prefix`.
-  CONFMAN_DECL difference_walk(trie_ref before, trie_ref after, std::string_view prefix);
+  // Compares the keys that start with `prefix`. Set `across_restore` if a restore may lie between the states.
+  CONFMAN_DECL difference_walk(trie_ref before, trie_ref after, std::string_view prefix,
+                               bool across_restore = false);
 
   // Returns the next difference, which converts to false at the end. Throws std::bad_alloc.
   CONFMAN_DECL found next();
@@ -85,6 +87,9 @@ class difference_walk {
 
   std::vector<place> left_;  // This stack holds the pairs that remain to be compared.
   std::uint64_t steps_ = 0;
+  // Equal fingerprints prove nothing across a restore: two timelines may have erased different keys of one
+  // transaction.
+  bool trusts_fingerprints_;
 };
 
 }  // namespace detail
@@ -96,7 +101,8 @@ class difference_walk {
 // std::bad_alloc. Threads: Any thread may call it.
 template <class Visitor>
 void for_each_difference(const map_view& before, const map_view& after, key_prefix prefix, Visitor&& visit) {
-  detail::difference_walk walk(root_of(before), root_of(after), prefix);
+  detail::difference_walk walk(root_of(before), root_of(after), prefix,
+                               detail::restore_may_lie_between(before.revision(), after.revision()));
   while (const detail::difference_walk::found next = walk.next())
     if (!visit(next.before, next.after)) return;
 }

@@ -58,7 +58,8 @@ class snapshot_gap {
       if (part_ == what_->parts().size()) return {nullptr, nullptr};
       const watch_selection::part& part = what_->parts()[part_++];
       if (!part.one_key) {
-        walk_.emplace(before_ ? root_of(*before_) : trie_ref{}, root_of(after_), part.text);
+        walk_.emplace(before_ ? root_of(*before_) : trie_ref{}, root_of(after_), part.text,
+                      before_ && restore_may_lie_between(before_->revision(), after_.revision()));
         continue;
       }
       const record* const was = before_ ? before_->find(part.text) : nullptr;

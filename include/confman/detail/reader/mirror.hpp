@@ -24,7 +24,7 @@ class state_builder {
   [[nodiscard]] std::uint64_t hash() const noexcept { return state_->hash; }
   [[nodiscard]] std::uint64_t bytes() const noexcept { return state_->record_bytes; }
   // Returns whether the diff that watches compute from `old` leads to this state.
-  [[nodiscard]] CONFMAN_DECL bool diff_is_exact(const map_snapshot& old) const;
+  [[nodiscard]] CONFMAN_DECL bool diff_is_exact(const map_snapshot& old, std::uint64_t revision) const;
   // Once.
   [[nodiscard]] CONFMAN_DECL loaded_map finish(version at);
 

@@ -29,7 +29,9 @@ CONFMAN_DECL void difference_walk::push(trie_ref before, trie_ref after, std::si
   if (before != after) left_.push_back({before, after, agreed});
 }
 
-CONFMAN_DECL difference_walk::difference_walk(trie_ref before, trie_ref after, std::string_view prefix) {
+CONFMAN_DECL difference_walk::difference_walk(trie_ref before, trie_ref after, std::string_view prefix,
+                                              bool across_restore)
+    : trusts_fingerprints_(!across_restore) {
   push(find_subtree(before, prefix), find_subtree(after, prefix), prefix.size());
 }
 
@@ -58,7 +60,9 @@ CONFMAN_DECL difference_walk::found difference_walk::compare(const place& at) {
   const std::size_t after_depth = at.after.is_record() ? whole_key : at.after.depth();
   const std::size_t depth = std::min(before_depth, after_depth);
   const bool two_nodes = before_depth == after_depth && depth != whole_key;
-  if (two_nodes && at.before.as_node()->fingerprint == at.after.as_node()->fingerprint) return {};
+  if (two_nodes && trusts_fingerprints_ &&
+      at.before.as_node()->fingerprint == at.after.as_node()->fingerprint)
+    return {};
   if (depth > at.agreed && !(two_nodes && share_an_end(*at.before.as_node(), *at.after.as_node()))) {
     const record &x = first_below(at.before), &y = first_below(at.after);
     const std::size_t differs = first_difference(x.key(), y.key());

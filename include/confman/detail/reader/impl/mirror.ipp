@@ -20,11 +20,12 @@ CONFMAN_DECL void state_builder::add(const record& r) {
   state_->record_bytes += r.heap_bytes();
 }
 
-// A diff skips subtrees whose records have the same revisions and times, which is exact only within a
-// timeline.
-CONFMAN_DECL bool state_builder::diff_is_exact(const map_snapshot& old) const {
+// A diff skips subtrees whose records have the same revisions and times. That can be wrong if a restore has
+// kept the revisions.
+CONFMAN_DECL bool state_builder::diff_is_exact(const map_snapshot& old, std::uint64_t revision) const {
   std::uint64_t sum = old.state_hash();
-  detail::difference_walk walk(root_of(old), state_->tree.root(), "");
+  detail::difference_walk walk(root_of(old), state_->tree.root(), "",
+                               restore_may_lie_between(old.revision(), revision));
   while (const detail::difference_walk::found next = walk.next())
     sum += (next.after ? next.after->content_hash() : 0) - (next.before ? next.before->content_hash() : 0);
   return sum == state_->hash;
@@ -167,7 +168,8 @@ CONFMAN_DECL failure mirror::finish_state(delivery& d, timeline_id timeline) {
     return d.next.kind == delivery_kind::difference ? refusals::other_past(d.next.after)
                                                     : refusals::bad_page("the keys don't match their hash");
   if (d.built->bytes() > max_bytes_) return too_many_keys();
-  if (replaced_ && !d.built->diff_is_exact(*d.old)) return refusals::reused_revisions();
+  if (replaced_ && !d.built->diff_is_exact(*d.old, d.next.through.index.value()))
+    return refusals::reused_revisions();
   replaced_ = false;
   hash_ = d.next.hash;
   bytes_ = d.built->bytes();
