@@ -43,24 +43,17 @@ TEST_CASE("readers: they survive the replacement of all members, and their own r
   }
 }
 
-// Marks the state in a reader's directory as that of a successor.
-void declare_successor_in(const std::string& directory, const std::string& of) {
-  native_file_system fs;
-  detail::readers::saved_state saved = **detail::readers::load_state(fs, directory, "/", 1 << 20);
-  detail::readers::mirror copy("/", {}, 1 << 20);
-  copy.adopt(std::move(saved.state));
-  saved.cluster.replaces = of;
-  REQUIRE_GOOD(detail::readers::save_state(fs, directory, {saved.cluster, "/", copy.map().snapshot()}));
-}
-
 TEST_CASE("readers: watches and settings follow a successor that a configured relay names") {
   served_cluster cluster(
       1, [](options& o) { o.cluster = "shop"; }, 1);
   const temporary_directory files;
   cluster[1].put("/rate", "1");
+  // Each timeline erases another key of this transaction, which leaves subtrees with equal fingerprints.
+  cluster[1].commit(transaction().put("/t/x", "1").put("/t/y", "1").put("/t/z", "1"));
   REQUIRE_GOOD(cluster[1].backup(files / "backup"));
   cluster[1].put("/rate", "2");
   cluster[1].put("/lost", "2");
+  cluster[1].erase("/t/x");
   reader_options of_relay = relaying({cluster.address(1)});
   of_relay.listen = "127.0.0.1:" + std::to_string(free_ports(1)[0]);
   auto relay = std::make_unique<ready_reader>(of_relay);
@@ -71,11 +64,12 @@ TEST_CASE("readers: watches and settings follow a successor that a configured re
   ready_reader map(o);
   REQUIRE_GOOD(map.attach(mine));
   const auto seen = std::make_shared<collected<std::string>>();
-  const watch_handle watch = map.watch({.keys = {"/rate", "/lost"}}, [seen](const watch_batch& batch) {
-    for (const change& c : batch.changes)
-      seen->add(std::string(c.key()) +
-                (c.kind == change_kind::put ? "=" + std::string(c.entry.value()) : ""));
-  });
+  const watch_handle watch =
+      map.watch({.keys = {"/rate", "/lost"}, .prefixes = {"/t/"}}, [seen](const watch_batch& batch) {
+        for (const change& c : batch.changes)
+          seen->add(std::string(c.key()) +
+                    (c.kind == change_kind::put ? "=" + std::string(c.entry.value()) : ""));
+      });
   REQUIRE(eventually([&] { return *rate == 2; }, 60s));
   map.put("/other", "the client has a session in the old cluster");
   relay.reset();
@@ -87,19 +81,15 @@ TEST_CASE("readers: watches and settings follow a successor that a configured re
   REQUIRE_GOOD(cluster.start(restored));
   REQUIRE_GOOD(cluster[2].wait_until_ready(60s));
   of_relay.addresses = {cluster.address(2)};
-  of_relay.directory = files / "relay";
-  (void)ready_reader(of_relay);
-  cluster.destroy(2);
-  declare_successor_in(of_relay.directory, "shop");
-  of_relay.start_timeout = 1ms;
+  cluster[2].erase("/t/y");
   relay = std::make_unique<ready_reader>(of_relay);
-  REQUIRE_GOOD(cluster.start(restored));
 
   CHECK(eventually([&] { return *rate == 1; }, 60s));
   CHECK_FALSE(map.get("/lost"));
   CHECK(eventually([&] {
     const std::vector<std::string> all = seen->all();
-    return std::count(all.begin(), all.end(), "/rate=1") == 1;
+    const auto once = [&](const char* change) { return std::count(all.begin(), all.end(), change) == 1; };
+    return once("/rate=1") && once("/t/x=1") && once("/t/y");
   }));
   cluster[2].put("/rate", "3");
   CHECK(eventually([&] { return *rate == 3; }, 60s));
