@@ -45,6 +45,13 @@ namespace confman::detail {
   return {severity::warning, event_kind::lag, errc::timed_out, std::move(what)};
 }
 
+[[nodiscard]] inline event join_event(alarm::duration waited) {
+  return {severity::warning, event_kind::leader, errc::no_leader,
+          "no cluster has accepted this member's request to join for " + rough_time(waited) +
+              ": check that the members in options.members are running and have a leader. If options.join is "
+              "set on every member, there is no cluster: to bootstrap one, restart them without it"};
+}
+
 CONFMAN_DECL node_monitor::node_monitor(const group_options& options, std::chrono::milliseconds tick,
                                         std::size_t mailbox_capacity, std::function<void(event)> sink)
     : self_(options.raft.self),
@@ -202,8 +209,10 @@ CONFMAN_DECL void node_monitor::follow_elections(const raft_core& core) noexcept
 CONFMAN_DECL void node_monitor::follow_leader(const raft_core& core) {
   const node_id leader = core.leader();
   if (leader) leader_seen_ = now_;
+  // Only a member that waits to join knows no voters.
+  const bool is_ignored = core.members().incoming.empty() && now_ - leader_seen_ >= 10 * election_timeout_;
   const alarm::news news =
-      leaderless_.update(now_, reported_leader_ && now_ - leader_seen_ >= 2 * election_timeout_);
+      leaderless_.update(now_, reported_leader_ ? now_ - leader_seen_ >= 2 * election_timeout_ : is_ignored);
   const auto name = [this](node_id id) {
     return "node " + std::to_string(id.value()) + (id == self_ ? " (this one)" : "");
   };
@@ -214,6 +223,8 @@ CONFMAN_DECL void node_monitor::follow_leader(const raft_core& core) {
     leader_limiter_.offer({severity::info, event_kind::leader, {}, std::move(what)});
     reported_leader_ = leader;
     reported_term_ = core.term();
+  } else if (news != alarm::news::none && !reported_leader_) {
+    if (is_ignored) leader_limiter_.offer(join_event(now_ - leader_seen_));
   } else if (news != alarm::news::none) {
     leader_limiter_.offer(
         {severity::warning, event_kind::leader, errc::no_leader,
