@@ -17,8 +17,8 @@ configure_file(completion_scripts.hpp.in completion_scripts.hpp @ONLY)
 
 # What does no I/O, for the tests, too.
 add_library(confman_cli_parts STATIC amounts.cpp arguments.cpp command_text.cpp completion.cpp dump.cpp
-            exit_code.cpp health.cpp invocation.cpp json.cpp key_views.cpp member_views.cpp plan.cpp text.cpp
-            txn_text.cpp usage.cpp wording.cpp)
+            exit_code.cpp health.cpp invocation.cpp json.cpp key_views.cpp lease_views.cpp member_views.cpp
+            plan.cpp text.cpp txn_text.cpp usage.cpp wording.cpp)
 target_link_libraries(confman_cli_parts PUBLIC confman::confman)
 target_include_directories(confman_cli_parts PUBLIC . PRIVATE "${CMAKE_CURRENT_BINARY_DIR}")
 target_include_directories(confman_cli_parts SYSTEM PRIVATE "${CLI11_INCLUDE_DIR}" "${RAPIDJSON_INCLUDE_DIR}")
@@ -29,7 +29,8 @@ if(CONFMAN_SANITIZE MATCHES "undefined")
 endif()
 
 add_executable(confman_cli backup_file.cpp change_commands.cpp cluster.cpp file_commands.cpp
-               key_commands.cpp lock_command.cpp main.cpp member_commands.cpp terminal.cpp writer.cpp)
+               key_commands.cpp lease_commands.cpp lock_command.cpp main.cpp member_commands.cpp terminal.cpp
+               writer.cpp)
 if(WIN32)
   target_sources(confman_cli PRIVATE child_windows.cpp system_windows.cpp)
   target_link_libraries(confman_cli PRIVATE shell32)

@@ -50,6 +50,27 @@ std::string utc_time(std::int64_t microseconds) {
   return detail::utc_text(microseconds / 1'000'000, "%Y-%m-%dT%H:%M:%SZ").value_or("");
 }
 
+std::string in_hex(std::uint64_t id) {
+  return fmt::format("{:016x}", id);
+}
+
+std::string resume_text(const resume_point& point) {
+  return std::to_string(point.revision) + (point.timeline ? '@' + in_hex(point.timeline.value()) : "");
+}
+
+std::optional<resume_point> parse_resume_point(std::string_view text) {
+  const std::size_t sign = text.find('@');
+  const std::optional<std::uint64_t> revision = parse_number(text.substr(0, sign));
+  if (!revision) return std::nullopt;
+  if (sign == text.npos) return resume_point{*revision};
+  const std::string_view digits = text.substr(sign + 1);
+  std::uint64_t id = 0;
+  const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), id, 16);
+  if (error != std::errc() || digits.size() != 16 || end != digits.data() + digits.size())
+    return std::nullopt;
+  return resume_point{*revision, timeline_id(id)};
+}
+
 std::optional<std::uint64_t> parse_number(std::string_view text) {
   std::uint64_t number = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);

@@ -7,6 +7,8 @@
 #include <string>
 #include <string_view>
 
+#include "confman/api/core/ids.hpp"
+
 namespace confman::cli {
 
 // "1 key", "12,345 keys", "1.2 million keys". `many` defaults to `one` with an s.
@@ -19,6 +21,18 @@ namespace confman::cli {
 [[nodiscard]] std::string without_spaces(std::string text);
 // "2026-03-01T12:00:00Z" of microseconds since 1970; empty for 0.
 [[nodiscard]] std::string utc_time(std::int64_t microseconds);
+
+// The 16 hexadecimal digits of an id.
+[[nodiscard]] std::string in_hex(std::uint64_t id);
+
+// A watch resumes after this revision, which belongs to this timeline unless that is 0.
+struct resume_point {
+  std::uint64_t revision = 0;
+  timeline_id timeline{};
+};
+// "1200@00c0ffee00c0ffee", or "1200" without a timeline.
+[[nodiscard]] std::string resume_text(const resume_point& point);
+[[nodiscard]] std::optional<resume_point> parse_resume_point(std::string_view text);
 
 // Decimal digits and nothing else.
 [[nodiscard]] std::optional<std::uint64_t> parse_number(std::string_view text);

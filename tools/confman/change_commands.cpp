@@ -5,6 +5,7 @@
 #include <limits>
 #include <mutex>
 
+#include "amounts.hpp"
 #include "commands.hpp"
 #include "exit_code.hpp"
 #include "system.hpp"
@@ -28,14 +29,14 @@ class watch_printer {
     if (left_ == 0) wrong_usage("--count must be 1 or more");
   }
 
-  void on_changes(const std::vector<key_change>& changes) {
+  void on_changes(const std::vector<key_change>& changes, timeline_id timeline) {
     const std::lock_guard wait(opening);
     try {
       if (left_ == 0) return;
       std::string lines;
       for (auto c = changes.begin(); c != changes.end() && left_ != 0; ++c, --left_) {
-        lines += event_view(*c, values_, json_);
-        last_ = std::max(last_, c->made.revision);
+        lines += event_view(*c, timeline, values_, json_);
+        last_ = {std::max(last_.revision, c->made.revision), timeline};
       }
       print(lines);
       if (left_ == 0) ended_.set_value();
@@ -46,7 +47,8 @@ class watch_printer {
   }
   void on_end(failure why) {
     if (std::exchange(left_, 0) == 0) return;
-    if (last_ != 0 && why.code != errc::compacted) why.what += fmt::format(". To resume: --after {}", last_);
+    if (last_.revision != 0 && why.code != errc::compacted)
+      why.what += ". To resume: --after " + resume_text(last_);
     ended_.set_exception(std::make_exception_ptr(command_error(why)));
   }
   [[nodiscard]] std::future<void> end() { return ended_.get_future(); }
@@ -56,7 +58,7 @@ class watch_printer {
  private:
   std::uint64_t left_;  // 0: it has ended
   const bool values_, json_;
-  std::uint64_t last_ = 0;
+  resume_point last_;
   std::promise<void> ended_;
 };
 
@@ -73,16 +75,25 @@ void run_watch(const invocation& asked) {
   watch_options what;
   for (const std::string& name : asked.arguments)
     (name.ends_with('/') ? what.prefixes : what.keys).push_back(checked_key(name));
-  what.after = asked.number("after");
+  if (asked.has("after")) {
+    const std::optional<resume_point> point = parse_resume_point(asked.text("after"));
+    if (!point)
+      wrong_usage(
+          "--after needs a revision, or a revision and its timeline such as 1200@6f1c09a2d4e87b35, not " +
+          excerpt(asked.text("after")));
+    what.after = point->revision;
+    what.timeline = point->timeline;
+  }
   const auto printer = std::make_shared<watch_printer>(asked);
   std::future<void> ended = printer->end();
   cluster in(asked);
-  for (const std::string& key : what.keys) mention_directory(in, key);
   std::unique_lock opening(printer->opening);
-  const std::uint64_t after =
-      in.watch(what, {[printer](const auto& changes) { printer->on_changes(changes); },
-                      [printer](const failure& why) { printer->on_end(why); }});
-  tell(fmt::format("watching after revision {}", after));
+  const resume_point after = in.watch(
+      what, {[printer](const auto& changes, timeline_id line) { printer->on_changes(changes, line); },
+             [printer](const failure& why) { printer->on_end(why); }});
+  for (const std::string& key : what.keys) mention_directory(in, key);
+  tell(fmt::format("watching after revision {}{}", after.revision,
+                   after.timeline ? " (--after " + resume_text(after) + ")" : ""));
   opening.unlock();
   while (ended.wait_for(100ms) != std::future_status::ready) end_if_output_is_closed();
   ended.get();

@@ -1,8 +1,9 @@
-// Signals, and the command that `confman lock` runs.
+// Signals, and the command that `confman lock` or `confman announce` runs.
 #pragma once
 
 #include <functional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace confman::cli {
@@ -34,8 +35,9 @@ struct child_end {
 // Runs the command with `variables` ("NAME=value") added to its environment, and passes signals on. Asks
 // may_run() every few milliseconds. What it says then holds for all that the command has started, too.
 // Returns when those processes have ended as well, except for daemons of a command that exited by itself.
+// Messages call what confman holds meanwhile `kept`, such as "the lock".
 [[nodiscard]] child_end run_child(const std::vector<std::string>& command,
-                                  const std::vector<std::string>& variables,
+                                  const std::vector<std::string>& variables, std::string_view kept,
                                   const std::function<permission()>& may_run);
 
 }  // namespace confman::cli

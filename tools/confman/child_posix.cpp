@@ -139,7 +139,7 @@ void throw_if_interrupted() {
 }
 
 child_end run_child(const std::vector<std::string>& command, const std::vector<std::string>& variables,
-                    const std::function<permission()>& may_run) {
+                    std::string_view kept, const std::function<permission()>& may_run) {
   keep_orphans();
   const pid_t child = start(command, variables);
   std::optional<int> how;
@@ -178,9 +178,10 @@ child_end run_child(const std::vector<std::string>& command, const std::vector<s
     waits = how && !lost ? waits + 1 : 0;
     if (waits == 50)
       tell(
-          fmt::format("confman: the command has ended; keeping the lock until all the processes that it "
+          fmt::format("confman: the command has ended; keeping {} until all the processes that it "
                       "started have ended. {}",
-                      spares_daemons ? "To leave a daemon running without the lock, start it with setsid"
+                      kept,
+                      spares_daemons ? "To leave a daemon running without it, start the daemon with setsid"
                                      : "To stop them, signal confman: it forwards the signal to them"));
   }
   if (guard_was_killed()) throw interrupted{SIGKILL};

@@ -198,7 +198,7 @@ void throw_if_interrupted() {
 }
 
 child_end run_child(const std::vector<std::string>& command, const std::vector<std::string>& variables,
-                    const std::function<permission()>& may_run) {
+                    std::string_view kept, const std::function<permission()>& may_run) {
   throw_if_interrupted();  // the command would never hear of it
   for (const std::string& variable : variables) {
     const std::size_t sign = variable.find('=');
@@ -220,9 +220,8 @@ child_end run_child(const std::vector<std::string>& command, const std::vector<s
     // count.
     if (interruption.exchange(false) && done) end_job(job.get());
     if (done && ++waits == 50)
-      tell(
-          "confman: the command has ended; keeping the lock until all the processes that it started have "
-          "ended");
+      tell("confman: the command has ended; keeping " + std::string(kept) +
+           " until all the processes that it started have ended");
     done = ::WaitForSingleObject(process.get(), 20) == WAIT_OBJECT_0;
     // Asked after the end, too: this process may have stood still while the command ran on.
     lost = may_run() == permission::gone;

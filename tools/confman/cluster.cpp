@@ -4,6 +4,8 @@
 
 #include <algorithm>
 #include <future>
+#include <map>
+#include <mutex>
 #include <set>
 #include <thread>
 
@@ -15,6 +17,7 @@
 #include "exit_code.hpp"
 #include "terminal.hpp"
 #include "text.hpp"
+#include "views.hpp"
 #include "wording.hpp"
 #if defined(CONFMAN_CLI_TLS)
 #include "confman/tls.hpp"
@@ -49,9 +52,50 @@ std::shared_ptr<security> security_of(const invocation& asked) {
 #endif
 }
 
-client_options options_of(const invocation& asked) {
+// Replaces each name that seems to stand for several members, such as a headless service, with its numeric
+// addresses. A request to the name reaches only one of those members, and that one may hang.
+std::set<std::string> each_host(const std::vector<std::string>& given, std::chrono::milliseconds limit) {
+  const auto deadline = std::chrono::steady_clock::now() + limit;
+  std::set<std::string> all(given.begin(), given.end());
+  std::map<std::string, std::future<result<host_addresses>>> look_ups;
+  for (const std::string& address : all) {
+    const result<host_port> named = parse_address(address);
+    if (!named || detail::numeric_address(named->host)) continue;
+    std::packaged_task<result<host_addresses>()> task(
+        [host = named->host] { return detail::look_up_host(host); });
+    look_ups.emplace(address, task.get_future());
+    std::thread(std::move(task)).detach();  // A look-up can't be cancelled.
+  }
+  for (auto& [address, look_up] : look_ups) {
+    if (look_up.wait_until(deadline) != std::future_status::ready) continue;
+    const result<host_addresses> found = look_up.get();
+    // One address of each family is one machine, such as localhost.
+    if (!found || found->size() < 2 ||
+        (found->size() == 2 && found->front().is_v4() != found->back().is_v4()))
+      continue;
+    all.erase(address);
+    const std::string port = address.substr(address.rfind(':'));
+    for (const asio::ip::address& ip : *found)
+      all.insert((ip.is_v4() ? ip.to_string() : '[' + ip.to_string() + ']') + port);
+  }
+  return all;
+}
+
+bool is_command(const invocation& asked, std::string_view name) {
+  return asked.command && asked.command->name == name;
+}
+
+// The client's thread stores the first refusal here.
+struct refusal_box {
+  std::mutex mutex;
+  failure first;
+  bool is_told = false;  // Errors go to standard error instead.
+};
+
+client_options options_of(const invocation& asked, const std::shared_ptr<refusal_box>& refused) {
   client_options o;
   o.addresses = asked.addresses();
+  o.wait_for_cluster = asked.waits_for_cluster;
   o.cluster = asked.text("cluster");
   o.tls = security_of(asked);
   o.request_timeout = asked.time("timeout").value_or(o.request_timeout);
@@ -60,9 +104,18 @@ client_options options_of(const invocation& asked) {
   o.connect_timeout = std::min(o.connect_timeout, o.request_timeout);
   o.session_time_to_live = std::max(o.session_time_to_live, 2 * o.request_timeout);
   // Without these lines a watch looks the same during an outage as while nothing changes.
-  if (asked.command && asked.command->name == "watch")
+  if (is_command(asked, "watch"))
     o.on_log = [](const event& e) {
       if (e.kind == event_kind::lag) tell("confman: " + e.what);
+    };
+  if (is_command(asked, "announce"))
+    o.on_log = [refused](const event& e) {
+      if (!e.what.starts_with("announce(")) return;
+      const std::lock_guard lock(refused->mutex);
+      if (refused->is_told) return tell("confman: " + e.what);
+      if (refused->first || e.code == errc::compare_failed || e.code == errc::key_owned) return;
+      // The command exits at this error, so the library's promise to retry would be false.
+      refused->first = {e.code, e.what.substr(0, e.what.rfind(". confman keeps trying"))};
     };
   require_success(validate(o));
   return o;
@@ -112,11 +165,30 @@ std::vector<member_report> ask_each(client& through, const std::set<std::string>
       member_report r{address, {}, s.node, s.cluster, s.build, s.state_hash, s.hash_revision, s.metrics};
       r.hides_hash = s.state_hash == 0 && s.keys != 0;
       r.plain_beyond_loopback = s.plain_beyond_loopback;
+      r.timeline = s.timeline;
+      r.client_leases = s.client_leases;
+      r.renewed_here = s.renewed_here;
+      r.certificate_issued = std::chrono::seconds(s.certificate_issued);
       return r;
     }));
   std::vector<member_report> reports;
   for (auto& one : waiting) reports.push_back(one.get());
   return reports;
+}
+
+// Throws unless at least one of the addresses answers.
+survey first_answers(client& through, const client_options& o) {
+  const auto deadline = std::chrono::steady_clock::now() + (o.wait_for_cluster ? o.request_timeout : 0ms);
+  for (;; std::this_thread::sleep_for(100ms)) {
+    survey all{ask_each(through, each_host(o.addresses, o.connect_timeout))};
+    if (!all.best().silent) return all;
+    for (const member_report& r : all.reports)
+      if (exit_code_of(r.silent.code) != exit_code::not_done) throw command_error(r.silent);
+    if (std::chrono::steady_clock::now() < deadline) continue;
+    failure why(errc::unreachable, "no member answers");  // the constructor would escape the line ends
+    for (const member_report& r : all.reports) why.what += "\n  " + r.silent.what;
+    throw command_error(why);
+  }
 }
 
 // While a member that hangs was waited for, the others may have noticed it, or have elected another leader.
@@ -184,6 +256,27 @@ bool seems_beyond_loopback(const member_report& r) {
   return ip ? beyond(*ip) : own->host != "localhost";
 }
 
+// Passes a handler to start(), and calls go_on() until that handler has run.
+template <class Result, class Start>
+Result interruptibly(client& through, const Start& start, const std::function<void()>& go_on) {
+  const auto answer = std::make_shared<std::promise<std::pair<std::error_code, Result>>>();
+  auto answered = answer->get_future();
+  start([answer](std::error_code code, Result got) { answer->set_value({code, std::move(got)}); });
+  while (answered.wait_for(20ms) != std::future_status::ready) go_on();
+  std::pair<std::error_code, Result> outcome = answered.get();
+  const std::error_code code = outcome.first;
+  if (!code) return std::move(outcome.second);
+  const failure why = through.last_failure();
+  throw command_error(why.code == code ? why : failure(code, code.message()));
+}
+
+// Other members don't forward these requests, which matters behind a port-forward.
+void require_leaders_success(failure why) {
+  if (why.code == errc::unreachable || why.what.find("ask the leader") != std::string::npos)
+    why.what += ". Only the leader accepts this request: include an address that reaches it in --address";
+  require_success(why);
+}
+
 // Returns read(). The library tells its caller to wait until the member has caught up, but a member that has
 // answered a linearizable read has: nobody has written that revision.
 template <class Read>
@@ -203,14 +296,15 @@ auto at_revision(client& through, std::uint64_t revision, const Read& read) {
 
 struct cluster::state {
   explicit state(const invocation& asked)
-      : addresses(asked.addresses()),
+      : options(options_of(asked, refused)),
         revision(asked.number("revision")),
         stale(asked.has("stale")),
         uses_tls(asked.has("ca")),
         freshness(stale ? local : linearizable),
-        through(options_of(asked)) {}
+        through(options) {}
 
-  const std::vector<std::string> addresses;
+  const std::shared_ptr<refusal_box> refused = std::make_shared<refusal_box>();
+  const client_options options;
   const std::optional<std::uint64_t> revision;
   const bool stale;
   const bool uses_tls;
@@ -317,30 +411,27 @@ commit_result cluster::commit(const transaction& t, failure& error) {
   return state_->through.commit(t, error);
 }
 
-std::uint64_t cluster::watch(watch_options what, watch_listener listener) {
+resume_point cluster::watch(watch_options what, watch_listener listener) {
+  const timeline_id given = what.timeline;
   what.every_change = true;  // a script could not tell a difference from the changes themselves
   state_->watch =
       state_->through.watch(std::move(what), [listener = std::move(listener)](const watch_batch& batch) {
-        listener.on_changes(changes_of(batch.changes));
+        listener.on_changes(changes_of(batch.changes), batch.timeline);
         if (batch.error) listener.on_end(batch.error);
       });
-  return value_of(state_->watch.wait_until_begun());
+  const std::uint64_t after = value_of(state_->watch.wait_until_begun());
+  // After an error the timeline is 0, which means unknown. If the timeline has changed meanwhile, the watch
+  // fails.
+  return {after, given ? given : detail::command_line::status(state_->through, {}, {}).value.timeline};
 }
 
 granted_lock cluster::lock(const std::string& key, const std::string& who,
                            std::optional<std::chrono::milliseconds> wait,
                            std::chrono::milliseconds time_to_live, const std::function<void()>& go_on) {
-  const auto answer = std::make_shared<std::promise<std::pair<std::error_code, client_lock>>>();
-  auto answered = answer->get_future();
-  state_->through.async_lock(key, lock_options{.time_to_live = time_to_live, .wait = wait, .who = who},
-                             [answer](std::error_code code, client_lock got) {
-                               answer->set_value({code, std::move(got)});
-                             });
-  while (answered.wait_for(20ms) != std::future_status::ready) go_on();
-  auto [code, got] = answered.get();
-  const failure why = state_->through.last_failure();
-  if (code) throw command_error(why.code == code ? why : failure(code, code.message()));
-  state_->lock = std::move(got);
+  client& c = state_->through;
+  const lock_options how{.time_to_live = time_to_live, .wait = wait, .who = who};
+  state_->lock = interruptibly<client_lock>(
+      c, [&](auto done) { c.async_lock(key, how, std::move(done)); }, go_on);
   return {state_->lock.fence(), std::string(state_->lock.key()), state_->lock.revision()};
 }
 
@@ -354,6 +445,42 @@ failure cluster::unlock() {
 
 std::optional<item> cluster::holder(const std::string& key) {
   return item_of(state_->through.holder(key));
+}
+
+std::optional<item> cluster::get(const std::string& key, const std::function<void()>& go_on) {
+  client& c = state_->through;
+  return item_of(interruptibly<std::optional<map_entry>>(
+      c, [&](auto done) { c.async_get(key, std::move(done)); }, go_on));
+}
+
+void cluster::announce(const std::string& key, const std::string& value,
+                       std::chrono::milliseconds time_to_live) {
+  require_success(state_->through.announce(key, value, time_to_live));
+}
+
+void cluster::withdraw(const std::string& key) {
+  state_->through.withdraw(key);
+}
+
+void cluster::tell_refusals() {
+  const std::lock_guard lock(state_->refused->mutex);
+  state_->refused->is_told = true;
+}
+
+failure cluster::refusal() const {
+  const std::lock_guard lock(state_->refused->mutex);
+  return state_->refused->first;
+}
+
+std::vector<leased_key> cluster::leases(const std::string& prefix) {
+  std::vector<leased_key> keys;
+  for (const lease_info& one : value_of(state_->through.leases(prefix)))
+    keys.push_back({item_of(one.entry), one.entry.owner(), one.fence, one.time_to_live, one.revoked});
+  return in_queue_order(std::move(keys));
+}
+
+failure cluster::revoke(const std::string& lock, std::uint64_t fence) {
+  return state_->through.revoke(lock, fence);
 }
 
 node_status cluster::overview() {
@@ -372,24 +499,14 @@ node_id cluster::node_at(const std::string& address) {
 
 survey cluster::ask_members() {
   const auto began = std::chrono::steady_clock::now();
-  survey all;
-  std::set<std::string> next(state_->addresses.begin(), state_->addresses.end());
+  survey all = first_answers(state_->through, state_->options);
   // The first answers name the members; theirs may know of newer ones.
-  for (int round = 0; round < 3 && !next.empty(); ++round) {
-    for (member_report& r : ask_each(state_->through, next)) all.reports.push_back(std::move(r));
-    if (all.best().silent) {
-      const auto telling = std::find_if(all.reports.begin(), all.reports.end(), [](const member_report& r) {
-        return exit_code_of(r.silent.code) != exit_code::not_done;
-      });
-      if (telling != all.reports.end()) throw command_error(telling->silent);
-      failure why(errc::unreachable, "no member answers");  // the constructor would escape the line ends
-      for (const member_report& r : all.reports) why.what += "\n  " + r.silent.what;
-      throw command_error(why);
-    }
-    next.clear();
+  for (int round = 0; round < 2; ++round) {
+    std::set<std::string> next;
     for (const node_id id : all.members().ids())
       if (!all.answer_of(id)) next.insert(all.members().find_member(id)->address);
     for (const member_report& r : all.reports) next.erase(r.address);
+    for (member_report& r : ask_each(state_->through, next)) all.reports.push_back(std::move(r));
   }
   if (std::chrono::steady_clock::now() - began > 500ms) refresh(state_->through, all);
   return all;
@@ -408,12 +525,12 @@ survey cluster::ask_all() {
 }
 
 void cluster::change_members(const member_change& change, bool force) {
-  require_success(force ? state_->through.change_members({change}, forced)
-                        : state_->through.change_members({change}));
+  require_leaders_success(force ? state_->through.change_members({change}, forced)
+                                : state_->through.change_members({change}));
 }
 
 void cluster::transfer_leadership(std::uint64_t to) {
-  require_success(state_->through.transfer_leadership(to));
+  require_leaders_success(state_->through.transfer_leadership(to));
 }
 
 void cluster::backup(const std::string& path,

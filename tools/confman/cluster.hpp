@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "amounts.hpp"
 #include "confman/api/core/joint_change.hpp"
 #include "confman/api/map/watch_options.hpp"
 #include "confman/transaction.hpp"
@@ -36,7 +37,7 @@ struct written {
 
 // Both run on another thread, and must not throw.
 struct watch_listener {
-  std::function<void(const std::vector<key_change>& changes)> on_changes;
+  std::function<void(const std::vector<key_change>& changes, timeline_id timeline)> on_changes;
   std::function<void(const failure&)> on_end;
 };
 
@@ -71,7 +72,7 @@ class cluster {
   [[nodiscard]] commit_result commit(const transaction& t, failure& error);
 
   // Returns the revision after which the listener is told of each change, until this object is destroyed.
-  std::uint64_t watch(watch_options what, watch_listener listener);
+  resume_point watch(watch_options what, watch_listener listener);
 
   // Calls go_on() again and again while it waits; what that throws ends the wait. One lock at a time.
   [[nodiscard]] granted_lock lock(const std::string& key, const std::string& who,
@@ -81,11 +82,24 @@ class cluster {
   [[nodiscard]] failure unlock();
   [[nodiscard]] std::optional<item> holder(const std::string& key);
 
+  // As get(), but calls go_on() again and again while it waits; what that throws ends the wait.
+  [[nodiscard]] std::optional<item> get(const std::string& key, const std::function<void()>& go_on);
+  // These two work in the background.
+  void announce(const std::string& key, const std::string& value, std::chrono::milliseconds time_to_live);
+  void withdraw(const std::string& key);
+  // The first error of that work, other than that the key exists.
+  [[nodiscard]] failure refusal() const;
+  // From now on, prints such errors to standard error instead.
+  void tell_refusals();
+  // The leased keys that begin with `prefix`, in the order of in_queue_order().
+  [[nodiscard]] std::vector<leased_key> leases(const std::string& prefix);
+  [[nodiscard]] failure revoke(const std::string& lock, std::uint64_t fence);
+
   // What the leader says of itself, or else the member that is furthest ahead.
   [[nodiscard]] node_status overview();
   // The id of the node that answers there; 0: none does.
   [[nodiscard]] node_id node_at(const std::string& address);
-  // Asks all members, side by side.
+  // Asks all members, side by side. If none answers, it tries again until --timeout.
   [[nodiscard]] survey ask_members();
   // The same, and asks again where examine() needs it: for hashes of one revision, and about slow disks.
   [[nodiscard]] survey ask_all();

@@ -23,6 +23,10 @@ void run_export(const invocation& asked);
 void run_backup(const invocation& asked);
 // lock_command.cpp; returns the exit status of the user's command
 [[nodiscard]] int run_lock(const invocation& asked);
+// lease_commands.cpp; run_announce() returns the exit status of the user's command, or 0
+[[nodiscard]] int run_announce(const invocation& asked);
+void run_leases(const invocation& asked);
+void run_unlock(const invocation& asked);
 // member_commands.cpp
 void run_status(const invocation& asked);
 void run_check(const invocation& asked);

@@ -52,7 +52,7 @@ completions candidates(const std::vector<std::string>& words, const std::string&
   if (wanted == "ID" && command.name != "members add")
     all.words = sources.member_ids(connection_flags(words));
   if (wanted == "ID" && command.name == "leader") all.words.emplace_back("any");
-  if ((wanted == "KEY" || wanted == "DIRECTORY") && (begun.empty() || begun[0] == '/'))
+  if ((wanted == "KEY" || wanted == "DIRECTORY" || wanted == "PREFIX") && (begun.empty() || begun[0] == '/'))
     all.words = sources.keys(connection_flags(words), begun.empty() ? "/" : begun);
   if (wanted == "DIRECTORY") std::erase_if(all.words, [](const std::string& w) { return !w.ends_with('/'); });
   return all;

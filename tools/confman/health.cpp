@@ -46,6 +46,38 @@ std::string cause_of_silence(const member_report& r) {
   return colon == what.npos ? what : what.substr(colon + 2);
 }
 
+struct lease_counts {
+  std::uint64_t leases = 0;
+  std::uint64_t connections = 0;  // Each lease should have two.
+  std::uint64_t missing = 0;
+};
+
+// Returns nothing unless all members have answered.
+std::optional<lease_counts> count_leases(const survey& all) {
+  lease_counts counts{all.best().client_leases};
+  const std::vector<node_id> ids = all.members().ids();
+  for (const node_id id : ids) {
+    const member_report* const r = all.answer_of(id);
+    if (!r) return std::nullopt;
+    counts.connections += r->renewed_here;
+  }
+  if (ids.size() > 1) counts.missing = 2 * counts.leases - std::min(2 * counts.leases, counts.connections);
+  return counts;
+}
+
+// Says what is known of the members that are out of reach. Returns "" if there are none.
+std::string reach_in_words(const survey& all) {
+  std::vector<std::string> distant;
+  for (const node_id id : all.members().ids())
+    if (all.is_out_of_reach(id)) distant.push_back(node(id));
+  if (distant.empty()) return {};
+  const std::string witness = node(all.best().node.id);
+  const std::string_view them = distant.size() == 1 ? "it" : "them";
+  return fmt::format("this machine can't reach {}, but {}", listed(distant),
+                     all.leader() ? fmt::format("the leader, {}, hears from {}", witness, them)
+                                  : fmt::format("{} is connected to {}", witness, them));
+}
+
 class examination {
  public:
   explicit examination(const survey& all) : all_(all), members_(all.members()), leader_(all.leader()) {
@@ -64,6 +96,7 @@ class examination {
     check("bounds", &examination::bounds);
     check("certificates", &examination::certificates);
     check("versions", &examination::versions);
+    check("leases", &examination::leases);
     return std::move(found_);
   }
 
@@ -72,7 +105,7 @@ class examination {
   void check(std::string_view name, std::string (examination::*function)()) {
     current_ = name;
     const std::size_t before = found_.size();
-    std::string good = (this->*function)();
+    std::string good = members_.ids().empty() ? without_cluster() : (this->*function)();
     if (found_.size() == before) found_.push_back({name, finding::result::ok, std::move(good)});
   }
   std::string problem(std::string text) {
@@ -84,10 +117,21 @@ class examination {
     return {};
   }
 
+  // Only a process that waits to join knows no members.
+  std::string without_cluster() {
+    if (current_ != "leader") return skip("there is no cluster to check");
+    return problem(waiting_to_join(all_.best().node.id));
+  }
+  // A check of each member can speak only for those that have answered.
+  [[nodiscard]] std::string of_those_asked(const std::string& text) const {
+    if (answered_.size() == members_.ids().size()) return text;
+    return fmt::format("{} ({} of {} members checked)", text, answered_.size(), members_.ids().size());
+  }
+
   // The leader's view counts: this machine may be cut off from a member that works.
   [[nodiscard]] bool works(node_id id) const {
     const peer_metrics* const seen = all_.seen_by_leader(id);
-    if (!seen) return all_.answer_of(id) != nullptr;
+    if (!seen) return all_.answer_of(id) != nullptr || all_.is_heard(id);
     return seen->healthy && (seen->connected || all_.answer_of(id));
   }
   [[nodiscard]] std::ptrdiff_t working(const std::vector<member>& voters) const {
@@ -104,6 +148,9 @@ class examination {
     if (leader_)
       return fmt::format("{} leads in term {}", node(leader_->node.id), leader_->node.term.value());
     const node_status& best = all_.best().node;
+    if (all_.leader_id())
+      return fmt::format("{} reports that {} leads in term {}", node(best.id), node(best.leader),
+                         best.term.value());
     if (best.leader && !all_.answer_of(best.leader))
       return problem(
           fmt::format("{} reports {} as the leader, but the leader does not answer: either an election is "
@@ -112,6 +159,12 @@ class examination {
     if (!best.last && answered_.size() < members_.ids().size())
       return problem(
           "there is no leader yet: the first election of a new cluster needs all members; start them");
+    if (to_spare() < 0 && all_.from_outside())
+      return problem(fmt::format(
+          "{0} knows no leader, so it accepts no writes: either most voters are down, or {0} is cut off from "
+          "them. Start the other voters, or ask one of them; if they are permanently lost, see \"Majority "
+          "lost\" in the runbooks",
+          node(best.id)));
     if (to_spare() < 0)
       return problem(fmt::format(
           "there is no leader, so nothing can be written: {} of {} answer, and {} are needed. Start the "
@@ -132,15 +185,22 @@ class examination {
       if (r.silent && !just_silent) text += fmt::format(" ({})", cause_of_silence(r));
     }
     if (works(m.id))
-      return text + ", but the leader hears from it: check the network from this machine to that member";
+      return fmt::format("{}, but {} it: check the network from this machine to that member", text,
+                         leader_ ? "the leader hears from" : node(all_.best().node.id) + " is connected to");
+    if (const peer_metrics* const known = all_.best().figures.peer(m.id); known && all_.from_outside())
+      text += fmt::format(", and {} {} it", node(all_.best().node.id),
+                          !known->connected ? "has no connection to"
+                          : leader_         ? "gets no timely answers from"
+                                            : "only has an open connection to");
     if (!members_.is_voter(m.id)) return text + "; it is a learner, so writes don't need it";
-    return text + (leader_ && to_spare() == 0 ? "; one more failure stops all writes" : "");
+    return text + (all_.leader_id() && to_spare() == 0 ? "; one more failure stops all writes" : "");
   }
 
   std::string answers() {
     for (const node_id id : members_.ids()) {
       const member_report* const r = all_.answer_of(id);
       const peer_metrics* const seen = all_.seen_by_leader(id);
+      if (all_.is_out_of_reach(id)) continue;
       if (!r)
         problem(silence_of(*members_.find_member(id)));
       else if (r->node.refused_by)
@@ -153,12 +213,19 @@ class examination {
             fmt::format("{} runs, but the leader hasn't heard from it for {}: check the network between them",
                         node(id), time_in_words(seen->silence)));
     }
+    if (std::string reach = reach_in_words(all_); !reach.empty()) return skip(std::move(reach));
     return answered_.size() == 1 ? "the only member answers"
                                  : fmt::format("all {} members answer", answered_.size());
   }
 
   std::string spare() {
     const std::ptrdiff_t voters = std::ssize(members_.incoming), good = working(members_.incoming);
+    // A follower knows only its own connections, and a process that hangs keeps its connections open.
+    const auto answers_here = [this](const member& m) { return all_.answer_of(m.id) != nullptr; };
+    const bool is_hearsay = !leader_ && (all_.from_outside() || all_.is_heard(all_.best().node.leader)) &&
+                            !std::all_of(members_.incoming.begin(), members_.incoming.end(), answers_here);
+    if (is_hearsay && to_spare() != 0)
+      return skip("only the leader knows how many voters work, and this machine reaches no leader");
     if (to_spare() > 0)
       return counted(static_cast<std::uint64_t>(to_spare()), "voter") + " may fail without losing the quorum";
     if (good == voters && voters < 3)
@@ -188,7 +255,8 @@ class examination {
   }
 
   std::string lag() {
-    if (!leader_) return skip("replication lag can't be checked without a leader");
+    if (!leader_)
+      return skip("only the leader knows the replication lag, and this machine reaches no leader");
     for (const peer_metrics& p : leader_->figures.peers) {
       if (p.lag_entries == 0 || (!p.lagging && p.lag < long_lag)) continue;
       // A new leader counts the whole log for a follower that hasn't answered it yet.
@@ -215,7 +283,7 @@ class examination {
             fmt::format("the members hold different keys at revision {}: {}. Take a backup of each "
                         "(`confman backup FILE --stale -a ADDRESS`), then replace the member that differs",
                         revision, groups(by_hash)));
-    if (holders.size() < 2) return skip("there is no second member to compare with");
+    if (holders.size() < 2) return skip("no second member has answered with keys to compare");
     if (!same)
       return skip(
           "could not compare the members: they were at different revisions on every attempt. Set the option "
@@ -235,7 +303,7 @@ class examination {
                         "Check what else uses the disk",
                         node(r->node.id), slow, counted(syncs.count(), "sync"), time_in_words(slow_sync)));
     }
-    return "no disk is slow";
+    return of_those_asked("no disk is slow");
   }
 
   std::string bounds() {
@@ -256,27 +324,28 @@ class examination {
               to_string(kind), node(r->node.id), q.used, q.bound));
       }
     }
-    return "no queue and no map is near its limit";
+    return of_those_asked("no queue and no map is near its limit");
   }
 
   std::string certificates() {
     auto first = std::chrono::seconds::max();
-    const auto look = [&](std::chrono::seconds end, const std::string& whose) {
+    const auto look = [&](std::chrono::seconds issued, std::chrono::seconds end, const std::string& whose) {
       if (end == 0s) return;
-      const std::chrono::seconds left = std::clamp(end, 0s, all_.now + 1000 * 365 * 86400s) - all_.now;
+      end = std::clamp(end, 0s, all_.now + 1000 * 365 * 86400s);
+      const std::chrono::seconds left = end - all_.now, lifetime = end - std::clamp(issued, 0s, end);
       first = std::min(first, left);
       if (left <= 0s)
         problem(fmt::format("{} expired {} ago, and new connections fail: renew it", whose,
                             time_in_words(-left)));
-      else if (left < certificate_notice)
+      else if (left < certificate_notice && left <= lifetime / 4)  // The member warns by the same rule.
         problem(fmt::format("{} expires in {}: renew it", whose, time_in_words(left)));
     };
     for (const member_report* r : answered_) {
-      look(r->figures.certificate_expiry, "the certificate of " + node(r->node.id));
-      look(r->figures.authority_expiry, fmt::format("a CA that {} trusts", node(r->node.id)));
+      look(r->certificate_issued, r->figures.certificate_expiry, "the certificate of " + node(r->node.id));
+      look(0s, r->figures.authority_expiry, fmt::format("a CA that {} trusts", node(r->node.id)));
     }
     if (first == std::chrono::seconds::max()) return skip("the members don't use TLS");
-    return "the earliest certificate expiry is in " + time_in_words(first);
+    return of_those_asked("the earliest certificate expiry is in " + time_in_words(first));
   }
 
   std::string versions() {
@@ -284,7 +353,20 @@ class examination {
     for (const member_report* r : answered_) by_version[word(r->version)].push_back(node(r->node.id));
     if (by_version.size() > 1)
       return problem("the versions differ: " + groups(by_version) + ". Finish the upgrade");
-    return "all run " + word(all_.best().version);
+    return of_those_asked("all run " + word(all_.best().version));
+  }
+
+  std::string leases() {
+    if (all_.best().client_leases == 0) return "no client holds a lease";
+    const std::optional<lease_counts> counts = count_leases(all_);
+    if (!counts) return skip("the connections of lease holders can be counted only if all members answer");
+    const std::string held = "clients hold " + counted(counts->leases, "lease");
+    if (members_.ids().size() == 1) return held;
+    if (counts->missing == 0) return held + ", and renew each through two members";
+    const std::string lacking =
+        fmt::format("{}, but lack {} to a second member", held, counted(counts->missing, "connection"));
+    if (!all_.holders_reconnect) return lacking;
+    return problem(lacking + ": they are still reconnecting, so wait before you restart another member");
   }
 
   const survey& all_;
@@ -332,6 +414,53 @@ const peer_metrics* survey::seen_by_leader(node_id id) const {
   return first ? first->figures.peer(id) : nullptr;
 }
 
+bool survey::is_heard(node_id id) const {
+  const member_report& witness = best();
+  const peer_metrics* const peer = witness.figures.peer(id);
+  if (!peer || !peer->connected) return false;
+  if (leader()) return peer->healthy;
+  const peer_metrics* const followed = witness.figures.peer(witness.node.leader);
+  return followed && followed->connected;
+}
+
+bool survey::from_outside() const {
+  return std::none_of(reports.begin(), reports.end(), [this](const member_report& r) {
+    const member* const listed_as = r.silent ? nullptr : members().find_member(r.node.id);
+    return listed_as && listed_as->address == r.address;
+  });
+}
+
+bool survey::is_out_of_reach(node_id id) const {
+  return !answer_of(id) && is_heard(id) && from_outside();
+}
+
+node_id survey::leader_id() const {
+  const node_status& known = best().node;
+  if (leader()) return known.id;
+  return is_out_of_reach(known.leader) ? known.leader : node_id();
+}
+
+standby_observer::verdict standby_observer::observe(const survey& all,
+                                                    std::chrono::steady_clock::time_point now) {
+  const lease_counts counts = count_leases(all).value_or(lease_counts{});
+  // In a large fleet, some processes have always just started.
+  if (counts.missing <= counts.leases / 100) return missing_ = 0, verdict::settled;
+  if (missing_ == 0) began_ = now;
+  // A lease that ends also lowers `missing`, and a new one also raises `connections`.
+  if (missing_ == 0 || (counts.missing < missing_ && counts.connections > connections_))
+    missing_ = counts.missing, connections_ = counts.connections, progressed_ = now;
+  if (now - progressed_ >= period) return verdict::settled;
+  return now - began_ < period ? verdict::undecided : verdict::reconnecting;
+}
+
+std::string waiting_to_join(node_id id) {
+  return fmt::format(
+      "{} was started with `join`, and no cluster has accepted it yet: check that the members which it lists "
+      "are running and have a leader. If every member was started with `join`, there is no cluster: to "
+      "bootstrap one, restart them without `join`",
+      node(id));
+}
+
 std::vector<finding> examine(const survey& all) {
   return examination(all).run();
 }
@@ -341,11 +470,15 @@ std::vector<std::string> warnings(const survey& all) {
   for (const node_id id : all.members().ids())
     if (const member_report* r = all.answer_of(id); r && r->plain_beyond_loopback.value_or(false))
       exposed.push_back(node(id));
-  if (exposed.empty()) return {};
-  return {
+  std::vector<std::string> found;
+  if (const std::string reach = reach_in_words(all); !reach.empty())
+    found.push_back(fmt::format("{}; the table shows what {} knows", reach, node(all.best().node.id)));
+  if (exposed.empty()) return found;
+  found.push_back(
       fmt::format("{} {} clients without TLS on a non-loopback address: values travel unencrypted, and "
                   "clients are not authenticated. Set up TLS, or listen at 127.0.0.1",
-                  listed(exposed), exposed.size() == 1 ? "serves" : "serve")};
+                  listed(exposed), exposed.size() == 1 ? "serves" : "serve"));
+  return found;
 }
 
 }  // namespace confman::cli

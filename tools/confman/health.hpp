@@ -27,12 +27,19 @@ struct member_report {
   bool hides_hash = false;  // the client may not read all keys
   // Whether other machines may connect without TLS. Nothing: the member is too old to say.
   std::optional<bool> plain_beyond_loopback{};
+  // A member of 0.2.0 reports 0 for the remaining fields.
+  timeline_id timeline{};
+  std::uint64_t client_leases = 0;            // in the whole cluster
+  std::uint64_t renewed_here = 0;             // of those, through this member
+  std::chrono::seconds certificate_issued{};  // since 1970
 };
 
 // All that was answered. At least one report isn't silent.
 struct survey {
   std::vector<member_report> reports;
   std::chrono::seconds now{};  // since 1970
+  // One survey can't show this, so the caller sets it from what a standby_observer says.
+  bool holders_reconnect = false;
 
   // Null unless a member says of itself that it leads, in the highest term that a leader claims.
   [[nodiscard]] const member_report* leader() const;
@@ -45,6 +52,33 @@ struct survey {
   [[nodiscard]] std::vector<const member_report*> holders() const;
   // As the leader sees that member; null without a leader, and for the leader.
   [[nodiscard]] const peer_metrics* seen_by_leader(node_id id) const;
+  // Whether the leader hears from that member or, if the leader hasn't answered, a member that follows it is
+  // connected to that member.
+  [[nodiscard]] bool is_heard(node_id id) const;
+  // Whether no member has answered at its address in the cluster, as happens through a port-forward.
+  [[nodiscard]] bool from_outside() const;
+  // Whether that member hasn't answered only because this machine is outside the cluster's network.
+  [[nodiscard]] bool is_out_of_reach(node_id id) const;
+  // The leader, which has answered or is only out of reach; 0: there is none.
+  [[nodiscard]] node_id leader_id() const;
+};
+
+// A holder renews its lease through two members. If it uses fewer, it is either reconnecting, or it can reach
+// only one member and will never use more. Only progress over time tells the two cases apart.
+class standby_observer {
+ public:
+  // With default options, a holder redials within 2 s and renews through each connection every 5 s.
+  static constexpr std::chrono::seconds period{8};
+  enum class verdict {
+    settled,       // All holders have two connections, or none has gained one for a whole period.
+    undecided,     // The first period hasn't ended yet.
+    reconnecting,  // A holder has gained a connection in the last period.
+  };
+  [[nodiscard]] verdict observe(const survey& all, std::chrono::steady_clock::time_point now);
+
+ private:
+  std::chrono::steady_clock::time_point began_{}, progressed_{};
+  std::uint64_t missing_ = 0, connections_ = 0;  // at `progressed_`; 0 missing: nothing is being observed
 };
 
 struct finding {
@@ -53,6 +87,9 @@ struct finding {
   result is = result::ok;
   std::string text;
 };
+
+// Explains why a process that knows no members has no cluster.
+[[nodiscard]] std::string waiting_to_join(node_id id);
 
 // At least one finding for each check, in the order of check_names.
 [[nodiscard]] std::vector<finding> examine(const survey& all);

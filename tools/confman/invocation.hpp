@@ -19,6 +19,7 @@ struct invocation {
   std::vector<std::string> arguments;
   std::optional<std::size_t> dashes;  // how many of them stand before "--", if that is there
   std::map<std::string, std::string, std::less<>> flags;  // by name, with those from the environment
+  bool waits_for_cluster = true;  // If no member answers, a request is retried until --timeout.
 
   [[nodiscard]] bool has(std::string_view flag) const { return flags.contains(flag); }
   [[nodiscard]] std::string text(std::string_view flag) const;  // empty if it isn't there

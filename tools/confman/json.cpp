@@ -81,6 +81,11 @@ json_line& json_line::origin(const cli::origin& made) {
   return text("actor", made.actor).text("comment", made.comment);
 }
 
+json_line& json_line::timeline(timeline_id id) {
+  // Many JSON parsers round numbers of 64 bits.
+  return id ? text("timeline", in_hex(id.value())) : number("timeline", std::nullopt);
+}
+
 std::string json_line::finish() {
   while (!state_->open.empty()) end();
   // RapidJSON escapes only what JSON demands, which is less than a terminal needs.

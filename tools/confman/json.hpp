@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 
+#include "confman/api/core/ids.hpp"
 #include "model.hpp"
 
 namespace confman::cli {
@@ -27,6 +28,7 @@ class json_line {
   // JSON has no strings that aren't UTF-8: those go into the member NAME_base64 instead. Nothing: null.
   json_line& bytes(std::string_view name, std::optional<std::string_view> value);
   json_line& origin(const cli::origin& made);
+  json_line& timeline(timeline_id id);  // 0: null
 
   // Ends what is open. The text ends with a line end, and has nothing else that acts on terminals.
   [[nodiscard]] std::string finish();

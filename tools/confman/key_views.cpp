@@ -101,11 +101,11 @@ std::string tree_text(const key_list& all, const std::string& directory, bool va
   return out;
 }
 
-std::string event_view(const key_change& change, bool values, bool json) {
+std::string event_view(const key_change& change, timeline_id timeline, bool values, bool json) {
   if (json) {
     json_line line;
     add_event(line, change, values);
-    return line.finish();
+    return line.timeline(timeline).finish();
   }
   table row{{std::to_string(change.made.revision), utc_time(change.made.time),
              word_or_nothing(change.made.actor), change.after ? "put" : "erase", word(change.key)}};

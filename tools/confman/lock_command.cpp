@@ -64,15 +64,15 @@ int run_lock(const invocation& asked) {
       run_child({asked.arguments.begin() + 1, asked.arguments.end()},
                 {fmt::format("CONFMAN_FENCE={}", lock.fence), "CONFMAN_LOCK_KEY=" + lock.place,
                  fmt::format("CONFMAN_LOCK_REVISION={}", lock.revision)},
-                [&] {
+                "the lock", [&] {
                   if (in.lock_is_held(ttl / 5)) return permission::granted;
                   return in.lock_is_held(ttl / 40) ? permission::ending : permission::gone;
                 });
   if (end.ended_by_us)
     throw command_error(
         exit_code::unknown,
-        fmt::format("the lock {} was lost, because the cluster didn't renew its lease in time. The command "
-                    "was terminated, with status {}, and may have done part of its work",
+        fmt::format("the lock {} was lost, because its lease was revoked or not renewed in time. The "
+                    "command was terminated, with status {}, and may have done part of its work",
                     word(key), end.status));
   if (const failure why = in.unlock())
     tell("confman: the lock could not be released, and stays held until its TTL expires: " + why.what);

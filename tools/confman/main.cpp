@@ -36,7 +36,9 @@ void offer_completions(const std::vector<std::string>& words) {
   exit_after(std::chrono::milliseconds(900));
   const auto asking = [](std::vector<std::string> flags) {
     flags.insert(flags.end(), {"ls", "--stale"});
-    return parse(flags);
+    invocation quick = parse(flags);
+    quick.waits_for_cluster = false;
+    return quick;
   };
   completion_sources sources;
   sources.keys = [&](const std::vector<std::string>& flags, const std::string& begun) {
@@ -64,12 +66,14 @@ int run(const invocation& asked) {
       {"history", run_history}, {"diff", run_diff},       {"rollback", run_rollback},
       {"import", run_import},   {"export", run_export},   {"txn", run_txn},
       {"status", run_status},   {"members", run_members}, {"leader", run_leader},
-      {"backup", run_backup},   {"check", run_check},     {"completion", run_completion}};
+      {"backup", run_backup},   {"check", run_check},     {"completion", run_completion},
+      {"leases", run_leases},   {"unlock", run_unlock}};
   if (asked.has("version"))
     return print(fmt::format("confman {}, {}\n", CONFMAN_VERSION_STRING, tls_support)), 0;
   if (asked.has("help")) return print(help_text(asked.command)), 0;
   if (!asked.command) return tell(help_text(nullptr)), static_cast<int>(exit_code::usage);
   if (asked.command->name == "lock") return run_lock(asked);
+  if (asked.command->name == "announce") return run_announce(asked);
   for (const auto& [name, function] : commands)
     if (name == split(asked.command->name, ' ').front()) function(asked);
   return 0;

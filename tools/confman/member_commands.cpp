@@ -45,6 +45,12 @@ const member& member_of(const configuration& members, node_id id) {
                       fmt::format("node {} is not a member: the members are {}", id.value(), listed(ids)));
 }
 
+node_status overview_of_cluster(cluster& in) {
+  node_status now = in.overview();
+  if (now.members.ids().empty()) throw command_error(exit_code::no, waiting_to_join(now.id));
+  return now;
+}
+
 // Nobody should throw a good file away because it was called damaged.
 void refuse_other_kinds(const std::string& path) {
   using namespace std::string_view_literals;
@@ -95,7 +101,7 @@ std::optional<member_change> change_asked_for(cluster& in, const invocation& ask
   if (verb == "add" || verb == "address") who.address = checked_address(asked.arguments[1]);
   if (verb == "priority") who.priority = checked_priority(asked.arguments[1]);
   if (asked.has("priority")) who.priority = checked_priority(asked.text("priority"));
-  const configuration members = in.overview().members;
+  const configuration members = overview_of_cluster(in).members;
   if (verb == "add") {
     // The library would take this for a promotion or demotion, and keep the old address.
     const member* const there = members.find_member(who.id);
@@ -185,19 +191,32 @@ void run_check(const invocation& asked) {
     if (std::find(known.begin(), known.end(), name) == known.end())
       wrong_usage(fmt::format("there is no check named {}: the checks are {}", excerpt(name), check_names));
   const auto deadline = std::chrono::steady_clock::now() + asked.time("wait").value_or(0ms);
+  const auto is_skipped = [&](std::string_view name) { return std::ranges::count(skipped, name) != 0; };
+  const auto is_problem = [&](const finding& f) {
+    return f.is == finding::result::problem && !is_skipped(f.check);
+  };
+  standby_observer holders;
   for (;; std::this_thread::sleep_for(250ms)) {
     const bool last = std::chrono::steady_clock::now() >= deadline;
-    std::vector<finding> findings;
+    survey all;
     try {
-      findings = examine(cluster(asked).ask_all());
+      all = cluster(asked).ask_all();
     } catch (const command_error& error) {
       if (last || error.code() != exit_code::not_done) throw;
+      holders = {};
       continue;
     }
-    std::erase_if(findings,
-                  [&](const finding& f) { return std::count(skipped.begin(), skipped.end(), f.check) != 0; });
-    const auto problems = std::count_if(findings.begin(), findings.end(),
-                                        [](const finding& f) { return f.is == finding::result::problem; });
+    // Holders may be unable to reconnect while something else is wrong, so that time says nothing about them.
+    if (is_skipped("leases") || std::ranges::any_of(examine(all), is_problem)) {
+      holders = {};
+    } else {
+      const standby_observer::verdict seen = holders.observe(all, std::chrono::steady_clock::now());
+      if (seen == standby_observer::verdict::undecided) continue;
+      all.holders_reconnect = seen == standby_observer::verdict::reconnecting;
+    }
+    std::vector<finding> findings = examine(all);
+    std::erase_if(findings, [&](const finding& f) { return is_skipped(f.check); });
+    const auto problems = std::ranges::count_if(findings, is_problem);
     if (problems != 0 && !last) continue;
     print(findings_view(findings, asked.has("json")));
     if (problems == 0) return;
@@ -232,7 +251,10 @@ void run_members(const invocation& asked) {
     return tell(
         fmt::format("confman: the change succeeded, but the members can't be listed now: {}", error.what()));
   }
-  if (!now.leader && !changes) tell("confman: there is no leader, so this list may be out of date");
+  if (now.members.ids().empty())
+    tell("confman: " + waiting_to_join(now.id));
+  else if (!now.leader && !changes)
+    tell("confman: there is no leader, so this list may be out of date");
   print(members_view(now.members, now.leader, asked.has("json")));
 }
 
@@ -240,7 +262,7 @@ void run_leader(const invocation& asked) {
   const bool change = !asked.arguments.empty();
   const node_id to = change && asked.arguments[0] != "any" ? checked_id(asked.arguments[0]) : node_id();
   cluster in(asked);
-  node_status now = in.overview();
+  node_status now = overview_of_cluster(in);
   if (to && !now.members.is_voter(member_of(now.members, to).id))
     throw command_error(
         exit_code::no,

@@ -11,10 +11,10 @@ namespace {
 
 std::string role_of(const survey& all, node_id id) {
   const member_report* const r = all.answer_of(id);
-  if (!r) return "silent";
-  if (r->node.role == role::leader) return "leader";
+  if (!r && !all.is_out_of_reach(id)) return "silent";
+  if (r ? r->node.role == role::leader : id == all.leader_id()) return "leader";
   if (!all.members().is_voter(id)) return "learner";
-  return r->node.role == role::follower ? "follower" : "candidate";
+  return !r || r->node.role == role::follower ? "follower" : "candidate";
 }
 
 // Null if the leader doesn't know it. What it remembers of a refused member is of the lost directory.
@@ -43,7 +43,7 @@ void add_member(json_line& json, const configuration& members, node_id id) {
 }
 
 void add_state(json_line& json, const survey& all, node_id id) {
-  json.text("role", role_of(all, id));
+  json.text("role", role_of(all, id)).boolean("reachable", all.answer_of(id) != nullptr);
   if (const peer_metrics* const seen = lag_of(all, id))
     json.number("lag_entries", seen->lag_entries)
         .number("lag_ms", static_cast<std::uint64_t>(seen->lag.count()));
@@ -101,8 +101,8 @@ std::string status_view(const survey& all, bool json) {
   const std::vector<std::string> warned = warnings(all);
   if (json) {
     json_line line;
-    line.text("cluster", all.best().cluster)
-        .number("leader", id_or_null(all.leader() ? all.best().node.id : node_id()));
+    line.text("cluster", all.best().cluster).timeline(all.best().timeline);
+    line.number("leader", id_or_null(all.leader_id()));
     add_findings(line, "problems", problems);
     line.array("warnings");
     for (const std::string& text : warned) line.object().text("text", text).end();

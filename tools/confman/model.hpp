@@ -1,6 +1,7 @@
 // Keys and their changes, as the commands show and make them.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -24,6 +25,18 @@ struct item {
   std::uint64_t created = 0;  // revision
   bool owned = false;         // a lock or an announcement: it goes with its process
   bool directory = false;     // stands for the keys below it, in a listing of one level
+};
+
+// An ephemeral key, or a place in a lock's queue.
+struct leased_key {
+  item entry;
+  std::uint64_t lease = 0;
+  std::uint64_t fence = 0;
+  std::chrono::milliseconds time_to_live{};
+  bool revoked = false;
+  std::string lock{};  // empty: the key is no place
+
+  [[nodiscard]] const std::string& name() const { return lock.empty() ? entry.key : lock; }
 };
 
 struct key_list {

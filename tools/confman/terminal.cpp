@@ -39,9 +39,13 @@ void tell(std::string_view line) {
   write_all(standard::error, printable(in_terms_of_flags(line)) + '\n');
 }
 
+bool can_ask() {
+  return is_terminal(standard::input) && is_terminal(standard::error);
+}
+
 void confirm(const invocation& asked, const std::string& question) {
   if (asked.has("yes")) return;
-  if (!is_terminal(standard::input) || !is_terminal(standard::error))
+  if (!can_ask())
     wrong_usage(question +
                 " There is no terminal to ask for confirmation, so nothing was changed: add --yes");
   remove_bar();

@@ -17,6 +17,8 @@ void print(std::string_view data);
 void tell(std::string_view line);
 [[nodiscard]] bool prints_to_terminal();
 
+// Whether there is a terminal on which confirm() can ask.
+[[nodiscard]] bool can_ask();
 // Returns if --yes was given or the person agrees. Throws otherwise, and if there is no terminal to ask on.
 void confirm(const invocation& asked, const std::string& question);
 

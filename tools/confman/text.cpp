@@ -125,6 +125,14 @@ std::string phrase(std::string_view bytes) {
   return bare ? std::string(bytes) : in_quotes(bytes);
 }
 
+std::string shell_word(std::string_view bytes) {
+  constexpr std::string_view plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/.,:@_-";
+  if (!bytes.empty() && bytes.find_first_not_of(plain) == bytes.npos) return std::string(bytes);
+  std::string out = "'";
+  for (const char c : bytes) out += c == '\'' ? std::string("'\\''") : std::string(1, c);
+  return out + '\'';
+}
+
 std::string excerpt(std::string_view bytes) {
   if (bytes.size() <= excerpt_bytes) return phrase(bytes);
   std::size_t end = 0;

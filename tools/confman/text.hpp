@@ -23,6 +23,8 @@ using detail::utf8_character;
 [[nodiscard]] std::string word(std::string_view bytes);
 // The same for the end of a line, where spaces between words need no quotes.
 [[nodiscard]] std::string phrase(std::string_view bytes);
+// A word that a POSIX shell reads back as these bytes, and never expands.
+[[nodiscard]] std::string shell_word(std::string_view bytes);
 // A phrase of the value's beginning, with its size if there is more.
 [[nodiscard]] std::string excerpt(std::string_view bytes);
 

@@ -39,7 +39,8 @@ constexpr flag_usage flags[] = {
     {"long", 'l', "", "", "show size, revision, time and actor"},
     {"recursive", 'r', "", "", "list keys at every depth, not just one level"},
     {"keys-only", 0, "", "", "omit values"},
-    {"after", 0, "REVISION", "", "start after this revision instead of now"},
+    {"after", 0, "REVISION", "",
+     "start after this revision instead of now; REVISION@TIMELINE also detects a restore"},
     {"count", 0, "NUMBER", "", "exit after this many changes"},
     {"limit", 0, "NUMBER", "", "show only the newest NUMBER changes"},
     {"format", 0, "FORMAT", "", "dump, json, yaml, toml, env, properties, ini or directory"},
@@ -48,7 +49,8 @@ constexpr flag_usage flags[] = {
     {"output", 'o', "FILE", "", "write to this file; its extension selects the format"},
     {"wait", 0, "TIME", "", "maximum time to wait; 0: don't wait"},
     {"ttl", 0, "TIME", "",
-     "lease TTL: the lock expires if this process fails to renew it for this long; default 10s"},
+     "the lease expires if this process fails to renew it for this long; default 10s"},
+    {"fence", 0, "NUMBER", "", "the fencing token of the holder, as `leases` shows it"},
     {"learner", 0, "", "", "add it as a learner, which does not vote"},
     {"priority", 0, "NUMBER", "",
      "0 to 255; the voter with the highest priority is the preferred leader; default 1"},
@@ -74,7 +76,8 @@ const std::vector<command_usage> commands = {
      "tree /billing/"},
     {"watch", "KEY...", "after count keys-only", "print changes as they happen",
      "If KEY ends with /, all keys below it are watched. If the connected member\n"
-     "fails, the watch resumes on another member.",
+     "fails, the watch resumes on another member. It reports on standard error when\n"
+     "no member serves it, and when it has resumed.",
      "watch /billing/\nwatch /billing/timeout --count 1\nwatch / --after 1200 --json"},
     {"history", "KEY", "limit", "show who changed a key, when and why",
      "Lists changes oldest first, as far back as the member's history reaches.\nFor a directory, see diff.",
@@ -113,9 +116,24 @@ const std::vector<command_usage> commands = {
      "forwards signals to the command and exits with its exit status. If the lock\n"
      "can't be renewed, confman terminates the command before the lock expires.\n"
      "Without --wait, confman waits for the lock indefinitely.\n"
-     "Without a command, confman shows who holds the lock.",
+     "Without a command, confman shows who holds the lock. To revoke it, see unlock.",
      "lock /locks/migrate -- ./migrate.sh --all\nlock /locks/nightly --wait 0 -- make report\n"
      "lock /locks/migrate"},
+    {"unlock", "KEY", "fence wait", "revoke a lock from its holder",
+     "Revokes the holder's lease, but only if the holder has the token --fence. The\n"
+     "lock becomes free when that lease has expired, and --wait waits for that.\n"
+     "Without --fence, confman shows the holder, and asks if there is a terminal.",
+     "unlock /locks/migrate\nunlock /locks/migrate --fence 1798378236000012 --wait 1m"},
+    {"announce", "KEY VALUE [COMMAND...]", "wait ttl", "keep an ephemeral key while confman runs",
+     "The key exists until confman receives a signal, or until COMMAND ends. Put\n"
+     "COMMAND after --. confman forwards signals to the command and exits with its\n"
+     "exit status. If the key exists already, confman waits until it is free, or\n"
+     "until --wait expires.",
+     "announce /services/billing/7 10.0.0.7:8080\n"
+     "announce /services/billing/7 10.0.0.7:8080 --ttl 30s -- ./billing"},
+    {"leases", "[PREFIX]", "", "list lock holders, waiters and ephemeral keys",
+     "Lists each lock's holder first, and then its waiters in the order of the queue.",
+     "leases\nleases /locks/ --json"},
     {"status", "", "", "show all members and any problems", "",
      "status\nstatus -a 10.0.0.1:7401 --json"},
     {"members", "", "", "list or change the members", "", "members\nmembers add 4 10.0.0.4:7401"},
@@ -140,8 +158,10 @@ const std::vector<command_usage> commands = {
      "from it. Without --stale it contains every write committed before the command\nstarted.",
      "backup billing-$(date +%F).backup"},
     {"check", "[FILE]", "skip wait", "check the cluster or a backup; exit code 1 on a problem",
-     "The checks: leader, answers, spare, members, lag, states, disk, bounds,\ncertificates, versions.\n"
-     "With --wait it repeats the checks until they all pass.",
+     "The checks: leader, answers, spare, members, lag, states, disk, bounds,\n"
+     "certificates, versions, leases.\n"
+     "With --wait it repeats the checks until they all pass. Run that between the\n"
+     "restarts of a rolling restart.",
      "check\ncheck --wait 2m\ncheck --skip spare,versions --json\ncheck billing.backup"},
     {"completion", "SHELL", "", "print a completion script for bash, zsh or fish", "",
      "completion bash > ~/.local/share/bash-completion/completions/confman\n"
@@ -154,7 +174,8 @@ constexpr std::pair<std::string_view, std::string_view> other_names[] = {
     {"remove", "erase"}, {"list", "ls"}, {"keys", "ls"}, {"cat", "get"}, {"read", "get"}, {"log", "history"},
     {"revert", "rollback"}, {"undo", "rollback"}, {"snapshot", "backup"}, {"health", "check"},
     {"dump", "export"}, {"load", "import"}, {"transaction", "txn"}, {"info", "status"}, {"rm", "remove"},
-    {"delete", "remove"}, {"del", "remove"}, {"update", "address"}};
+    {"delete", "remove"}, {"del", "remove"}, {"update", "address"}, {"revoke", "unlock"},
+    {"release", "unlock"}, {"locks", "leases"}, {"register", "announce"}};
 // clang-format on
 
 std::vector<const flag_usage*> flags_named(std::string_view names) {

@@ -48,6 +48,6 @@ struct command_usage {
 inline constexpr std::string_view default_address = "127.0.0.1:7401";
 inline constexpr std::string_view format_names = "dump json yaml toml env properties ini directory";
 inline constexpr std::string_view check_names =
-    "leader answers spare members lag states disk bounds certificates versions";
+    "leader answers spare members lag states disk bounds certificates versions leases";
 
 }  // namespace confman::cli

@@ -16,7 +16,7 @@ namespace confman::cli {
 [[nodiscard]] std::string tree_text(const key_list& all, const std::string& directory, bool values);
 
 // One line of `watch`.
-[[nodiscard]] std::string event_view(const key_change& change, bool values, bool json);
+[[nodiscard]] std::string event_view(const key_change& change, timeline_id timeline, bool values, bool json);
 [[nodiscard]] std::string history_view(const std::vector<key_change>& changes, std::uint64_t oldest,
                                        bool json);
 [[nodiscard]] std::string diff_view(const std::vector<key_change>& changes, std::uint64_t from,
@@ -27,6 +27,12 @@ namespace confman::cli {
 [[nodiscard]] std::string plan_json(const std::vector<key_change>& changes, std::uint64_t revision);
 // "add 2 keys and erase 1 key", or in the past tense.
 [[nodiscard]] std::string plan_summary(const std::vector<key_change>& changes, bool past);
+
+// Finds the lock of each key that is a place in a queue, and sorts by name(), each queue from its holder on.
+[[nodiscard]] std::vector<leased_key> in_queue_order(std::vector<leased_key> keys);
+// Both take the result of in_queue_order().
+[[nodiscard]] std::string leases_text(const std::vector<leased_key>& keys);
+[[nodiscard]] std::string leases_json(const std::vector<leased_key>& keys);
 
 [[nodiscard]] std::string members_view(const configuration& members, node_id leader, bool json);
 [[nodiscard]] std::string status_view(const survey& all, bool json);

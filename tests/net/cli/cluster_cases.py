@@ -3,9 +3,11 @@ import glob
 import gzip
 import json
 import os
+import shutil
 import signal
 import socket
 import subprocess
+import time
 
 from harness import PATIENCE, equal, eventually, free_port, next_line, require
 
@@ -184,7 +186,7 @@ def case_members_fail(c):
     c("backup", "old", "--timeout", "1s", code=3).says("could miss recent writes", "--stale")
     c("backup", "old", "--stale")
     c.kill(leader)
-    c("status", code=3).says(c.addresses[1])
+    c("status", "--timeout", "1s", code=3).says(c.addresses[1])
     c.start().wait_healthy()
     equal(c.value("/f/never"), None)
 
@@ -200,6 +202,47 @@ def case_a_watch_reports_an_outage(c):
         require("has resumed" in next_line(watch.stderr))
         eventually(lambda: one("put", "/o/after", "2", code=None).code == 0, "a write")
         require(b"/o/after" in watch.communicate(timeout=PATIENCE)[0])
+
+
+def case_a_watch_resumes_only_in_its_timeline(c):
+    with c.another("wiped", [1]).start() as one:
+        one.put("/t/a", "1")
+        watch = one.spawn("watch", "/t/", "--count", 1, "--json")
+        point = next_line(watch.stderr).split("--after ")[1].rstrip(")\n")
+        one.put("/t/b", "2")
+        timeline = json.loads(watch.communicate(timeout=PATIENCE)[0])["timeline"]
+        equal((point.split("@")[1], one("status", "--json").json()["timeline"]), (timeline, timeline))
+        one("watch", "/t/", "--after", point, "--count", 1).prints("/t/b")
+        one("watch", "/t/", "--after", "1@xyz", code=2).says("timeline")
+        one.kill(1)
+        shutil.rmtree(one.path("data1"))
+        one.start()
+        while one.put("/t/other", "3") <= int(point.split("@")[0]):
+            pass
+        equal(one("watch", "/t/", "--after", point, "--count", 1, code=1).out, "")
+
+
+def case_commands_wait_for_the_cluster(c):
+    with c.another("late", [1]) as late:
+        waiting = [late.spawn(*words) for words in (("put", "/a", "1"), ("status",), ("members",))]
+        began = time.monotonic()
+        for words in ("get", "/a"), ("status",):
+            late(*words, "--timeout", "1s", code=3)
+        require(time.monotonic() - began >= 2, "it gave up before --timeout")
+        late.start()
+        equal([process.wait(PATIENCE) for process in waiting], [0, 0, 0])
+
+
+def case_every_member_was_started_with_join(c):
+    with c.another("joining", [1, 2, 3], election_ms=200).start(join="learner") as joining:
+        advice = "If every member was started with `join`"
+        require("0 of 0" not in joining("status").prints(advice).out)
+        joining("check", code=1).prints(advice).says("1 problem")
+        joining("members").says(advice)
+        joining("leader", code=1).says(advice)
+        eventually(lambda: b"options.join" in joining.read("node1.log"), "the member's warning")
+        joining.kill(1, 2, 3)
+        joining.start(election_ms=500).wait_healthy()
 
 
 def case_without_transactions(c):
@@ -234,15 +277,17 @@ def case_tls(c):
         eventually(lambda: s("status", code=None).code == 5, "the members refuse plain text")
         s("get", "/a", code=5).says("--cert")
         s.environment.update(zip(("CONFMAN_CA", "CONFMAN_CERT", "CONFMAN_KEY"), flags("admin-ann")[1::2]))
-        s.wait_healthy("disk,certificates")
-        require("the certificate of node 2 expires in 4 days" in problems(s, "certificates"))
+        # The certificates are short-lived, but new.
+        s.wait_healthy()("check", "--skip", "disk").prints("the earliest certificate expiry is in 4 days")
         good = s.put("/billing/rate", "1", "--actor", "somebody else")
         require("ann" in s("get", "/billing/rate", "--json", *flags("reader")).json()["actor"])
         s("put", "/billing/rate", "2", *flags("billing"))
         s("rollback", "/billing/", good, "--yes", *flags("billing"))
-        s("check", "--skip", "disk,certificates", *flags("billing")).prints("needs a role")
+        s("check", "--skip", "disk", *flags("billing")).prints("needs a role")
         for words in (("put", "/billing2", "x", *flags("billing")), ("ls", "/", *flags("billing")),
                       ("put", "/billing/rate", "3", *flags("reader")), ("leader", "any", *flags("reader")),
+                      ("leases", *flags("billing")), ("unlock", "/billing/l", *flags("billing")),
+                      ("announce", "/billing/up", "1", *flags("reader")),
                       ("backup", "b", *flags("reader")), ("status", *flags("admin", "foreign"))):
             s(*words, code=5)
         s("put", "/other", "x", *flags("billing"), code=5).says("put '/other': ")

@@ -13,7 +13,9 @@ import traceback
 
 import cluster_cases
 import key_cases
+import lease_cases
 import lock_cases
+import network_cases
 import shell_cases
 from harness import Cluster, Wrong
 
@@ -43,9 +45,9 @@ def run_file(module, build, directory, wanted):
 def main():
     build, wanted = os.path.abspath(sys.argv[1]), sys.argv[2:]
     directory = tempfile.mkdtemp(prefix="confman-cli-")
-    with concurrent.futures.ThreadPoolExecutor(4) as pool:
+    with concurrent.futures.ThreadPoolExecutor(6) as pool:
         results = pool.map(lambda m: run_file(m, build, directory, wanted),
-                           (key_cases, cluster_cases, lock_cases, shell_cases))
+                           (key_cases, cluster_cases, lock_cases, lease_cases, network_cases, shell_cases))
         passed = [one for some in results for one in some]
     if all(passed):
         shutil.rmtree(directory)

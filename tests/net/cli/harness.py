@@ -118,6 +118,7 @@ class Cluster:
         self.program = os.path.join(build, "tools/confman/confman")
         self.addresses = {i: f"127.0.0.1:{free_port()}" for i in nodes}
         self.members, self.started = {}, []
+        self.member_prefix, self.prefix = [], []  # These words precede the members and the command line.
         self.environment = {k: v for k,
                             v in os.environ.items() if not k.startswith(("CONFMAN_", "SUDO_", "XDG_"))}
         self.environment.update(CONFMAN_ADDRESS=",".join(self.addresses.values()), CONFMAN_TIMEOUT="30s",
@@ -157,7 +158,8 @@ class Cluster:
                      **options}
             with open(self.path(f"node{i}.log"), "ab") as log:
                 self.members[i] = subprocess.Popen(
-                    ["setpriv", "--pdeathsig", "KILL", os.path.join(self.build, "tests/confman_cli_host"),
+                    ["setpriv", "--pdeathsig", "KILL", *self.member_prefix,
+                     os.path.join(self.build, "tests/confman_cli_host"),
                      *(f"{k}={v}" for k, v in given.items())], stdin=subprocess.DEVNULL, stdout=log,
                                                    stderr=log)
             self.started.append(self.members[i])
@@ -168,10 +170,15 @@ class Cluster:
             self.members[i].send_signal(signal.SIGKILL)
             self.members[i].wait()
 
+    def restart(self, node):
+        self.members[node].terminate()
+        equal(self.members[node].wait(PATIENCE), 0)
+        return self.start(node)
+
     def spawn(self, *words, environment=None, **streams):
         streams = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE,
                    **streams}
-        self.started.append(subprocess.Popen([self.program,
+        self.started.append(subprocess.Popen([*self.prefix, self.program,
                                               *(w if isinstance(w, bytes) else str(w) for w in words)],
                                              cwd=self.directory, bufsize=0,
                                              env={**self.environment, **(environment or {})}, **streams))

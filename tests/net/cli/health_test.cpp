@@ -175,10 +175,105 @@ TEST_CASE("cli: states, disks, bounds, certificates and versions") {
           "the certificate of node 2 expires in 13 days: renew it\n"
           "a CA that node 3 trusts expired 3 h ago, and new connections fail: renew it\n");
   }
+  SUBCASE("a short-lived certificate is a problem in the last quarter of its lifetime") {
+    c.of(2).figures.certificate_expiry = c.now + 7h;
+    c.of(2).certificate_issued = c.now - 17h;
+    CHECK(c.said().empty());
+    c.now += 2h;
+    CHECK(c.said() == "the certificate of node 2 expires in 5 h: renew it\n");
+    c.of(2).certificate_issued = c.now - 300 * 24h;
+    c.of(2).figures.certificate_expiry = c.now + 15 * 24h;
+    CHECK(c.said().empty());
+  }
   SUBCASE("versions") {
     c.of(3).version = "0.3.0";
     CHECK(c.said() ==
           "the versions differ: node 1 and node 2 have 0.2.0; node 3 has 0.3.0. Finish the upgrade\n");
+  }
+}
+
+TEST_CASE("cli: through a port-forward, the other members are what the one that answers knows of them") {
+  made_up c;
+  const auto forward_to = [&c](std::size_t id) {
+    member_report reached = c.of(id);
+    reached.address = "localhost:1";
+    for (std::size_t i = 1; i <= 3; ++i) c.silence(i);
+    c.reports.push_back(reached);
+  };
+  const auto shows = [&c](const char* text) { return status_view(c, false).find(text) != std::string::npos; };
+  SUBCASE("the leader") {
+    forward_to(1);
+    CHECK(c.said().empty());
+    CHECK(shows("can't reach node 2 and node 3, but the leader, node 1, hears from them"));
+    CHECK(c.said(finding::result::ok).find("no disk is slow (1 of 3 members checked)") != std::string::npos);
+    c.reports.back().figures.peers[1].healthy = false;
+    CHECK(c.said().starts_with("node 3 does not answer at h:3, and node 1 gets no timely answers from it"));
+  }
+  SUBCASE("a follower") {
+    for (const std::uint64_t id : {1u, 3u}) {
+      peer_metrics& peer = c.of(2).figures.peers.emplace_back();
+      peer.id = node_id(id);
+      peer.connected = true;
+    }
+    forward_to(2);
+    member_report& witness = c.reports.back();
+    CHECK(c.said().empty());
+    CHECK(c.leader_id() == node_id(1));
+    CHECK(shows("1   h:1      leader    -"));
+    CHECK_FALSE(shows("silent"));
+    CHECK(c.said(finding::result::ok).find("may fail") == std::string::npos);
+    witness.figures.peers[1].connected = false;
+    CHECK(
+        c.said().starts_with("node 3 does not answer at h:3, and node 2 has no connection to it; one more"));
+    witness.node.leader = {};
+    CHECK(c.said().starts_with("node 2 knows no leader, so it accepts no writes: either"));
+    CHECK(c.said().find("writes fail") == std::string::npos);
+  }
+}
+
+TEST_CASE("cli: members that all wait to join have one problem, which names the cause") {
+  made_up c;
+  for (member_report& r : c.reports) r.node = {}, r.node.id = node_id(1), r.figures = {};
+  CHECK(c.said() == waiting_to_join(node_id(1)) + '\n');
+  CHECK(c.said(finding::result::ok).empty());
+}
+
+TEST_CASE("cli: check waits for lease holders while they reconnect, and not for those that never will") {
+  using verdict = standby_observer::verdict;
+  made_up c;
+  standby_observer holders;
+  const auto at = [&](std::chrono::seconds time, std::uint64_t leases, std::uint64_t at_third) {
+    for (member_report& r : c.reports) r.client_leases = leases, r.renewed_here = 700;
+    c.reports.back().renewed_here = at_third;
+    return holders.observe(c, std::chrono::steady_clock::time_point(time));
+  };
+  CHECK(at(0s, 1000, 600) == verdict::settled);
+  CHECK(at(1s, 1000, 0) == verdict::undecided);
+  SUBCASE("they return") {
+    CHECK(at(8s, 1000, 100) == verdict::undecided);
+    CHECK(at(15s, 1000, 100) == verdict::reconnecting);
+    c.holders_reconnect = true;
+    CHECK(
+        c.said().starts_with("clients hold 1,000 leases, but lack 500 connections to a second member: they"));
+    CHECK(at(16s, 1000, 589) == verdict::reconnecting);
+    CHECK(at(17s, 1000, 590) == verdict::settled);
+  }
+  SUBCASE("they reach only one member, and come and go") {
+    CHECK(at(4s, 990, 0) == verdict::undecided);
+    CHECK(at(8s, 1010, 10) == verdict::undecided);
+    CHECK(at(9s, 1000, 0) == verdict::settled);
+    CHECK(c.said().empty());
+  }
+  SUBCASE("the observation starts again after a member was away") {
+    const member_report away = c.of(2);
+    c.silence(2);
+    CHECK(at(5s, 1000, 0) == verdict::settled);
+    c.of(2) = away;
+    CHECK(at(20s, 1000, 0) == verdict::undecided);
+  }
+  SUBCASE("a single member") {
+    c = made_up(1);
+    CHECK(at(2s, 1000, 1000) == verdict::settled);
   }
 }
 

@@ -6,8 +6,8 @@ import threading
 
 from harness import equal, require
 
-COMMANDS = ("get put erase ls tree watch history diff rollback import export txn lock status members leader "
-            "backup check completion").split()
+COMMANDS = ("get put erase ls tree watch history diff rollback import export txn lock unlock announce leases "
+            "status members leader backup check completion").split()
 
 # What is typed before the tab, and the words that the line has after it.
 COMPLETIONS = (("rollb", "rollback"), ("members prom", "members|promote"),
@@ -15,6 +15,7 @@ COMPLETIONS = (("rollb", "rollback"), ("members prom", "members|promote"),
                ("export --format to", "export|--format|toml"), ("get /sh\tti", "get|/shop/timeout"),
                ("get /shop/tw", "get|/shop/two words"), ("get /shop/host:8", "get|/shop/host:80"),
                ("get /shop/ev", "get|/shop/evil$(touch ran);'\""), ("leader a", "leader|any"),
+               ("leases /shop/ti", "leases|/shop/timeout"), ("unlock /l --fe", "unlock|/l|--fence"),
                ("import unique", "import|unique-name.yaml"))
 
 
@@ -48,7 +49,7 @@ def case_flags_win_over_variables(c):
     with socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))
         nowhere = {"CONFMAN_ADDRESS": f"127.0.0.1:{closed.getsockname()[1]}"}
-        c("ls", environment=nowhere, code=3).says(nowhere["CONFMAN_ADDRESS"])
+        c("ls", "--timeout", "1s", environment=nowhere, code=3).says(nowhere["CONFMAN_ADDRESS"])
         c("-a", c.addresses[2], "ls", environment=nowhere)
 
 

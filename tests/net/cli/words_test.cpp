@@ -160,7 +160,7 @@ TEST_CASE("cli: completion") {
         return words{"/a", "/b/", "/c\x1b", "/d\n"};
       },
       [](const words&) -> words { throw command_error(exit_code::not_done, "nobody"); }};
-  CHECK(complete({"l"}, sources).words == words{"ls", "lock", "leader"});
+  CHECK(complete({"l"}, sources).words == words{"ls", "lock", "leases", "leader"});
   CHECK(complete({"ls", "--l"}, sources).words == words{"--long"});
   CHECK(complete({"-a", "h:1", "put", "-m", "why", "--ca=x", ""}, sources).words == words{"/a", "/b/"});
   CHECK(flags == words{"-a", "h:1", "--ca=x"});
@@ -168,6 +168,40 @@ TEST_CASE("cli: completion") {
   CHECK(complete({"put", "/a", ""}, sources).words.empty());
   CHECK(complete({"put", "--file", ""}, sources).files);
   CHECK(complete({"members", "remove", ""}, sources).words.empty());
+}
+
+TEST_CASE("cli: a resume point has a revision, and may have a timeline") {
+  for (const char* text : {"0", "1200", "1200@00c0ffee00c0ffee", "7@ffffffffffffffff"})
+    CHECK(resume_text(parse_resume_point(text).value()) == text);
+  for (const char* text :
+       {"", "@00c0ffee00c0ffee", "1@", "1@c0ffee", "1@00c0ffee00c0ffeg", "1@-0c0ffee00c0ffee"})
+    CHECK_FALSE(parse_resume_point(text));
+}
+
+TEST_CASE("cli: a shell expands nothing in a command that confman suggests") {
+  CHECK(shell_word("/locks/a-1") == "/locks/a-1");
+  CHECK(shell_word("") == "''");
+  CHECK(shell_word("/a $(b)'c") == "'/a $(b)'\\''c'");
+}
+
+TEST_CASE("cli: leases lists each queue in the order of arrival") {
+  const auto leased = [](const char* key, std::uint64_t lease, std::uint64_t created, bool revoked = false) {
+    return leased_key{{.key = key, .value = "v", .created = created}, lease, 100 + created, 10s, revoked};
+  };
+  // The last key looks like a place, but names another lease than its owner.
+  const std::vector<leased_key> keys = in_queue_order(
+      {leased("/l", 3, 9), leased("/l/0000000000000001.1", 1, 8), leased("/l/0000000000000002.1", 2, 5, true),
+       leased("/l/0000000000000001/0000000000000001.2", 1, 6), leased("/m/0000000000000001.3", 3, 7)});
+  CHECK(leases_text(keys) ==
+        "KEY                    KIND       FENCE  LEASE             TTL  STATE    SINCE  VALUE\n"
+        "/l                     ephemeral  -      0000000000000003  10s  live     -      v\n"
+        "/l                     holder     105    0000000000000002  10s  revoked  -      v\n"
+        "/l                     waiter     108    0000000000000001  10s  live     -      v\n"
+        "/l/0000000000000001    holder     106    0000000000000001  10s  live     -      v\n"
+        "/m/0000000000000001.3  ephemeral  -      0000000000000003  10s  live     -      v\n");
+  check_has(
+      leases_json(keys),
+      R"({"key":"/l","kind":"holder","fence":105,"lease":"0000000000000002","ttl_ms":10000,"revoked":true)");
 }
 
 TEST_CASE("cli: the text of a transaction") {

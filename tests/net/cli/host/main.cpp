@@ -48,6 +48,7 @@ int main(int argc, char** argv) {
   options.election_timeout = std::chrono::milliseconds(std::stoi(given["election_ms"]));
   options.segment_bytes = 4 << 20;
   options.on_event = complain;
+  options.on_log = [](const confman::event& e) { std::fprintf(stderr, "%s\n", e.what.c_str()); };
 #if defined(HOST_HAS_TLS)
   if (given.contains("certificates")) {
     const std::string own = given["certificates"] + "/member-" + given["self"];

@@ -1,0 +1,85 @@
+"""announce, leases and unlock, and leases during a rolling restart."""
+import json
+import os
+import signal
+
+from harness import PATIENCE, equal, eventually, next_line, require
+from lock_cases import hold
+
+
+def listed(c, prefix):
+    return c("leases", prefix, "--json").json()["leases"]
+
+
+def case_announce_lasts_until_a_signal(c):
+    first = c.spawn("announce", "/up/a", "10.0.0.7:80", "--json", "--ttl", "20s")
+    said = json.loads(next_line(first.stdout))
+    entry = c("get", "/up/a", "--json").json()
+    equal((entry["value"], entry["owned"], entry["revision"]), ("10.0.0.7:80", True, said["revision"]))
+    equal([(k["key"], k["kind"], k["fence"], k["ttl_ms"] // 1000) for k in listed(c, "/up/")],
+          [("/up/a", "ephemeral", None, 20)])
+    c("announce", "/up/a", "10.0.0.7:80", "--wait", "0", "--", "touch", "ran", code=1).says("another process")
+    second = c.spawn("announce", "/up/a", "next")
+    require("waiting until the key is free" in next_line(second.stderr))
+    first.terminate()
+    equal(first.wait(PATIENCE), 0)
+    require("announced /up/a" in next_line(second.stderr))
+    equal(c.value("/up/a"), "next")
+    second.send_signal(signal.SIGHUP)
+    equal((second.wait(PATIENCE), c.value("/up/a"), os.path.exists(c.path("ran"))), (0, None, False))
+
+
+def case_announce_lasts_as_long_as_its_command(c):
+    equal(c("announce", "/up/b", "here", "--", "sh", "-c", "confman get /up/b; exit 7", code=7).out, "here")
+    equal(c.value("/up/b"), None)
+    c.put("/up/fixed", "1")
+    c("announce", "/up/fixed", "2", code=1).says("permanent")
+    c("announce", "/up/b", "--", "./server", code=2).says("VALUE")
+    c("announce", "/up/b", "here", "./server", code=2).says("after --")
+    c("announce", "/up/b", "here", "--ttl", "1ms", code=2)
+    equal(c("leases", "/up/").says("no lock and no ephemeral key").out, "")
+
+
+def case_unlock_revokes_only_the_holder_that_it_names(c):
+    script = "echo $CONFMAN_FENCE; exec sleep 100"
+    first, (fence,) = hold(c, "/u/it's", script, "--actor", "ann", "--ttl", "8s")
+    waiters = []
+    for name in "zoe", "bob":
+        waiters.append(c.spawn("lock", "/u/it's", "--actor", name, "--", "sh", "-c", script))
+        eventually(lambda: len(listed(c, "/u/")) == 1 + len(waiters), "a place in the queue")
+    queue = listed(c, "/u/it's")
+    equal([(k["kind"], k["value"].split()[0]) for k in queue],
+          [("holder", "ann"), ("waiter", "zoe"), ("waiter", "bob")])
+    equal(c("leases", "/u/").rows()[1][1:3], ["holder", fence])
+    c("unlock", "/u/it's", code=2).says("ann", f"\n  confman unlock '/u/it'\\''s' --fence {fence}\n")
+    c("unlock", "/u/it's", "--fence", queue[1]["fence"], code=1).says("Nothing was revoked")
+    c.terminal("unlock", "/u/it's").expect("[y/N]").type("n\n").end(1)
+    equal([k["revoked"] for k in listed(c, "/u/")], [False] * 3)
+
+    late = c.terminal("unlock", "/u/it's").expect("ann").expect("[y/N]")
+    done = c("unlock", "/u/it's", "--fence", fence, "--json").says("becomes free within about 10 s").json()
+    equal((done["fence"], done["released"], listed(c, "/u/")[0]["revoked"]), (int(fence), False, True))
+    c("unlock", "/u/it's", "--fence", fence, "--wait", "1ms", code=4)
+    equal(c("unlock", "/u/it's", "--fence", fence, "--wait", "40s", "--json").json()["released"], True)
+    require(b"was lost" in first.communicate(timeout=PATIENCE)[1])
+    equal((first.returncode, int(next_line(waiters[0].stdout))), (4, queue[1]["fence"]))
+    # The lock has changed hands while the question was open.
+    late.type("y\n").expect("Nothing was revoked").end(1)
+    equal([k["revoked"] for k in listed(c, "/u/")], [False] * 2)
+    for process in reversed(waiters):
+        process.terminate()
+        process.wait(PATIENCE)
+    c("unlock", "/u/it's", "--fence", fence, code=1).says("nobody")
+
+
+def case_leases_survive_a_rolling_restart(c):
+    job, (fence,) = hold(c, "/r/job", "echo $CONFMAN_FENCE; exec sleep 300", "--ttl", "6s")
+    service = c.spawn("announce", "/r/up", "1", "--ttl", "6s")
+    next_line(service.stderr)
+    before = listed(c, "/r/")
+    for node in 1, 2, 3:
+        c.restart(node)("check", "--skip", "disk", "--wait", "40s").prints("renew each through two members")
+    equal((listed(c, "/r/"), before[0]["fence"], job.poll()), (before, int(fence), None))
+    for process, code in (job, 128 + signal.SIGTERM), (service, 0):
+        process.terminate()
+        equal(process.wait(PATIENCE), code)

@@ -1,0 +1,72 @@
+"""The command line behind a name with several addresses, and behind a port-forward."""
+import signal
+import subprocess
+
+from harness import PATIENCE, equal, eventually, free_port, require
+
+IPS = {1: "127.0.0.2", 2: "127.0.0.3", 3: "127.0.0.4"}
+NAMES = "".join(f"{ip} node{i}.test all.test\n" for i, ip in IPS.items())
+
+
+def with_hosts(c, name, hosts):
+    """The words that run a program with an /etc/hosts of its own, or None if that is impossible here."""
+    files = c.path(c.file(name, hosts)), c.path(c.file("nsswitch.conf", "hosts: files\n"))
+    words = ["unshare", "--map-root-user", "--mount", "sh", "-c",
+             'mount --bind "$0" /etc/hosts && mount --bind "$1" /etc/nsswitch.conf && shift && exec "$@"',
+             *files]
+    if subprocess.run([*words, "true"], capture_output=True, timeout=PATIENCE, check=False).returncode == 0:
+        return words
+    print("there are no mount namespaces here: names are not checked")
+    return None
+
+
+def start_named(c):
+    """Starts members that know each other by name. Returns their port, or None."""
+    c.member_prefix = c.prefix = with_hosts(c, "hosts", NAMES)
+    if not c.prefix:
+        return None
+    port = free_port()
+    c.addresses = {i: f"node{i}.test:{port}" for i in IPS}
+    c.environment["CONFMAN_ADDRESS"] = f"all.test:{port}"
+    for i, ip in IPS.items():
+        c.start(i, listen=f"{ip}:{port}")
+    c.wait_healthy()
+    return port
+
+
+def case_a_name_has_several_members_and_one_hangs(c):
+    with c.another("headless", []) as named:
+        if not start_named(named):
+            return
+        named.members[1].send_signal(signal.SIGSTOP)
+        written = named.put("/a", "1")
+        sentence = f"node 1 does not answer at {named.addresses[1]}"
+        rows = named("status", "--timeout", "2s").prints(sentence).rows()
+        equal((rows[1][2], sorted(row[2] for row in rows[2:4])), ("silent", ["follower", "leader"]))
+        require(named("backup", "b", "--json", "--timeout", "2s").json()["revision"] >= written)
+
+
+def case_a_port_forward_reaches_one_member(c):
+    with c.another("forwarded", []) as far:
+        if not (port := start_named(far)):
+            return
+        leader, (follower, other) = far.leader(), far.followers()
+        far.prefix = with_hosts(far, "no-hosts", "")
+        for via in leader, follower:
+            far.environment["CONFMAN_ADDRESS"] = f"{IPS[via]}:{port}"
+            status = eventually(lambda: (s := far("status", "--json").json())["healthy"] and s, "health")
+            equal(status["leader"], leader)
+            equal([(m["role"], m["reachable"]) for m in status["members"]],
+                  [("leader" if i == leader else "follower", i == via) for i in IPS])
+            far("check", "--skip", "disk").prints("this machine can't reach node")
+            far.put("/a", str(via))
+            far("lock", "/l", "--", "true")
+            far("backup", f"backup{via}")
+            equal(far("leader", "--json").json()["id"], leader)
+        far("members", "priority", other, 0, "--timeout", "1s", code=3).says("Only the leader")
+        far.kill(other)
+        sentence = f"node {follower} has no connection to it; one more failure stops all writes"
+        eventually(lambda: sentence in far("status").out, sentence)
+        far("check", "--skip", "disk", code=1)
+        far.kill(leader)
+        eventually(lambda: f"node {follower} knows no leader" in far("status").out, "no leader")

@@ -1,0 +1,225 @@
+// announce, leases and unlock.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <thread>
+
+#include "amounts.hpp"
+#include "child.hpp"
+#include "cluster.hpp"
+#include "commands.hpp"
+#include "exit_code.hpp"
+#include "json.hpp"
+#include "system.hpp"
+#include "terminal.hpp"
+#include "text.hpp"
+#include "views.hpp"
+
+namespace confman::cli {
+namespace {
+
+using namespace std::chrono_literals;
+
+// --- announce
+
+// Returns the words of the command to run, if any.
+std::vector<std::string> command_to_announce(const invocation& asked) {
+  const std::vector<std::string>& words = asked.arguments;
+  const bool only_value =
+      words.size() == 2 && (!asked.dashes || (asked.dashes != 2u && words[1].starts_with('-')));
+  if (!only_value && (asked.dashes != 2u || words.size() == 2))
+    wrong_usage(
+        fmt::format("give a VALUE, and put the command after --, as in: confman announce {} "
+                    "10.0.0.7:8080 -- ./server",
+                    word(words[0])));
+  return {words.begin() + 2, words.end()};
+}
+
+// Announces the key, and returns its entry once it exists. The library reports no success, so this reads it.
+item establish(cluster& in, const invocation& asked, const std::string& key, const std::string& value) {
+  const auto began = std::chrono::steady_clock::now();
+  const std::optional<std::chrono::milliseconds> wait = asked.time("wait");
+  const std::optional<item> before = in.get(key, throw_if_interrupted);
+  if (before && !before->owned)
+    throw command_error(exit_code::no,
+                        fmt::format("{} is a permanent key: erase it, or announce another key", word(key)));
+  in.announce(key, value, asked.time("ttl").value_or(0ms));
+  auto last_taken = began;
+  for (bool told = false;; std::this_thread::sleep_for(told ? 200ms : 20ms)) {
+    throw_if_interrupted();
+    const std::optional<item> now = in.get(key, throw_if_interrupted);
+    if (now && now->owned && now->value == value && (!before || now->created != before->created)) return *now;
+    require_success(in.refusal());
+    const auto time = std::chrono::steady_clock::now();
+    if (!now && time - last_taken > asked.time("timeout").value_or(10s))
+      throw command_error(failure(errc::timed_out, word(key) + " could not be created within --timeout"));
+    if (!now) continue;
+    last_taken = time;
+    const std::string taken =
+        fmt::format("another process has written {}, with the value {}", word(key), excerpt(now->value));
+    if (wait && time - began >= *wait) throw command_error(exit_code::no, taken);
+    if (!std::exchange(told, true)) tell(taken + "; waiting until the key is free");
+  }
+}
+
+// Scripts rely on the key being gone when confman has exited.
+void withdraw_and_wait(cluster& in, const invocation& asked, const item& announced) {
+  const auto deadline = std::chrono::steady_clock::now() + asked.time("timeout").value_or(10s);
+  const auto go_on = [deadline] {
+    throw_if_interrupted();
+    if (std::chrono::steady_clock::now() >= deadline)
+      throw command_error(exit_code::not_done, "the cluster did not respond within --timeout");
+  };
+  try {
+    // The key may have been created again since, after its lease had expired.
+    const std::optional<item> own = in.get(announced.key, go_on);
+    in.withdraw(announced.key);
+    if (!own || !own->owned || own->value != announced.value) return;
+    for (auto now = own; now && now->created == own->created; now = in.get(announced.key, go_on)) {
+      std::this_thread::sleep_for(10ms);
+      go_on();
+    }
+  } catch (const command_error& error) {
+    tell(fmt::format("confman: {} may exist until its TTL expires: {}", word(announced.key), error.what()));
+  }
+}
+
+// --- unlock
+
+std::optional<leased_key> holder_among(const std::vector<leased_key>& keys, const std::string& lock) {
+  const auto first = std::ranges::find(keys, lock, &leased_key::lock);
+  return first == keys.end() ? std::nullopt : std::optional(*first);
+}
+
+std::string held_by(const leased_key& holder) {
+  return fmt::format("the lock {} is held by {} with the fencing token {}", word(holder.lock),
+                     holder.entry.value.empty() ? "a process without a name" : excerpt(holder.entry.value),
+                     holder.fence);
+}
+
+// The command must reach the same cluster, so it repeats the flags that the environment doesn't supply.
+std::string unlock_line(const invocation& asked, const leased_key& holder) {
+  std::string line = fmt::format("confman unlock {} --fence {}", shell_word(holder.lock), holder.fence);
+  for (const flag_usage* flag : asked.command->all_flags()) {
+    if (flag->value.empty() || flag->name == "fence" || !asked.has(flag->name)) continue;
+    const char* const set =
+        flag->variable.empty() ? nullptr : environment_variable(std::string(flag->variable).c_str());
+    if (!set || asked.text(flag->name) != set)
+      line += fmt::format(" --{} {}", flag->name, shell_word(asked.text(flag->name)));
+  }
+  return line;
+}
+
+// Returns the holder that the user means: the one with the token --fence, or the one that they agree to.
+leased_key holder_to_revoke(cluster& in, const invocation& asked, const std::string& lock) {
+  const std::optional<std::uint64_t> fence = asked.number("fence");
+  const std::vector<leased_key> all = in.leases("/");
+  const std::optional<leased_key> holder = holder_among(all, lock);
+  if (!holder)
+    throw command_error(exit_code::no,
+                        fmt::format("nobody has the lock {}: `confman leases` lists the locks", word(lock)));
+  if (fence && *fence != holder->fence)
+    throw command_error(exit_code::no,
+                        fmt::format("{}, not {}. Nothing was revoked", held_by(*holder), *fence));
+  if (holder->revoked) return *holder;
+  const auto others =
+      static_cast<std::uint64_t>(std::ranges::count(all, holder->lease, &leased_key::lease) - 1);
+  const std::string shared = others == 0
+                                 ? ""
+                                 : fmt::format(". Its lease {} also owns {}, which will be erased too",
+                                               in_hex(holder->lease), counted(others, "other key"));
+  if (fence) {
+    if (others != 0) tell("confman: " + held_by(*holder) + shared);
+  } else if (can_ask()) {
+    confirm(asked, held_by(*holder) + shared + ". Revoke it?");
+  } else {
+    wrong_usage(fmt::format("{}{}. Nothing was revoked. To revoke this holder's lock, run:\n  {}",
+                            held_by(*holder), shared, unlock_line(asked, *holder)));
+  }
+  return *holder;
+}
+
+// Returns whether the holder has lost the lock within `wait`.
+bool await_release(cluster& in, const leased_key& holder, std::chrono::milliseconds wait) {
+  const auto deadline = std::chrono::steady_clock::now() + wait;
+  for (;; std::this_thread::sleep_for(100ms)) {
+    try {
+      if (in.leases(holder.entry.key).empty()) return true;
+    } catch (const command_error& error) {  // Its exit code would say that nothing was done.
+      if (error.code() != exit_code::not_done) return tell(fmt::format("confman: {}", error.what())), false;
+    }
+    if (std::chrono::steady_clock::now() >= deadline) return false;
+  }
+}
+
+}  // namespace
+
+int run_announce(const invocation& asked) {
+  const std::string key = checked_key(asked.arguments[0]);
+  const std::vector<std::string> command = command_to_announce(asked);
+  hold_signals();
+  if (!command.empty()) guard_command();
+  cluster in(asked);
+  const item announced = establish(in, asked, key, asked.arguments[1]);
+  in.tell_refusals();
+  if (asked.has("json"))
+    print(json_line().bytes("key", key).number("revision", announced.created).finish());
+  else
+    tell(fmt::format("announced {} at revision {}", word(key), announced.created));
+  int status = 0;
+  if (command.empty()) {
+    try {
+      for (;; std::this_thread::sleep_for(50ms)) throw_if_interrupted();
+    } catch (const interrupted&) {  // NOLINT(bugprone-empty-catch): a signal is the normal end
+    }
+  } else {
+    // Unlike a lock, a key that was lost is simply created again, so the command may always continue.
+    status = run_child(command, {}, "the key", [] { return permission::granted; }).status;
+  }
+  withdraw_and_wait(in, asked, announced);
+  return status;
+}
+
+void run_leases(const invocation& asked) {
+  const std::string prefix = asked.arguments.empty() ? "/" : checked_key(asked.arguments[0]);
+  std::vector<leased_key> keys = cluster(asked).leases(prefix);
+  // A prefix that selects only a part of a queue would make a waiter look like the holder.
+  std::erase_if(keys,
+                [&](const leased_key& k) { return !k.lock.empty() && !(k.lock + '/').starts_with(prefix); });
+  if (asked.has("json")) return print(leases_json(keys));
+  if (keys.empty()) tell("no lock and no ephemeral key begins with " + word(prefix));
+  print(leases_text(keys));
+}
+
+void run_unlock(const invocation& asked) {
+  const std::string lock = checked_key(asked.arguments[0]);
+  const std::chrono::milliseconds wait = asked.time("wait").value_or(0ms);
+  cluster in(asked);
+  const leased_key holder = holder_to_revoke(in, asked, lock);
+  // The cluster compares the token again, because the lock may have changed hands since.
+  const failure why = holder.revoked ? failure() : in.revoke(lock, holder.fence);
+  if (why.code == errc::compare_failed)
+    throw command_error(
+        exit_code::no,
+        fmt::format("the holder with the fencing token {} no longer has the lock {}. Nothing was revoked",
+                    holder.fence, word(lock)));
+  require_success(why);
+  // The cluster waits 11/9 of the TTL, to allow for clock drift.
+  const auto expiry = std::chrono::ceil<std::chrono::seconds>(holder.time_to_live * 11 / 9);
+  tell(fmt::format(
+      "the holder's lease is revoked; the lock {} becomes free within about {}, when the lease ends",
+      word(lock), time_in_words(expiry)));
+  const bool released = wait != 0ms && await_release(in, holder, wait);
+  if (asked.has("json")) {
+    json_line json;
+    json.bytes("key", lock).bytes("holder", holder.entry.value).number("fence", holder.fence);
+    json.number("ttl_ms", static_cast<std::uint64_t>(holder.time_to_live.count()));
+    print(json.boolean("released", released).finish());
+  }
+  if (released)
+    tell("the holder has lost the lock");
+  else if (wait != 0ms)
+    throw command_error(exit_code::unknown, "the lease is revoked, but was not seen to expire within --wait");
+}
+
+}  // namespace confman::cli
