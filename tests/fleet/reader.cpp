@@ -1,0 +1,205 @@
+// A reader's process runs the real reader_runtime and its client, and on a relay the real service too.
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "confman/detail/node/reader/reader_runtime.hpp"
+#include "confman/detail/service/feed_server.hpp"
+#include "confman/detail/service/server.hpp"
+#include "confman/storage/memory_file_system.hpp"
+#include "fleet/client_side.hpp"
+
+namespace fleet {
+namespace {
+
+struct reader_site final : site {
+  reader_site(world& in, machine& on, bool is_relay, std::vector<std::string> given)
+      : site(in, on), relay(is_relay), sources(std::move(given)) {}
+  [[nodiscard]] std::unique_ptr<process> launch() override;
+  void reconfigure() override { files = {}; }
+
+  const bool relay;
+  const std::vector<std::string> sources;
+  const bool saves = w.random.coin();
+  memory_file_system files;
+  watched_copy watched;
+};
+
+class relay_feeds final : public service::feed_server {
+ public:
+  explicit relay_feeds(reader_runtime& of) : runtime_(of) {}
+
+ private:
+  void on_request(readers::link_id link, readers::feed_request&& request) override {
+    runtime_.on_request(link, std::move(request));
+  }
+  void on_gone(readers::link_id link) override { runtime_.on_gone(link); }
+  std::optional<gossip::message> on_gossip(const gossip::message& m) override {
+    return runtime_.on_gossip(m);
+  }
+
+  reader_runtime& runtime_;
+};
+
+class reader_process final : public process, private reader_runtime::owner, private service::served_source {
+ public:
+  explicit reader_process(reader_site& at)
+      : home_(at),
+        w_(at.w),
+        thread_(w_.net.add_thread(at.host)),
+        runtime_(options_of(at), *this, thread_.random()),
+        client_(w_, thread_,
+                {.addresses = runtime_.options().addresses,
+                 .cluster = runtime_.options().cluster,
+                 .tls = runtime_.options().tls}) {
+    threads = {&thread_};
+    const reader_options& o = runtime_.options();
+    if (at.relay) {
+      of_relay_.tls = o.tls;
+      of_relay_.clients = o.clients;
+      feeds_ = std::make_shared<relay_feeds>(runtime_);
+      server_.emplace(thread_, static_cast<served_source&>(*this), feeds_, of_relay_, counters_);
+      at.host.listener = &thread_;
+      at.host.accept = [this](std::unique_ptr<byte_stream> stream) { server_->accept(std::move(stream)); };
+    }
+    std::optional<readers::saved_state> saved =
+        *readers::load_state(at.files, "/data", o.prefix, o.max_state_bytes);
+    if (saved && !saved->matches(o.cluster)) saved.reset();
+    runtime_.start(thread_, std::move(saved));
+  }
+  ~reader_process() override {
+    if (server_) server_->finish();
+    runtime_.close();
+    client_.end();
+    drain();
+  }
+
+  void add_wanted(tags& all) const override { client_.user.add_wanted(all); }
+  [[nodiscard]] shortfall lacks() override {
+    const map_snapshot& truth = w_.current->versions.rbegin()->second;
+    if (copy_of(state().read(), watched_prefix) != copy_of(truth, watched_prefix) || problem_)
+      return {invariant::progress, "the reader is not current: " + problem_.what};
+    const shortfall found = home_.watched.lacks(w_);
+    return found.what.empty() ? client_.user.lacks() : found;
+  }
+  void leave(std::function<void()> done) override {
+    left_ = std::move(done);
+    thread_.post([this] { runtime_.leave(); });
+  }
+
+ private:
+  [[nodiscard]] static reader_options options_of(const reader_site& at) {
+    world& w = at.w;
+    reader_options o{.addresses = at.sources.empty() ? w.addresses : at.sources, .prefix = watched_prefix};
+    if (w.random.coin()) o.cluster = w.current->name;
+    if (at.saves) o.directory = "/data";
+    if (at.relay) o.listen = at.host.address;
+    o.tls = w.client_certificate();
+    o.clients = w.settings.clients;
+    o.save_interval = in_ms(second);
+    o.watch_history_changes = w.settings.watch_history_changes;
+    return o;
+  }
+
+  void watch() {
+    const auto notify = [this] { thread_.later(w_.random.skewed(1, 200 * ms), [this] { take_batches(); }); };
+    const result<watch_id> begun = begin_watch(state(), home_.watched.resume(w_), {}, notify, !problem_);
+    if (!begun) return thread_.later(300 * ms, [this] { watch(); });
+    watch_ = *begun;
+    take_batches();
+  }
+  void take_batches() {
+    for (bool more = true; more && watch_ && !left_;) {
+      watch_batch batch;
+      state().watches().take(watch_, 3, batch);
+      home_.watched.apply(w_, home_.host, batch);
+      more = batch.more;
+      if (!batch.error) continue;
+      state().watches().remove(std::exchange(watch_, {}));
+      thread_.later(300 * ms, [this] { watch(); });
+    }
+  }
+
+  // --- reader_runtime::owner
+  void publish(readers::core_status&& seen, bool is_ready) override {
+    problem_ = seen.problem;
+    if (thread_.ended()) return;
+    if (!std::exchange(ready_, is_ready) && is_ready) thread_.later(1, [this] { watch(); });
+    if (seen.revision != 0) cluster_ = seen.cluster;
+    of_relay_.cluster = cluster_.replaces.empty() ? cluster_.name : "";
+    if (seen.revision == revision_) return;
+    w_.net.trace(home_.host, "shows revision {} from {}", seen.revision, seen.source);
+    if (std::exchange(revision_, seen.revision) > seen.revision)
+      w_.judge.fail(invariant::reader_state, "the reader at " + home_.host.address + " has gone back");
+    if (seen.depth > 1) w_.judge.count("readers fed by a relay");
+    w_.judge.check_reader(home_.host, possible_, state().read(), watched_prefix);
+  }
+  void report(readers::reader_event what, severity, const failure& why) override {
+    w_.net.trace(home_.host, "reader: {}", why.what);
+    if (what == readers::reader_event::from_disk) w_.judge.count("readers that started from disk");
+    if (what == readers::reader_event::followed) w_.judge.count("readers that followed a successor");
+  }
+  void report_refusal(const failure&) override {}
+  void save(readers::state_to_save&& what) override {
+    thread_.later(5 * ms, [this, kept = std::move(what)] {
+      runtime_.on_saved(readers::save_state(home_.files, "/data", kept));
+    });
+  }
+  void on_left() override { client_.close(left_); }
+  void pin_client(const readers::cluster_identity& cluster) override {
+    client_.core->pin(cluster.name, cluster.id, cluster.timeline);
+  }
+  void tell_client(const std::vector<std::string>& members) override { client_.core->hear_of(members); }
+  void answer(readers::link_id reader, readers::feed_answer&& what) override {
+    feeds_->deliver(reader, what);
+  }
+  void hang_up(readers::link_id reader) override { feeds_->dismiss(reader); }
+  // The simulated application of a reader writes only through its leases.
+  void send_write(const command_view&, write_handler) override { std::abort(); }
+  void send_commit(const transaction&, commit_handler) override { std::abort(); }
+  [[nodiscard]] failure last_client_failure() const override { return {}; }
+
+  // --- served_source
+  map_reader& state() override { return runtime_.map(); }
+  bool ready() const override { return ready_; }
+  node_status status() const override {
+    node_status now;
+    now.running = !left_;
+    return now;
+  }
+  void report(event what) override { w_.net.trace(home_.host, "relay: {}", what.what); }
+  timeline_id timeline() const override { return cluster_.timeline; }
+  std::string replaces() const override { return cluster_.replaces; }
+
+  reader_site& home_;
+  world& w_;
+  loop& thread_;
+  reader_runtime runtime_;
+  client_side client_;
+  options of_relay_;
+  connection_counters counters_;
+  std::shared_ptr<relay_feeds> feeds_;
+  std::optional<service::server> server_;
+  readers::cluster_identity cluster_;
+  std::vector<const history*> possible_;
+  std::uint64_t revision_ = 0;
+  failure problem_;
+  watch_id watch_;
+  bool ready_ = false;
+  std::function<void()> left_;  // It is set while the reader stops.
+};
+
+std::unique_ptr<process> reader_site::launch() {
+  return std::make_unique<reader_process>(*this);
+}
+
+}  // namespace
+
+std::unique_ptr<site> make_reader(world& w, machine& on, bool relay, std::vector<std::string> sources) {
+  return std::make_unique<reader_site>(w, on, relay, std::move(sources));
+}
+
+}  // namespace fleet

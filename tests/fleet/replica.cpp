@@ -1,0 +1,351 @@
+#include "fleet/replica.hpp"
+
+#include <algorithm>
+
+#include "confman/detail/disk/replay_committed.hpp"
+#include "confman/detail/features/config_map_make_node.hpp"
+#include "confman/detail/map/revision_skip.hpp"
+#include "confman/detail/node/member/metadata_file.hpp"
+#include "confman/detail/node/raft_runtime.hpp"
+#include "confman/wire/message_codec.hpp"
+
+namespace fleet {
+namespace {
+
+constexpr format_number format_of_old_members = 2;
+
+struct read_job final : read_operation {
+  void complete(std::error_code code) override { std::unique_ptr<read_job>(this)->done(code); }
+  void abandon() noexcept override { delete this; }
+
+  std::function<void(std::error_code)> done;
+};
+
+struct cluster_job final : cluster_operation {
+  void complete(const failure&, version) override { delete this; }
+  void abandon() noexcept override { delete this; }
+};
+
+std::shared_ptr<sim::disk> borrowed(sim::disk& disk) {
+  return {std::shared_ptr<void>(), &disk};
+}
+
+loaded_map load(const std::vector<std::string>& blocks) {
+  state_loader loader;
+  for (const std::string& block : blocks) (void)loader.append(block);
+  return *loader.finish();
+}
+
+std::vector<std::string> blocks_of(map_capture state) {
+  std::vector<std::string> blocks;
+  state_encoder encoder(std::move(state));
+  for (std::string block; encoder.next(block);) blocks.push_back(block);
+  return blocks;
+}
+
+}  // namespace
+
+// --- the data directory
+
+std::shared_ptr<const backup> make_backup(const history& of) {
+  if (of.state.revision() < 2) return nullptr;
+  return std::make_shared<backup>(
+      backup{{of.state.applied(), of.last_hash, {}, {}}, blocks_of(of.state.capture())});
+}
+
+member_site::member_site(world& in, machine& on, history& part_of, std::uint64_t id)
+    : site(in, on),
+      of(part_of),
+      settings(in.settings),
+      disk(in.random.next(), fuse),
+      incarnation_(in.random.next() | 1) {
+  settings.self = id;
+  settings.cluster = of.name;
+  if (w.tls) settings.tls = certificate_of({.cluster = of.name, .member = node_id(id)});
+}
+
+node_options member_site::translated() const {
+  node_options n = translate(settings);
+  n.directory = settings.directory;
+  n.log.fresh_incarnation = incarnation_;
+  n.log.segment_bytes = 16 << 10;
+  n.log.prepare_ahead = false;
+  return n;
+}
+
+void member_site::restore(const backup& from) {
+  node_options n = translated();
+  map_state map;
+  map.adopt(load(from.blocks));
+  if (!from.keep_revisions) map.skip_to(log_index(*restored_revision(from.meta, n.log.cluster, 0)));
+  w.judge.restored(of, load(blocks_of(map.capture())));
+  const snapshot_meta meta{map.applied(), from.meta.hash, n.members, {}};
+  n.log.begin_at = log_place{meta.at, meta.hash};
+  const std::atomic<bool> never{false};
+  recovered_log found;
+  bool done = !disk.make_directory(n.directory) &&
+              (*snapshot_worker<sim::disk>::open(borrowed(disk), n.directory, n.snapshots, never))
+                  ->take(map.capture(), meta) &&
+              confman::log<sim::disk>::open(disk, n.directory, n.log, found);
+  if (of.replaces)
+    done = done && !store_metadata(disk, n.directory,
+                                   encode_metadata({false, {}, of.replaces->name, {}}, incarnation_));
+  if (!done) w.judge.fail(invariant::progress, "the restore has failed");
+}
+
+void member_site::lose_unsynced_data(bool power_loss) {
+  disk.power_off(power_loss ? w.random.pick(sim::survival::none, sim::survival::some)
+                            : sim::survival::cached);
+}
+
+// --- the life cycle
+
+replica::replica(member_site& at)
+    : thread(at.w.net.add_thread(at.host)),
+      home_(at),
+      w_(at.w),
+      reads_(at.host.old ? format_of_old_members : newest_format),
+      options_(at.translated()),
+      map_(options_.history, max_sessions, reads_),
+      clock_(options_.tick, thread.now()),
+      timer_(thread.make_timer([this] {
+        clock_.woke();
+        input(0, [] {});
+      })) {
+  recover();
+  home_.raft = this;
+  input(0, [] {});
+}
+
+void replica::recover() {
+  recovered_log found;
+  log_.emplace(*confman::log<sim::disk>::open(home_.disk, options_.directory, options_.log, found));
+  snapshots_ = *worker::open(borrowed(home_.disk), options_.directory, options_.snapshots, never_cancelled_);
+  std::optional<snapshot_file> newest;
+  if (std::optional<loaded_snapshot> loaded = *snapshots_->load_newest()) {
+    found.snapshot = loaded->meta;
+    newest = loaded->file;
+    map_.adopt(std::move(loaded->map));
+  }
+  const executed_entries replayed =
+      *replay_committed(*log_, found, map_, never_cancelled_,
+                        [this](const entry& e, const apply_result& outcome) { on_applied(e, outcome); });
+  group_options g = options_.group;
+  set_identity(g.raft, found.incarnation, found.boot);
+  if (!home_.host.old) stored_ = load_metadata(home_.disk, options_.directory, found.incarnation);
+  map_.set_timeline(stored_.timeline);
+  g.metadata = stored_;
+  group_.emplace(g, options_.members, std::move(found), static_cast<group_owner&>(*this), map_, newest,
+                 replayed);
+}
+
+void replica::input(micros delay, std::function<void()> work) {
+  const auto run = [this, work = std::move(work)] {
+    const tick_count passed = thread.ended() ? 0 : clock_.passed(thread.now());
+    if (passed != 0) group_->tick(passed);
+    work();
+    if (!thread.ended()) pump();
+  };
+  delay == 0 ? void(thread.post(run)) : thread.later(delay, run);
+}
+
+void replica::pump() {
+  for (bool more = true; more && !group_->stopped();) {
+    more = group_->pump();
+    if (read_operation* const read =
+            ready_.next_read(group_->now(), core().leader() && group_->knows_timeline())) {
+      read->deadline = group_->now() + 2 * options_.group.raft.election_ticks;
+      group_->submit(*read);
+      more = true;
+    }
+  }
+  if (group_->stopped()) return;
+  if (leaves_by_) continue_leaving();
+  if (clock_.plan(leaves_by_ ? 1 : group_->quiet_ticks())) timer_->set(clock_.wake());
+}
+
+void replica::leave(std::function<void()> done) {
+  input(0, [this, done = std::move(done)] {
+    left_ = done;
+    leaves_by_ = group_->now() + options_.group.raft.election_ticks;
+    group_->end_live_sessions();
+  });
+}
+
+void replica::continue_leaving() {
+  if (group_->ending_live_sessions() && group_->now() < *leaves_by_) return;
+  if (!std::exchange(hands_over_, true)) {
+    group_->hand_over();
+    return input(0, [] {});
+  }
+  if (group_->handing_over()) return;
+  stop();
+  w_.judge.count("members stopped in order");
+  w_.net.after(w_.random.skewed(ms, 300 * ms), left_);
+}
+
+void replica::stop() {
+  if (!group_->stopped()) group_->stop();
+  map_.watches().close();
+}
+
+void replica::require(const failure& error, std::string_view step) {
+  if (error) w_.judge.fail(invariant::progress, fmt::format("{} has failed: {}", step, error.what));
+}
+
+// --- requests
+
+tick_count replica::deadline() const {
+  return group_->now() + static_cast<tick_count>(options_.request_timeout / options_.tick) + 1;
+}
+
+template <class Operation>
+bool replica::admit(Operation& operation) {
+  operation.deadline = deadline();
+  if (running()) group_->submit(operation);
+  return running();
+}
+
+void replica::accept(write_operation& operation) {
+  if (!admit(operation)) operation.complete(errc::stopped, {});
+}
+
+void replica::accept(read_operation& operation) {
+  if (!admit(operation)) operation.complete(errc::stopped);
+}
+
+void replica::accept(cluster_operation& operation) {
+  if (!admit(operation)) operation.complete(failure(errc::stopped), {});
+}
+
+void replica::send_always(node_request& request) {
+  input(0, [this, &request] { request.deliver(*this); });
+}
+
+void replica::propose(result<prepared_write> what, write_job::handler done,
+                      std::shared_ptr<lease_state> lease) {
+  auto* const job = new write_job(std::move(done));
+  if (!what) return input(0, [job, code = what.error().code] { job->complete(code, {}); });
+  // The library has stamped the command with the real time.
+  what->last.timestamp = wall_time();
+  if (!what->value.empty())
+    return send_always(*new large_write<replica>(weak_from_this(), *job, *std::move(what), next_upload()));
+  if (!lease) {
+    command_view command = *decode(what->command);
+    command.timestamp = wall_time();
+    job->command = encode(command);
+  }
+  job->repeatable = what->repeatable;
+  job->client = what->client;
+  job->after = what->after;
+  job->live = std::move(lease);
+  input(0, [this, job] { accept(*job); });
+}
+
+void replica::read(consistency freshness, std::function<void(std::error_code)> done) {
+  if (!freshness.wait_for) return done({});
+  auto* const job = new read_job;
+  job->done = std::move(done);
+  job->mode = *freshness.wait_for;
+  job->token = freshness.token;
+  input(0, [this, job] { accept(*job); });
+}
+
+void replica::call(lease_call what, lease_handler done) {
+  input(0, [this, what = std::move(what), done = std::move(done)] {
+    running() ? group_->submit(what, deadline(), done) : done({failure(errc::stopped)});
+  });
+}
+
+void replica::operate(cluster_operation::action what, std::vector<member_change> changes) {
+  auto* const job = new cluster_job;
+  job->what = what;
+  job->changes = std::move(changes);
+  input(0, [this, job] { accept(*job); });
+}
+
+// --- the network
+
+// A message is lost if either process has ended before it arrives, as it is with a connection.
+void replica::send(message&& m) {
+  member_site* const to = w_.find_member(home_.of, m.to);
+  if (!to || thread.ended() || !w_.net.reaches(home_.host, to->host)) return;
+  if (!to->raft) return input(w_.net.delay(), [this, peer = m.to] { group_->unreachable(peer); });
+  replica& peer = *to->raft;
+  const format_number format = std::min(reads_, peer.reads_);
+  if (format_of(m) > format) return;
+  gather_buffer bytes;
+  encode_message(m, bytes, format);
+  w_.net.mix(bytes.size());
+  micros& arrival = last_arrival_[m.to];
+  arrival = std::max(arrival, w_.net.now() + w_.net.delay());
+  peer.input(arrival - w_.net.now(), [&peer, body = bytes.str(), format, sender_reads = reads_] {
+    message got = *decode_message(std::string_view(body), format);
+    got.reads = sender_reads;
+    if (!peer.group_->stopped()) (void)peer.group_->receive(std::move(got));
+  });
+}
+
+// --- the disk
+
+void replica::on_disk(std::function<void()> job) {
+  disk_free_ = std::max(disk_free_, w_.net.now()) + w_.random.skewed(100, 3 * ms);
+  input(disk_free_ - w_.net.now(), [this, job = std::move(job)] {
+    if (!thread.ended()) job();
+  });
+}
+
+void replica::write(write_batch&& batch) {
+  const write_seq seq = batch.seq;
+  on_disk([this, batch = std::move(batch)] { require(log_->append(batch), "an append"); });
+  on_disk([this, seq] { group_->persisted(seq, log_->sync()); });
+}
+
+void replica::fetch(const entry_fetch& what) {
+  on_disk([this, what] { group_->fetched(what, log_->read(what.from, what.last, what.max_bytes)); });
+}
+
+void replica::take_snapshot(map_capture&& state, const snapshot_meta& meta) {
+  on_disk([this, kept = std::make_shared<map_capture>(std::move(state)), meta] {
+    group_->snapshot_taken(snapshots_->take(std::move(*kept), meta));
+  });
+}
+
+void replica::read_snapshot(const piece_read& what) {
+  on_disk([this, what] { group_->snapshot_read_done(what, snapshots_->read(what)); });
+}
+
+void replica::receive_snapshot(piece_write&& piece) {
+  on_disk([this, piece = std::move(piece)] {
+    group_->snapshot_received(piece.from, snapshots_->receive(piece));
+  });
+}
+
+void replica::settle_snapshot(const snapshot_file& file, bool good, std::vector<snapshot_file>&& sent) {
+  on_disk([this, file, good, sent = std::move(sent)] {
+    group_->snapshot_settled(snapshots_->settle(file, good, sent));
+  });
+}
+
+// --- reports
+
+std::int64_t replica::wall_time() const {
+  return 1'800'000'000'000'000 + static_cast<std::int64_t>(w_.net.now());
+}
+
+void replica::on_role(role now, term_t term, node_id) {
+  if (now != role::leader) return;
+  w_.net.trace(home_.host, "leads term {}", term.value());
+  if (term.value() > 1) w_.judge.count("failovers");
+}
+
+void replica::on_metadata(const cluster_metadata& known, bool) {
+  w_.judge.named(home_.of, known.timeline);
+  map_.set_timeline(known.timeline);
+  if (std::exchange(stored_, known) == known) return;
+  on_disk([this, bytes = encode_metadata(known, options_.log.fresh_incarnation)] {
+    require(store_metadata(home_.disk, options_.directory, bytes), "storing the metadata");
+  });
+}
+
+}  // namespace fleet

@@ -1,0 +1,160 @@
+// A replica does what member_node does: it runs the real group, log and snapshots, here on a simulated disk.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "confman/api/group/consistency.hpp"
+#include "confman/detail/disk/snapshot_worker.hpp"
+#include "confman/detail/group/group.hpp"
+#include "confman/detail/node/large_write.hpp"
+#include "confman/detail/node/node_options.hpp"
+#include "confman/detail/node/readiness.hpp"
+#include "confman/detail/node/tick_clock.hpp"
+#include "confman/sim/disk.hpp"
+#include "confman/storage/log.hpp"
+#include "fleet/world.hpp"
+
+namespace fleet {
+
+class replica;
+
+struct backup {
+  snapshot_meta meta;
+  std::vector<std::string> blocks{};
+  bool keep_revisions = false;
+};
+[[nodiscard]] std::shared_ptr<const backup> make_backup(const history& of);
+
+class member_site final : public site {
+ public:
+  member_site(world& in, machine& on, history& part_of, std::uint64_t id);
+
+  // Creates the data directory as confman::restore() does.
+  void restore(const backup& from);
+  [[nodiscard]] node_options translated() const;
+
+  history& of;
+  options settings;
+  sim::effect_fuse fuse;
+  sim::disk disk;
+  replica* raft = nullptr;  // It is set while the member runs.
+
+ private:
+  [[nodiscard]] std::unique_ptr<process> launch() override;
+  void lose_unsynced_data(bool power_loss) override;
+
+  const incarnation_id incarnation_;
+};
+
+// A write_job owns itself until it has called `done`.
+struct write_job final : write_operation {
+  using handler = std::function<void(std::error_code, const apply_result&, const std::string& why)>;
+  explicit write_job(handler then) : done(std::move(then)) {}
+  void complete(std::error_code code, const apply_result& outcome) override {
+    const std::unique_ptr<write_job> self(this);
+    done(code, outcome, why);
+  }
+  void abandon() noexcept override { delete this; }
+
+  handler done;
+};
+
+// Any thread of the process may call the public functions. The handlers run on `thread`, and must post.
+class replica final : private group_owner,
+                      private request_receiver,
+                      public std::enable_shared_from_this<replica> {
+ public:
+  explicit replica(member_site& at);
+  ~replica() { home_.raft = nullptr; }
+
+  [[nodiscard]] const group& raft() const noexcept { return *group_; }
+  [[nodiscard]] const raft_core& core() const noexcept { return group_->core(); }
+  [[nodiscard]] map_state& map() noexcept { return map_; }
+  [[nodiscard]] bool ready() const noexcept { return ready_.ready(); }
+  [[nodiscard]] bool running() const noexcept { return !leaves_by_ && !thread.ended(); }
+  [[nodiscard]] const lease_view& leases() const noexcept { return leases_; }
+
+  // With `lease`, the write opens that lease and needs no command.
+  void propose(result<prepared_write> what, write_job::handler done, std::shared_ptr<lease_state> lease = {});
+  void read(consistency freshness, std::function<void(std::error_code)> done);
+  void call(lease_call what, lease_handler done);
+  void operate(cluster_operation::action what, std::vector<member_change> changes = {});
+  // Runs `work` and then the group, on the Raft thread.
+  void input(micros delay, std::function<void()> work);
+  // Ends the member's leases, hands its leadership over, and stops the group, as config_map::stop() does.
+  void leave(std::function<void()> done);
+  void stop();
+
+  // large_write uses these two.
+  void send_always(node_request& request);
+  [[nodiscard]] std::uint64_t next_upload() { return thread.random() | 1; }
+
+  loop& thread;
+
+ private:
+  using worker = snapshot_worker<sim::disk>;
+
+  void recover();
+  void pump();
+  void continue_leaving();
+  template <class Operation>
+  [[nodiscard]] bool admit(Operation& operation);
+  [[nodiscard]] tick_count deadline() const;
+  void on_disk(std::function<void()> job);
+  void require(const failure& error, std::string_view step);
+
+  // --- request_receiver
+  void accept(write_operation& operation) override;
+  void accept(read_operation& operation) override;
+  void accept(cluster_operation& operation) override;
+  void accept_cancel(std::uint64_t) override {}
+
+  // --- group_owner
+  void send(message&& m) override;
+  void write(write_batch&& batch) override;
+  void fetch(const entry_fetch& what) override;
+  void take_snapshot(map_capture&& state, const snapshot_meta& meta) override;
+  void read_snapshot(const piece_read& what) override;
+  void receive_snapshot(piece_write&& piece) override;
+  void settle_snapshot(const snapshot_file& file, bool good, std::vector<snapshot_file>&& sent) override;
+  void destroy(loaded_map&&) override {}
+  [[nodiscard]] detail::boot_time boot_time() const override { return thread.boot_now(); }
+  [[nodiscard]] std::int64_t wall_time() const override;
+  void on_role(role now, term_t term, node_id leader) override;
+  void on_applied(const entry& e, const apply_result&) override { w_.judge.applied(home_.of, e); }
+  void on_failed(const failure& why) override { require(why, "the group"); }
+  void on_installed(const snapshot_meta&) override { w_.judge.count("installed snapshots"); }
+  void on_metadata(const cluster_metadata& known, bool) override;
+  void on_leases(const lease_view& all) override { leases_ = all; }
+  void on_event(const failure& what) override { w_.net.trace(home_.host, "group: {}", what.what); }
+
+  member_site& home_;
+  world& w_;
+  const format_number reads_;
+  const node_options options_;
+  const std::atomic<bool> never_cancelled_{false};
+  std::optional<confman::log<sim::disk>> log_;
+  std::unique_ptr<worker> snapshots_;
+  map_state map_;
+  readiness ready_;
+  cluster_metadata stored_;
+  lease_view leases_;
+  tick_clock clock_;
+  const std::unique_ptr<loop_timer> timer_;
+  std::map<node_id, micros> last_arrival_;  // A connection keeps its messages in order.
+  micros disk_free_ = 0;
+  std::optional<tick_count> leaves_by_;
+  bool hands_over_ = false;
+  std::function<void()> left_;
+  std::optional<group> group_;
+};
+
+}  // namespace fleet

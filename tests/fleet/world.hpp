@@ -1,0 +1,157 @@
+// A world is one run of the simulation: members, clients and readers, and an operator who causes faults.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "confman/options.hpp"
+#include "fleet/machine.hpp"
+#include "fleet/oracle.hpp"
+
+namespace fleet {
+
+class world;
+class member_site;
+
+// A shortfall says what a process still lacks after all faults have ended.
+struct shortfall {
+  invariant which = invariant::progress;
+  std::string what{};  // It is empty if nothing is lacking.
+};
+
+// A process lives from its start to its crash. Its destructor has no effect outside the process.
+class process {
+ public:
+  virtual ~process() = default;
+  // Adds the places and announcements that the process still wants.
+  virtual void add_wanted(tags& all) const = 0;
+  [[nodiscard]] virtual shortfall lacks() = 0;
+  // Begins an orderly stop, which calls `done` outside the process's threads.
+  virtual void leave(std::function<void()> done) = 0;
+
+  std::vector<loop*> threads;
+
+ protected:
+  // Runs the handlers that the ended threads still have.
+  void drain() {
+    for (bool more = true; std::exchange(more, false);)
+      for (loop* const each : threads) more = each->drain() || more;
+  }
+};
+
+// A site is a machine with the configuration and the files of the program that runs there.
+class site {
+ public:
+  site(world& in, machine& on) : w(in), host(on) {}
+  site(site&&) = delete;
+  virtual ~site() = default;
+
+  // Does nothing if the program runs or is retired.
+  void start();
+  void crash(bool power_loss);
+  // The operator moves the program to a cluster that is no successor, which its files may prevent.
+  virtual void reconfigure() {}
+  // Stops the program in an orderly way, and then calls `then`.
+  void stop(std::function<void()> then);
+
+  world& w;
+  machine& host;
+  std::unique_ptr<process> running;
+  bool leaving = false;
+  bool retired = false;
+
+ protected:
+  [[nodiscard]] virtual std::unique_ptr<process> launch() = 0;
+  virtual void lose_unsynced_data(bool /*power_loss*/) {}
+
+ private:
+  std::uint64_t runs_ = 0;
+};
+
+[[nodiscard]] std::unique_ptr<site> make_client(world& w, machine& on);
+// `sources` is empty for a reader that is configured with the members' addresses.
+[[nodiscard]] std::unique_ptr<site> make_reader(world& w, machine& on, bool relay,
+                                                std::vector<std::string> sources);
+
+struct backup;
+
+class world {
+ public:
+  world(std::uint64_t seed, bool print);
+  world(world&&) = delete;
+  ~world();
+
+  // Runs the faults, heals them, and waits until every process has what it should have.
+  void run();
+
+  // Returns a tag that no other value of the run has.
+  [[nodiscard]] std::string tag(std::string_view kind) { return fmt::format("{}{}", kind, next_number()); }
+  [[nodiscard]] std::uint64_t next_number() noexcept { return ++last_number_; }
+  [[nodiscard]] bool has_old_member() const;
+  // Returns the member with this id, or null.
+  [[nodiscard]] member_site* find_member(const history& of, node_id id) const;
+  [[nodiscard]] std::shared_ptr<security> client_certificate() const;
+
+  network net;
+  dice& random = net.random;
+  oracle judge{net};
+
+  // A gentle world has one fault at a time, which invariants 3 and 8 assume.
+  const bool gentle = random.chance(400);
+  const bool tls = random.chance(300);
+  const bool old_clients = random.chance(300);
+  const bool old_members = !gentle && random.chance(250);
+  const bool has_disaster = !gentle && random.chance(600);
+  const bool has_bulk = random.chance(gentle ? 500 : 150);
+  const micros time_to_live = gentle ? 6 * second : random.pick(3 * second, 4 * second);
+  options settings;  // All members share them.
+
+  history* current = nullptr;
+  std::vector<std::string> addresses;  // Clients and readers are configured with these members.
+  bool healing = false;                // Applications begin nothing new.
+
+ private:
+  // --- world.cpp
+  void found_cluster(history& fresh, const std::vector<machine*>& on, const backup* from = nullptr);
+  member_site& add_member(history& of, machine& on, std::uint64_t id);
+  void observe();
+  [[nodiscard]] shortfall lacks();
+  [[nodiscard]] member_site* leader() const;
+  [[nodiscard]] std::vector<member_site*> present_members() const;
+
+  // --- faults.cpp
+  void cause_fault();
+  void fail_gently();
+  void fail_roughly();
+  void restart(site& which, micros down);
+  void pause(machine& which, micros time);
+  void isolate(const std::vector<machine*>& some, micros time);
+  void transfer_leadership();
+  void roll(std::vector<member_site*> left);
+  void replace(std::vector<member_site*> left);
+  void take_over(site& gone);
+  void cause_disaster();
+  void heal();
+  // Calls `step` every 100 ms until it returns true.
+  void poll(std::function<bool()> step);
+  void finish_procedure();
+
+  std::vector<std::unique_ptr<member_site>> members_;
+  std::vector<std::unique_ptr<site>> others_;
+  std::vector<machine*> first_machines_;
+  site* relay_ = nullptr;
+  std::set<std::string> configured_;  // Some process is or was configured with these addresses.
+  std::shared_ptr<const backup> backup_;
+  bool operating_ = false;  // A procedure of several steps is under way.
+  micros next_fault_ = 0;
+  micros leader_seen_ = 0;
+  std::uint64_t last_number_ = 0;
+};
+
+}  // namespace fleet

@@ -1,0 +1,143 @@
+// This file runs the simulated fleets, seed by seed. README.md describes them.
+#include <doctest/doctest.h>
+
+#include <csignal>
+#include <cstdio>
+#include <cstdlib>
+#include <exception>
+#include <string>
+
+#include "fleet/world.hpp"
+#include "lib/effort.hpp"
+
+namespace fleet {
+namespace {
+
+constexpr std::uint64_t usual_seeds = 200;
+
+// A run of usual_seeds in which one of these never happens shows less than it seems to.
+constexpr std::string_view important_events[] = {
+    "failovers",
+    "killed members",
+    "killed clients and readers",
+    "members stopped in order",
+    "rolling restarts",
+    "replaced members",
+    "replacements of all members",
+    "installed snapshots",
+    "upgrades",
+    "downgrades",
+    "restores",
+    "restores with a successor",
+    "restores that keep revisions",
+    "wipes",
+    "addresses taken by another cluster",
+    "pauses",
+    "partitions",
+    "broken connections",
+    "locks of members",
+    "locks under clients' leases",
+    "locks that members hold for clients",
+    "locks lost",
+    "cancelled waits for a lock",
+    "announcements",
+    "revoked locks",
+    "writes that name a predecessor",
+    "writes of unknown outcome",
+    "cancelled writes",
+    "small calls beside bulk",
+    "patient calls that reached their deadline",
+    "watches that began anew",
+    "watches that got a diff",
+    "watches that ended with an error",
+    "readers fed by a relay",
+    "readers that started from disk",
+    "readers that followed a successor",
+};
+
+std::uint64_t from_environment(const char* name, std::uint64_t otherwise) {
+  const char* const text = std::getenv(name);  // NOLINT(concurrency-mt-unsafe): the suite has one thread
+  return text ? std::strtoull(text, nullptr, 10) : otherwise;
+}
+
+std::string replay_of(std::uint64_t seed) {
+  return fmt::format(
+      "FAILED seed {0}: replay it with\n"
+      "  CONFMAN_FIRST_SEED={0} CONFMAN_SEEDS=1 CONFMAN_TRACE=1 confman_fleet_sim -tc='fleet worlds*'\n",
+      seed);
+}
+
+// While this lives, a failed assertion or a wild pointer prints the replay command before the process ends.
+class crash_notice {
+ public:
+  explicit crash_notice(std::uint64_t seed) { text_ = replay_of(seed); }
+  crash_notice(crash_notice&&) = delete;
+  ~crash_notice() {
+    (void)std::signal(SIGABRT, on_abort_);
+    (void)std::signal(SIGSEGV, on_fault_);
+  }
+
+ private:
+  static void report(int) {
+    (void)std::fputs(text_.c_str(), stdout);  // NOLINT(bugprone-signal-handler): the process ends anyway
+    (void)std::fflush(stdout);                // NOLINT(bugprone-signal-handler)
+    std::_Exit(1);
+  }
+
+  inline static std::string text_;
+  void (*const on_abort_)(int) = std::signal(SIGABRT, report);
+  void (*const on_fault_)(int) = std::signal(SIGSEGV, report);
+};
+
+struct outcome {
+  std::string failure;
+  std::uint64_t digest = 0;
+  counts counted;
+};
+
+outcome run_world(std::uint64_t seed, bool trace = false) {
+  const crash_notice notice(seed);
+  world w(seed, trace);
+  try {
+    w.run();
+  } catch (const std::exception& thrown) {
+    w.judge.fail(invariant::progress, thrown.what());
+  }
+  w.judge.counted["simulated seconds"] = w.net.now() / second;
+  return {w.judge.failure_text(), w.net.digest, w.judge.counted};
+}
+
+TEST_CASE("fleet worlds keep their invariants") {
+  const std::uint64_t first = from_environment("CONFMAN_FIRST_SEED", 1);
+  const std::uint64_t seeds = from_environment("CONFMAN_SEEDS", confman_test::effort(usual_seeds));
+  counts all;
+  int failures = 0;
+  for (std::uint64_t seed = first; seed < first + seeds && failures < 10; ++seed) {
+    const outcome got = run_world(seed, from_environment("CONFMAN_TRACE", 0) != 0);
+    for (const auto& [event, times] : got.counted) all[event] += times;
+    if (got.failure.empty()) continue;
+    fmt::print("seed {}: {}\n{}", seed, got.failure, replay_of(seed));
+    (void)std::fflush(stdout);
+    ++failures;
+  }
+  if (from_environment("CONFMAN_SEEDS", 0) != 0)
+    for (const auto& [event, times] : all) fmt::print("{:>10} {}\n", times, event);
+  REQUIRE(failures == 0);
+  if (seeds < usual_seeds) return;
+  for (const std::string_view event : important_events) CHECK_MESSAGE(all[event] != 0, "no ", event);
+}
+
+TEST_CASE("a seed gives the same fleet again") {
+  const std::uint64_t first = from_environment("CONFMAN_FIRST_SEED", 1);
+  std::uint64_t previous = 0;
+  for (std::uint64_t seed = first; seed < first + confman_test::effort(20U); ++seed) {
+    CAPTURE(seed);
+    const outcome once = run_world(seed), again = run_world(seed);
+    CHECK(once.digest == again.digest);
+    CHECK(once.counted == again.counted);
+    CHECK(std::exchange(previous, once.digest) != once.digest);
+  }
+}
+
+}  // namespace
+}  // namespace fleet
