@@ -2,7 +2,8 @@
 # Breaks one rule of confman after the other, and counts how many of these mutants the simulation notices. The
 # tables of them are tests/mutants/*.toml. Ends with `N killed of N`, and with status 1 unless all are.
 #
-#   tests/mutants.sh            every mutant, from five seeds on
+#   tests/mutants.sh            every mutant of a member, from five seeds on
+#   tests/mutants.sh --fleet    those of clients, readers and locks, in the simulation of tests/fleet
 #     --mutant NAME   this one alone (may be given more than once); --list names them
 #     --starts S      how many first seeds: 1, 100001, 200001, ... (5)
 #     --seeds N       at most so many from each (50000)
@@ -21,23 +22,30 @@ cd "$(dirname "$0")/.."
 
 case " $* " in
   *" --help "* | *" -h "*)
-    sed -n '2,18s/^# \{0,1\}//p' "$0"
+    sed -n '2,19s/^# \{0,1\}//p' "$0"
     exit 0
     ;;
 esac
 
+folder=build/mutants program=confman_sim fleet=()
+if [ "${1:-}" = --fleet ]; then
+  folder=build/mutants-fleet program=confman_fleet_sim fleet=(--fleet)
+  shift
+fi
+
 binary=${CONFMAN_SIM_MUTANTS:-}
 if [ -z "$binary" ]; then
-  binary=build/mutants/confman_sim
+  binary=$folder/$program
   source tests/lib/packages.sh
   # shellcheck disable=SC2119
   install_build_packages
-  mkdir -p build/mutants
-  if ! { python3 tests/mutants/instrument.py --write build/mutants/source &&
-    cmake -G Ninja -S tests/mutants -B build/mutants -DCMAKE_BUILD_TYPE=Debug && cmake --build build/mutants
-  } >build/mutants-build.log 2>&1; then
-    tail -n 40 build/mutants-build.log >&2
-    echo "error: the simulation with mutants doesn't build; all of it is in build/mutants-build.log" >&2
+  mkdir -p "$folder"
+  if ! { python3 tests/mutants/instrument.py --write "$folder/source" "${fleet[@]}" &&
+    cmake -G Ninja -S tests/mutants -B "$folder" -DCMAKE_BUILD_TYPE=Debug &&
+    cmake --build "$folder" --target "$program"
+  } >"$folder-build.log" 2>&1; then
+    tail -n 40 "$folder-build.log" >&2
+    echo "error: the simulation with mutants doesn't build; all of it is in $folder-build.log" >&2
     exit 1
   fi
 fi

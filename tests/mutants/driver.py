@@ -43,13 +43,21 @@ class Run:
         return self.caught - self.first + 1
 
 
+def is_fleet(binary):
+    return os.path.basename(binary) == 'confman_fleet_sim'
+
+
 def simulate(binary, mutant, first, seeds, seconds):
     """Output over `seeds` seeds, the status, and the processor time that it took. What takes more of that
     than `seconds` and HANG is ended."""
     environment = dict(os.environ, CONFMAN_MUTANT=mutant)
     most = math.ceil(seconds) + HANG
-    command = ['sh', '-c', 'ulimit -t "$0"; exec "$@"', str(most),
-               binary, '--seeds', str(seeds), '--first', str(first), '--jobs', '1']
+    command = ['sh', '-c', 'ulimit -t "$0"; exec "$@"', str(most), binary]
+    if is_fleet(binary):
+        environment.update(CONFMAN_SEEDS=str(seeds), CONFMAN_FIRST_SEED=str(first))
+        command += ['-tc=fleet worlds*']
+    else:
+        command += ['--seeds', str(seeds), '--first', str(first), '--jobs', '1']
     with subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                           encoding='utf-8', errors='replace', start_new_session=True) as process:
         # One that waits takes no processor time. With the process that runs the seeds.
@@ -201,7 +209,7 @@ def run_mutants(chosen, options, begin):
 def main():
     options = parse()
     begin = time.monotonic()
-    mutants = instrument.read_tables()
+    mutants = instrument.read_tables(names=instrument.FLEET_TABLES if is_fleet(options.binary) else None)
     if options.list:
         for mutant in mutants:
             print(f'{mutant.name:<30} {mutant.what}')

@@ -3,6 +3,7 @@
 
   instrument.py --check           every row of the tables stands for one place of the sources
   instrument.py --write FOLDER    the copy: include/ and src/; files that would be the same stay untouched
+                                  with --fleet it has the mutants of fleet.toml instead of the others
   instrument.py --marks FOLDER    another: the files of the core that count the marks of tests/sim/marks.toml
 
 The tables are the *.toml beside this file. A row names a file below include/confman, a `text` that stands in
@@ -21,6 +22,7 @@ ROOT = os.path.dirname(os.path.dirname(HERE))
 MARKS = os.path.join(ROOT, 'tests/sim/marks.toml')
 TABLES = ['elections', 'replication', 'membership', 'snapshots', 'reads', 'writes', 'files', 'map',
           'transactions', 'default_sessions', 'looking_back', 'notes', 'settings', 'live']
+FLEET_TABLES = ['fleet']  # Their program is the simulation of tests/fleet.
 # Where an expression may begin and end: what stands before it, and after it.
 BEFORE = {'(', '[', '{', ',', ';', '=', 'return', '?', ':', '&&', '||'}
 AFTER = {')', ']', '}', ',', ';', '?', ':', '&&', '||'}
@@ -266,6 +268,7 @@ def main():
     parser.add_argument('--check', action='store_true')
     parser.add_argument('--write', metavar='FOLDER')
     parser.add_argument('--marks', metavar='FOLDER')
+    parser.add_argument('--fleet', action='store_true')
     options = parser.parse_args()
     if not options.check and not options.write and not options.marks:
         parser.error('give --check, --write FOLDER or --marks FOLDER')
@@ -275,10 +278,13 @@ def main():
         if options.marks:
             write(options.marks, files)
         print(f'{len(marks)} marks, each at its place')
-    if options.check or options.write:
-        mutants = read_tables()
+    for tables in (TABLES, FLEET_TABLES):
+        written = options.write and options.fleet == (tables is FLEET_TABLES)
+        if not options.check and not written:
+            continue
+        mutants = read_tables(names=tables)
         files = list(all_files(mutants))
-        if options.write:
+        if written:
             write(options.write, files)
         print(f'{len(mutants)} mutants, each at its place')
     return 0
