@@ -49,7 +49,8 @@ TEST_CASE("readers: watches and settings follow a successor that a configured re
   const temporary_directory files;
   cluster[1].put("/rate", "1");
   // Each timeline erases another key of this transaction, which leaves subtrees with equal fingerprints.
-  cluster[1].commit(transaction().put("/t/x", "1").put("/t/y", "1").put("/t/z", "1"));
+  transaction three;
+  cluster[1].commit(three.put("/t/x", "1").put("/t/y", "1").put("/t/z", "1"));
   REQUIRE_GOOD(cluster[1].backup(files / "backup"));
   cluster[1].put("/rate", "2");
   cluster[1].put("/lost", "2");
