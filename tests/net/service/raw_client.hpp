@@ -184,8 +184,11 @@ struct bulk_client : greeted_client {
 // A cluster that is ready, and remembers what its members have logged.
 class served_cluster {
  public:
-  explicit served_cluster(const std::function<void(options&)>& change = {}, std::uint64_t count = 1)
-      : members(count, [this, change, count](options& o) {
+  // The last `absent` members do not start.
+  explicit served_cluster(const std::function<void(options&)>& change = {}, std::uint64_t count = 1,
+                          std::uint64_t absent = 0)
+      : members(count, [this, change, count, absent](options& o) {
+          o.first_election_by_majority = absent != 0;
           if (count == 1) o.election_timeout = std::min(o.election_timeout, 300ms);  // it has no rival
           o.history_bytes = 16 << 20;
           o.clients.time_percent = o.clients.busy_time_percent = 100;
@@ -195,9 +198,11 @@ class served_cluster {
           };
           if (change) change(o);
         }) {
-    const failure started = members.start_all();
-    REQUIRE_MESSAGE(!started, started.what);
-    for (std::uint64_t id = 1; id <= count; ++id) REQUIRE_FALSE(members[id].wait_until_ready(30s));
+    for (std::uint64_t id = 1; id <= count - absent; ++id) {
+      const failure started = members.start(id);
+      REQUIRE_MESSAGE(!started, started.what);
+    }
+    for (std::uint64_t id = 1; id <= count - absent; ++id) REQUIRE_FALSE(members[id].wait_until_ready(30s));
   }
   [[nodiscard]] config_map& map() { return members[1]; }
   [[nodiscard]] const std::string& address() const { return members.address(1); }

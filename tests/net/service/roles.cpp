@@ -129,6 +129,14 @@ TEST_CASE(
 }
 
 TEST_CASE("where not all members are known to support transactions, a write goes without its name") {
+  served_cluster c(with_roles, 3, 1);
+  greeted_client ann(c.address(), certificate_of("client-admin-ann").get());
+  (void)ann.must(put("/a", "1"));
+  CHECK(c.map().get("/a").value().actor().empty());
+  CHECK(c.logs(event_kind::security, "may not support transactions"));
+}
+
+TEST_CASE("a write has its name while a member is down whose release is remembered") {
   served_cluster c(with_roles, 3);
   const std::uint64_t leader = c.members.leader(), follower = c.members.follower();
   // The new leader never hears from the third.
@@ -140,8 +148,7 @@ TEST_CASE("where not all members are known to support transactions, a write goes
   REQUIRE_FALSE(c.members[leader].wait_until_ready(30s));
   greeted_client ann(c.members.address(leader), certificate_of("client-admin-ann").get());
   (void)ann.must(put("/a", "1"));
-  CHECK(c.members[leader].get("/a").value().actor().empty());
-  CHECK(c.logs(event_kind::security, "may not support transactions"));
+  CHECK_FALSE(c.members[leader].get("/a").value().actor().empty());
 }
 
 TEST_CASE("no request and no session of its own opens another role's session to a client") {

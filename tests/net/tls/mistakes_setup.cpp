@@ -132,7 +132,7 @@ TEST_CASE_FIXTURE(member_with_roles, "mistake: a role lists its own path without
 TEST_CASE_FIXTURE(member_with_roles, "mistake: a role takes a lock outside its paths") {
   client c(as("client-billing"));
   says(thrown_by([&] { (void)c.lock("/locks/billing"); }), errc::not_allowed,
-       {"'/locks/billing/'", "only '/billing'", "roles[\"billing\"].write"});
+       {"write '/locks/billing/", "only '/billing'", "roles[\"billing\"].write"});
 }
 
 // --- clients
