@@ -260,6 +260,33 @@ TEST_CASE_FIXTURE(fixture, "client core: use_bulk moves a read, and a watch unti
   CHECK((a.open_connections() == 1 && events.empty()));
 }
 
+TEST_CASE_FIXTURE(fixture, "client core: writes do not wait for the bulk listing with which a watch begins") {
+  put("/large", bulky);
+  const received upload = a.take();
+  const auto changes = std::make_shared<kept_watch>(core().shared_from_this());
+  changes->begin({.prefixes = {"/d/"}}, true);
+  put("/d/small", "v");
+  net.answer(a.take(), protocol::use_bulk{});
+
+  const received probe = only_request();
+  REQUIRE(probe.on != upload.on);
+  CHECK((probe.as<protocol::list>().keys_only && probe.as<protocol::list>().limit == 1));
+  protocol::list_page page;
+  page.at = {term_t(1), log_index(10)};
+  net.answer(probe, page);
+  REQUIRE(a.asked.size() == 2);
+  if (a.asked.front().on == upload.on) std::swap(a.asked.front(), a.asked.back());
+  apply(a.take());
+
+  // The watch reports the write, although the listing includes it.
+  const received values = a.take();
+  CHECK((values.on == upload.on && !values.as<protocol::list>().keys_only));
+  CHECK(values.as<protocol::list>().limit == 0);
+  page.at = {term_t(1), log_index(11)};
+  net.answer(values, page);
+  CHECK(a.take().as<protocol::watch>().what.after == 10u);
+}
+
 // It counts how often the core attends to it.
 struct counting_call final : client_call {
   counting_call(call_kind kind, protocol::request_body body, unsigned& into)

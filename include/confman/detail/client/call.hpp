@@ -98,6 +98,8 @@ class client_call : public std::enable_shared_from_this<client_call> {
   // at the time that it has returned, which must be in the future.
   virtual client_time look(client_core&, client_time) { return client_time::max(); }
 
+  // The member has answered use_bulk. The core then sends the call again.
+  virtual void redirected() { bulk = true; }
   // Discards what the call knows of the previous timeline. The call is at no member.
   virtual void timeline_changed(client_core&) {}
   // The core calls this when the client shuts down, just before it fails the call.

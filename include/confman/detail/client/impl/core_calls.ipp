@@ -195,7 +195,7 @@ CONFMAN_DECL void client_core::transmit(client_call& call, client_link& link, cl
 
 CONFMAN_DECL void client_core::answered(client_call& call, protocol::answer&& answer, client_time now) {
   if (!answer.error && std::holds_alternative<protocol::use_bulk>(answer.body)) {
-    call.bulk = true;
+    call.redirected();
     return take_back(call, now);
   }
   if (!answer.error) return accept(call, std::move(answer), now);

@@ -43,7 +43,8 @@ class watch_call final : public client_call {
     if (lists()) {
       request = protocol::list{.prefix = wanted_.prefixes.front(),
                                .start_after = keys_->last_key(),
-                               .keys_only = !keys_->keeps_values()};
+                               .limit = finds_revision_ ? 1u : 0u,
+                               .keys_only = finds_revision_ || !keys_->keeps_values()};
       return;
     }
     // A member that does not know its timeline yet would take any for a different one.
@@ -83,6 +84,11 @@ class watch_call final : public client_call {
     ask_for_more();
   }
   void fail(client_core& core, failure why) override { end(core, position_.last(std::move(why))); }
+  // The client's writes wait until the watch knows its revision, and the bulk link may be busy for minutes.
+  void redirected() override {
+    finds_revision_ = holds_writes && lists() && !finds_revision_;
+    bulk = !finds_revision_;
+  }
   void timeline_changed(client_core& core) override {
     timeline_ = {};
     if (!position_.forget() || !wanted_.every_change) return;
@@ -151,9 +157,15 @@ class watch_call final : public client_call {
   void take_page(client_core& core, const protocol::list_page& page, bool is_last, client_time now) {
     const std::uint64_t revision = page.at.index.value();
     if (!position_.after()) position_ = watch_position(revision, revision);
-    keys_->add_page(page.entries, revision);
     search = {};
     tries = 0;
+    if (std::exchange(finds_revision_, false)) {
+      keys_->add_page({}, revision);
+      note_begun();
+      bulk = true;
+      return core.take_back(*this, now);
+    }
+    keys_->add_page(page.entries, revision);
     if (is_last || !keys_->keeps_keys()) {
       core.take_back(*this, now);
       paged = bulk = false;
@@ -205,7 +217,8 @@ class watch_call final : public client_call {
   std::optional<client_time> warn_at_;  // This is empty while a member serves the watch.
   client_time answered_at_{};
   client_time needed_bulk_at_{};
-  bool accepted_ = false;  // The member has answered the current attempt.
+  bool accepted_ = false;        // The member has answered the current attempt.
+  bool finds_revision_ = false;  // The listing asks for no values, because only its revision matters.
   bool warned_ = false;
   bool owes_more_ = false;
 };
