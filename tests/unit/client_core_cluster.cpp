@@ -309,6 +309,20 @@ TEST_CASE_FIXTURE(fixture, "client core: a watch that no member serves says so, 
   CHECK(changes->take_all().empty());
 }
 
+TEST_CASE_FIXTURE(fixture, "client core: a watch says so while its member has no room for a diff") {
+  const auto changes = watch({.keys = {"/k"}, .after = 20});
+  const received watching = a.take();
+  tell(watching, 20);
+  protocol::watch_answer waits;
+  waits.batch.more = true;
+  net.answer(watching, waits, {}, false);
+  net.pass(3s);
+  CHECK((events_with("max_listings") == 1 && events_with("has resumed") == 0 && a.mores == 2));
+  CHECK(changes->take_all().empty());
+  tell(watching, 90, "v", true);
+  CHECK((events_with("has resumed") == 1 && changes->take_all().size() == 1));
+}
+
 TEST_CASE_FIXTURE(fixture, "client core: unread changes do not keep a watch from its progress notices") {
   const auto changes = watch({.keys = {"/k"}, .every_change = true});
   const received watching = a.take();

@@ -270,6 +270,21 @@ TEST_CASE("service: a watch gets everything before a large change, and resumes o
   CHECK(peer.next<p::watch_answer>(peer.last_id).batch.changes.at(0).revision() == huge);
 }
 
+TEST_CASE("service: a watch whose resync waits for room tells its client once") {
+  served_world w([](options& o) { o.clients.max_listings = 1; });
+  for (int i = 0; i < 10; ++i) (void)w.backend.put("/k/" + std::to_string(i), std::string(40'000, 'x'));
+  test_peer &lister = w.connect(), &peer = w.connect();
+  (void)lister.must(p::list{"/k/"});
+  const std::uint64_t id = peer.send(p::watch{{{}, {"/k/"}, 1, false, timeline_id(8)}});
+  (void)peer.next<p::watch_answer>(id);
+  peer.send(id, p::more{2});
+  const watch_batch waits = peer.next<p::watch_answer>(id).batch;
+  CHECK((waits.more && waits.changes.empty() && waits.through == 0 && !waits.anew && !waits.from_snapshot));
+  CHECK_FALSE(peer.await(id));
+  lister.send(lister.last_id, p::cancel{});
+  CHECK(peer.next<p::watch_answer>(id).batch.anew);
+}
+
 TEST_CASE("service: a quiet watch's position stays in the history while other keys change quickly") {
   served_world w;
   test_peer& peer = w.connect();

@@ -65,6 +65,11 @@ class watch_call final : public client_call {
     auto* const body = std::get_if<protocol::watch_answer>(&answer.body);
     watch_batch batch = body ? std::move(body->batch) : watch_batch();
     batch.error = answer.error;
+    lacks_room_ = batch.more && batch.changes.empty() && !batch.from_snapshot && !batch.anew;
+    if (lacks_room_ && link)
+      last = {errc::busy, link->member.name() +
+                              " has no room to send the changes that the watch has missed, because its "
+                              "clients have reached options.clients.max_listings"};
     if (bulk && (is_first || batch.more || client_bytes(batch) > protocol::bulk_bytes)) needed_bulk_at_ = now;
     std::vector<watch_batch> ready;
     const std::optional<std::uint64_t> before = position_.after();
@@ -100,7 +105,7 @@ class watch_call final : public client_call {
   }
 
   client_time look(client_core& core, client_time now) override {
-    if (!link || !accepted_ || link->member.leaderless_since) return unserved(core, now);
+    if (!link || !accepted_ || lacks_room_ || link->member.leaderless_since) return unserved(core, now);
     warn_at_.reset();
     if (std::exchange(warned_, false))
       core.log(severity::info, {std::error_code(), watch_name(wanted_) + " has resumed"}, event_kind::lag);
@@ -219,6 +224,7 @@ class watch_call final : public client_call {
   client_time needed_bulk_at_{};
   bool accepted_ = false;        // The member has answered the current attempt.
   bool finds_revision_ = false;  // The listing asks for no values, because only its revision matters.
+  bool lacks_room_ = false;      // The member's last answer has announced changes, but had none.
   bool warned_ = false;
   bool owes_more_ = false;
 };

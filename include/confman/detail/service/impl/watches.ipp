@@ -190,11 +190,8 @@ class watch_task final : public task {
     const bool goes_on = !whole || taken_.more;
     // What is left to send keeps values or a whole state in memory, as a listing does.
     const bool may_keep = !goes_on || place_.amount() != 0 || !client_.lacks(resource::listings);
-    if (!may_keep && taken_.from_snapshot) {  // it can't be taken up in the middle: look() tries again
-      detach();
-      news_ = put_off_ = true;
-      return;
-    }
+    if (!may_keep && taken_.from_snapshot) return wait_for_room();  // It can't be resumed in the middle.
+    said_it_waits_ = false;
     protocol::watch_answer part{cut(stop)};
     const std::uint64_t through = part.batch.through;
     in_difference_ = goes_on && through == 0;
@@ -205,6 +202,17 @@ class watch_task final : public task {
     if (whole) forget_taken();
     place_.set(goes_on ? 1 : 0);
     if (!may_keep) detach();
+  }
+
+  // look() tries again. The client hears once that the watch waits, and then of its changes or its progress.
+  void wait_for_room() {
+    detach();
+    news_ = put_off_ = true;
+    if (client_.speaks() < 2 || std::exchange(said_it_waits_, true)) return;
+    protocol::watch_answer notice;
+    notice.batch.more = true;
+    notice_due_ = true;
+    answer(std::move(notice), false);
   }
 
   // Brings the client up to the revision before a large part, and then sends it to a bulk connection. Returns
@@ -266,6 +274,7 @@ class watch_task final : public task {
   bool notice_due_ = false;
   bool in_difference_ = false;  // the client has a part of one
   bool put_off_ = false;        // until the next look()
+  bool said_it_waits_ = false;
   bool catches_up_ = false;
   bool caught_up_ = false;
 };
