@@ -11,6 +11,7 @@ import traceback
 
 import command_line
 import custom_transport
+import leases
 import members
 import partitions
 import readers
@@ -22,6 +23,12 @@ UPGRADES = (
     partitions.rolling_upgrade_and_downgrade,
     custom_transport.rolling_upgrade_and_downgrade,
     members.client_lock_survives_upgrade,
+)
+# These start with a release that has no leases for clients and no timelines.
+BEFORE_LEASES = (
+    leases.downgrade_after_leases,
+    leases.leases_begin_after_upgrade,
+    leases.restore_under_old_users,
 )
 # These run twice, and the versions swap their roles.
 PAIRINGS = (
@@ -58,13 +65,15 @@ def main():
             required=True,
             metavar=("PREFIX", "PEER"),
             type=os.path.abspath,
-            help="an installation, and peer.cpp as built against it; udp_member is in the same folder",
+            help="an installation, and peer.cpp as built against it; the other programs are beside it",
         )
     parser.add_argument("--jobs", type=int, default=6, help="the number of scenarios that run at once")
     parser.add_argument("only", nargs="*", help="selects scenarios by a part of their names")
     given = parser.parse_args()
     old, new = Build("old", *given.old), Build("new", *given.new)
     plan = [(scenario, (old, new)) for scenario in UPGRADES]
+    if not leases.with_leases(old):
+        plan += [(scenario, (old, new)) for scenario in BEFORE_LEASES]
     plan += [(scenario, builds) for scenario in PAIRINGS for builds in ((old, new), (new, old))]
 
     directory = tempfile.mkdtemp(prefix="confman-mixed-")
