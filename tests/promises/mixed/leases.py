@@ -1,4 +1,4 @@
-"""These scenarios use the leases and timelines of 0.3.0 together with processes of 0.2.0, which has neither."""
+"""These scenarios use the leases and timelines of 0.3.0 beside processes of 0.2.0, which has neither."""
 
 import os
 
@@ -71,7 +71,7 @@ def leases_begin_after_upgrade(site, old, new):
 
 
 def downgrade_after_leases(site, old, new):
-    """Old members open a log and a snapshot with clients' leases, and expire those without a second holder."""
+    """Old members open a log and a snapshot with clients' leases, and let those expire safely."""
     members = site.cluster("member", [new] * 3)
     holders = [site.user(role, role, with_leases(new), members) for role in ("client", "reader")]
     services = sorted(f"/services/{holder.name}" for holder in holders)
@@ -109,8 +109,8 @@ def restore_under_old_users(site, old, new):
 
     member.stop()
     member.options.update(cluster="restored", directory=site.path("restored"))
-    restorer = site.peer("restore", "restorer", **member.options, backup=site.path("backup"), replaces="mixed")
-    restorer.start(with_leases(new)).stop()
+    restorer = site.peer("restore", "restorer", **member.options)
+    restorer.start(with_leases(new), backup=site.path("backup"), replaces="mixed").stop()
     skipped = member.start(new).ready().number("put", "/shop/new", 1)
     require(skipped > 2**40, "the restore continues at revision", skipped)
     expected = member.entries("list", "/shop/")
@@ -135,4 +135,4 @@ def restore_under_old_users(site, old, new):
     require(revision > skipped, "the old member continues at revision", revision)
     expected["/shop/downgraded"] = (revision, "1")
     for peer in (member, client, reader):
-        eventually(lambda p=peer: p.entries("list", "/shop/") == expected, f"{peer} reads from the old member")
+        eventually(lambda p=peer: p.entries("list", "/shop/") == expected, f"{peer} sees the last write")
