@@ -1,7 +1,9 @@
-// The same loads on confman and on etcd, in turn. Confman's clients are threads of a member, so their
-// processor time counts as confman's. Etcd's are a process of their own, whose time isn't counted.
+// Runs the same loads on confman and on etcd, in turn. Callers that are threads of a member count as
+// confman's processor time. Client processes count for neither system.
+#include <memory>
 #include <sstream>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "goal.hpp"
@@ -26,7 +28,19 @@ class etcd_cluster {
     std::size_t leader = 0, follower = 0;
     std::istringstream(servers_.ask("ports")) >> leader >> follower;
     demand(clients_, {"connect", on == side::leader ? leader : follower});
-    return run_load(clients_, j, [this] { return ask_usage(servers_); });
+    return run_load(clients_, j, [this] { return used(); });
+  }
+
+  [[nodiscard]] usage used() { return ask_usage(servers_); }
+
+  [[nodiscard]] std::vector<std::unique_ptr<child>> client_at_each_member(const plan& p) {
+    std::vector<std::unique_ptr<child>> all;
+    std::istringstream ports(servers_.ask("ports"));
+    for (std::size_t port = 0; ports >> port;) {
+      all.push_back(std::make_unique<child>(std::vector{p.etcd_client}, p.etcd_client));
+      demand(*all.back(), {"connect", port});
+    }
+    return all;
   }
 
  private:
@@ -102,6 +116,39 @@ void compare_large_values(const plan& p) {
       // Etcd keeps entries by count, so large ones fill its memory and slow it down. It is best when new.
       etcd_cluster etcd(p);
       each.run(c, etcd, round);
+    }
+  for (const contest& each : all) each.print();
+}
+
+void compare_clients(const plan& p) {
+  std::vector<contest> all{
+      {"client at each member 64 writers", {"write", 64, p.seconds}, 5},
+      {"client at each member 1024 in flight", {"pipeline", 1024, p.seconds}, 5},
+  };
+  cluster c(p.directory);
+  etcd_cluster etcd(p);
+  etcd.fill();
+  c.age();
+  // For a second after a member's own writes, its clients get the smaller share of CPU time.
+  std::this_thread::sleep_for(std::chrono::seconds(2));
+  std::vector<std::unique_ptr<child>> own_clients;
+  for (const std::string& address : c.addresses())
+    own_clients.push_back(std::make_unique<child>(std::vector<std::string>{"client", address}));
+  const auto etcd_clients = etcd.client_at_each_member(p);
+  const auto on_confman = [&](const job& j) {
+    return run_divided_load(own_clients, j, [&] { return c.used(); });
+  };
+  const auto on_etcd = [&](const job& j) {
+    c.rest();
+    return run_divided_load(etcd_clients, j, [&] { return etcd.used(); });
+  };
+  on_confman({"write", 64, 0.2});
+  on_etcd({"write", 64, 0.2});
+  for (int round = 0; round < p.rounds; ++round)
+    for (contest& each : all) {
+      if (round % 2 == 0) each.own.push_back(on_confman(each.load));
+      each.etcds.push_back(on_etcd(each.load));
+      if (round % 2 != 0) each.own.push_back(on_confman(each.load));
     }
   for (const contest& each : all) each.print();
 }

@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
 # Runs the same loads on confman and on Debian's etcd in turn: three members each, on 127.0.0.1 and one disk.
 #
-#   benchmarks/against_etcd.sh [--quick] [--rounds N] [--seconds S] [--directory DIR]
+#   benchmarks/against_etcd.sh [--quick] [--clients] [--rounds N] [--seconds S] [--directory DIR]
 #
-# 11 rounds of 1 s for each load; --quick: 5 of 0.4 s, about 90 s. The data lies in build/bench by default.
+# 11 rounds of 1 s for each load; --quick: 5 of 0.4 s, about 2 min. The data lies in build/bench by default.
+# --clients runs only the loads with one client process at each member, in about a minute.
 # Installs etcd-server, Go and etcd's Go sources if they are missing. Where Debian starts etcd as a service
 # then, that one isn't used. Exit code 1: an operation failed. A short goal changes no exit code.
 set -euo pipefail
@@ -12,9 +13,11 @@ source benchmarks/common.sh
 
 rounds=11
 seconds=1
+parts=(etcd_small etcd_large etcd_clients)
 while [ $# -gt 0 ]; do
   case "$1" in
     --quick) rounds=5 seconds=0.4 ;;
+    --clients) parts=(etcd_clients) ;;
     --rounds) rounds=${2:?--rounds takes a number} && shift ;;
     --seconds) seconds=${2:?--seconds takes a number} && shift ;;
     --directory) directory=${2:?--directory takes a path} && shift ;;
@@ -33,4 +36,4 @@ env -u GOROOT GO111MODULE=off GOFLAGS= GOPATH=$sources CGO_ENABLED=0 \
 begin
 etcd --version | sed -n 1p
 bench cluster "$data" "$seconds" --rounds "$rounds" \
-  --etcd benchmarks/etcd_members.py "$programs/etcd_client" etcd_small etcd_large
+  --etcd benchmarks/etcd_members.py "$programs/etcd_client" "${parts[@]}"

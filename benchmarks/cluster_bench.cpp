@@ -18,7 +18,7 @@ namespace {
 
 constexpr const char* help = R"(usage: confman_cluster_bench DIRECTORY SECONDS_PER_LOAD [--rounds N] [PART...]
   by default       writes idle memory reads watch large failover restart
-  against_etcd.sh  etcd_small etcd_large, with --etcd ETCD_MEMBERS_PY CLIENT
+  against_etcd.sh  etcd_small etcd_large etcd_clients, with --etcd ETCD_MEMBERS_PY CLIENT
   growth.sh        grow_keys grow_values grow_members grow_watches grow_clients, up to --most N)";
 
 // Returns whether its bounds are kept.
@@ -41,6 +41,7 @@ const std::map<std::string, part> parts{
     {"restart", unbounded<bench::measure_restart>},
     {"etcd_small", unbounded<bench::compare_small_values>},
     {"etcd_large", unbounded<bench::compare_large_values>},
+    {"etcd_clients", unbounded<bench::compare_clients>},
     {"grow_keys", unbounded<bench::grow_keys>},
     {"grow_values", unbounded<bench::grow_values>},
     {"grow_members", unbounded<bench::grow_members>},
@@ -100,6 +101,7 @@ int main(int count, char** arguments) try {
     return bench::run_member(bench::member_options("bench", std::stoull(words[1]), std::stoi(words[2]),
                                                    words[3], std::stoull(words[4])),
                              words[5]);
+  if (count == 2 && words[0] == "client") return bench::run_client(words[1]);
   ::signal(SIGPIPE, SIG_IGN);
   return measure(words) ? 0 : 1;
 } catch (const std::exception& error) {

@@ -13,11 +13,12 @@
 
 namespace bench {
 
+// `Store` is a map or a client.
+template <class Store>
 class in_flight {
  public:
   // Begins at once. `done` runs on the one thread of the map's executor.
-  in_flight(confman::any_config_map& map, const job& j,
-            std::function<void(bool good, double microseconds)> done)
+  in_flight(Store& map, const job& j, std::function<void(bool good, double microseconds)> done)
       : map_(map), job_(j), done_(std::move(done)), value_(j.bytes, 'v'), open_(j.clients) {
     for (std::size_t i = 0; i < j.clients; ++i) submit();
   }
@@ -43,7 +44,7 @@ class in_flight {
                    });
   }
 
-  confman::any_config_map& map_;
+  Store& map_;
   const job job_;
   const std::function<void(bool, double)> done_;
   const std::string value_;

@@ -29,6 +29,37 @@ std::string directory_of(const std::string& parent, const std::string& storage, 
   return fmt::format("{}/{}-{}-{}", parent, storage, size, ::getpid());
 }
 
+// A process answers a load with this line: see member.hpp.
+struct load_report {
+  double operations = 0, seconds = 0, p50 = 0, p99 = 0;
+  usage outside;
+};
+
+load_report await_report(child& of, const job& j) {
+  std::istringstream said(of.answer());
+  std::string ok;
+  double failures = 0;
+  load_report r;
+  said >> ok >> r.operations >> failures >> r.seconds >> r.p50 >> r.p99 >> r.outside.processor >>
+      r.outside.switches;
+  if (!said || ok != "ok" || r.operations == 0) throw std::runtime_error(j.line() + ": " + said.str());
+  if (failures != 0) figure("FAILED operations of " + j.line(), failures, "");
+  failures_so_far += failures;
+  return r;
+}
+
+outcome outcome_of(const load_report& r, usage before, const std::function<usage()>& servers) {
+  const usage after = servers();
+  const usage used = when_calm(after, servers) - before - r.outside;
+  return {r.operations,
+          r.operations / r.seconds,
+          r.p50,
+          r.p99,
+          used.processor * 1e6 / r.operations,
+          used.switches / r.operations,
+          100 * (after - before - r.outside).processor / r.seconds / std::thread::hardware_concurrency()};
+}
+
 }  // namespace
 
 double median(std::vector<double> figures) {
@@ -85,23 +116,27 @@ usage ask_usage(child& of) {
 
 outcome run_load(child& clients, const job& j, const std::function<usage()>& servers) {
   const usage before = servers();
-  std::istringstream said(clients.ask(j.line()));
-  const usage after = servers();
-  std::string ok;
-  double failures = 0, seconds = 0;
-  usage outside;
-  outcome o;
-  said >> ok >> o.operations >> failures >> seconds >> o.p50 >> o.p99 >> outside.processor >>
-      outside.switches;
-  if (!said || ok != "ok" || o.operations == 0) throw std::runtime_error(j.line() + ": " + said.str());
-  if (failures != 0) figure("FAILED operations of " + j.line(), failures, "");
-  failures_so_far += failures;
-  const usage used = when_calm(after, servers) - before - outside;
-  o.per_second = o.operations / seconds;
-  o.processor = used.processor * 1e6 / o.operations;
-  o.switches = used.switches / o.operations;
-  o.busy = 100 * (after - before - outside).processor / seconds / std::thread::hardware_concurrency();
-  return o;
+  clients.tell(j.line());
+  return outcome_of(await_report(clients, j), before, servers);
+}
+
+outcome run_divided_load(const std::vector<std::unique_ptr<child>>& processes, const job& j,
+                         const std::function<usage()>& servers) {
+  const usage before = servers();
+  for (std::size_t i = 0; i < processes.size(); ++i) {
+    job part = j;
+    part.clients = (j.clients + i) / processes.size();
+    processes[i]->tell(part.line());
+  }
+  load_report all;
+  for (const auto& process : processes) {
+    const load_report one = await_report(*process, j);
+    all.operations += one.operations;
+    all.seconds = std::max(all.seconds, one.seconds);
+    all.p50 = std::max(all.p50, one.p50);
+    all.p99 = std::max(all.p99, one.p99);
+  }
+  return outcome_of(all, before, servers);
 }
 
 cluster::cluster(const std::string& parent, const std::string& storage, int size)
@@ -116,11 +151,13 @@ cluster::~cluster() {
 
 outcome cluster::run(const job& j, side on) {
   find_leader();
-  return run_load(on == side::leader ? leader() : follower(), j, [this] {
-    usage sum;
-    for (auto& m : all()) sum = sum + ask_usage(*m);
-    return sum;
-  });
+  return run_load(on == side::leader ? leader() : follower(), j, [this] { return used(); });
+}
+
+usage cluster::used() {
+  usage sum;
+  for (auto& m : all()) sum = sum + ask_usage(*m);
+  return sum;
 }
 
 void cluster::warm_up() {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <functional>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -41,6 +42,10 @@ void demand(child& of, const job& j);
 [[nodiscard]] usage ask_usage(child& of);
 // Has `clients` do a load. `servers` tells what the cluster has used so far.
 outcome run_load(child& clients, const job& j, const std::function<usage()>& servers);
+// Divides a load among processes that are not members, and runs them at once. The latencies are those of the
+// slowest process.
+outcome run_divided_load(const std::vector<std::unique_ptr<child>>& processes, const job& j,
+                         const std::function<usage()>& servers);
 
 enum class side { leader, follower };
 
@@ -54,6 +59,8 @@ class cluster : public members {
 
   [[nodiscard]] child& follower() { return *all().back(); }
   outcome run(const job& j, side on = side::leader);
+  // Returns what all members have used so far.
+  [[nodiscard]] usage used();
   // Puts all keys, and writes for a moment, so that the first round is like the others.
   void warm_up();
   // The same after so many writes that the log runs in recycled segments, as it does for most of its life.

@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "confman/client.hpp"
 #include "confman/confman.hpp"
 #include "confman/transport/tcp_transport.hpp"
 #include "in_flight.hpp"
@@ -51,31 +52,27 @@ class stopwatch {
   double seconds_ = 0;
 };
 
-class obedient_member {
+// The loads that both a map and a client can run.
+template <class Store>
+class writer {
  public:
-  explicit obedient_member(confman::any_config_map& map) : map_(map) {}
+  explicit writer(Store& map) : map_(map) {}
 
-  std::string obey(const job& j) {
-    if (j.command == "write") return write(j);
-    if (j.command == "pipeline") return pipeline(j);
-    if (j.command == "read_linearizable") return read_linearizable(j);
-    if (j.command == "read_local") return read_local(j);
-    if (j.command == "write_stamps") return write_stamps(j);
-    if (j.command == "fill") return fill(j);
-    if (j.command == "watch_prefix" || j.command == "watch_keys") return watch(j);
-    if (j.command == "watch_stamps") return watch_stamps();
-    if (j.command == "stamps") return stamps();
-    if (j.command == "first_write") return first_write();
-    if (j.command == "ready") return map_.wait_until_ready(std::chrono::seconds(60)) ? "not ready" : "ok";
-    if (j.command == "leads") return leads(map_) ? "1" : "0";
-    if (j.command == "usage") return fmt::format("{} {}", own_usage().processor, own_usage().switches);
-    if (j.command == "wakes") return std::to_string(own_resources().ru_nvcsw);
-    if (j.command == "blocks") return std::to_string(own_resources().ru_oublock);
-    if (j.command == "memory") return std::to_string(peak_mebibytes());
-    return "unknown command " + j.command;
+  std::string write(const job& j) {
+    const std::string value(j.bytes, 'v');
+    return run_clients(j, 1, [&](std::size_t i) { return put(key_of(j, i).view(), value); });
   }
 
- private:
+  std::string pipeline(const job& j) {
+    stopwatch time;
+    samples all;
+    time.start();
+    in_flight(map_, j, [&](bool good, double latency) { note(all, good, latency); }).wait();
+    time.stop();
+    return time.answer(all, seen_->failures.exchange(0));
+  }
+
+ protected:
   // What callbacks write to. They share it, since one may still run when its watch is given up.
   struct observed {
     std::atomic<std::size_t> failures{0};
@@ -130,20 +127,35 @@ class obedient_member {
     return !error;
   }
 
-  std::string write(const job& j) {
-    const std::string value(j.bytes, 'v');
-    return run_clients(j, 1, [&](std::size_t i) { return put(key_of(j, i).view(), value); });
+  Store& map_;
+  const std::shared_ptr<observed> seen_ = std::make_shared<observed>();
+};
+
+class obedient_member : writer<confman::any_config_map> {
+ public:
+  using writer::writer;
+
+  std::string obey(const job& j) {
+    if (j.command == "write") return write(j);
+    if (j.command == "pipeline") return pipeline(j);
+    if (j.command == "read_linearizable") return read_linearizable(j);
+    if (j.command == "read_local") return read_local(j);
+    if (j.command == "write_stamps") return write_stamps(j);
+    if (j.command == "fill") return fill(j);
+    if (j.command == "watch_prefix" || j.command == "watch_keys") return watch(j);
+    if (j.command == "watch_stamps") return watch_stamps();
+    if (j.command == "stamps") return stamps();
+    if (j.command == "first_write") return first_write();
+    if (j.command == "ready") return map_.wait_until_ready(std::chrono::seconds(60)) ? "not ready" : "ok";
+    if (j.command == "leads") return leads(map_) ? "1" : "0";
+    if (j.command == "usage") return fmt::format("{} {}", own_usage().processor, own_usage().switches);
+    if (j.command == "wakes") return std::to_string(own_resources().ru_nvcsw);
+    if (j.command == "blocks") return std::to_string(own_resources().ru_oublock);
+    if (j.command == "memory") return std::to_string(peak_mebibytes());
+    return "unknown command " + j.command;
   }
 
-  std::string pipeline(const job& j) {
-    stopwatch time;
-    samples all;
-    time.start();
-    in_flight(map_, j, [&](bool good, double latency) { note(all, good, latency); }).wait();
-    time.stop();
-    return time.answer(all, seen_->failures.exchange(0));
-  }
-
+ private:
   std::string read_linearizable(const job& j) {
     return run_clients(j, 1, [&](std::size_t i) {
       std::error_code error;
@@ -229,9 +241,7 @@ class obedient_member {
     return std::to_string(shared_microseconds());
   }
 
-  confman::any_config_map& map_;
   std::size_t filled_ = 0;
-  const std::shared_ptr<observed> seen_ = std::make_shared<observed>();
   std::vector<confman::watch_handle> watches_;
 };
 
@@ -251,6 +261,16 @@ int run_member(confman::options options, const std::string& storage) {
   if (storage == "whole_log")
     options.snapshot_log_bytes = options.snapshot_log_entries = std::size_t{1} << 36;
   return storage == "memory" ? serve(memory_map(options)) : serve(confman::config_map(options));
+}
+
+int run_client(const std::string& address) {
+  confman::client client({.addresses = {address}, .learn_members = false});
+  writer loads(client);
+  for (std::string line; std::getline(std::cin, line);) {
+    const job j = job::parse(line);
+    std::cout << (j.command == "write" ? loads.write(j) : loads.pipeline(j)) << std::endl;
+  }
+  return 0;
 }
 
 }  // namespace bench

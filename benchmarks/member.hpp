@@ -31,4 +31,8 @@ namespace bench {
 // `storage` is "file", "memory", or "whole_log": a file that no snapshot cuts. Returns the exit code.
 int run_member(confman::options options, const std::string& storage);
 
+// Runs a process with one confman::client, which uses only the member at `address`. It obeys `write` and
+// `pipeline`. Returns the exit code.
+int run_client(const std::string& address);
+
 }  // namespace bench

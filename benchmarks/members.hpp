@@ -75,6 +75,14 @@ class members {
   [[nodiscard]] child& leader() { return *all_[0]; }
   [[nodiscard]] std::vector<std::unique_ptr<child>>& all() { return all_; }  // the leader first
 
+  [[nodiscard]] std::string id(std::size_t place) const { return arguments_[place][1]; }
+  [[nodiscard]] std::vector<std::string> addresses() const {
+    std::vector<std::string> found;
+    for (const auto& own : arguments_)
+      found.push_back(fmt::format("127.0.0.1:{}", std::stoi(own[2]) + std::stoi(own[1])));
+    return found;
+  }
+
   // Waits for a leader and moves it to the front.
   void find_leader() {
     for (int tries = 0; tries < 500; ++tries, ::usleep(20'000))
@@ -87,7 +95,7 @@ class members {
     throw std::runtime_error("no leader within ten seconds");
   }
 
-  // Starts all()[place] again, on its old directory, after it was killed.
+  // Starts all()[place] again, on its old directory, after it has ended.
   child& revive(std::size_t place) {
     all_[place] = std::make_unique<child>(arguments_[place]);
     await_start(*all_[place]);

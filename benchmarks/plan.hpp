@@ -32,6 +32,7 @@ void measure_restart(const plan& p);
 // against_etcd.cpp
 void compare_small_values(const plan& p);
 void compare_large_values(const plan& p);
+void compare_clients(const plan& p);
 
 // growth.cpp
 void grow_keys(const plan& p);
