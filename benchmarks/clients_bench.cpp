@@ -181,7 +181,7 @@ int run(std::vector<std::string> words) {
   while (words.size() < usual.size()) words.push_back(usual[words.size()]);
   const std::vector<std::string> all{"idle",          "polling",      "watching",           "garbage",
                                      "connect_storm", "reads",        "linearizable_reads", "writes",
-                                     "large_writes",  "never_reading"};
+                                     "spread_writes", "large_writes", "never_reading"};
   const std::vector<std::string> kinds = words.size() > 4 ? std::vector(words.begin() + 4, words.end()) : all;
   for (const std::string& kind : kinds)
     if (std::find(all.begin(), all.end(), kind) == all.end())
@@ -201,10 +201,7 @@ int run(std::vector<std::string> words) {
 
 int main(int count, char** words) {
   ::signal(SIGPIPE, SIG_IGN);
-  if (rlimit files{}; ::getrlimit(RLIMIT_NOFILE, &files) == 0) {
-    files.rlim_cur = files.rlim_max;
-    (void)::setrlimit(RLIMIT_NOFILE, &files);
-  }
+  bench::raise_file_limit();
   try {
     return run({words + 1, words + count});
   } catch (const std::invalid_argument&) {

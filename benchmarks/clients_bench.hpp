@@ -27,7 +27,8 @@ inline std::string host_key(std::size_t number) {
   return "/host/" + std::to_string(number % host_keys);
 }
 
-// Runs from its constructor to its destructor, against a port of loopback.
+// Runs from its constructor to its destructor, against a port of loopback. The kind spread_writes also
+// uses the next two ports, which are the followers'.
 class crowd {
  public:
   // `many`: connections of idle, polling and watching.
@@ -81,7 +82,7 @@ class crowd {
                       protocol::write{confman::detail::command_kind::put, "/client", std::string(size, 'v')});
     };
     if (kind_ == "watching") return bytes_of(1, protocol::more{});
-    if (kind_ == "writes") return put(100);
+    if (kind_ == "writes" || kind_ == "spread_writes") return put(100);
     if (kind_ == "large_writes") return put(200'000);
     if (kind_ == "never_reading") return bytes_of(1, protocol::get{"/large"});
     if (kind_ == "linearizable_reads")
@@ -89,7 +90,7 @@ class crowd {
     return bytes_of(1, protocol::get{host_key(0)});
   }
 
-  [[nodiscard]] int connect() const {
+  [[nodiscard]] int connect(std::size_t member = 0) const {
     const int socket = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     const int on = 1;
     const timeval patience{5, 0};
@@ -98,7 +99,7 @@ class crowd {
     sockaddr_in to{};
     to.sin_family = AF_INET;
     to.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    to.sin_port = htons(port_);
+    to.sin_port = htons(static_cast<std::uint16_t>(port_ + member));
     if (::connect(socket, reinterpret_cast<const sockaddr*>(&to), sizeof to) == 0) return socket;
     ::close(socket);
     return -1;
@@ -111,7 +112,7 @@ class crowd {
   }
 
   void join(std::size_t number) {
-    const int socket = connect();
+    const int socket = connect(kind_ == "spread_writes" ? number % 3 : 0);
     if (socket < 0)
       throw std::runtime_error("connection " + std::to_string(number) + " failed: see ulimit -n");
     client& c = clients_.emplace_back(client{socket});

@@ -48,4 +48,12 @@ inline double peak_mebibytes() {
   return mebibytes_of("self", "VmHWM:");
 }
 
+// Raises this process's limit of open files as far as it may. Its children inherit the limit.
+inline void raise_file_limit() {
+  if (rlimit files{}; ::getrlimit(RLIMIT_NOFILE, &files) == 0) {
+    files.rlim_cur = files.rlim_max;
+    (void)::setrlimit(RLIMIT_NOFILE, &files);
+  }
+}
+
 }  // namespace bench
