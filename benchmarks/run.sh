@@ -5,7 +5,7 @@
 #
 #   benchmarks/run.sh [--quick] [--goals] [--no-etcd] [--state] [--soak] [--directory DIR]
 #
-# --quick takes about ten minutes; without it there are more and longer rounds.
+# --quick takes about a quarter of an hour; without it there are more and longer rounds.
 # --goals keeps to the goals of speed of one map, without history, sessions, TLS, clients and the like.
 # --no-etcd leaves out against_etcd.sh, which installs etcd and Go.
 # --state adds 1 GiB of state in each of three processes: 8 GiB of memory, 10 GiB of disk, two minutes.
@@ -50,7 +50,7 @@ while [ $# -gt 0 ]; do
 done
 
 targets=(confman_{cluster,read,setting,parts}_bench)
-if [ -n "$others" ]; then targets+=(confman_{history,live,tls,clients,readers,partitions}_bench); fi
+if [ -n "$others" ]; then targets+=(confman_{history,live,tls,clients,holders,readers,partitions}_bench); fi
 build "${targets[@]}" ${state:+confman_state_bench} ${soak:+confman_soak_bench}
 begin
 status=0
@@ -64,6 +64,8 @@ if [ -n "$others" ]; then
   bench live "$data/live" "$live_seconds" ${etcd:+benchmarks/etcd_leases.py} || status=$?
   bench tls "$data/tls" "${in_turn[@]}" || status=$?
   bench clients "$data/clients" "${in_turn[@]}" || status=$?
+  bench holders "$data" faults || status=$?
+  bench holders "$data" idle || status=$?
   bench readers || status=$?
   bench partitions "$data/partitions" || status=$?
   benchmarks/compile_times.sh "$compile_rounds" || status=$?

@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "certificates.hpp"
 #include "confman/tls.hpp"
 #include "goal.hpp"
 #include "measured.hpp"
@@ -39,13 +40,6 @@ int be_member(const std::vector<std::string>& words) {
   if (!tls) throw std::runtime_error(tls.error().what);
   o.tls = *tls;
   return bench::run_member(o, words[5].substr(with_tls.size()));
-}
-
-void make_certificates(const std::string& directory) {
-  bench::child script({"make-certificates.sh", certificates_in(directory), "bench", "1", "2", "3"},
-                      MAKE_CERTIFICATES);
-  while (!script.answer().ends_with("member-3.crt")) {
-  }
 }
 
 struct load {
@@ -84,7 +78,7 @@ int main(int count, char** arguments) try {
       rounds < 1 || rounds > 1000 || (storage != "file" && storage != "memory"))
     throw std::invalid_argument(usage_text);
   ::signal(SIGPIPE, SIG_IGN);
-  make_certificates(words[1]);
+  bench::make_certificates(certificates_in(words[1]));
   bench::cluster plain(words[1], storage), secure(words[1], std::string(with_tls) + storage);
   plain.warm_up();
   secure.warm_up();

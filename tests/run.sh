@@ -59,6 +59,7 @@ stage all    release_suites     compute  build_release
 stage all    more_seeds         compute  build_release
 stage all    headers            compute
 stage all    benchmarks         compute
+stage all    benchmarks_smoke   timed    benchmarks
 stage all    header_only        compute  install
 stage all    subdirectory       compute
 stage all    surroundings       compute

@@ -52,6 +52,7 @@ stage_windows() {
 
 stage_headers() { build_release confman_headers confman_whole; }
 stage_benchmarks() { build_release benchmarks/all; }
+stage_benchmarks_smoke() { BUILD_DIR=$PWD/$build/release benchmarks/smoke.sh; }
 stage_subdirectory() { build_consumer add_subdirectory; }
 
 stage_header_only() {
