@@ -303,10 +303,11 @@ class fleet {
   [[nodiscard]] std::set<std::string> client_sockets() const {
     std::set<std::string> found;
     for (const auto& process : processes_)
-      for (const fs::path file : fs::directory_iterator(fmt::format("/proc/{}/fd", process->pid()))) {
+      for (const fs::directory_entry& file :
+           fs::directory_iterator(fmt::format("/proc/{}/fd", process->pid()))) {
         std::error_code closed;
-        const std::string target = fs::read_symlink(file, closed);
-        if (target.starts_with("socket:") && std::stoi(file.filename()) > 2) found.insert(target);
+        const std::string target = fs::read_symlink(file.path(), closed);
+        if (target.starts_with("socket:") && std::stoi(file.path().filename()) > 2) found.insert(target);
       }
     return found;
   }
