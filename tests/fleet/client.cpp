@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "confman/detail/client/watch_stream.hpp"
+#include "confman/detail/locks/holder_watch.hpp"
 #include "fleet/client_side.hpp"
 
 namespace fleet {
@@ -51,6 +52,7 @@ class client_process final : public process {
       w_.judge.count("clients that recalled members");
     watch();
     if (!w_.has_disaster && w_.random.chance(300)) watch_from_now();
+    if (w_.random.chance(300)) watch_holder();
     act_later();
   }
   ~client_process() override {
@@ -90,9 +92,34 @@ class client_process final : public process {
 
   void watch() {
     std::make_shared<slow_stream>(client_.core, thread_, [this](const watch_batch& batch) {
+      if (!home_.watched.wants_every_change()) check_that_it_resumes(batch);
       home_.watched.apply(w_, home_.host, batch);
       if (batch.error && !leaving_) thread_.later(w_.random.skewed(50 * ms, second), [this] { watch(); });
     })->begin(home_.watched.resume(w_));
+  }
+
+  void check_that_it_resumes(const watch_batch& batch) {
+    if (batch.error.code == errc::compacted || batch.error.code == errc::watch_lagged)
+      w_.judge.fail(invariant::watch_copy, "a watch that could resume has ended: " + batch.error.what);
+  }
+
+  void watch_holder() {
+    const auto place = std::make_shared<std::uint64_t>();
+    holder_watch follow(shared_locks[0], [place](const std::optional<map_entry>& first) {
+      *place = first ? first->create_revision() : 0;
+    });
+    watch_options what = follow.begin({}, 0);
+    std::make_shared<slow_stream>(
+        client_.core, thread_,
+        [this, place, follow](const watch_batch& batch) mutable {
+          check_that_it_resumes(batch);
+          follow(batch);
+          if (batch.error && !leaving_) thread_.later(second, [this] { watch_holder(); });
+          if (batch.error || batch.through == 0 || (batch.from_snapshot && batch.more)) return;
+          w_.judge.count("batches for watch_holder()");
+          w_.judge.check_holder_watch(home_.host, batch, shared_locks[0], *place);
+        })
+        ->begin(std::move(what));
   }
 
   // This is the watch of watch(prefix, across_snapshots), for which the client derives the erases itself.
@@ -118,12 +145,21 @@ class client_process final : public process {
       const std::uint64_t choice = w_.random.below(40);
       if (choice == 0)
         revoke();
-      else if (choice < 3 && w_.has_bulk)
+      else if (w_.has_bulk && choice < (w_.is_calm_since(w_.net.now()) ? 10 : 3))
         send_bulk();
+      else if (choice == 39)
+        report_progress(30);
       else
         for (std::uint64_t n = w_.random.between(1, 4); n > 0; --n) put(own_key(w_.random.below(2)));
       act_later();
     });
+  }
+
+  // Each of these writes of a key may be under way before the previous one has its answer.
+  void report_progress(unsigned times) {
+    if (times == 0 || w_.healing || leaving_) return;
+    put(own_key(0));
+    thread_.later(w_.random.skewed(ms, 200 * ms), [this, times] { report_progress(times - 1); });
   }
 
   // Starts a call, and checks invariant 9 at its end.
@@ -153,16 +189,7 @@ class client_process final : public process {
     const std::uint64_t number = call(
         call_kind::write, protocol::write{command_kind::put, key, tag + std::string(bytes, ' ')},
         [this, writer = name_ + key, tag, order = ++calls_, then = std::move(then)](protocol::answer&& got) {
-          const std::error_code code = got.error.code;
-          if (!code)
-            w_.judge.acknowledged(writer, order, tag,
-                                  std::get<protocol::write_answer>(got.body).result.revision);
-          else if (code == errc::outcome_unknown)
-            w_.judge.count("writes of unknown outcome");
-          else if (code == std::errc::operation_canceled)
-            w_.judge.count("cancelled writes");
-          else
-            w_.judge.refused(tag);
+          w_.judge.write_ended(writer, order, tag, got.error.code, outcome_of(got).revision);
           if (then) then();
         });
     if (cancels) thread_.later(w_.random.below(5 * ms), [this, number] { client_.core->cancel(number); });
@@ -186,9 +213,10 @@ class client_process final : public process {
   }
   // Checks invariant 8. A client of protocol 1 gets large answers on its only connection.
   void time_small_call() {
-    thread_.later(10 * ms, [this] {
+    thread_.later(w_.random.skewed(ms, 200 * ms), [this] {
+      if (leaving_) return;
       put(own_key(2), 0, [this, began = w_.net.now()] {
-        if (began < std::max(w_.judge.disturbed_until, started_ + second) || home_.host.old) return;
+        if (!w_.is_calm_since(began) || began < started_ + second || home_.host.old) return;
         w_.judge.count("small calls beside bulk");
         if (const micros took = w_.net.now() - began; took > longest_small_call)
           w_.judge.fail(invariant::bulk_delay, fmt::format("a small write took {} ms", took / ms));

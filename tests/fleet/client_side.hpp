@@ -6,12 +6,18 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <variant>
 
 #include "confman/detail/client/core.hpp"
 #include "confman/detail/client/lock_router.hpp"
 #include "fleet/users.hpp"
 
 namespace fleet {
+
+[[nodiscard]] inline apply_result outcome_of(const protocol::answer& of_write) {
+  const auto* const body = std::get_if<protocol::write_answer>(&of_write.body);
+  return body ? body->result : apply_result();
+}
 
 class client_side final : private client_owner {
  public:

@@ -51,7 +51,7 @@ void world::fail_roughly() {
   site& other = *others_[random.below(others_.size())];
   machine& anywhere = random.coin() ? any.host : other.host;
   const micros time = random.skewed(10 * ms, 3 * time_to_live);
-  switch (random.below(17)) {
+  switch (random.below(19)) {
     case 0:
     case 1:
     case 2:
@@ -78,6 +78,9 @@ void world::fail_roughly() {
     case 13:
       if (relay_) take_over(*relay_);
       return;
+    case 14:
+    case 15:
+      return congest(anywhere);
     default:
       if (has_disaster && current == &judge.histories.front() && backup_) return cause_disaster();
       restart(any, ms);
@@ -115,6 +118,17 @@ void world::isolate(const std::vector<machine*>& some, micros time) {
     each->side = side;
     net.after(time, [each, side] { each->side = each->side == side ? 0 : each->side; });
   }
+}
+
+// The machine's answers arrive late, and then perhaps not at all.
+void world::congest(machine& which) {
+  which.lag = random.between(time_to_live / 20, time_to_live / 3);
+  net.trace(which, "receives everything {} ms late", which.lag / ms);
+  judge.count("congested machines");
+  net.after(random.between(second, 3 * second), [this, &which] {
+    which.lag = 0;
+    if (!healing && random.chance(700)) isolate({&which}, 2 * time_to_live);
+  });
 }
 
 void world::transfer_leadership() {

@@ -5,6 +5,7 @@
 #include <cstdlib>
 
 #include "confman/detail/protocol/protocol.hpp"
+#include "confman/detail/reader/feed_messages.hpp"
 
 namespace fleet {
 namespace {
@@ -82,6 +83,30 @@ std::string with_old_hello(std::string_view bytes) {
   return after.append(bytes.substr(before.size()));
 }
 
+// Returns the answers that `bytes` complete, without the fields of a feed that release 0.2.0 ignores.
+std::string with_old_feed(frame_reader& reader, std::string_view bytes) {
+  std::string answers;
+  while (!bytes.empty()) {
+    for (const std::span<char> room : reader.prepare()) {
+      if (room.empty()) continue;
+      const std::size_t size = bytes.copy(room.data(), room.size());
+      reader.commit(size);
+      bytes.remove_prefix(size);
+      break;
+    }
+    for (frame next; reader.next(next);) {
+      protocol::answer answer = *protocol::decode_answer(next);
+      if (auto* const carried = std::get_if<protocol::carried_answer>(&answer.body))
+        if (result<readers::feed_answer> fed = readers::decode_answer(carried->bytes)) {
+          fed->cluster = {fed->cluster.name, fed->cluster.id};
+          carried->bytes = readers::encode(*fed);
+        }
+      protocol::append_answer(answers, answer);
+    }
+  }
+  return answers;
+}
+
 }  // namespace
 
 // This is the kernel's part of one end of a connection. It outlives its stream while segments are in flight.
@@ -105,6 +130,7 @@ struct socket_end : std::enable_shared_from_this<socket_end> {
     far = to;
     peer = other;
     old_hello = thread.host.old || to->old;
+    if (thread.host.old && thread.host.runs_reader) old_feed.emplace(protocol::max_answer_bytes, 4096);
     other->far = &thread.host;
     other->peer = weak_from_this();
     other->far_name = name;
@@ -123,7 +149,7 @@ struct socket_end : std::enable_shared_from_this<socket_end> {
   void send(kind what, std::string bytes = {}) {
     if (!far || forgotten) return;
     link_free = std::max(link_free, net.now()) + bytes.size() * ms / net.bytes_per_ms;
-    flying.push_back({what, link_free + net.delay(), std::move(bytes)});
+    flying.push_back({what, link_free + net.delay() + far->lag, std::move(bytes)});
     if (flying.size() == 1) deliver_at(flying.front().arrives);
   }
   void deliver_at(micros when) {
@@ -143,13 +169,20 @@ struct socket_end : std::enable_shared_from_this<socket_end> {
       other->receive(next, *this);
     }
   }
-  void receive(const segment& next, const socket_end& from) {
+  void receive(const segment& next, socket_end& from) {
     if (next.what == kind::reset) return forget(asio::error::connection_reset);
     if (next.what == kind::handshake) {
       far_name = from.name;
       return opened(check_certificate());
     }
-    inbox += next.bytes;
+    if (old_feed) {
+      const std::string rewritten = with_old_feed(*old_feed, next.bytes);
+      inbox += rewritten;
+      from.unread = from.unread - next.bytes.size() + rewritten.size();
+      net.after(0, [sender = from.shared_from_this()] { sender->notify(); });
+    } else {
+      inbox += next.bytes;
+    }
     if (next.what == kind::fin) {
       ended = true;
       opened({errc::unreachable, "it has closed the connection"});
@@ -211,6 +244,7 @@ struct socket_end : std::enable_shared_from_this<socket_end> {
   micros link_free = 0;
   std::size_t unread = 0;  // The other end has not read this many of the sent bytes.
   std::string inbox;
+  std::optional<frame_reader> old_feed;
   std::string_view unwritten;
   std::error_code error;
   bool old_hello = false, ended = false, closed = false, forgotten = false;

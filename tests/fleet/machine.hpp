@@ -40,10 +40,12 @@ struct machine {
   std::string address;
   std::int64_t drift = 0;  // Its clocks run this many thousandths too fast.
   micros paused_until = 0;
+  micros lag = 0;  // Congestion delays everything that is sent to the machine by this time.
   bool powered = true;
   int side = 0;  // Machines on different sides of a partition cannot reach each other.
   // The process behaves as release 0.2.0: each of its connections negotiates client protocol 1.
   bool old = false;
+  bool runs_reader = false;
   loop* listener = nullptr;
   std::function<void(std::unique_ptr<byte_stream>)> accept{};
   std::vector<std::weak_ptr<socket_end>> sockets{};

@@ -69,7 +69,12 @@ class member_process final : public process, private service::served_map, privat
     threads = {&raft_->thread, &serving_, &application_};
     if (at.host.old) server_.newest_version = 1;
     at.host.listener = &serving_;
-    at.host.accept = [this](std::unique_ptr<byte_stream> stream) { server_.accept(std::move(stream)); };
+    at.host.accept = [this](std::unique_ptr<byte_stream> stream) {
+      server_.share.defer(service::work_class::handshake,
+                          [this, kept = std::make_shared<std::unique_ptr<byte_stream>>(std::move(stream))] {
+                            server_.accept(std::move(*kept));
+                          });
+    };
     if (w_.random.chance(400) && &at.of != w_.judge.stranger) user_.emplace(w_, application_, *core_, true);
     if (at.settings.self == 1 || w_.random.coin()) write_later(0);
   }
@@ -86,10 +91,17 @@ class member_process final : public process, private service::served_map, privat
     if (user_) user_->add_wanted(all);
   }
   [[nodiscard]] shortfall lacks() override { return user_ ? user_->lacks() : shortfall(); }
+  // config_map::stop() ends only the node. The destructor first ends the service, and then the locks.
   void leave(std::function<void()> done) override {
-    application_.post([this, done = std::move(done)] {
+    const bool destroys = w_.random.coin();
+    const auto stop = [this, destroys, done = std::move(done)] {
       if (user_) user_->stop();
+      if (destroys) core_->stop();
       if (!application_.ended()) raft_->leave(done);
+    };
+    serving_.post([this, destroys, stop] {
+      if (destroys) server_.end();
+      application_.post(stop);
     });
   }
 
@@ -156,7 +168,7 @@ class member_process final : public process, private service::served_map, privat
             {}};
   }
   void report(event what) override { w_.net.trace(home_.host, "service: {}", what.what); }
-  timeline_id timeline() const override { return raft_->raft().metadata().timeline; }
+  timeline_id timeline() const override { return raft_->map().timeline(); }
   std::string replaces() const override { return raft_->raft().metadata().replaces; }
   cluster_id cluster() const override { return raft_->core().options().cluster; }
   metrics measure() const override { return {}; }
@@ -206,7 +218,8 @@ class member_process final : public process, private service::served_map, privat
     return detail::check_time_to_live(time_to_live, home_.settings.election_timeout);
   }
   void open_lease(std::uint64_t verifier, std::chrono::milliseconds time_to_live, write_done done) override {
-    submit(lease_call::open(verifier, static_cast<std::uint64_t>(time_to_live.count()), 1000),
+    submit(lease_call::open(verifier, static_cast<std::uint64_t>(time_to_live.count()),
+                            home_.settings.clients.max_leases),
            std::move(done));
   }
   void renew_leases(std::vector<service::lease_key> leases, renewal_done done) override {

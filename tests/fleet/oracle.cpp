@@ -131,6 +131,9 @@ void oracle::check_holders() {
 
 void oracle::check_holder(holder& who) {
   const micros longest = who.time_to_live * 10 / 9 + 10 * ms;  // A slow clock measures it so.
+  const map_snapshot& now = who.in->versions.rbegin()->second;
+  if (net_.now() < who.promised_until && !now.get(who.place))
+    fail(invariant::believed_lease, who.who + " has lost " + who.place + " within the promised margin");
   if (!who.believes()) {
     if (std::exchange(who.lost, true)) return;
     net_.trace(*who.on, "{} has lost {}", who.who, who.lock);
@@ -141,7 +144,6 @@ void oracle::check_holder(holder& who) {
     return;
   }
   if (who.lost) return fail(invariant::believed_lease, who.who + " believes in a lock that it had lost");
-  const map_snapshot& now = who.in->versions.rbegin()->second;
   const std::optional<map_entry> first = lock_queue(who.lock).first(now);
   if (!now.get(who.place) || !first)
     fail(invariant::believed_lease, who.who + " believes in " + who.place + ", which is gone");
@@ -185,6 +187,19 @@ void oracle::check_watch(const machine& on, timeline_id timeline, std::uint64_t 
                                           describe(keys), through, timeline.value()));
 }
 
+void oracle::check_holder_watch(const machine& on, const watch_batch& batch, std::string_view lock,
+                                std::uint64_t place) {
+  for (const history& each : histories) {
+    const auto then = each.versions.find(batch.through);
+    if (then == each.versions.end() || (batch.timeline && batch.timeline != each.timeline)) continue;
+    const std::optional<map_entry> first = first_place(then->second, lock);
+    if (place == (first ? first->create_revision() : 0)) return;
+  }
+  fail(invariant::watch_copy,
+       fmt::format("at revision {}, {} takes the place of revision {} for the holder of {}", batch.through,
+                   on.address, place, lock));
+}
+
 void oracle::check_reader(const machine& on, std::vector<const history*>& possible, const map_view& view,
                           std::string_view prefix) {
   const copy keys = copy_of(view, prefix);
@@ -202,6 +217,18 @@ void oracle::check_reader(const machine& on, std::vector<const history*>& possib
 }
 
 // --- writes
+
+void oracle::write_ended(const std::string& writer, std::uint64_t call, const std::string& tag,
+                         std::error_code code, std::uint64_t revision) {
+  if (!code)
+    acknowledged(writer, call, tag, revision);
+  else if (code == errc::outcome_unknown)
+    count("writes of unknown outcome");
+  else if (code == std::errc::operation_canceled)
+    count("cancelled writes");
+  else
+    refused(tag);
+}
 
 void oracle::acknowledged(const std::string& writer, std::uint64_t call, const std::string& tag,
                           std::uint64_t revision) {

@@ -11,9 +11,11 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <system_error>
 #include <utility>
 #include <vector>
 
+#include "confman/api/map/change.hpp"
 #include "confman/detail/map/map_state.hpp"
 #include "fleet/machine.hpp"
 
@@ -78,6 +80,7 @@ struct holder {
   history* in = nullptr;
   bool lost = false;
   std::optional<micros> revoked{};
+  micros promised_until = 0;  // still_held() has promised a margin that lasts until this time.
 };
 
 class oracle {
@@ -104,13 +107,15 @@ class oracle {
   // Invariant 5.
   void check_watch(const machine& on, timeline_id timeline, std::uint64_t through, std::string_view prefix,
                    const copy& keys);
+  // `place` is the revision of the holder's place, or 0 if the lock seems free.
+  void check_holder_watch(const machine& on, const watch_batch& batch, std::string_view lock,
+                          std::uint64_t place);
   // Invariant 6. `possible` has the histories that fit all of the reader's states so far, and begins empty.
   void check_reader(const machine& on, std::vector<const history*>& possible, const map_view& view,
                     std::string_view prefix);
   // Invariant 7. `writer` names a process and a key, and `call` grows with each of that process's calls.
-  void acknowledged(const std::string& writer, std::uint64_t call, const std::string& tag,
-                    std::uint64_t revision);
-  void refused(const std::string& tag);
+  void write_ended(const std::string& writer, std::uint64_t call, const std::string& tag,
+                   std::error_code code, std::uint64_t revision);
 
   // Suspends invariant 3 for holders whose last renewals fall into the time until `until`.
   void excuse(micros until, const machine* only = nullptr);
@@ -122,6 +127,9 @@ class oracle {
 
  private:
   void check_holder(holder& who);
+  void acknowledged(const std::string& writer, std::uint64_t call, const std::string& tag,
+                    std::uint64_t revision);
+  void refused(const std::string& tag);
 
   network& net_;
   std::string failure_;

@@ -17,7 +17,9 @@ namespace {
 
 struct reader_site final : site {
   reader_site(world& in, machine& on, bool is_relay, std::vector<std::string> given)
-      : site(in, on), relay(is_relay), sources(std::move(given)) {}
+      : site(in, on), relay(is_relay), sources(std::move(given)) {
+    on.runs_reader = true;
+  }
   [[nodiscard]] std::unique_ptr<process> launch() override;
   void reconfigure() override { files = {}; }
 
@@ -54,14 +56,17 @@ class reader_process final : public process, private reader_runtime::owner, priv
         client_(w_, thread_,
                 {.addresses = runtime_.options().addresses,
                  .cluster = runtime_.options().cluster,
-                 .tls = runtime_.options().tls}) {
+                 .tls = runtime_.options().tls,
+                 .request_timeout = runtime_.options().request_timeout}) {
     threads = {&thread_};
     const reader_options& o = runtime_.options();
     if (at.relay) {
+      of_relay_.cluster = o.cluster;
       of_relay_.tls = o.tls;
       of_relay_.clients = o.clients;
       feeds_ = std::make_shared<relay_feeds>(runtime_);
       server_.emplace(thread_, static_cast<served_source&>(*this), feeds_, of_relay_, counters_);
+      if (at.host.old) server_->newest_version = 1;
       at.host.listener = &thread_;
       at.host.accept = [this](std::unique_ptr<byte_stream> stream) { server_->accept(std::move(stream)); };
     }
@@ -69,6 +74,7 @@ class reader_process final : public process, private reader_runtime::owner, priv
         *readers::load_state(at.files, "/data", o.prefix, o.max_state_bytes);
     if (saved && !saved->matches(o.cluster)) saved.reset();
     runtime_.start(thread_, std::move(saved));
+    if (w_.random.coin()) write_later();
   }
   ~reader_process() override {
     if (server_) server_->finish();
@@ -99,6 +105,7 @@ class reader_process final : public process, private reader_runtime::owner, priv
     if (at.relay) o.listen = at.host.address;
     o.tls = w.client_certificate();
     o.clients = w.settings.clients;
+    o.request_timeout = in_ms(w.random.pick(2 * second, 10 * second));
     o.save_interval = in_ms(second);
     o.watch_history_changes = w.settings.watch_history_changes;
     return o;
@@ -123,17 +130,47 @@ class reader_process final : public process, private reader_runtime::owner, priv
     }
   }
 
+  void write_later() {
+    thread_.later(w_.random.skewed(ms, 5 * second), [this] {
+      if (w_.healing || left_) return;
+      for (std::uint64_t n = w_.random.between(1, 2); n > 0; --n) put();
+      runtime_.settle();
+      write_later();
+    });
+  }
+  void put() {
+    const std::string key = watched_prefix + home_.host.address, tag = w_.tag("put");
+    w_.net.trace(home_.host, "puts {} = {}", key, tag);
+    auto* const job = new write_job([this, tag, order = w_.next_number(), had_state = revision_ != 0](
+                                        std::error_code code, const apply_result& outcome,
+                                        const std::string&) {
+      if (thread_.ended()) return;
+      w_.judge.write_ended(name_, order, tag, code, outcome.revision);
+      if (code || !had_state) return;
+      w_.judge.count("writes of readers");
+      const auto has_it = [&](const history* in) { return in->written.contains(tag); };
+      if (state().revision() < outcome.revision || std::none_of(possible_.begin(), possible_.end(), has_it))
+        w_.judge.fail(invariant::reader_state, tag + " has succeeded, but its reader's state lacks it");
+    });
+    command_view command;
+    command.key = key;
+    command.value = tag;
+    job->command = encode(command);
+    runtime_.accept(*job, {});
+  }
+
   // --- reader_runtime::owner
   void publish(readers::core_status&& seen, bool is_ready) override {
     problem_ = seen.problem;
     if (thread_.ended()) return;
     if (!std::exchange(ready_, is_ready) && is_ready) thread_.later(1, [this] { watch(); });
-    if (seen.revision != 0) cluster_ = seen.cluster;
-    of_relay_.cluster = cluster_.replaces.empty() ? cluster_.name : "";
+    replaces_ = seen.cluster.replaces;
+    if (seen.revision != 0) of_relay_.cluster = seen.cluster.name;
     if (seen.revision == revision_) return;
     w_.net.trace(home_.host, "shows revision {} from {}", seen.revision, seen.source);
     if (std::exchange(revision_, seen.revision) > seen.revision)
       w_.judge.fail(invariant::reader_state, "the reader at " + home_.host.address + " has gone back");
+    if (home_.host.old) w_.judge.count("states of 0.2.0 readers");
     if (seen.depth > 1) w_.judge.count("readers fed by a relay");
     w_.judge.check_reader(home_.host, possible_, state().read(), watched_prefix);
   }
@@ -157,8 +194,11 @@ class reader_process final : public process, private reader_runtime::owner, priv
     feeds_->deliver(reader, what);
   }
   void hang_up(readers::link_id reader) override { feeds_->dismiss(reader); }
-  // The simulated application of a reader writes only through its leases.
-  void send_write(const command_view&, write_handler) override { std::abort(); }
+  void send_write(const command_view& command, write_handler done) override {
+    client_.call(call_kind::write,
+                 protocol::write{command.kind, std::string(command.key), std::string(command.value)},
+                 [done = std::move(done)](protocol::answer&& got) { done(got.error.code, outcome_of(got)); });
+  }
   void send_commit(const transaction&, commit_handler) override { std::abort(); }
   [[nodiscard]] failure last_client_failure() const override { return {}; }
 
@@ -171,19 +211,21 @@ class reader_process final : public process, private reader_runtime::owner, priv
     return now;
   }
   void report(event what) override { w_.net.trace(home_.host, "relay: {}", what.what); }
-  timeline_id timeline() const override { return cluster_.timeline; }
-  std::string replaces() const override { return cluster_.replaces; }
+  timeline_id timeline() const override { return map_.timeline(); }
+  std::string replaces() const override { return replaces_; }
 
   reader_site& home_;
   world& w_;
   loop& thread_;
   reader_runtime runtime_;
+  const map_reader& map_ = runtime_.map();
   client_side client_;
+  const std::string name_ = w_.tag("reader");
   options of_relay_;
   connection_counters counters_;
   std::shared_ptr<relay_feeds> feeds_;
   std::optional<service::server> server_;
-  readers::cluster_identity cluster_;
+  std::string replaces_;
   std::vector<const history*> possible_;
   std::uint64_t revision_ = 0;
   failure problem_;

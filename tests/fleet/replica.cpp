@@ -278,7 +278,7 @@ void replica::send(message&& m) {
   encode_message(m, bytes, format);
   w_.net.mix(bytes.size());
   micros& arrival = last_arrival_[m.to];
-  arrival = std::max(arrival, w_.net.now() + w_.net.delay());
+  arrival = std::max(arrival, w_.net.now() + w_.net.delay() + to->host.lag);
   peer.input(arrival - w_.net.now(), [&peer, body = bytes.str(), format, sender_reads = reads_] {
     message got = *decode_message(std::string_view(body), format);
     got.reads = sender_reads;
@@ -340,6 +340,7 @@ void replica::on_role(role now, term_t term, node_id) {
 }
 
 void replica::on_metadata(const cluster_metadata& known, bool) {
+  if (home_.host.old) return;  // Release 0.2.0 has neither timelines nor their file.
   w_.judge.named(home_.of, known.timeline);
   map_.set_timeline(known.timeline);
   if (std::exchange(stored_, known) == known) return;

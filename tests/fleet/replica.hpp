@@ -54,19 +54,6 @@ class member_site final : public site {
   const incarnation_id incarnation_;
 };
 
-// A write_job owns itself until it has called `done`.
-struct write_job final : write_operation {
-  using handler = std::function<void(std::error_code, const apply_result&, const std::string& why)>;
-  explicit write_job(handler then) : done(std::move(then)) {}
-  void complete(std::error_code code, const apply_result& outcome) override {
-    const std::unique_ptr<write_job> self(this);
-    done(code, outcome, why);
-  }
-  void abandon() noexcept override { delete this; }
-
-  handler done;
-};
-
 // Any thread of the process may call the public functions. The handlers run on `thread`, and must post.
 class replica final : private group_owner,
                       private request_receiver,

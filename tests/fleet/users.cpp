@@ -50,14 +50,18 @@ void lock_user::granted(worker& me, const std::string& key, const lock_grant& go
   me.held = std::make_shared<holder>(holder{&thread_.host, key, me.who, got.place, got.revision,
                                             got.lease->fence_base() + got.revision, w_.time_to_live, believes,
                                             owns_lease});
+  me.lease = got.lease;
   w_.judge.granted(me.held);
   hold(me, w_.net.now() + w_.random.skewed(0, 4 * w_.time_to_live));
 }
 
 void lock_user::hold(worker& me, micros until) {
   thread_.later(w_.random.between(ms, 400 * ms), [this, &me, until] {
-    if (!me.held) return;
+    if (stopped_) return;
     w_.judge.check_holders();
+    const micros margin = w_.time_to_live / 3;
+    if (asks_for_margins_ && me.promise.holds(*me.lease, thread_.boot_now(), in_ms(margin)))
+      me.held->promised_until = w_.net.now() + margin * 9 / 10;  // The clock may be fast.
     if (me.held->believes() && (me.keeps || (w_.net.now() < until && !w_.healing))) return hold(me, until);
     release(me);
     ask_later(me);
@@ -67,6 +71,7 @@ void lock_user::hold(worker& me, micros until) {
 void lock_user::release(worker& me) {
   w_.net.trace(thread_.host, "{} releases", me.who);
   me.held.reset();
+  me.promise.end(*me.lease);
   locks_.release(me.number);
 }
 
@@ -85,7 +90,10 @@ void lock_user::announce_later() {
 void lock_user::stop() {
   stopped_ = true;
   for (worker& each : workers_)
-    if (each.held) release(each);
+    if (each.held && each.held->promised_until > w_.net.now())
+      w_.judge.count("stops within a promised margin");
+    else if (each.held)
+      release(each);
 }
 
 void lock_user::add_wanted(tags& all) const {

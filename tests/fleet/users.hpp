@@ -10,6 +10,7 @@
 
 #include "confman/api/map/change.hpp"
 #include "confman/api/map/watch_options.hpp"
+#include "confman/detail/group/lease_state.hpp"
 #include "confman/detail/locks/lock_backend.hpp"
 #include "fleet/world.hpp"
 
@@ -26,7 +27,7 @@ class lock_user {
 
   void add_wanted(tags& all) const;
   [[nodiscard]] shortfall lacks() const;
-  // Releases the locks, as an application does before an orderly exit.
+  // Releases the locks before an orderly exit, except those under which work relies on a promised margin.
   void stop();
 
  private:
@@ -35,6 +36,8 @@ class lock_user {
     std::string who{};  // It is empty between two requests.
     std::uint64_t number = 0;
     std::shared_ptr<holder> held{};
+    std::shared_ptr<lease_state> lease{};
+    margin_promise promise{};
   };
 
   void ask_later(worker& me);
@@ -48,6 +51,7 @@ class lock_user {
   loop& thread_;
   lock_backend& locks_;
   const bool in_member_;
+  const bool asks_for_margins_ = w_.random.chance(400);
   const std::string own_key_;
   std::array<worker, 3> workers_{{{true}, {}, {}}};
   std::string announced_;
@@ -63,6 +67,7 @@ class watched_copy {
   void start(const map_view& read);
   void apply(world& w, const machine& on, const watch_batch& batch);
   [[nodiscard]] shortfall lacks(const world& w) const;
+  [[nodiscard]] bool wants_every_change() const noexcept { return every_change_; }
 
  private:
   copy keys_, stored_;

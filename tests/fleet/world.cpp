@@ -66,16 +66,18 @@ world::world(std::uint64_t seed, bool print) : net(seed, print) {
   configured_.insert(addresses.begin(), addresses.end());
   found_cluster(judge.found("shop"), first_machines_);
 
-  for (std::uint64_t n = random.between(2, 3); n > 0; --n) {
+  const auto add_machine = [this]() -> machine& {
     machine& on = net.add_machine();
     on.old = old_clients && random.coin();
-    others_.push_back(make_client(*this, on));
-  }
-  if (random.coin()) relay_ = others_.emplace_back(make_reader(*this, net.add_machine(), true, {})).get();
+    return on;
+  };
+  for (std::uint64_t n = random.between(2, 3); n > 0; --n)
+    others_.push_back(make_client(*this, add_machine()));
+  if (random.coin()) relay_ = others_.emplace_back(make_reader(*this, add_machine(), true, {})).get();
   for (std::uint64_t n = random.between(relay_ ? 1 : 0, 2); n > 0; --n) {
     std::vector<std::string> sources;
     if (relay_ && random.chance(300)) sources.push_back(*configured_.insert(relay_->host.address).first);
-    others_.push_back(make_reader(*this, net.add_machine(), false, std::move(sources)));
+    others_.push_back(make_reader(*this, add_machine(), false, std::move(sources)));
   }
   for (const std::unique_ptr<site>& each : others_)
     net.after(random.below(second), [starts = each.get()] { starts->start(); });
@@ -172,7 +174,8 @@ shortfall world::lacks() {
 
 void world::run() {
   if (!gentle) judge.excuse(judge.disturbed_until = 3600 * second);
-  next_fault_ = random.between(second, 3 * second);
+  // Invariant 8 needs some time without faults.
+  next_fault_ = random.between(second, 3 * second) + (gentle && has_bulk ? 4 * second : 0);
   observe();
   net.run(gentle ? 16 * second : random.between(6 * second, 14 * second));
   healing = true;

@@ -7,9 +7,11 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <system_error>
 #include <utility>
 #include <vector>
 
+#include "confman/detail/group/operation.hpp"
 #include "confman/options.hpp"
 #include "fleet/machine.hpp"
 #include "fleet/oracle.hpp"
@@ -79,6 +81,19 @@ class site {
 [[nodiscard]] std::unique_ptr<site> make_reader(world& w, machine& on, bool relay,
                                                 std::vector<std::string> sources);
 
+// A write_job owns itself until it has called `done`.
+struct write_job final : write_operation {
+  using handler = std::function<void(std::error_code, const apply_result&, const std::string& why)>;
+  explicit write_job(handler then) : done(std::move(then)) {}
+  void complete(std::error_code code, const apply_result& outcome) override {
+    const std::unique_ptr<write_job> self(this);
+    done(code, outcome, why);
+  }
+  void abandon() noexcept override { delete this; }
+
+  handler done;
+};
+
 struct backup;
 
 class world {
@@ -94,6 +109,8 @@ class world {
   [[nodiscard]] std::string tag(std::string_view kind) { return fmt::format("{}{}", kind, next_number()); }
   [[nodiscard]] std::uint64_t next_number() noexcept { return ++last_number_; }
   [[nodiscard]] bool has_old_member() const;
+  // Returns whether invariant 8 applies to a call that began at this time.
+  [[nodiscard]] bool is_calm_since(micros time) const noexcept { return time >= judge.disturbed_until; }
   // Returns the member with this id, or null.
   [[nodiscard]] member_site* find_member(const history& of, node_id id) const;
   [[nodiscard]] std::shared_ptr<security> client_certificate() const;
@@ -132,6 +149,7 @@ class world {
   void restart(site& which, micros down);
   void pause(machine& which, micros time);
   void isolate(const std::vector<machine*>& some, micros time);
+  void congest(machine& which);
   void transfer_leadership();
   void roll(std::vector<member_site*> left);
   void replace(std::vector<member_site*> left);

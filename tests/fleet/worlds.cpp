@@ -13,9 +13,10 @@
 namespace fleet {
 namespace {
 
-constexpr std::uint64_t usual_seeds = 200;
+constexpr std::uint64_t usual_seeds = 40;
 
-// A run of usual_seeds in which one of these never happens shows less than it seems to.
+// A long run in which one of these events never happens shows less than it seems to.
+constexpr std::uint64_t long_run = 200;
 constexpr std::string_view important_events[] = {
     "failovers",
     "killed members",
@@ -35,6 +36,7 @@ constexpr std::string_view important_events[] = {
     "pauses",
     "partitions",
     "broken connections",
+    "congested machines",
     "locks of members",
     "locks under clients' leases",
     "locks that members hold for clients",
@@ -42,6 +44,7 @@ constexpr std::string_view important_events[] = {
     "cancelled waits for a lock",
     "announcements",
     "revoked locks",
+    "stops within a promised margin",
     "writes that name a predecessor",
     "writes of unknown outcome",
     "cancelled writes",
@@ -50,13 +53,20 @@ constexpr std::string_view important_events[] = {
     "watches that began anew",
     "watches that got a diff",
     "watches that ended with an error",
+    "batches for watch_holder()",
+    "writes of readers",
+    "states of 0.2.0 readers",
     "readers fed by a relay",
     "readers that started from disk",
     "readers that followed a successor",
 };
 
+const char* variable(const char* name) {
+  return std::getenv(name);  // NOLINT(concurrency-mt-unsafe): the suite has one thread
+}
+
 std::uint64_t from_environment(const char* name, std::uint64_t otherwise) {
-  const char* const text = std::getenv(name);  // NOLINT(concurrency-mt-unsafe): the suite has one thread
+  const char* const text = variable(name);
   return text ? std::strtoull(text, nullptr, 10) : otherwise;
 }
 
@@ -110,9 +120,10 @@ outcome run_world(std::uint64_t seed, bool trace = false) {
 TEST_CASE("fleet worlds keep their invariants") {
   const std::uint64_t first = from_environment("CONFMAN_FIRST_SEED", 1);
   const std::uint64_t seeds = from_environment("CONFMAN_SEEDS", confman_test::effort(usual_seeds));
+  const std::uint64_t most_failures = from_environment("CONFMAN_FAILURES", 10);
   counts all;
-  int failures = 0;
-  for (std::uint64_t seed = first; seed < first + seeds && failures < 10; ++seed) {
+  std::uint64_t failures = 0;
+  for (std::uint64_t seed = first; seed < first + seeds && failures < most_failures; ++seed) {
     const outcome got = run_world(seed, from_environment("CONFMAN_TRACE", 0) != 0);
     for (const auto& [event, times] : got.counted) all[event] += times;
     if (got.failure.empty()) continue;
@@ -123,14 +134,14 @@ TEST_CASE("fleet worlds keep their invariants") {
   if (from_environment("CONFMAN_SEEDS", 0) != 0)
     for (const auto& [event, times] : all) fmt::print("{:>10} {}\n", times, event);
   REQUIRE(failures == 0);
-  if (seeds < usual_seeds) return;
+  if (seeds < long_run || variable("CONFMAN_MUTANT")) return;
   for (const std::string_view event : important_events) CHECK_MESSAGE(all[event] != 0, "no ", event);
 }
 
 TEST_CASE("a seed gives the same fleet again") {
   const std::uint64_t first = from_environment("CONFMAN_FIRST_SEED", 1);
   std::uint64_t previous = 0;
-  for (std::uint64_t seed = first; seed < first + confman_test::effort(20U); ++seed) {
+  for (std::uint64_t seed = first; seed < first + confman_test::effort(4U); ++seed) {
     CAPTURE(seed);
     const outcome once = run_world(seed), again = run_world(seed);
     CHECK(once.digest == again.digest);

@@ -54,7 +54,7 @@ def simulate(binary, mutant, first, seeds, seconds):
     most = math.ceil(seconds) + HANG
     command = ['sh', '-c', 'ulimit -t "$0"; exec "$@"', str(most), binary]
     if is_fleet(binary):
-        environment.update(CONFMAN_SEEDS=str(seeds), CONFMAN_FIRST_SEED=str(first))
+        environment.update(CONFMAN_SEEDS=str(seeds), CONFMAN_FIRST_SEED=str(first), CONFMAN_FAILURES='1')
         command += ['-tc=fleet worlds*']
     else:
         command += ['--seeds', str(seeds), '--first', str(first), '--jobs', '1']
