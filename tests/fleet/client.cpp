@@ -190,6 +190,7 @@ class client_process final : public process {
         call_kind::write, protocol::write{command_kind::put, key, tag + std::string(bytes, ' ')},
         [this, writer = name_ + key, tag, order = ++calls_, then = std::move(then)](protocol::answer&& got) {
           w_.judge.write_ended(writer, order, tag, got.error.code, outcome_of(got).revision);
+          if (!got.error) w_.judge.check_client(wrote_to_, tag);
           if (then) then();
         });
     if (cancels) thread_.later(w_.random.below(5 * ms), [this, number] { client_.core->cancel(number); });
@@ -250,6 +251,7 @@ class client_process final : public process {
   const std::string name_ = w_.tag("client");
   std::weak_ptr<watch_stream> deriving_;
   std::optional<watched_copy> derived_;
+  const history* wrote_to_ = nullptr;
   std::string last_tag_;
   std::uint64_t calls_ = 0;
   std::uint64_t pending_ = 0;

@@ -79,8 +79,9 @@ void world::fail_roughly() {
       if (relay_) take_over(*relay_);
       return;
     case 14:
+      return void(congest(anywhere));
     case 15:
-      return congest(anywhere);
+      return outlast_leases(other.host);
     default:
       if (has_disaster && current == &judge.histories.front() && backup_) return cause_disaster();
       restart(any, ms);
@@ -120,14 +121,29 @@ void world::isolate(const std::vector<machine*>& some, micros time) {
   }
 }
 
-// The machine's answers arrive late, and then perhaps not at all.
-void world::congest(machine& which) {
+// Returns how long the congestion lasts.
+micros world::congest(machine& which) {
   which.lag = random.between(time_to_live / 20, time_to_live / 3);
   net.trace(which, "receives everything {} ms late", which.lag / ms);
   judge.count("congested machines");
-  net.after(random.between(second, 3 * second), [this, &which] {
-    which.lag = 0;
-    if (!healing && random.chance(700)) isolate({&which}, 2 * time_to_live);
+  const micros time = random.between(second, 2 * second);
+  net.after(time, [&which] { which.lag = 0; });
+  return time;
+}
+
+// The machine is cut off until its leases have expired. No other fault begins meanwhile, because each new
+// leader restarts the leases' timers, which would hide a holder that trusts its lease for too long.
+void world::outlast_leases(machine& which) {
+  operating_ = true;
+  const bool one_way = random.coin();  // The answers to its last renewals then still arrive, but late.
+  net.after(one_way ? congest(which) : 0, [this, &which, one_way] {
+    const micros time = time_to_live * 3 / 2;
+    which.muted = one_way;
+    one_way ? net.trace(which, "cannot send for {} ms", time / ms) : isolate({&which}, time);
+    net.after(time, [this, &which] {
+      which.muted = false;
+      finish_procedure();
+    });
   });
 }
 
@@ -260,6 +276,7 @@ void world::cause_disaster() {
 
 void world::heal() {
   net.trace(*first_machines_[0], "all faults end");
+  net.loss = 0;
   for (machine& each : net.machines()) each.side = 0;
   for (member_site* const each : present_members()) each->start();
   for (const std::unique_ptr<site>& each : others_) each->start();

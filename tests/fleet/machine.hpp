@@ -40,7 +40,8 @@ struct machine {
   std::string address;
   std::int64_t drift = 0;  // Its clocks run this many thousandths too fast.
   micros paused_until = 0;
-  micros lag = 0;  // Congestion delays everything that is sent to the machine by this time.
+  micros lag = 0;      // Congestion delays everything that is sent to the machine by this time.
+  bool muted = false;  // The machine still receives, but nothing that it sends arrives.
   bool powered = true;
   int side = 0;  // Machines on different sides of a partition cannot reach each other.
   // The process behaves as release 0.2.0: each of its connections negotiates client protocol 1.
@@ -70,7 +71,7 @@ class network {
   loop& add_thread(machine& on);
 
   [[nodiscard]] bool reaches(const machine& from, const machine& to) const noexcept {
-    return to.powered && from.side == to.side;
+    return to.powered && !from.muted && from.side == to.side;
   }
   [[nodiscard]] micros delay() { return latency + random.skewed(0, jitter); }
   // Closes the sockets of a killed process, or silences them if its machine has lost power.
@@ -90,6 +91,7 @@ class network {
   std::uint64_t digest = 0;
   micros latency = 200;
   micros jitter = 300;
+  std::uint64_t loss = 0;            // This many of 1,000 messages between members are lost.
   std::size_t window = 16 << 10;     // A connection holds this many unread bytes in each direction.
   std::uint64_t bytes_per_ms = 400;  // Each connection has this bandwidth, as on a fairly shared link.
 

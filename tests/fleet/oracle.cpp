@@ -244,6 +244,18 @@ void oracle::acknowledged(const std::string& writer, std::uint64_t call, const s
   fail(invariant::write_order, fmt::format("{} was acknowledged, but is not at revision {}", tag, revision));
 }
 
+// A client also continues with a cluster that was founded again under the same name.
+void oracle::check_client(const history*& last, const std::string& tag) {
+  for (const history& in : histories) {
+    if (!in.written.contains(tag)) continue;
+    if (last && in.name != last->name && !in.succeeds(*last))
+      fail(invariant::reader_state,
+           fmt::format("{} went to {}, but its client uses {}", tag, in.name, last->name));
+    last = &in;
+    return;
+  }
+}
+
 void oracle::refused(const std::string& tag) {
   refused_.insert(tag);
   for (const history& in : histories)

@@ -75,7 +75,8 @@ struct holder {
   std::uint64_t fence = 0;
   micros time_to_live = 0;
   std::function<bool()> believes;
-  // Invariant 3 applies to the holder. A lock that a member holds for a client ends with its connection.
+  // Invariant 3 applies to the holder. A lock that a member holds for a client ends with its connection, and
+  // a process that stops renews nothing.
   bool owns_lease = true;
   history* in = nullptr;
   bool lost = false;
@@ -116,6 +117,9 @@ class oracle {
   // Invariant 7. `writer` names a process and a key, and `call` grows with each of that process's calls.
   void write_ended(const std::string& writer, std::uint64_t call, const std::string& tag,
                    std::error_code code, std::uint64_t revision);
+
+  // Invariant 6. `last` is the history that has acknowledged the client's previous write, or null.
+  void check_client(const history*& last, const std::string& tag);
 
   // Suspends invariant 3 for holders whose last renewals fall into the time until `until`.
   void excuse(micros until, const machine* only = nullptr);

@@ -273,7 +273,7 @@ void replica::send(message&& m) {
   if (!to->raft) return input(w_.net.delay(), [this, peer = m.to] { group_->unreachable(peer); });
   replica& peer = *to->raft;
   const format_number format = std::min(reads_, peer.reads_);
-  if (format_of(m) > format) return;
+  if (format_of(m) > format || w_.random.chance(w_.net.loss)) return;
   gather_buffer bytes;
   encode_message(m, bytes, format);
   w_.net.mix(bytes.size());

@@ -89,11 +89,12 @@ void lock_user::announce_later() {
 
 void lock_user::stop() {
   stopped_ = true;
-  for (worker& each : workers_)
-    if (each.held && each.held->promised_until > w_.net.now())
-      w_.judge.count("stops within a promised margin");
-    else if (each.held)
-      release(each);
+  for (worker& each : workers_) {
+    if (!each.held) continue;
+    each.held->owns_lease = false;
+    each.held->promised_until > w_.net.now() ? w_.judge.count("stops within a promised margin")
+                                             : release(each);
+  }
 }
 
 void lock_user::add_wanted(tags& all) const {
@@ -116,14 +117,16 @@ shortfall lock_user::lacks() const {
 
 watch_options watched_copy::resume(world& w) {
   keys_ = stored_;
+  // A watch of one key is often quiet, and may miss nothing but an erase.
+  if (through_ == 0) prefix_ = std::string(watched_prefix) + (w.random.chance(300) ? "3" : "");
   // After its error, a watch of every change continues as an ordinary one.
   every_change_ = !every_change_ && through_ != 0 && w.random.chance(300);
   // A program of release 0.2.0 stores only the revision.
-  return {{}, {watched_prefix}, through_, every_change_, w.old_clients ? timeline_id() : timeline_};
+  return {{}, {prefix_}, through_, every_change_, w.old_clients ? timeline_id() : timeline_};
 }
 
 void watched_copy::start(const map_view& read) {
-  keys_ = copy_of(read, watched_prefix);
+  keys_ = copy_of(read, prefix_);
 }
 
 void watched_copy::apply(world& w, const machine& on, const watch_batch& batch) {
@@ -142,14 +145,14 @@ void watched_copy::apply(world& w, const machine& on, const watch_batch& batch) 
       keys_.erase(std::string(c.key()));
   if (batch.error) return w.judge.count("watches that ended with an error");
   if (batch.through == 0 || (batch.from_snapshot && batch.more)) return;
-  w.judge.check_watch(on, batch.timeline, batch.through, watched_prefix, keys_);
+  w.judge.check_watch(on, batch.timeline, batch.through, prefix_, keys_);
   stored_ = keys_;
   through_ = batch.through;
   timeline_ = batch.timeline;
 }
 
 shortfall watched_copy::lacks(const world& w) const {
-  if (keys_ == copy_of(w.current->versions.rbegin()->second, watched_prefix)) return {};
+  if (keys_ == copy_of(w.current->versions.rbegin()->second, prefix_)) return {};
   return {invariant::watch_copy, fmt::format("the watch is silent at revision {}", through_)};
 }
 

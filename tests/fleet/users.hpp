@@ -70,6 +70,7 @@ class watched_copy {
   [[nodiscard]] bool wants_every_change() const noexcept { return every_change_; }
 
  private:
+  std::string prefix_ = watched_prefix;
   copy keys_, stored_;
   std::uint64_t through_ = 0;
   timeline_id timeline_;

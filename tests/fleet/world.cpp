@@ -45,6 +45,7 @@ void site::stop(std::function<void()> then) {
 
 world::world(std::uint64_t seed, bool print) : net(seed, print) {
   net.jitter = gentle ? 500 : random.pick(500, 5 * ms, 40 * ms);
+  net.loss = !gentle && random.chance(250) ? 20 : 0;
   net.window = random.pick(4 << 10, 64 << 10);
   settings.directory = "/data";
   settings.heartbeat_interval = in_ms(100 * ms);

@@ -149,7 +149,8 @@ class world {
   void restart(site& which, micros down);
   void pause(machine& which, micros time);
   void isolate(const std::vector<machine*>& some, micros time);
-  void congest(machine& which);
+  micros congest(machine& which);
+  void outlast_leases(machine& which);
   void transfer_leadership();
   void roll(std::vector<member_site*> left);
   void replace(std::vector<member_site*> left);
