@@ -13,7 +13,7 @@
 namespace fleet {
 namespace {
 
-constexpr std::uint64_t usual_seeds = 30;
+constexpr std::uint64_t usual_seeds = 50;
 
 // A long run in which one of these events never happens shows less than it seems to.
 constexpr std::uint64_t long_run = 200;
