@@ -225,6 +225,90 @@ TEST_CASE("successor: a reader refuses one that reuses its revisions, and says w
   CHECK(m.delivered[delivery_kind::everything] <= 1);
 }
 
+// The reader has saved its state, and its next regular save is far away.
+struct saved_before_disaster : disaster {
+  explicit saved_before_disaster(const std::string& name = {}) : options(from({"m", "relay"})) {
+    options.cluster = name;
+    options.save_every = 1h;
+    r = &w.add_reader("r", options);
+    w.run(1s);
+    r->core->on_saved({}, r->now());
+  }
+  // The reader crashes, and no source answers within the next run's start_timeout.
+  process& restart_alone(process& member) {
+    w.kill(member);
+    w.kill(*r);
+    process& again = w.add_reader("again", options, through_a_file(r->saves.back()));
+    w.run(10s);
+    return again;
+  }
+
+  core_options options;
+  process* r = nullptr;
+};
+
+TEST_CASE("restart: a reader that was told to restart takes the new history, however late a source answers") {
+  saved_before_disaster d;
+  cluster_identity fresh{"shop", cluster_id(1), timeline_id(12)};
+  SUBCASE("the cluster was wiped") {}
+  SUBCASE("the cluster was wiped, and has no timeline") {
+    fresh.timeline = {};
+  }
+  SUBCASE("the cluster was restored without a declaration") {
+    fresh = {"shop-2", cluster_id(2), timeline_id(22)};
+  }
+  SUBCASE("the declared successor has a lower revision") {
+    fresh = after_restore;
+  }
+  // This relay never learns of the new cluster, and keeps offering the old state.
+  process& relay = d.w.add_relay("relay", from({"m"}));
+  d.w.run(1s);
+  relay.cannot_reach = "m";
+  d.lose_cluster();
+  process& first = d.w.add_member("m", {}, {}, fresh);
+  REQUIRE(d.w.within(20s, [&] {
+    return d.r->core->status().problem.what.find("restart this process") != std::string::npos;
+  }));
+  process& again = d.restart_alone(first);
+  CHECK(again.map().revision() == 0);
+  CHECK(again.told(reader_event::not_from_disk) == 1);
+  process& m = d.w.add_member("m", {}, {}, fresh);
+  CHECK(d.w.within(20s, [&] { return keys_of(again) == keys_of(m); }));
+  CHECK(again.told(reader_event::other_history) == 0);
+  CHECK_FALSE(again.saves.back().obsolete);
+}
+
+TEST_CASE("restart: a reader still starts from its saved state if that is not obsolete") {
+  saved_before_disaster d("shop");
+  d.w.kill(d.old);
+  process* last = nullptr;
+  SUBCASE("its options exclude the cluster that it has seen") {
+    last = &d.w.add_member("m", {}, {}, {"staging", cluster_id(5), timeline_id(55)});
+    d.w.run(10s);
+  }
+  SUBCASE("its own cluster has returned") {
+    process& twin = d.w.add_member("m", {}, {}, {"shop", cluster_id(1), timeline_id(12)});
+    d.w.run(10s);
+    REQUIRE(d.r->saves.back().obsolete);
+    d.r->core->on_saved({}, d.r->now());
+    d.w.kill(twin);
+    last = &d.w.add_member("m", {}, {}, before_restore);
+    d.w.run(10s);
+  }
+  CHECK(d.r->told(reader_event::other_history) == 1);
+  CHECK(d.restart_alone(*last).value("/changed") == "lost");
+}
+
+TEST_CASE("restart: a reader that cannot mark its saved state says to delete it") {
+  saved_before_disaster d;
+  d.restore({"shop", cluster_id(1), timeline_id(12)});
+  d.w.run(10s);
+  CHECK(d.r->core->status().problem.what.find("delete") == std::string::npos);
+  d.r->core->on_saved(failure(errc::storage_failed), d.r->now());
+  d.w.run(10s);
+  CHECK(d.r->core->status().problem.what.find("delete the file reader.state") != std::string::npos);
+}
+
 TEST_CASE("timeline: a reader refuses a source only if both timelines are known and differ") {
   disaster d;
   cluster_identity own = before_restore, theirs = before_restore;

@@ -47,6 +47,7 @@ enum class reader_event : std::uint8_t {
   other_history,  // error: wrong_cluster or history_lost. The cluster was restored or founded anew
   followed,       // warning: the reader has taken the state of its cluster's declared successor
   save_failed,    // warning, once until a save succeeds
+  not_from_disk,  // warning: the saved state is obsolete, so the reader waits for a fresh source
 };
 
 // No function may call back before it returns. Only a relay calls those of source_owner, and gossip().
@@ -87,7 +88,7 @@ struct core_status {
 // If a configured address shows a cluster that `replaces` the pinned one and has a higher revision, the
 // reader loads the full state of that successor. Its map, pin and saved state change when that is complete.
 // After any other restore or wipe the reader keeps its state and reports other_history, because it never goes
-// back. After a restart it takes the new cluster's state, whatever it had saved.
+// back. It marks its saved state as obsolete, so that its next run waits for the new cluster's state.
 //
 // Threads: map() as any map_reader; everything else on one thread. `now` never goes back, and should count
 // the time in which the machine was suspended. Any call may move next_time() and change the status.
@@ -201,6 +202,7 @@ class reader_core {
   CONFMAN_DECL void adopt_identity(const cluster_identity& theirs, bool first_state);
   [[nodiscard]] CONFMAN_DECL failure check_cluster(const link& from, const feed_answer& answer) const;
   [[nodiscard]] CONFMAN_DECL std::error_code mismatch_code(const std::string& address, errc code) const;
+  CONFMAN_DECL void check_obsolete(const feed_answer& answer, const failure& refused) noexcept;
   CONFMAN_DECL void report_other_history();
   CONFMAN_DECL void update_members();
   CONFMAN_DECL void forget_removed_members(const link& from, const feed_answer& answer);
@@ -270,6 +272,8 @@ class reader_core {
   instant started_{0};
   // It is the hash of the state in the file or on its way there, and is empty if the file is outdated.
   std::optional<std::uint64_t> saved_hash_;
+  bool obsolete_ = false;        // A restart would lead the reader to another history.
+  bool saved_obsolete_ = false;  // The file has this mark, or will have it after the current save.
   bool saving_ = false;
   instant next_save_{0};
   instant next_collect_ = instant::max();

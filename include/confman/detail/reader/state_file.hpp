@@ -38,6 +38,7 @@ struct state_to_save {
   std::string prefix;
   map_snapshot state;
   saved_contacts contacts{};
+  bool obsolete = false;  // Another history has taken this one's place, so no run may publish the state.
 };
 
 struct saved_state {
@@ -45,6 +46,7 @@ struct saved_state {
   std::string prefix;
   loaded_map state;
   saved_contacts contacts{};
+  bool obsolete = false;
 
   // Returns whether the state belongs to the cluster `name` or to a successor. An empty name matches any.
   [[nodiscard]] bool matches(std::string_view name) const noexcept {

@@ -108,6 +108,16 @@ CONFMAN_DECL failure reader_core::check_cluster(const link& from, const feed_ans
                      ", while this reader's cluster is " + cluster_in_words(own));
 }
 
+// The error advises a restart. If the next run published the saved state because no source answered in time,
+// it would pin the old history again. A stale relay may itself be left from an old history, and a reader
+// whose options exclude the other cluster still needs its saved state.
+CONFMAN_DECL void reader_core::check_obsolete(const feed_answer& answer, const failure& refused) noexcept {
+  const bool other_history = refused.code == errc::history_lost || refused.code == errc::wrong_cluster;
+  const bool runs = answer.path.empty() || is_fresh(answer);
+  const bool acceptable = accepts_name(answer.cluster.name) || is_successor(answer.cluster);
+  if (other_history && runs && acceptable && mirror_.revision() != 0) obsolete_ = true;
+}
+
 // Watches would otherwise keep a copy of a history that has ended. They get compacted, after which settings
 // watch again, because the reader's own cluster may still return. wrong_cluster may be just a wrong address.
 CONFMAN_DECL void reader_core::report_other_history() {
@@ -196,6 +206,11 @@ CONFMAN_DECL void reader_core::keep_saved(saved_state&& saved) {
   if (options_.cluster.empty() && !any_configured(contacts.addresses_option) &&
       !any_configured(contacts.members))
     contacts.members.clear();
+  if (saved.obsolete)
+    owner_.report(reader_event::not_from_disk, severity::warning,
+                  {std::error_code(),
+                   "this reader does not start from its saved state, because its previous run found that the "
+                   "cluster was restored or bootstrapped again; it waits for an up-to-date source"});
   saved_ = std::move(saved);
 }
 

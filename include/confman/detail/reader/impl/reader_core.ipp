@@ -125,6 +125,7 @@ CONFMAN_DECL void reader_core::hear_source(const feed_answer& answer, instant no
     const bool unusable_successor = successor_ && failed.code == errc::history_lost;
     if (failed.code == errc::state_full || unusable_successor)
       next_search_ = now + jittered(300 * options_.heartbeat);
+    check_obsolete(answer, failed);
     lose_source(failed, true);
     if (unusable_successor) report_other_history();
     return;
@@ -140,6 +141,7 @@ CONFMAN_DECL void reader_core::hear_source(const feed_answer& answer, instant no
     if (problem_) problem_ = {};
     told_no_source_ = told_stale_ = false;
     if (!successor_) told_other_history_ = told_watches_ = false;
+    if (answer.page.last) obsolete_ = false;
     forget_removed_members(from, answer);
   }
   news_.path = answer.path;
@@ -260,6 +262,10 @@ CONFMAN_DECL void reader_core::note(const failure& why) {
         ". A reader never returns to an older revision, so it keeps its state. If the address is wrong, "
         "correct it. If the cluster was restored or bootstrapped again, restart this process; if you set "
         "reader_options.cluster, first change it to the cluster's new name";
+  // The file may then lack the mark that check_obsolete() sets.
+  if (weight(why) == 3 && told_save_failed_)
+    problem_.what += ". The reader can't update its saved state, so delete the file " +
+                     std::string(state_file_name) + " in reader_options.directory before the restart";
 }
 
 CONFMAN_DECL void reader_core::lose_source(const failure& why, bool close) {
@@ -295,7 +301,7 @@ CONFMAN_DECL void reader_core::on_time(instant now) {
 }
 
 CONFMAN_DECL void reader_core::settle(instant now) {
-  const bool may_start = saved_ && (!source_ || silent_);
+  const bool may_start = saved_ && !saved_->obsolete && (!source_ || silent_);
   if (may_start && now >= started_ + options_.first_timeout) start_from_disk(now);
   if (saved_ && known_sources_.tried_all_given()) recall_members();
   run_search(now);
@@ -332,14 +338,15 @@ CONFMAN_DECL void reader_core::start_from_disk(instant now) {
 }
 
 CONFMAN_DECL bool reader_core::unsaved() const noexcept {
-  return options_.save_every && mirror_.revision() != 0 && saved_hash_ != mirror_.hash();
+  return options_.save_every && mirror_.revision() != 0 &&
+         (saved_hash_ != mirror_.hash() || saved_obsolete_ != obsolete_);
 }
 
 CONFMAN_DECL state_to_save reader_core::to_save() {
   constexpr std::size_t most_addresses = 64;  // The file stores them in one block.
   saved_contacts contacts{options_.cluster, options_.sources, members_};
   contacts.addresses_option.resize(std::min(options_.sources.size(), most_addresses));
-  return {cluster_, options_.prefix, mirror_.map().snapshot(), std::move(contacts)};
+  return {cluster_, options_.prefix, mirror_.map().snapshot(), std::move(contacts), obsolete_};
 }
 
 CONFMAN_DECL void reader_core::collect_and_save(instant now) {
@@ -347,8 +354,10 @@ CONFMAN_DECL void reader_core::collect_and_save(instant now) {
     const std::optional<duration> again = mirror_.collect();
     next_collect_ = again ? now + *again : instant::max();
   }
-  if (saving_ || now < next_save_ || !unsaved()) return;
+  // The operator may restart the reader at once, so a new mark does not wait for the interval.
+  if (saving_ || (now < next_save_ && saved_obsolete_ == obsolete_) || !unsaved()) return;
   saving_ = true;
+  saved_obsolete_ = obsolete_;
   saved_hash_ = mirror_.hash();
   owner_.save(to_save());
 }

@@ -172,6 +172,7 @@ CONFMAN_DECL void reader_core::hear_candidate(link from, const feed_answer& answ
   const failure refused = check_answer(from, answer, now);
   if (!refused && is_better(answer, now)) return take_source(std::move(from), answer, now);
   owner_.close(from.id);
+  if (search_.why >= reason::stale) check_obsolete(answer, refused);
   if (refused && refused.code != errc::busy)
     known_sources_.failed(from.address, now + 5 * options_.heartbeat);
   else if (answer.said == verdict::full || answer.said == verdict::leads)

@@ -81,12 +81,14 @@ class block_reader {
     return h;
   }
   // Release 0.2.0 writes no trailer, and stops reading before it.
-  [[nodiscard]] failure read_trailer(cluster_identity& cluster, saved_contacts& contacts) {
+  [[nodiscard]] failure read_trailer(saved_state& into) {
     const std::uint64_t begin = offset_;
     if (failure failed = next())
       return offset_ == begin && failed.code == errc::snapshot_damaged ? failure() : failed;
     bounded_reader in(bytes);
-    in(cluster.timeline, cluster.replaces, contacts);  // Later releases may append fields.
+    cluster_identity& cluster = into.cluster;
+    saved_contacts& contacts = into.contacts;
+    in(cluster.timeline, cluster.replaces, contacts, into.obsolete);  // Later releases may append fields.
     const bool named_well =
         std::all_of(contacts.members.begin(), contacts.members.end(), [](const std::string& a) {
           return gossip::well_formed({a, "", 0, 0});
@@ -122,9 +124,11 @@ CONFMAN_DECL failure write_state(const state_to_save& what, const file_sink& wri
     file_format::seal(block, last);
     if (failure failed = write(block)) return failed;
   }
-  if (!what.cluster.timeline && what.cluster.replaces.empty() && what.contacts == saved_contacts{}) return {};
+  if (!what.cluster.timeline && what.cluster.replaces.empty() && what.contacts == saved_contacts{} &&
+      !what.obsolete)
+    return {};
   block.resize(file_format::block_head_bytes);
-  out(what.cluster.timeline, what.cluster.replaces, what.contacts);
+  out(what.cluster.timeline, what.cluster.replaces, what.contacts, what.obsolete);
   file_format::seal(block, true);
   return write(block);
 }
@@ -158,10 +162,9 @@ CONFMAN_DECL result<saved_state> read_state(const file_supply& read, const std::
     }
   }
   if (items.unfinished() || hash != head->hash) return blocks.damaged("the keys don't match their hash");
-  saved_contacts contacts;
-  if (failure failed = blocks.read_trailer(head->cluster, contacts)) return failed;
-  return saved_state{std::move(head->cluster), std::string(prefix), built.finish(head->at),
-                     std::move(contacts)};
+  saved_state saved{std::move(head->cluster), std::string(prefix), built.finish(head->at)};
+  if (failure failed = blocks.read_trailer(saved)) return failed;
+  return saved;
 }
 
 }  // namespace confman::detail::readers
