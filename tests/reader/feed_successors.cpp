@@ -466,7 +466,7 @@ TEST_CASE("timeline: messages and files have the bytes of release 0.2.0 first") 
   request.cluster = answer.cluster = known_to_old;
   const std::string old_request = encode(request), old_answer = encode(answer);
   request.cluster = answer.cluster = after_restore;
-  const std::string appended("\x16\0\0\0\0\0\0\0\4\0\0\0shop", 16);
+  const std::string appended("\x16\0\0\0\0\0\0\0\4\0\0\0shop\0\0\0\0", 20);
   CHECK(encode(request) == old_request + appended.substr(0, 8));
   CHECK(encode(answer) == old_answer + appended);
   CHECK(decode_request(encode(request) + "later")->cluster.timeline == after_restore.timeline);

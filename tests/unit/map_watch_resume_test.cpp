@@ -129,6 +129,18 @@ TEST_CASE("resuming: erasure bounds stay small, miss no erasure, and fit only th
   CHECK_FALSE(erasure_bounds::decode(bytes, meta));
 }
 
+TEST_CASE("resuming: the erasure bounds of a prefix miss none of its keys, and name no other key") {
+  erasure_bounds bounds;
+  for (std::uint64_t i = 1000; i < 2000; ++i) bounds.add("/d/" + std::to_string(i) + "\xff-secret", i);
+  for (std::uint64_t i = 1000; i < 2000; i += 37) {
+    const std::string prefix = "/d/" + std::to_string(i);
+    const erasure_bounds part = bounds.below(prefix);
+    REQUIRE(part.newest({prefix + "\xff-secret", true}) >= i);
+    REQUIRE(part.newest({"/d/" + std::to_string(i + 1), false}) == 0);
+    REQUIRE(part.newest({"/d/" + std::to_string(i - 1), false}) == 0);
+  }
+}
+
 TEST_CASE("resuming: a running watch survives a snapshot if it has certainly missed nothing") {
   map_state from, map;
   for (map_state* const m : {&from, &map}) put(*m, "/same"), put(*m, "/changed"), m->publish();

@@ -21,7 +21,7 @@ namespace confman::detail {
 class erasure_bounds {
  public:
   static constexpr std::size_t max_ranges = 256;
-  static constexpr std::size_t max_encoded_bytes = 64 + max_ranges * (16 + 2 * max_key_bytes);
+  static constexpr std::size_t max_encoded_bytes = std::size_t{64} << 10;
 
   // Any key may have been erased at a revision up to `unknown_through`.
   explicit erasure_bounds(std::uint64_t unknown_through = 0) : unknown_through_(unknown_through) {}
@@ -29,8 +29,11 @@ class erasure_bounds {
   CONFMAN_DECL void add(std::string_view key, std::uint64_t revision);
   // Returns a revision after which none of these keys was erased.
   [[nodiscard]] CONFMAN_DECL std::uint64_t newest(const watch_selection::part& keys) const;
+  // Returns the bounds of the keys that start with `prefix`. The result reveals no other key.
+  [[nodiscard]] CONFMAN_DECL erasure_bounds below(std::string_view prefix) const;
 
-  // Returns the content of the file that accompanies this snapshot; see docs/format/snapshot.md.
+  // Returns the bytes that accompany this snapshot; see docs/format/snapshot.md. Long keys are merged until
+  // they fit.
   [[nodiscard]] CONFMAN_DECL std::string encode(const snapshot_meta& snapshot) const;
   // Returns nothing if the bytes are damaged or belong to another snapshot.
   [[nodiscard]] CONFMAN_DECL static std::optional<erasure_bounds> decode(std::string_view bytes,

@@ -91,8 +91,12 @@ class watch_hub {
   // revisions so far keep the old one, and the watches get the difference.
   CONFMAN_DECL void set_timeline(timeline_id id);
 
-  // Returns what is known about all erasures up to the last dispatch().
-  [[nodiscard]] CONFMAN_DECL erasure_bounds erasures() const;
+  // Returns the revision up to which the hub has seen the changes. The map may briefly be ahead of it.
+  [[nodiscard]] CONFMAN_DECL std::uint64_t dispatched() const;
+  // Returns what is known about the erasures under `prefix`, up to `through` or the last dispatch(),
+  // whichever is earlier.
+  [[nodiscard]] CONFMAN_DECL erasure_bounds erasures(
+      std::string_view prefix = {}, std::uint64_t through = std::numeric_limits<std::uint64_t>::max()) const;
 
   // `elsewhere` runs work() on a thread of its own: it tells many watches of a change in the writer's place.
   // False: it doesn't, then the writer does it. Before the first change.

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "confman/api/core/ids.hpp"
+#include "confman/api/core/snapshot_meta.hpp"
 #include "confman/detail/gossip/message.hpp"
 #include "confman/detail/gossip/phi_accrual.hpp"
 #include "confman/detail/wire/archive.hpp"
@@ -116,12 +117,19 @@ struct feed_page {
   bool last = false;
   std::optional<std::uint64_t> age_us;  // of the state at `through`, when the answer left; none: not known
   std::string items;                    // see feed_items.hpp
+  // The last page of a state has its encoded erasure_bounds. An answer appends this field at its end.
+  std::string erasures{};
 
   template <class Archive>
   void serialize(Archive& archive) {
     archive(kind, after, through, hash, number, last, age_us, items);
   }
 };
+
+// A reader's erasure_bounds are bound to the state's hash, because a reader has no chain hash.
+[[nodiscard]] inline snapshot_meta as_snapshot(version at, std::uint64_t hash) {
+  return {at, chain_hash(hash), {}, {}};
+}
 
 struct feed_answer {
   std::uint64_t number = 0;

@@ -13,6 +13,7 @@
 #include <string_view>
 #include <vector>
 
+#include "confman/api/core/shared_bytes.hpp"
 #include "confman/detail/core/random.hpp"
 #include "confman/detail/map/map_reader.hpp"
 #include "confman/detail/reader/feed_items.hpp"
@@ -102,6 +103,8 @@ class feed_source {
   struct topic {
     std::optional<view> latest;
     std::size_t readers = 0;
+    shared_bytes erasures{};  // They are encoded for the state at erasures_at.
+    version erasures_at{};
   };
   struct delivery {
     page_writer pages;
@@ -109,6 +112,7 @@ class feed_source {
     map_snapshot target;
     std::optional<instant> fresh_as_of;
     std::size_t changes = 0;
+    shared_bytes erasures{};
     std::shared_ptr<const void> ticket{};  // of several pages: see keep()
   };
   struct fed {
@@ -135,6 +139,7 @@ class feed_source {
   CONFMAN_DECL void end_delivery(fed& r) noexcept;
   CONFMAN_DECL void write_page(fed& r, feed_page& page, instant now);
   [[nodiscard]] CONFMAN_DECL std::uint64_t hash_of(const std::string& prefix, const map_snapshot& state);
+  [[nodiscard]] CONFMAN_DECL shared_bytes erasures_of(const std::string& prefix, const feed_page& head);
   // Lets a delivery keep this revision for as long as the result lives. Null: too much is kept already.
   [[nodiscard]] CONFMAN_DECL std::shared_ptr<const void> keep(std::uint64_t revision);
   [[nodiscard]] CONFMAN_DECL std::vector<gossip::source> others_for(std::string_view prefix);

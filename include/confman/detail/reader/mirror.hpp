@@ -25,6 +25,9 @@ class state_builder {
   [[nodiscard]] std::uint64_t bytes() const noexcept { return state_->record_bytes; }
   // Returns whether the diff that watches compute from `old` leads to this state.
   [[nodiscard]] CONFMAN_DECL bool diff_is_exact(const map_snapshot& old, std::uint64_t revision) const;
+  // Records the erasures that led to this state. It adds the keys that only `old` has and that `erased` does
+  // not explain, because a source without a timeline may have another past.
+  CONFMAN_DECL void set_erasures(erasure_bounds erased, const map_snapshot& old, std::uint64_t revision);
   // Once.
   [[nodiscard]] CONFMAN_DECL loaded_map finish(version at);
 
@@ -74,7 +77,8 @@ class mirror {
   [[nodiscard]] CONFMAN_DECL static failure merge(delivery& d, const change& c);
   CONFMAN_DECL static void keep_until(delivery& d, std::optional<std::string_view> key);
   [[nodiscard]] CONFMAN_DECL failure finish_changes(delivery& d);
-  [[nodiscard]] CONFMAN_DECL failure finish_state(delivery& d, timeline_id timeline);
+  [[nodiscard]] CONFMAN_DECL failure finish_state(delivery& d, std::string_view erasures,
+                                                  timeline_id timeline);
 
   map_state state_;
   const std::string prefix_;

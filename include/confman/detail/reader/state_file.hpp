@@ -39,6 +39,7 @@ struct state_to_save {
   map_snapshot state;
   saved_contacts contacts{};
   bool obsolete = false;  // Another history has taken this one's place, so no run may publish the state.
+  std::optional<erasure_bounds> erasures{};
 };
 
 struct saved_state {

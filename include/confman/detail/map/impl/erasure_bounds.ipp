@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "confman/api/map/limits.hpp"
 #include "confman/detail/map/erasure_bounds.hpp"
 #include "confman/detail/wire/archive.hpp"
 #include "confman/detail/wire/crc32c.hpp"
@@ -57,11 +58,27 @@ CONFMAN_DECL std::uint64_t erasure_bounds::newest(const watch_selection::part& k
   return revision;
 }
 
+CONFMAN_DECL erasure_bounds erasure_bounds::below(std::string_view prefix) const {
+  std::string highest(prefix);
+  highest.resize(max_key_bytes, '\xff');
+  erasure_bounds part(unknown_through_);
+  for (const auto& [first, known] : ranges_)
+    if (known.last >= prefix && first <= highest)
+      part.ranges_.emplace(std::max<std::string_view>(first, prefix),
+                           range{std::min(known.last, highest), known.revision});
+  return part;
+}
+
 CONFMAN_DECL std::string erasure_bounds::encode(const snapshot_meta& snapshot) const {
   std::string bytes(sizeof(std::uint32_t), '\0');
   basic_writer<std::string> out(bytes);
   out(erasure_file_version, snapshot.at, snapshot.hash, unknown_through_);
   for (const auto& [first, known] : ranges_) out(first, known.last, known.revision);
+  if (bytes.size() > max_encoded_bytes) {
+    erasure_bounds coarser = *this;
+    coarser.merge_half();
+    return coarser.encode(snapshot);
+  }
   store_integer(bytes.data(), crc32c(std::string_view(bytes).substr(sizeof(std::uint32_t))));
   return bytes;
 }

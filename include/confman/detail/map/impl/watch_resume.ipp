@@ -49,13 +49,13 @@ CONFMAN_DECL bool watch_hub::missed_nothing(const selection& what, std::uint64_t
         restore_may_lie_between(after, forgotten) || (previous_timeline_ && after <= previous_through_);
     if (map_ == nullptr || closed_ || other_timeline || oldest <= forgotten) return false;
     // The history must explain the checked state, so the writer must have dispatched it.
-    const bool dispatched = !checked || checked->revision() <= current_;
-    if (dispatched) {
+    const bool is_dispatched = !checked || checked->revision() <= current_;
+    if (is_dispatched) {
       if (may_have_forgotten(what, after, checked)) return false;
       if (checked && checked->revision() >= forgotten) return true;
     }
     lock.unlock();  // The writer must not wait while many keys are read.
-    if (dispatched) {
+    if (is_dispatched) {
       map_snapshot now = map_->snapshot();
       oldest = std::min(oldest, oldest_put(what, after, forgotten, checked, now));
       checked = std::move(now);
@@ -100,11 +100,17 @@ CONFMAN_DECL void watch_hub::detach(const watch_pointer& w) {
   w->next = w->arming = 0;
 }
 
-CONFMAN_DECL erasure_bounds watch_hub::erasures() const {
+CONFMAN_DECL std::uint64_t watch_hub::dispatched() const {
   const guard lock(mutex_);
-  erasure_bounds all = erasures_;
+  return current_;
+}
+
+CONFMAN_DECL erasure_bounds watch_hub::erasures(std::string_view prefix, std::uint64_t through) const {
+  const guard lock(mutex_);
+  erasure_bounds all = erasures_.below(prefix);
   for (const change& c : history_)
-    if (c.kind == change_kind::erase) all.add(c.key(), c.revision());
+    if (c.kind == change_kind::erase && c.revision() <= through && c.key().starts_with(prefix))
+      all.add(c.key(), c.revision());
   return all;
 }
 

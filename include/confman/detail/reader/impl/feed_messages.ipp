@@ -16,7 +16,8 @@ namespace message_bytes {
 template <class Archive, class Message>
 void appended(Archive& archive, Message& m) {
   archive(m.cluster.timeline);
-  if constexpr (std::is_same_v<std::remove_const_t<Message>, feed_answer>) archive(m.cluster.replaces);
+  if constexpr (std::is_same_v<std::remove_const_t<Message>, feed_answer>)
+    archive(m.cluster.replaces, m.page.erasures);
 }
 
 template <class Message>
@@ -24,8 +25,10 @@ template <class Message>
   std::string bytes;
   bounded_writer out(bytes);
   out(feed_version, m);
-  if (m.cluster.timeline || (std::is_same_v<Message, feed_answer> && !m.cluster.replaces.empty()))
-    appended(out, m);
+  bool appends = static_cast<bool>(m.cluster.timeline);
+  if constexpr (std::is_same_v<Message, feed_answer>)
+    appends = appends || !m.cluster.replaces.empty() || !m.page.erasures.empty();
+  if (appends) appended(out, m);
   return bytes;
 }
 

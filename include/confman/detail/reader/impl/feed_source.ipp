@@ -203,6 +203,7 @@ CONFMAN_DECL void feed_source::begin_delivery(fed& r, const map_snapshot& state,
   else if (checked != state.revision())
     gap = map_.watches().recall(prefix, checked, state.revision(), changes);
   if (gap && gap != errc::compacted) return;  // the writer is about to tell the watches
+  if (gap && map_.watches().dispatched() < state.revision()) return;  // Its erasures would be incomplete.
   const bool nothing = !gap && changes.empty();
   if (nothing && (!r.known || checked != state.revision())) r.known = state;
   if (nothing && !heartbeat) return;
@@ -220,9 +221,10 @@ CONFMAN_DECL void feed_source::begin_delivery(fed& r, const map_snapshot& state,
     return;
   }
   const std::size_t count = changes.size();
+  shared_bytes erasures = gap ? erasures_of(prefix, head) : shared_bytes();
   r.under_way = std::make_unique<delivery>(
       delivery{gap ? page_writer(r.known, state, prefix) : page_writer(std::move(changes)), std::move(head),
-               state, standing_.fresh_as_of, count});
+               state, standing_.fresh_as_of, count, std::move(erasures)});
 }
 
 CONFMAN_DECL void feed_source::end_delivery(fed& r) noexcept {
@@ -237,6 +239,7 @@ CONFMAN_DECL void feed_source::write_page(fed& r, feed_page& page, instant now) 
   ++d.next.number;
   if (page.last) {
     page.age_us = age_at(now, d.fresh_as_of);
+    page.erasures = d.erasures.view();
     r.revision = d.target.revision();
     r.known = std::move(d.target);
     end_delivery(r);
@@ -274,6 +277,17 @@ CONFMAN_DECL std::uint64_t feed_source::hash_of(const std::string& prefix, const
     hash += (next.after ? next.after->content_hash() : 0) - (next.before ? next.before->content_hash() : 0);
   latest = view{state, hash};
   return hash;
+}
+
+// Readers that start together share one pass over the history.
+CONFMAN_DECL shared_bytes feed_source::erasures_of(const std::string& prefix, const feed_page& head) {
+  topic& of = topics_.find(prefix)->second;
+  if (of.erasures_at != head.through) {
+    const erasure_bounds erased = map_.watches().erasures(prefix, head.through.index.value());
+    of.erasures = shared_bytes::copy(erased.encode(as_snapshot(head.through, head.hash)));
+    of.erasures_at = head.through;
+  }
+  return of.erasures;
 }
 
 // The relays that this source feeds come last, so that their own, newer word counts.

@@ -31,6 +31,18 @@ CONFMAN_DECL bool state_builder::diff_is_exact(const map_snapshot& old, std::uin
   return sum == state_->hash;
 }
 
+CONFMAN_DECL void state_builder::set_erasures(erasure_bounds erased, const map_snapshot& old,
+                                              std::uint64_t revision) {
+  if (old.size() != 0) {
+    constexpr bool across_restore = true;
+    detail::difference_walk walk(root_of(old), state_->tree.root(), "", across_restore);
+    while (const detail::difference_walk::found next = walk.next())
+      if (!next.after && erased.newest({std::string(next.before->key()), true}) <= old.revision())
+        erased.add(next.before->key(), revision);
+  }
+  state_->erasures = std::move(erased);
+}
+
 CONFMAN_DECL loaded_map state_builder::finish(version at) {
   state_->at = at;
   return loaded_map(std::move(state_));
@@ -132,7 +144,7 @@ CONFMAN_DECL failure mirror::take_items(const feed_page& page, timeline_id timel
   if (!one_by_one) d.changes.clear();
   if (!page.last) return {};
   if (d.items.unfinished()) return refusals::bad_page("the last value is truncated");
-  return one_by_one ? finish_changes(d) : finish_state(d, timeline);
+  return one_by_one ? finish_changes(d) : finish_state(d, page.erasures, timeline);
 }
 
 // The keys between two items of a difference are as they were.
@@ -162,7 +174,7 @@ CONFMAN_DECL failure mirror::merge(delivery& d, const change& c) {
   return {};
 }
 
-CONFMAN_DECL failure mirror::finish_state(delivery& d, timeline_id timeline) {
+CONFMAN_DECL failure mirror::finish_state(delivery& d, std::string_view erasures, timeline_id timeline) {
   keep_until(d, std::nullopt);
   if (d.built->hash() != d.next.hash)
     return d.next.kind == delivery_kind::difference ? refusals::other_past(d.next.after)
@@ -170,6 +182,8 @@ CONFMAN_DECL failure mirror::finish_state(delivery& d, timeline_id timeline) {
   if (d.built->bytes() > max_bytes_) return too_many_keys();
   if (replaced_ && !d.built->diff_is_exact(*d.old, d.next.through.index.value()))
     return refusals::reused_revisions();
+  if (auto erased = erasure_bounds::decode(erasures, as_snapshot(d.next.through, d.next.hash)))
+    d.built->set_erasures(*std::move(erased), *d.old, d.next.through.index.value());
   replaced_ = false;
   hash_ = d.next.hash;
   bytes_ = d.built->bytes();

@@ -346,7 +346,12 @@ CONFMAN_DECL state_to_save reader_core::to_save() {
   constexpr std::size_t most_addresses = 64;  // The file stores them in one block.
   saved_contacts contacts{options_.cluster, options_.sources, members_};
   contacts.addresses_option.resize(std::min(options_.sources.size(), most_addresses));
-  return {cluster_, options_.prefix, mirror_.map().snapshot(), std::move(contacts), obsolete_};
+  return {cluster_,
+          options_.prefix,
+          mirror_.map().snapshot(),
+          std::move(contacts),
+          obsolete_,
+          mirror_.map().watches().erasures()};
 }
 
 CONFMAN_DECL void reader_core::collect_and_save(instant now) {

@@ -81,14 +81,18 @@ class block_reader {
     return h;
   }
   // Release 0.2.0 writes no trailer, and stops reading before it.
-  [[nodiscard]] failure read_trailer(saved_state& into) {
+  [[nodiscard]] failure read_trailer(const header& head, saved_state& into) {
     const std::uint64_t begin = offset_;
     if (failure failed = next())
       return offset_ == begin && failed.code == errc::snapshot_damaged ? failure() : failed;
     bounded_reader in(bytes);
     cluster_identity& cluster = into.cluster;
     saved_contacts& contacts = into.contacts;
-    in(cluster.timeline, cluster.replaces, contacts, into.obsolete);  // Later releases may append fields.
+    std::string_view erasures;
+    // Later releases may append fields.
+    in(cluster.timeline, cluster.replaces, contacts, into.obsolete, erasures);
+    if (auto erased = erasure_bounds::decode(erasures, as_snapshot(head.at, head.hash)))
+      into.state.set_erasures(*std::move(erased));
     const bool named_well =
         std::all_of(contacts.members.begin(), contacts.members.end(), [](const std::string& a) {
           return gossip::well_formed({a, "", 0, 0});
@@ -125,10 +129,12 @@ CONFMAN_DECL failure write_state(const state_to_save& what, const file_sink& wri
     if (failure failed = write(block)) return failed;
   }
   if (!what.cluster.timeline && what.cluster.replaces.empty() && what.contacts == saved_contacts{} &&
-      !what.obsolete)
+      !what.obsolete && !what.erasures)
     return {};
+  const snapshot_meta meta = as_snapshot(what.state.at(), what.state.state_hash());
+  const std::string erasures = what.erasures ? what.erasures->encode(meta) : std::string();
   block.resize(file_format::block_head_bytes);
-  out(what.cluster.timeline, what.cluster.replaces, what.contacts, what.obsolete);
+  out(what.cluster.timeline, what.cluster.replaces, what.contacts, what.obsolete, erasures);
   file_format::seal(block, true);
   return write(block);
 }
@@ -163,7 +169,7 @@ CONFMAN_DECL result<saved_state> read_state(const file_supply& read, const std::
   }
   if (items.unfinished() || hash != head->hash) return blocks.damaged("the keys don't match their hash");
   saved_state saved{std::move(head->cluster), std::string(prefix), built.finish(head->at)};
-  if (failure failed = blocks.read_trailer(saved)) return failed;
+  if (failure failed = blocks.read_trailer(*head, saved)) return failed;
   return saved;
 }
 
