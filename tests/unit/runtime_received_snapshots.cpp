@@ -111,6 +111,65 @@ TEST_CASE("a received snapshot replaces the older one once it is the state") {
   CHECK(f.kept() == next.file.at);
 }
 
+TEST_CASE("a watch that has missed nothing continues across a received snapshot, and after a restart") {
+  driven_cluster c(3, manual);
+  const auto write = [&](command_kind kind, std::string_view key) {
+    test_write w;
+    command_view command;
+    command.kind = kind;
+    command.key = key;
+    w.command = encode(command);
+    c[1]->submit(w);
+    c.settle();
+    REQUIRE(w.ended_with({}));
+  };
+  c.elect(1);
+  write(command_kind::put, "/quiet/a");
+  c.tick(3);
+  const std::uint64_t away_since = c[3].map.revision();
+  const auto watch = [&](const char* prefix) { return c[3].map.watches().add(prefix, away_since, {}, {}); };
+  const watch_id quiet = *watch("/quiet/"), brief = *watch("/brief/");
+  c.lost = [](const message& m) { return touches(m, 3); };
+  write(command_kind::put, "/brief/a");
+  write(command_kind::erase, "/brief/a");
+  put(c, 1, 0, 40);
+  c.tick(3);
+  (void)snapshot_of(c[1]);
+  bool knows_erasures = true;
+  SUBCASE("the leader has just taken the snapshot") {}
+  SUBCASE("the leader has restarted since") {
+    c[1].restart();
+    c.elect(1);
+  }
+  SUBCASE("the leader runs release 0.2.0") {
+    knows_erasures = false;
+  }
+  write(command_kind::erase, "/quiet/a");
+  c.lost = [&](const message& m) {
+    return !knows_erasures && std::holds_alternative<snapshot_erasures>(m.body);
+  };
+  c.tick(20);
+  REQUIRE(c[3].observer.installed.size() == 1);
+  const change_batch batch = c[3].map.watches().take(quiet);
+  CHECK(static_cast<bool>(batch.error) == !knows_erasures);
+  CHECK(batch.changes.size() == (knows_erasures ? 1u : 0u));
+  CHECK(c[3].map.watches().take(brief).error.code == errc::compacted);
+  c[3].restart();
+  CHECK(static_cast<bool>(watch("/quiet/")) == knows_erasures);
+  CHECK_FALSE(watch("/brief/"));
+}
+
+TEST_CASE("a received snapshot ignores the erasures of another one") {
+  one_uncommitted f;
+  const std::uint64_t revision = f.c[3].map.revision();
+  foreign_file next({f.last.term, f.last.index + 100}), other({f.last.term, f.last.index + 50});
+  CHECK_FALSE(f.c[3].receive(1, f.last.term.value(), snapshot_erasures{other.file.erasures}));
+  CHECK_FALSE(f.c[3].receive(1, f.last.term.value(), next.whole()));
+  f.c[3].settle();
+  REQUIRE(f.c[3].observer.installed.size() == 1);
+  CHECK_FALSE(f.c[3].map.watches().add("/k/", revision, {}, {}));
+}
+
 TEST_CASE("a snapshot whose group has stopped meanwhile is destroyed elsewhere") {
   one_uncommitted f;
   foreign_file next({f.last.term, f.last.index + 100});

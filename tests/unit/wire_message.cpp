@@ -76,6 +76,7 @@ std::vector<message> one_of_each() {
   all.push_back(wrap(lease_renewal_request{24, {{25, 26}, {27, 28}}}));
   all.push_back(wrap(lease_renewal_response{24, {1, 0}}));
   all.push_back(wrap(metadata_notice{timeline_id(29), "billing", {{node_id(2), 3, 30}}, true, false, true}));
+  all.push_back(wrap(snapshot_erasures{shared_bytes::copy("summary")}));
   return all;
 }
 
@@ -115,7 +116,7 @@ TEST_CASE("a connection of format 2 accepts no message of format 3") {
     CHECK(static_cast<bool>(decode_message(encode(m), 2)) == (format_of(m) <= 2));
     if (format_of(m) == 3) ++newer;
   }
-  CHECK(newer == 4);
+  CHECK(newer == 5);
   metadata_notice notice;
   notice.replaces.assign(max_replaces_bytes + 1, 'n');
   CHECK_FALSE(decode_message(encode(wrap(notice))));

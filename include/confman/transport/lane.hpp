@@ -34,7 +34,8 @@ inline constexpr std::size_t default_max_bulk_bytes = std::size_t{8} << 20;
 // before its entries arrive. The response to a forwarded write is urgent unless it is large.
 [[nodiscard]] inline lane lane_of(const message_body& body) noexcept {
   constexpr std::size_t large_answer = 16 * 1024;
-  if (std::holds_alternative<snapshot_piece>(body)) return lane::bulk;
+  if (std::holds_alternative<snapshot_piece>(body) || std::holds_alternative<snapshot_erasures>(body))
+    return lane::bulk;
   if (std::holds_alternative<append_request>(body) || std::holds_alternative<forward_request>(body) ||
       std::holds_alternative<extended_forward_request>(body) || std::holds_alternative<commit_notice>(body))
     return lane::ordinary;

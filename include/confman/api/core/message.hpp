@@ -229,13 +229,19 @@ struct metadata_notice {
   bool is_answer = false;    // The notice answers another one, and gets no answer itself.
 };
 
+// A leader sends this before the first and the last piece of a snapshot, so that the follower's watches can
+// continue if they have missed nothing. The bytes name their snapshot. The envelope's term has no effect.
+struct snapshot_erasures {
+  shared_bytes summary;
+};
+
 using message_body =
     std::variant<pre_vote_request, pre_vote_response, vote_request, vote_response, append_request, append_ok,
                  append_reject, heartbeat, heartbeat_response, commit_notice, read_index_request,
                  read_index_response, stale_term, refused, forward_request, forward_response, timeout_now,
                  snapshot_piece, snapshot_piece_response, join_request, join_response, live_request,
                  live_response, host_message, extended_forward_request, lease_renewal_request,
-                 lease_renewal_response, metadata_notice>;
+                 lease_renewal_response, metadata_notice, snapshot_erasures>;
 
 // A message wraps a body in its envelope, and is the unit that a transport carries.
 struct message {

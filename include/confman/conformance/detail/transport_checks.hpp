@@ -52,6 +52,7 @@ namespace confman::conformance::detail {
       lease_renewal_request{18, {{19, 20}, {21, 22}}},
       lease_renewal_response{18, {1, 0}},
       metadata_notice{timeline_id(23), "predecessor", {{node_id(2), 3, 24}}, true, true, true},
+      snapshot_erasures{bytes},
   };
   return all;
 }

@@ -74,10 +74,10 @@ class snapshot_worker {
     return caught("to load the newest snapshot", [&]() -> result<std::optional<loaded_snapshot>> {
       const snapshot_info* newest = store_.newest();
       if (!newest) return std::optional<loaded_snapshot>();
-      std::optional<erasure_bounds> erased = read_erasures(newest->meta);
+      const shared_bytes erased = read_erasures();
       result<loaded_snapshot> loaded = load(*newest);
       if (!loaded) return loaded.error();
-      if (erased) loaded->map.set_erasures(*std::move(erased));
+      (void)attach_erasures(*loaded, erased);
       return std::optional<loaded_snapshot>(*std::move(loaded));
     });
   }
@@ -98,7 +98,9 @@ class snapshot_worker {
       write_erasures(erased);
       const result<snapshot_info> made = writer->commit_beside();
       if (!made) return made.error();
-      return file_of(*made);
+      snapshot_file file = file_of(*made);
+      file.erasures = shared_bytes::copy(erased);
+      return file;
     });
   }
 
@@ -204,6 +206,7 @@ class snapshot_worker {
     receiving_.reset();
     outcome.written.complete = true;
     outcome.loaded.emplace(loaded_snapshot{made->meta, file_of(*made), *std::move(state)});
+    if (attach_erasures(*outcome.loaded, piece.file.erasures)) write_erasures(piece.file.erasures.view());
     return outcome;
   }
   [[nodiscard]] bool cancelled() const noexcept { return cancelled_->load(std::memory_order_relaxed); }
@@ -232,6 +235,14 @@ class snapshot_worker {
     return loaded_snapshot{info.meta, file_of(info), *std::move(map)};
   }
 
+  // Returns whether the bytes are the summary of this snapshot.
+  [[nodiscard]] static bool attach_erasures(loaded_snapshot& to, const shared_bytes& bytes) {
+    std::optional<erasure_bounds> erased = erasure_bounds::decode(bytes.view(), to.meta);
+    if (!erased) return false;
+    to.map.set_erasures(*std::move(erased));
+    to.file.erasures = bytes;
+    return true;
+  }
   // This file only spares watches an error after a restart, so it is not synced and its errors are ignored.
   [[nodiscard]] std::string erasures_path() const {
     return store_.directory() + '/' + store_.options().prefix + "snapshot-erasures";
@@ -240,14 +251,14 @@ class snapshot_worker {
     auto file = system_->open_file(erasures_path(), open_mode::create);
     if (file && !system_->resize(*file, 0)) (void)system_->write(*file, 0, {&bytes, 1});
   }
-  [[nodiscard]] std::optional<erasure_bounds> read_erasures(const snapshot_meta& meta) {
+  [[nodiscard]] shared_bytes read_erasures() {
     auto file = system_->open_file(erasures_path(), open_mode::existing);
-    if (!file) return std::nullopt;
+    if (!file) return {};
     const result<std::uint64_t> size = system_->size(*file);
-    if (!size || *size > erasure_bounds::max_encoded_bytes) return std::nullopt;
+    if (!size || *size > erasure_bounds::max_encoded_bytes) return {};
     std::string bytes(static_cast<std::size_t>(*size), '\0');
-    if (!system_->read(*file, 0, {bytes.data(), bytes.size()})) return std::nullopt;
-    return erasure_bounds::decode(bytes, meta);
+    if (!system_->read(*file, 0, {bytes.data(), bytes.size()})) return {};
+    return shared_bytes::copy(bytes);
   }
 
   std::shared_ptr<FileSystem> system_;

@@ -91,6 +91,7 @@ class group_snapshots {
 
   CONFMAN_DECL void receive(node_id from, snapshot_piece&& piece);
   CONFMAN_DECL void receive(node_id from, const snapshot_piece_response& answer);
+  CONFMAN_DECL void receive(snapshot_erasures&& offered);
 
   // --- answers of the storage ---
   // A failure that one of these returns ends the node: sync_failed (see snapshot_store), log_diverged,
@@ -146,6 +147,7 @@ class group_snapshots {
   std::vector<waiter> waiting_;
   outgoing_snapshots senders_;
   incoming_snapshot receiver_;
+  shared_bytes offered_erasures_;  // The storage ignores them unless they name the snapshot that it receives.
   tick_count now_ = 0;
   tick_count retry_at_ = 0;
 };

@@ -20,8 +20,11 @@ struct snapshot_file {
   version at;
   std::uint64_t digest = 0;
   std::uint64_t bytes = 0;
+  shared_bytes erasures{};  // These encoded erasure_bounds are optional, and are not part of the file.
 
-  friend bool operator==(const snapshot_file&, const snapshot_file&) = default;
+  friend bool operator==(const snapshot_file& a, const snapshot_file& b) noexcept {
+    return a.at == b.at && a.digest == b.digest && a.bytes == b.bytes;
+  }
 };
 
 struct snapshot_transfer_options {

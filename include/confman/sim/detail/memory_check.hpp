@@ -64,8 +64,8 @@ class memory_check {
   // A window of pieces for each follower, and what was asked for transfers that have ended since.
   static constexpr std::size_t max_jobs = 128;
   // Beside segments and spares: the lock, the file of terms and votes, two snapshots and one in the making, a
-  // received one, and what is renamed.
-  static constexpr std::size_t other_files = 10;
+  // received one, the summary of erasures, and what is renamed.
+  static constexpr std::size_t other_files = 11;
 
  private:
   void check_tail(const raft_core& core);

@@ -22,7 +22,7 @@ CONFMAN_DECL group::group(const group_options& options, configuration bootstrap,
               formats_, clock_, hosts_),
       live_(core_, owner, map, reads_, writes_, formats_, options.live),
       lease_writes_(core_, owner, map, reads_, writes_, metadata_),
-      snapshots_(options.snapshots, core_, owner, map, newest_snapshot, since),
+      snapshots_(options.snapshots, core_, owner, map, std::move(newest_snapshot), since),
       joining_(options.join, core_),
       changes_(core_),
       founding_(core_, options.founding_wait),
@@ -87,6 +87,10 @@ CONFMAN_DECL std::error_code group::receive(message&& m) {
       std::holds_alternative<lease_renewal_response>(m.body))
     return live_.receive(m, now_);
   if (joins) return receive_join(m);
+  if (auto* offered = std::get_if<snapshot_erasures>(&m.body)) {
+    snapshots_.receive(std::move(*offered));
+    return {};
+  }
   if (std::holds_alternative<snapshot_piece>(m.body) ||
       std::holds_alternative<snapshot_piece_response>(m.body))
     return receive_snapshot(std::move(m));

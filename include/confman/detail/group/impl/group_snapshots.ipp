@@ -13,7 +13,7 @@ CONFMAN_DECL group_snapshots::group_snapshots(const snapshot_policy& policy, raf
       core_(core),
       owner_(owner),
       map_(map),
-      newest_(newest),
+      newest_(std::move(newest)),
       senders_(policy.transfer) {}
 
 CONFMAN_DECL void group_snapshots::tick(tick_count now) {
@@ -77,6 +77,11 @@ CONFMAN_DECL void group_snapshots::receive(node_id from, const snapshot_piece_re
   issue_reads();
 }
 
+CONFMAN_DECL void group_snapshots::receive(snapshot_erasures&& offered) {
+  if (offered.summary.size() <= erasure_bounds::max_encoded_bytes)
+    offered_erasures_ = std::move(offered.summary);
+}
+
 CONFMAN_DECL failure group_snapshots::taken(const result<snapshot_file>& outcome) {
   const snapshot_meta meta = *std::exchange(taking_, std::nullopt);
   if (!outcome) {
@@ -105,6 +110,10 @@ CONFMAN_DECL void group_snapshots::read(const piece_read& what, result<shared_by
     for (const node_id peer : senders_.stop_all(what.file)) core_.snapshot_failed(peer);
     return;
   }
+  // A follower that restarts may need no first piece, or no last one.
+  const bool first_or_last = what.offset == 0 || what.offset + what.bytes == what.file.bytes;
+  if (first_or_last && !what.file.erasures.empty() && map_.reads() >= messages_only_format)
+    send(what.to, snapshot_erasures{what.file.erasures});
   if (auto piece = senders_.read(what, *std::move(bytes))) send(what.to, *std::move(piece));
 }
 
@@ -210,6 +219,7 @@ CONFMAN_DECL void group_snapshots::fail_waiting(const failure& why) {
 }
 
 CONFMAN_DECL void group_snapshots::act(node_id from, incoming_snapshot::step&& step) {
+  if (step.write) step.write->file.erasures = offered_erasures_;
   if (step.write) owner_.receive_snapshot(*std::move(step.write));
   if (step.answer) send(from, *step.answer);
 }

@@ -83,6 +83,8 @@ template <>
 inline constexpr std::uint8_t wire_tag<lease_renewal_response> = 27;
 template <>
 inline constexpr std::uint8_t wire_tag<metadata_notice> = 28;
+template <>
+inline constexpr std::uint8_t wire_tag<snapshot_erasures> = 29;
 
 // The format that brought a type of message; of its fields, those of a later one are named in a.since().
 template <class Body>
@@ -101,6 +103,8 @@ template <>
 inline constexpr format_number wire_format<lease_renewal_response> = 3;
 template <>
 inline constexpr format_number wire_format<metadata_notice> = 3;
+template <>
+inline constexpr format_number wire_format<snapshot_erasures> = 3;
 
 // The fields of each message, in wire order; `M` is const when writing.
 template <class A>
@@ -226,6 +230,10 @@ void wire_fields(A& a, metadata_notice& m) {
   a(m.timeline, m.replaces, m.formats, m.leads, m.hosts_write, m.is_answer);
   if constexpr (std::is_same_v<A, bounded_reader>)
     if (m.replaces.size() > max_replaces_bytes) a.fail("a cluster's name is too long");
+}
+template <class A>
+void wire_fields(A& a, snapshot_erasures& m) {
+  a(m.summary);
 }
 
 // A table of (term, type, payload length), then all payloads: so the small bytes stay together and n large
