@@ -309,6 +309,24 @@ TEST_CASE("restart: a reader that cannot mark its saved state says to delete it"
   CHECK(d.r->core->status().problem.what.find("delete the file reader.state") != std::string::npos);
 }
 
+TEST_CASE("timeline: a relay that is left from an old history does not end the watches of a newer reader") {
+  disaster d;
+  process& relay = d.w.add_relay("relay", from({"m"}));
+  d.w.run(1s);
+  process& m = d.restore({"shop", cluster_id(1), timeline_id(12)});
+  d.w.run(10s);
+  process& r = d.w.add_reader("r", from({"m", "relay"}));
+  REQUIRE(d.w.within(5s, [&] { return r.source() == "m"; }));
+  const watch_id watch = *r.map().watches().add("/", std::nullopt, {}, {});
+  const std::size_t asked = relay.connections;
+  d.w.kill(m);
+  d.w.run(10s);
+  CHECK(relay.connections > asked);
+  CHECK(r.core->status().problem.code == errc::unreachable);
+  CHECK(r.told(reader_event::other_history) == 0);
+  CHECK_FALSE(r.map().watches().take(watch).error);
+}
+
 TEST_CASE("timeline: a reader refuses a source only if both timelines are known and differ") {
   disaster d;
   cluster_identity own = before_restore, theirs = before_restore;

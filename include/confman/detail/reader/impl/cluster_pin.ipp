@@ -99,6 +99,11 @@ CONFMAN_DECL failure reader_core::check_cluster(const link& from, const feed_ans
   if (relay && !own.replaces.empty() && theirs.name == own.replaces)
     return refused(errc::busy, "can't be used yet, because it still has the state of the replaced cluster " +
                                    cluster_in_words(theirs));
+  // Such a relay proves nothing about this reader's cluster: it may be the one that needs a restart.
+  if (relay && !is_fresh(answer) && mirror_.revision() != 0 && theirs.contradicts(own))
+    return refused(errc::busy,
+                   "can't be used, because it is a relay with a stale state of another cluster or timeline: "
+                   "check that relay's status");
   if (theirs.contradicts(own) && !theirs.is_other_cluster(own))
     return refused(mismatch_code(from.address, errc::history_lost),
                    "has another history (timeline) than this reader: its cluster was wiped and bootstrapped "
