@@ -216,16 +216,9 @@ TEST_CASE("the index of a lock's queue agrees with a plain list, and its scans t
   confman::detail::lock_holders holders;
   std::deque<std::pair<std::string, std::uint64_t>> queue;  // places, with their sessions
   std::mt19937_64 random(1);
-  const auto check = [&](std::size_t position) {
+  const auto check = [&] {
     map.publish();
     const map_snapshot now = map.snapshot();
-    if (queue[position].second == ours) {
-      const std::optional<std::string> before = index.before(now, *now.find(queue[position].first));
-      REQUIRE(before.has_value() == (position != 0));
-      if (before) REQUIRE(now.find(*before));
-      if (before)
-        CHECK(now.find(*before)->create_revision() < now.find(queue[position].first)->create_revision());
-    }
     REQUIRE(index.first(now)->key() == queue.front().first);
     REQUIRE(holders.of(now, "/lock")->key() == queue.front().first);
   };
@@ -234,13 +227,13 @@ TEST_CASE("the index of a lock's queue agrees with a plain list, and its scans t
     const std::uint64_t session = random() % 2 == 0 ? ours : theirs;
     queue.emplace_back("/lock/" + confman::detail::name_place(session, n), session);
     REQUIRE_FALSE(put_owned(map, session, queue.back().first).code);
-    check(queue.size() - 1);
+    check();
     if (queue.size() < 500) continue;
     const std::size_t leaves = random() % 4 == 0 ? random() % queue.size() : 0;
     transaction t;
     REQUIRE_FALSE(commit(map, t.owned_by(queue[leaves].second).erase(queue[leaves].first)).code);
     queue.erase(queue.begin() + static_cast<std::ptrdiff_t>(leaves));
-    check(std::min(leaves, queue.size() - 1));
+    check();
   }
   CHECK(index.visited() <= places);
 }

@@ -1,12 +1,10 @@
 // A lock's queue: the keys directly below the lock's key ("places"), in the order of their creation.
 #pragma once
 
-#include <algorithm>
 #include <charconv>
 #include <cinttypes>
 #include <cstdint>
 #include <cstdio>
-#include <iterator>
 #include <map>
 #include <optional>
 #include <string>
@@ -61,22 +59,9 @@ class lock_queue {
   // The holder's place; nothing if the queue is empty.
   [[nodiscard]] std::optional<map_entry> first(const map_view& now) {
     while (!places_.empty() && !find(now, *places_.begin())) places_.erase(places_.begin());
-    if (places_.empty() || places_.begin()->first > scanned_) scan(now);
+    if (places_.empty()) scan(now);
     if (places_.empty()) return std::nullopt;
     return map_entry(*find(now, *places_.begin()));
-  }
-
-  // Returns the nearest known place before `own`, which is a place of `now`; nothing if `own` is the first.
-  [[nodiscard]] std::optional<std::string> before(const map_view& now, const record& own) {
-    const auto at = places_.try_emplace(own.create_revision(), own.key()).first;
-    if (first(now)->create_revision() == own.create_revision()) return std::nullopt;
-    while (!find(now, *std::prev(at))) places_.erase(std::prev(at));
-    return std::prev(at)->second;
-  }
-
-  // Drops a place that its waiter has abandoned. The place may exist for a moment longer.
-  void abandon(std::uint64_t revision) {
-    if (revision > scanned_) places_.erase(revision);
   }
 
   // How many places the scans have visited.
@@ -92,14 +77,12 @@ class lock_queue {
   void scan(const map_view& now) {
     for_each_place(now, lock_, [this](const record& r) {
       places_.try_emplace(r.create_revision(), r.key());
-      scanned_ = std::max(scanned_, r.create_revision());
       ++visited_;
     });
   }
 
   std::string lock_;
-  places places_;  // has every existing place up to `scanned_`, and this process's later ones
-  std::uint64_t scanned_ = 0;
+  places places_;  // It has each place of the last scan that may still exist.
   std::uint64_t visited_ = 0;
 };
 
