@@ -92,9 +92,6 @@ TEST_CASE("members publish timeline, leases and host activity, and restart with 
   REQUIRE(eventually([&] { return !(opened = one.run(lease_call::open(42, 60'000, 10))).error; }));
   CHECK(one->leases().verify(opened.id, 42));
   CHECK(two.run(lease_call::renew({{opened.id, 42}})).alive.size() == 1);
-  CHECK(eventually([&] {
-    return two.run(lease_call::renew({{opened.id, 42}})), two->leases_renewed_here() == 1;
-  }));
   CHECK_FALSE(two.run(lease_call::close({opened.id, 42})).error);
   CHECK_FALSE(two->leases().verify(opened.id, 42));
   two->stop();

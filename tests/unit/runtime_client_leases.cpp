@@ -96,7 +96,6 @@ TEST_CASE("client leases: any member renews a lease without a log entry, and it 
     CHECK_FALSE(view.verify(lease.id, lease.verifier + 2));
     CHECK(view.rows().of_clients() == 1);
     CHECK(view.fence_base() == opened.fence_base);
-    CHECK(c[id]->leases_renewed_here() == 1);
   }
   const lease_view earlier = c[1].observer.leases;
   const int lasted = c.ticks_until_gone(lease);
@@ -104,7 +103,6 @@ TEST_CASE("client leases: any member renews a lease without a log entry, and it 
   CHECK(lasted <= 127);
   CHECK_FALSE(c.renews(2, lease));
   CHECK(c[1].observer.leases.rows().empty());
-  CHECK(c[3]->leases_renewed_here() == 0);
   CHECK(earlier.verify(lease.id, lease.verifier));
 }
 
@@ -242,7 +240,6 @@ TEST_CASE("client leases: a member that lags closes a lease, and closing it agai
   c.lost = nullptr;
   CHECK_FALSE(finish_lease_call(c, closed).error);
   CHECK(c.ticks_until_gone(lease) == 0);
-  CHECK(c[2]->leases_renewed_here() == 0);
   const log_index written = c.log_end();
   CHECK_FALSE(c.run(2, lease_call::close(lease)).error);
   CHECK_FALSE(c.run(2, lease_call::close({lease.id + 1000, 2})).error);
@@ -304,7 +301,6 @@ TEST_CASE("client leases: 10,000 leases are renewed in few batches of limited si
   }
   CHECK(renewed == 2 * count);
   CHECK(batches == 10);
-  CHECK(c[2]->leases_renewed_here() == count);
   CHECK(c.log_end() == written);
   c.tick(60);
   CHECK(c[2].observer.leases.rows().empty());

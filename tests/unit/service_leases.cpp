@@ -196,7 +196,7 @@ TEST_CASE("service: a lease is opened only within the limits, and if all members
   w.backend.has_leases = false;
   CHECK(peer.ask(asked).error.code == errc::format_unsupported);
   w.backend.has_leases = true;
-  peer.send(asked), peer.send(asked);
+  (void)peer.must(asked), (void)peer.must(asked);
   CHECK(peer.ask(asked).error.what.find("max_leases (2)") != std::string::npos);
   w.loop.run_for(10ms);
   CHECK(w.backend.client_leases() == 2);

@@ -167,8 +167,6 @@ class group {
   }
   // Returns false while a member was last heard as 0.2.0 or older, and until most voters were heard once.
   [[nodiscard]] bool offers_leases() const noexcept { return metadata_.offers_leases(); }
-  // Returns how many clients' leases were renewed through this member within their time to live.
-  [[nodiscard]] std::size_t leases_renewed_here() const noexcept { return live_.of_clients().renewed_here(); }
   // Returns whether host applications anywhere in the cluster have been writing steadily in the last second.
   [[nodiscard]] bool hosts_write() const noexcept { return hosts_.hosts_write(); }
 

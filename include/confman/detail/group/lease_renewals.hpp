@@ -5,16 +5,12 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
-#include <set>
-#include <unordered_map>
-#include <utility>
 #include <vector>
 
 #include "confman/config.hpp"
 #include "confman/detail/core/raft_core.hpp"
 #include "confman/detail/group/lease_call.hpp"
 #include "confman/detail/group/operation.hpp"
-#include "confman/detail/map/map_state.hpp"
 
 namespace confman::detail {
 
@@ -23,20 +19,16 @@ namespace confman::detail {
 // a group and does no I/O.
 class lease_renewals {
  public:
-  CONFMAN_DECL lease_renewals(const raft_core& core, const map_state& map, std::chrono::microseconds tick);
+  CONFMAN_DECL lease_renewals(const raft_core& core, std::chrono::microseconds tick);
 
   CONFMAN_DECL void add(std::vector<lease_proof>&& leases, tick_count deadline, lease_handler&& done);
   // Returns the requests that are due for the leader, whose format is `leader_reads`, or 0 if that is
   // unknown. Call it after each input, and at each tick while waits() is true.
   [[nodiscard]] CONFMAN_DECL std::vector<lease_renewal_request> next(format_number leader_reads,
                                                                      tick_count now);
-  CONFMAN_DECL void answered(const lease_renewal_response& answer, tick_count now);
+  CONFMAN_DECL void answered(const lease_renewal_response& answer);
   [[nodiscard]] bool waits() const noexcept { return waiting_leases_ != 0; }
   CONFMAN_DECL void fail_all(const failure& why);
-
-  // Returns how many leases were renewed through this member within their time to live, and have not ended.
-  [[nodiscard]] std::size_t renewed_here() const noexcept { return renewed_until_.size(); }
-  CONFMAN_DECL void ended(std::uint64_t id);
 
  private:
   struct call {
@@ -53,11 +45,8 @@ class lease_renewals {
 
   void fail_until(tick_count deadline, const failure& why);
   void make_batch(tick_count now);
-  void count_renewal(std::uint64_t id, tick_count now);
 
   const raft_core& core_;
-  const map_state& map_;
-  const std::chrono::microseconds tick_;
   const tick_count pause_;  // between two batches that are not full
   std::vector<call> queued_;
   std::size_t queued_leases_ = 0;
@@ -66,8 +55,6 @@ class lease_renewals {
   std::uint64_t number_;
   tick_count next_batch_ = 0;
   tick_count first_deadline_ = ~tick_count{0};
-  std::unordered_map<std::uint64_t, tick_count> renewed_until_;
-  std::set<std::pair<tick_count, std::uint64_t>> by_expiry_;  // the same, in the order of expiry
 };
 
 }  // namespace confman::detail

@@ -104,7 +104,7 @@ class live_sessions {
         writes_(writes),
         formats_(formats),
         own_(core, owner, map, options),
-        of_clients_(core, map, options.tick),
+        of_clients_(core, options.tick),
         expiry_(core, owner, map, options),
         map_(map) {}
 
@@ -115,7 +115,6 @@ class live_sessions {
   [[nodiscard]] bool any_given_up() const { return own_.any_given_up(); }
 
   [[nodiscard]] lease_renewals& of_clients() noexcept { return of_clients_; }
-  [[nodiscard]] const lease_renewals& of_clients() const noexcept { return of_clients_; }
 
   // Call it with each entry, right after the entry is applied.
   void applied(const entry& e) {

@@ -60,8 +60,6 @@ class any_node : public node_base {
   [[nodiscard]] virtual bool offers_leases() const noexcept { return false; }
   // Returns all leases as of the last applied entry, in constant time.
   [[nodiscard]] virtual lease_view leases() const { return {}; }
-  // Returns how many clients' leases were renewed through this member within their time to live.
-  [[nodiscard]] virtual std::size_t leases_renewed_here() const noexcept { return 0; }
   // Returns whether host applications anywhere in the cluster have been writing steadily in the last second.
   [[nodiscard]] virtual bool hosts_write() const noexcept { return false; }
 

@@ -73,7 +73,6 @@ class server {
   std::optional<renewals> leases;        // A relay has none.
   std::optional<lock_turns> turns;       // A relay has none.
   detail::lock_holders holders;
-  std::size_t opening_leases = 0;
   std::weak_ptr<void> backup;  // The running backup. There is at most one.
   // Slow requests are dropped until this time, because a request was refused for lack of buffer space.
   loop_time room_wanted_until = loop_time::min();

@@ -11,11 +11,8 @@
 
 namespace confman::detail {
 
-CONFMAN_DECL lease_renewals::lease_renewals(const raft_core& core, const map_state& map,
-                                            std::chrono::microseconds tick)
+CONFMAN_DECL lease_renewals::lease_renewals(const raft_core& core, std::chrono::microseconds tick)
     : core_(core),
-      map_(map),
-      tick_(tick),
       pause_(static_cast<tick_count>(std::max<std::int64_t>(std::chrono::milliseconds(50) / tick, 1))),
       number_(first_request(core.options().boot, core.options().incarnation)) {}
 
@@ -37,7 +34,6 @@ CONFMAN_DECL void lease_renewals::add(std::vector<lease_proof>&& leases, tick_co
 
 CONFMAN_DECL std::vector<lease_renewal_request> lease_renewals::next(format_number leader_reads,
                                                                      tick_count now) {
-  while (!by_expiry_.empty() && by_expiry_.begin()->first <= now) ended(by_expiry_.begin()->second);
   if (!waits()) return {};
   if (now >= first_deadline_)
     fail_until(
@@ -76,7 +72,7 @@ inline void lease_renewals::make_batch(tick_count now) {
   next_batch_ = now + pause_;
 }
 
-CONFMAN_DECL void lease_renewals::answered(const lease_renewal_response& answer, tick_count now) {
+CONFMAN_DECL void lease_renewals::answered(const lease_renewal_response& answer) {
   const auto found = batches_.find(answer.number);
   if (found == batches_.end() || found->second.leases != answer.renewed.size()) return;
   const batch b = std::move(found->second);
@@ -85,11 +81,8 @@ CONFMAN_DECL void lease_renewals::answered(const lease_renewal_response& answer,
   std::size_t position = 0;
   for (const call& c : b.calls) {
     lease_outcome outcome;
-    for (const lease_proof& lease : c.leases) {
-      if (answer.renewed[position++] != 1) continue;
-      outcome.alive.push_back(lease.id);
-      count_renewal(lease.id, now);
-    }
+    for (const lease_proof& lease : c.leases)
+      if (answer.renewed[position++] == 1) outcome.alive.push_back(lease.id);
     if (c.done) c.done(std::move(outcome));
   }
 }
@@ -120,23 +113,6 @@ inline void lease_renewals::fail_until(tick_count deadline, const failure& why) 
   }
   std::erase_if(queued_, [](const call& c) { return !c.done; });
   for (const lease_handler& done : failed) done({why});
-}
-
-inline void lease_renewals::count_renewal(std::uint64_t id, tick_count now) {
-  const live_session_row* const row = map_.live().find(id);
-  if (!row) return;
-  const std::chrono::milliseconds time_to_live(static_cast<std::int64_t>(row->time_to_live_ms));
-  tick_count& until = renewed_until_[id];
-  by_expiry_.erase({until, id});
-  until = now + static_cast<tick_count>(time_to_live / tick_) + 1;
-  by_expiry_.emplace(until, id);
-}
-
-CONFMAN_DECL void lease_renewals::ended(std::uint64_t id) {
-  const auto found = renewed_until_.find(id);
-  if (found == renewed_until_.end()) return;
-  by_expiry_.erase({found->second, id});
-  renewed_until_.erase(found);
 }
 
 }  // namespace confman::detail

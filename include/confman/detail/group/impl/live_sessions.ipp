@@ -75,7 +75,7 @@ CONFMAN_DECL std::error_code live_sessions::receive(const message& m, tick_count
   if (const auto* response = std::get_if<live_response>(&m.body)) {
     own_.answered(*response, now);
   } else if (const auto* renewed = std::get_if<lease_renewal_response>(&m.body)) {
-    of_clients_.answered(*renewed, now);
+    of_clients_.answered(*renewed);
   } else if (core_.role() != role::leader) {
     return {};
   } else if (const auto* batch = std::get_if<lease_renewal_request>(&m.body)) {
@@ -98,10 +98,8 @@ CONFMAN_DECL void live_sessions::follow(const entry& e) {
   if (command->kind == command_kind::live_open) expiry_.opened(e.index.value());
   if (command->kind == command_kind::live_revoke) expiry_.revoked(packed_number(command->value, 0));
   if (command->kind != command_kind::live_end) return;
-  for (std::size_t i = 0; i < count_packed(command->value); ++i) {
+  for (std::size_t i = 0; i < count_packed(command->value); ++i)
     expiry_.ended(packed_number(command->value, i));
-    of_clients_.ended(packed_number(command->value, i));
-  }
 }
 
 // If other reads have filled the core's queue, the keep-alive waits in `waiting_` and isn't refused.
@@ -116,14 +114,14 @@ CONFMAN_DECL void live_sessions::ask(const asked& by, tick_count now) {
 }
 
 CONFMAN_DECL void live_sessions::answer(const asked& by, tick_count now) {
-  const auto respond = [&](auto response, auto& here) {
+  const auto respond = [&](auto response, auto& here, auto... time) {
     if (by.from == core_.options().self)
-      here.answered(response, now);
+      here.answered(response, time...);
     else
       owner_.send(core_.envelope(by.from, std::move(response)));
   };
   if (by.of_clients.empty())
-    respond(live_response{by.number, expiry_.alive(by.incarnation)}, own_);
+    respond(live_response{by.number, expiry_.alive(by.incarnation)}, own_, now);
   else
     respond(lease_renewal_response{by.number, expiry_.renew(by.of_clients)}, of_clients_);
 }

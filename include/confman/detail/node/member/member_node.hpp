@@ -106,7 +106,6 @@ class member_node final : public any_node, private group_owner, private request_
     const std::lock_guard lock(status_mutex_);
     return leases_;
   }
-  [[nodiscard]] std::size_t leases_renewed_here() const noexcept override { return renewed_here_; }
   [[nodiscard]] bool hosts_write() const noexcept override { return hosts_write_; }
 
  private:
@@ -301,7 +300,6 @@ class member_node final : public any_node, private group_owner, private request_
   void update_status() {
     if (!group_) return;
     monitor_.end_turn(*group_, *machine_, running(), *this);
-    renewed_here_.store(group_->leases_renewed_here(), std::memory_order_relaxed);
     hosts_write_.store(group_->hosts_write(), std::memory_order_relaxed);
     const raft_core& core = group_->core();
     const member* const listed = core.members().find_member(self());
@@ -573,7 +571,6 @@ class member_node final : public any_node, private group_owner, private request_
   failure write_failure_;
   std::atomic<bool> offers_leases_{false};
   std::atomic<bool> hosts_write_{false};
-  std::atomic<std::size_t> renewed_here_{0};
   mutable std::mutex status_mutex_;  // It guards the fields below, which only the Raft thread changes.
   node_status status_;
   cluster_metadata metadata_;

@@ -62,8 +62,9 @@ CONFMAN_DECL bool take_allowance(connection& client, const protocol::request_bod
   if (!home.map().offers_leases())
     return {errc::format_unsupported,
             "no lease was opened, because a member is too old for clients' leases: upgrade all members"};
+  // The leader enforces the limit exactly. This check spares it the requests that would certainly fail.
   const std::size_t most = home.settings.clients.max_leases;
-  if (home.map().client_leases() + home.opening_leases < most) return {};
+  if (home.map().client_leases() < most) return {};
   return {errc::busy, "the clients of this cluster have reached options.clients.max_leases (" +
                           std::to_string(most) + "): no lease was opened; retry later, or raise the limit"};
 }
@@ -77,13 +78,11 @@ CONFMAN_DECL void handle(const request_context& o, protocol::open_lease&& r) {
   home.map().open_lease(
       lease_verifier(r.secret, o.client.who().role), time_to_live,
       [waiting = *waits](std::error_code code, const apply_result& done) {
-        --waiting->client->home.opening_leases;
         waiting->finish([&] {
           if (code) return waiting->answer({code, "no lease was opened: " + code.message()}, {});
           waiting->answer({}, protocol::lease_opened{done.revision, done.previous_revision, done.at});
         });
       });
-  ++home.opening_leases;
 }
 
 CONFMAN_DECL void handle(const request_context& o, protocol::renew_leases&& r) {
