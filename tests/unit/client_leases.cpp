@@ -188,6 +188,16 @@ TEST_CASE_FIXTURE(with_leases, "client leases: a waiter keeps its place when it 
   CHECK(holds(one));
 }
 
+TEST_CASE_FIXTURE(with_leases, "client leases: a read under a lock sees what the previous holder wrote") {
+  const asked_lock& one = ask("/l");
+  const version released{term_t(1), log_index(500)};
+  net.answer(enqueue(), protocol::turn_answer{turn::first, "", released});
+  REQUIRE(holds(one));
+  get("/guarded");
+  const protocol::freshness fresh = only_request().as<protocol::get>().fresh;
+  CHECK((fresh.kind == protocol::freshness::level::at_least && fresh.token.index == released.index));
+}
+
 TEST_CASE_FIXTURE(with_leases, "client leases: a release goes before the calls that wait for room") {
   for (auto& [host, m] : net.members) m.welcome.max_requests = 1;
   o.max_pending_requests = 3;

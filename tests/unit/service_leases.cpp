@@ -240,7 +240,8 @@ TEST_CASE("service: a waiter hears of its turn, counts as a lock, and sees the h
   const std::uint64_t waiting = bob.send(second);
   CHECK_FALSE(bob.await(waiting, 50ms));
   (void)ann.must(p::close_lease{first.lease});
-  CHECK(bob.next<p::turn_answer>(waiting).place == place_state::first);
+  const p::turn_answer granted = bob.next<p::turn_answer>(waiting);
+  CHECK((granted.place == place_state::first && granted.at.index.value() == w.backend.map.revision()));
   CHECK(ann.must(first).place == place_state::gone);
   CHECK(w.backend.map.watches().size() == 0);
 }

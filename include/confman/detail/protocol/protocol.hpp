@@ -236,6 +236,7 @@ struct turn_answer {
   enum class state : std::uint8_t { first, waiting, gone };
   state place = state::gone;
   std::string holder{};  // A waiting client gets the holder's `who`, if it may read the lock's keys.
+  version at{};          // A state at this position has all that the previous holders wrote.
 };
 // An entry describes an ephemeral key and the lease that owns it.
 struct lease_entry {

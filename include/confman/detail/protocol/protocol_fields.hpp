@@ -181,7 +181,7 @@ void fields(auto& a, leases_renewed& x) {
   a(x.alive);
 }
 void fields(auto& a, turn_answer& x) {
-  a.within(x.place, turn_answer::state::first, turn_answer::state::gone)(x.holder);
+  a.within(x.place, turn_answer::state::first, turn_answer::state::gone)(x.holder, x.at);
 }
 void fields(auto& a, lease_page& x) {
   a(x.entries, x.at, x.truncated);

@@ -140,6 +140,12 @@ class turn_task final : public task {
     return std::static_pointer_cast<turn_task>(shared_from_this());
   }
 
+  // The client may read at another member, which must first have reached this position.
+  void answer(protocol::turn_answer told, bool last) {
+    told.at = client_.home.map().state().snapshot().at();
+    task::answer(std::move(told), last);
+  }
+
   void wait() {
     server& home = client_.home;
     const std::optional<map_entry> place = home.map().state().get(asked_.place);
