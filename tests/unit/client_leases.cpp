@@ -198,6 +198,15 @@ TEST_CASE_FIXTURE(with_leases, "client leases: a read under a lock sees what the
   CHECK((fresh.kind == protocol::freshness::level::at_least && fresh.token.index == released.index));
 }
 
+TEST_CASE_FIXTURE(with_leases, "client leases: no renewal waits behind a large announcement") {
+  router().announce("/here", std::string(100'000, 'v'), {});
+  net.run();
+  open(only_request());
+  CHECK(only_request().on->hello.bulk);
+  const std::vector<received> renewals = serve(4s);
+  CHECK((renewals.size() == 1 && !renewals[0].on->hello.bulk));
+}
+
 TEST_CASE_FIXTURE(with_leases, "client leases: a release goes before the calls that wait for room") {
   for (auto& [host, m] : net.members) m.welcome.max_requests = 1;
   o.max_pending_requests = 3;

@@ -20,7 +20,6 @@ class lease_port::lease_call final : public client_call {
   lease_call(call_kind kind, protocol::request_body body, client_core::done_function then)
       : client_call(kind, std::move(body), "the lease's request"), done(std::move(then)) {
     urgent = true;
-    bulk = false;  // The bulk link may be busy for minutes.
   }
 
   void admitted(client_core&) override {
