@@ -282,6 +282,17 @@ TEST_CASE_FIXTURE(with_leases, "client leases: a member holds the lock while the
   CHECK(!holds(one));
 }
 
+TEST_CASE_FIXTURE(with_leases, "client leases: a waiter from before the upgrade gets a lease after it") {
+  const asked_lock& one = ask("/l");
+  refuse(only_request(), errc::format_unsupported);
+  const received waiting = only_request();
+  REQUIRE(std::holds_alternative<protocol::lock>(waiting.body));
+  net.cut(member_of(waiting));
+  net.pass(1s);
+  net.answer(enqueue(), protocol::turn_answer{turn::first});
+  CHECK((holds(one) && one.grant.lease->id() != 0));
+}
+
 TEST_CASE_FIXTURE(with_leases, "client leases: an announcement waits for the upgrade of the cluster") {
   use_release_0_2();
   router().announce("/here", "1", {});

@@ -18,8 +18,9 @@ namespace confman::detail {
 // The call waits in the lock's queue, and then renews its lease with the same member until release().
 class lock_call final : public client_call {
  public:
-  // If `use_lease` is set and the chosen member speaks version 2, the call ends and calls only that.
-  lock_call(wanted_lock asked, std::function<void()> use_lease)
+  // If the chosen member speaks version 2, the call ends and calls only `use_lease`. Without `tries_lease`
+  // it does so only after an attempt has failed, because the cluster may have been upgraded meanwhile.
+  lock_call(wanted_lock asked, std::function<void()> use_lease, bool tries_lease)
       : client_call(
             call_kind::lock,
             protocol::lock{
@@ -28,7 +29,8 @@ class lock_call final : public client_call {
         wait_(asked.how.wait),
         at_risk_(std::move(asked.how.at_risk)),
         done_(std::move(asked.done)),
-        use_lease_(std::move(use_lease)) {}
+        use_lease_(std::move(use_lease)),
+        tries_lease_(tries_lease) {}
 
   void release(client_core& core) {
     lease_->give_up();
@@ -42,7 +44,8 @@ class lock_call final : public client_call {
     deadline = wait_ ? std::max(deadline, waits_until + core.options().silence_timeout) : waits_until;
   }
   void prepare(client_core& core, const client_link& to, client_time now) override {
-    if (use_lease_ && to.welcome().version >= 2) {
+    // After `busy`, a new call would forget which members have no room.
+    if (to.welcome().version >= 2 && (tries_lease_ || (last && last.code != errc::busy))) {
       core.finish(*this);
       return use_lease_();
     }
@@ -147,6 +150,7 @@ class lock_call final : public client_call {
   const std::function<void()> at_risk_;
   const std::function<void(const failure&, lock_grant)> done_;
   const std::function<void()> use_lease_;
+  const bool tries_lease_;
   std::optional<protocol::lock_answer> granted_;
   std::uint64_t renewal_ = 0;  // the id of the one under way
   boot_time asked_at_{};

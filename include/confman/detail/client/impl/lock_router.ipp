@@ -86,13 +86,11 @@ CONFMAN_DECL wanted_lock lock_router::attempt(std::uint64_t number) {
 
 // The call finds a member as any other call does, and fails in the same ways if there is none.
 CONFMAN_DECL void lock_router::ask_member(std::uint64_t number, bool tries_lease) {
-  std::function<void()> use_lease;
-  if (tries_lease)
-    use_lease = [weak = weak_from_this(), number] {
-      const std::shared_ptr<lock_router> self = weak.lock();
-      if (self && !self->stopped_) self->ask_with_lease(number);
-    };
-  const auto call = std::make_shared<lock_call>(attempt(number), std::move(use_lease));
+  const auto use_lease = [weak = weak_from_this(), number] {
+    const std::shared_ptr<lock_router> self = weak.lock();
+    if (self && !self->stopped_) self->ask_with_lease(number);
+  };
+  const auto call = std::make_shared<lock_call>(attempt(number), use_lease, tries_lease);
   call->number = requests_.at(number).call = core_->next_number();
   core_->admit(call);
 }
