@@ -191,9 +191,11 @@ class reader : private any_config_map {
 
   // --- locks and ephemeral keys ---
 
-  // These work through client(), for any key. Include confman/lock.hpp to use them or confman::elected. The
-  // local replica may lag when a lock is granted, so read the data that it protects with `linearizable`.
-  // Errors: also those of confman::client. Announcements and elections begin when the reader is ready.
+  // These work through client(), for any key. Include confman/lock.hpp to use them or confman::elected.
+  // A lock is granted when the local replica has all that the previous holders wrote. If that takes longer
+  // than reader_options.request_timeout, the reader lets the next waiter go first, or fails with timed_out if
+  // lock_options.wait has passed. Errors: also those of confman::client; stopped if the reader does not run.
+  // Announcements and elections begin when the reader is ready.
   // Like the client, all of them outlast stop(), and end with the destructor.
   using any_config_map::announce;
   using any_config_map::async_lock;

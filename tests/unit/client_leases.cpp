@@ -1,5 +1,6 @@
 // Tests how a client opens, renews and closes its leases, and when it asks a member to hold a lock instead.
 #include "confman/detail/client/lock_router.hpp"
+#include "confman/detail/node/reader/replica_locks.hpp"
 #include "unit/client_script.hpp"
 
 namespace confman::detail::scripted {
@@ -22,14 +23,29 @@ struct with_leases : fixture {
                                [this](const failure& why) { reports.push_back(why); });
     return *made;
   }
+  // From now on ask() acts as a reader, whose replica the test advances through `barriers`.
+  void use_reader() {
+    reader = std::make_shared<replica_locks>(
+        core().shared_from_this(), router().shared_from_this(),
+        [this](std::optional<version> position, std::function<void(std::error_code)> done) {
+          barriers.emplace_back(position, std::move(done));
+        },
+        [this](const failure& why) { reports.push_back(why); });
+  }
+  void end_barrier(std::error_code code = {}) {
+    REQUIRE(barriers.size() == 1);
+    std::exchange(barriers, {})[0].second(code);
+    net.run();
+  }
   asked_lock& ask(const std::string& key, lock_options how = {}) {
     asked_lock& one = locks.emplace_back(asked_lock{locks.size() + 1});
     how.at_risk = [&one] { ++one.warnings; };
-    router().lock(one.number,
-                  {key, std::move(how), lock_use::plain, 0, [&one](const failure& why, lock_grant got) {
-                     one.result = why;
-                     one.grant = std::move(got);
-                   }});
+    lock_backend& backend = reader ? static_cast<lock_backend&>(*reader) : router();
+    backend.lock(one.number,
+                 {key, std::move(how), lock_use::plain, 0, [&one](const failure& why, lock_grant got) {
+                    one.result = why;
+                    one.grant = std::move(got);
+                  }});
     net.run();
     return one;
   }
@@ -76,6 +92,8 @@ struct with_leases : fixture {
   [[nodiscard]] bool is_quiet() const { return a.asked.empty() && b.asked.empty() && c.asked.empty(); }
 
   std::shared_ptr<lock_router> made;
+  std::shared_ptr<replica_locks> reader;
+  std::vector<std::pair<std::optional<version>, std::function<void(std::error_code)>>> barriers;
   std::list<asked_lock> locks;
   std::vector<failure> reports;
 };
@@ -304,6 +322,65 @@ TEST_CASE_FIXTURE(with_leases, "client leases: an announcement waits for the upg
   net.pass(3s);
   open(only_request());
   CHECK(only_request().as<protocol::commit>().lease.id == revision);
+}
+
+TEST_CASE_FIXTURE(with_leases, "reader's locks: a grant waits for the replica") {
+  use_reader();
+  const asked_lock& one = ask("/l");
+  const version released{term_t(1), log_index(500)};
+  net.answer(enqueue(), protocol::turn_answer{turn::first, "", released});
+  REQUIRE((!one.result && barriers.size() == 1 && barriers[0].first == released));
+  SUBCASE("the replica catches up") {
+    end_barrier();
+    CHECK((holds(one) && one.warnings == 0));
+  }
+  SUBCASE("the lease comes to be at risk meanwhile") {
+    net.pass(8s);
+    CHECK(one.warnings == 0);
+    end_barrier();
+    CHECK((holds(one) && one.warnings == 1));
+  }
+  SUBCASE("the lease is lost meanwhile") {
+    net.pass(2500ms);
+    net.answer(only_request(), protocol::leases_renewed{});
+    net.answer(only_request(), protocol::write_answer{});
+    end_barrier();
+    CHECK((!one.result && std::holds_alternative<protocol::open_lease>(only_request().body)));
+  }
+  SUBCASE("the caller cancels") {
+    reader->cancel(one.number, failure(errc::stopped));
+    end_barrier();
+    CHECK((one.result && !one.grant.lease && std::holds_alternative<protocol::commit>(only_request().body)));
+  }
+}
+
+TEST_CASE_FIXTURE(with_leases, "reader's locks: a replica that lags lets the next waiter go first") {
+  use_reader();
+  const asked_lock& one = ask("/l", {.wait = 1s});
+  const received first = enqueue();
+  net.answer(first, protocol::turn_answer{turn::first});
+  end_barrier(errc::timed_out);
+  CHECK((!one.result && reports.size() == 1));
+  const received erasure = a.take(), put = only_request();
+  CHECK(erasure.as<protocol::commit>().items.find(first.as<protocol::await_turn>().place) !=
+        std::string::npos);
+  apply(erasure), apply(put);
+  net.answer(only_request(), protocol::turn_answer{turn::first});
+  net.pass(1s);
+  end_barrier(errc::timed_out);
+  CHECK((one.result && one.result->code == errc::timed_out));
+  CHECK(std::holds_alternative<protocol::commit>(only_request().body));
+}
+
+TEST_CASE_FIXTURE(with_leases, "reader's locks: one that a member holds waits for all completed writes") {
+  use_release_0_2();
+  use_reader();
+  const asked_lock& one = ask("/l");
+  net.answer(only_request(), protocol::lock_answer{1020, "/l/place", 20, 10'000});
+  net.answer(only_request(), protocol::lease_answer{8000});
+  REQUIRE((!one.result && barriers.size() == 1 && !barriers[0].first));
+  end_barrier();
+  CHECK(holds(one));
 }
 
 }  // namespace

@@ -43,6 +43,21 @@ TEST_CASE("reader: it locks, announces and is elected, also beyond its prefix an
   CHECK(eventually([&] { return !member.get("/services/7") && !member.holder("/locks/a"); }));
 }
 
+TEST_CASE("reader: a new holder finds the previous holder's writes in its replica") {
+  served_cluster cluster(1);
+  reader_options o = reading({cluster.address(1)});
+  o.prefix = "/app/";  // The lock's keys are outside it, so the reader hears of their revisions late.
+  ready_reader map(o);
+  held_lock first = cluster[1].lock("/locks/a");
+  auto next = map.async_lock("/locks/a", {.time_to_live = 5min}, asio::use_future);
+  REQUIRE(eventually([&] { return cluster[1].list("/locks/a/").size() == 2; }, 60s));
+  cluster[1].put("/app/guarded", "1");
+  const std::uint64_t written = cluster[1].snapshot().revision();
+  first.release();
+  const held_lock lock = next.get();
+  CHECK((map.snapshot().revision() > written && value_of(map.get("/app/guarded")) == "1"));
+}
+
 TEST_CASE("reader: one that never starts drops its announcements and candidates") {
   served_cluster cluster(1);
   {

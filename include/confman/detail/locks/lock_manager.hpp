@@ -71,6 +71,8 @@ class lock_manager : public std::enable_shared_from_this<lock_manager> {
   // Calls `begin` on the loop, so that the thread that it starts is on the same side of a fork. The call is
   // repeated for as long as it throws std::system_error.
   CONFMAN_DECL void start_thread(std::function<void()> begin);
+  // Returns the backend, which the first call creates. Only the loop may call this, and not after end_here().
+  [[nodiscard]] CONFMAN_DECL const std::shared_ptr<lock_backend>& backend();
 
  protected:
   // If the election timeout is unknown, the port settles and checks times to live.
@@ -90,6 +92,8 @@ class lock_manager : public std::enable_shared_from_this<lock_manager> {
   // Stops the backend. It must run on the loop, or when the loop has no thread, before the manager is
   // destroyed. A request that is still queued gets `stopped` when the loop runs or drops it.
   CONFMAN_DECL void end_here();
+  // Refuses further requests, and makes the loop call end_here(). Further calls have no effect.
+  CONFMAN_DECL void end_soon();
 
  private:
   struct pending_lock;

@@ -72,7 +72,7 @@ CONFMAN_DECL void lock_manager::ask(std::uint64_t number, std::string key, lock_
   if (forked()) return call->finish(failure(errc::process_forked));
   if (failure wrong = check_lock_key(key)) return call->finish(std::move(wrong));
   if (const failure wrong = settle(how.time_to_live)) return call->finish(of_call("lock", key, wrong));
-  // The backend calls these functions only before end_here(), so `this` is valid in them.
+  // The backend calls these functions only while the manager lives, so `this` is valid in them.
   const bool guarded = static_cast<bool>(how.at_risk);
   if (guarded)
     how.at_risk = [this, call, at_risk = std::move(how.at_risk)] {
@@ -95,7 +95,7 @@ CONFMAN_DECL void lock_manager::ask(std::uint64_t number, std::string key, lock_
   };
   const std::uint64_t thread = blocked == std::thread::id() ? 0 : std::hash<std::thread::id>()(blocked);
   run([number, asked = wanted_lock{std::move(key), std::move(how), use, thread, done}](
-          lock_backend& backend) mutable { backend.lock(number, std::move(asked)); });
+          lock_backend& locks) mutable { locks.lock(number, std::move(asked)); });
 }
 
 CONFMAN_DECL held_lock lock_manager::lock(std::string_view key, const lock_options& how, failure& error) {
@@ -108,13 +108,13 @@ CONFMAN_DECL held_lock lock_manager::lock(std::string_view key, const lock_optio
 }
 
 CONFMAN_DECL void lock_manager::cancel(std::uint64_t number) {
-  run([number](lock_backend& backend) {
-    backend.cancel(number, failure(asio::error::operation_aborted, "the wait was cancelled"));
+  run([number](lock_backend& locks) {
+    locks.cancel(number, failure(asio::error::operation_aborted, "the wait was cancelled"));
   });
 }
 
 CONFMAN_DECL void lock_manager::release(std::uint64_t number) {
-  run([number](lock_backend& backend) { backend.release(number); });
+  run([number](lock_backend& locks) { locks.release(number); });
 }
 
 CONFMAN_DECL failure lock_manager::announce(std::string_view key, std::string_view value,
@@ -124,13 +124,13 @@ CONFMAN_DECL failure lock_manager::announce(std::string_view key, std::string_vi
   if (wrong) return of_call("announce", key, wrong);
   if (forked()) return failure(errc::process_forked);
   run([own_key = std::string(key), own_value = std::string(value), time_to_live](
-          lock_backend& backend) mutable { backend.announce(own_key, std::move(own_value), time_to_live); });
+          lock_backend& locks) mutable { locks.announce(own_key, std::move(own_value), time_to_live); });
   return {};
 }
 
 CONFMAN_DECL failure lock_manager::withdraw(std::string_view key) {
   if (const failure wrong = validate_key(key)) return {wrong.code, "withdraw() had no effect: " + wrong.what};
-  run([own_key = std::string(key)](lock_backend& backend) { backend.withdraw(own_key); });
+  run([own_key = std::string(key)](lock_backend& locks) { locks.withdraw(own_key); });
   return {};
 }
 
@@ -155,12 +155,13 @@ CONFMAN_DECL void lock_manager::run(std::function<void(lock_backend&)> work) {
   if (forked() || ended_) return;  // In a child, a thread of the parent may have held the loop's mutex.
   post([weak = weak_from_this(), work = std::move(work)] {
     const std::shared_ptr<lock_manager> self = weak.lock();
-    if (!self || self->ended_) return;
-    if (!self->backend_)
-      self->backend_ =
-          self->make_backend([manager = self.get()](const failure& why) { manager->report(why); });
-    work(*self->backend_);
+    if (self && !self->ended_) work(*self->backend());
   });
+}
+
+CONFMAN_DECL const std::shared_ptr<lock_backend>& lock_manager::backend() {
+  if (!backend_) backend_ = make_backend([this](const failure& why) { report(why); });
+  return backend_;
 }
 
 CONFMAN_DECL void lock_manager::post(std::function<void()> work) {
@@ -172,6 +173,10 @@ CONFMAN_DECL void lock_manager::end_here() {
   start_again_.reset();
   unstarted_.clear();
   if (backend_) backend_->stop();
+}
+
+CONFMAN_DECL void lock_manager::end_soon() {
+  if (!ended_.exchange(true) && !forked()) post([self = shared_from_this()] { self->end_here(); });
 }
 
 }  // namespace confman::detail

@@ -25,6 +25,8 @@
 
 namespace confman::detail {
 
+class reader_locks;
+
 // This base class constructs the runtime before any_node, which refers to the runtime's map.
 class reader_with_runtime : public reader_runtime::owner {
  protected:
@@ -106,6 +108,7 @@ class reader_node final : private reader_with_runtime, public any_node, private 
   asio_loop loop_;
   mailbox<node_request> incoming_;
   std::unique_ptr<client> client_;
+  const std::shared_ptr<reader_locks> locks_;
   std::once_flag locks_used_;
 
   static constexpr std::int64_t never = INT64_MIN;

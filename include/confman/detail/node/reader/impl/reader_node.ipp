@@ -10,6 +10,7 @@
 #include "confman/detail/client/client_locks.hpp"
 #include "confman/detail/client/engine.hpp"
 #include "confman/detail/monitor/event_kinds.hpp"
+#include "confman/detail/node/reader/reader_locks.hpp"
 #include "confman/detail/node/reader/reader_node.hpp"
 #include "confman/detail/platform/remedies.hpp"
 #include "confman/detail/service/feed_server.hpp"
@@ -80,16 +81,16 @@ CONFMAN_DECL reader_node::reader_node(asio::any_io_executor callbacks, bool own_
       of_relay_(of_map),
       loop_(queue()),
       incoming_(options_.max_pending_requests),
-      client_(std::make_unique<client>(executor(), client_options_of(options_, of_map))) {
+      client_(std::make_unique<client>(executor(), client_options_of(options_, of_map))),
+      locks_(std::make_shared<reader_locks>(*this, client_->locks_)) {
   client_->locks_->also_report_to(of_map.on_event);
 }
 
 CONFMAN_DECL std::shared_ptr<lock_manager> reader_node::locks() {
-  std::shared_ptr<lock_manager> manager = client_->locks();
   // A reader whose start has failed must not announce anything.
-  std::call_once(locks_used_, [&] { manager->start_when_ready(*this, false); });
-  manager->start_if_overdue();
-  return manager;
+  std::call_once(locks_used_, [this] { locks_->start_when_ready(*this, false); });
+  locks_->start_if_overdue();
+  return locks_;
 }
 
 CONFMAN_DECL reader_node::~reader_node() {
@@ -239,6 +240,7 @@ CONFMAN_DECL bool reader_node::release() {
 }
 
 CONFMAN_DECL void reader_node::on_closed() {
+  locks_->end_soon();
   // The client object stays, because a callback that is still running may call reader::client().
   client_->engine_->close();
   if (state_ != state::stopped) return;
