@@ -196,7 +196,7 @@ class reader : private any_config_map {
   // than reader_options.request_timeout, the reader lets the next waiter go first, or fails with timed_out if
   // lock_options.wait has passed. Errors: also those of confman::client; stopped if the reader does not run.
   // Announcements and elections begin when the reader is ready.
-  // Like the client, all of them outlast stop(), and end with the destructor.
+  // All of them end when the reader stops, as on a member. The locks of client() itself do not.
   using any_config_map::announce;
   using any_config_map::async_lock;
   using any_config_map::lock;

@@ -383,5 +383,29 @@ TEST_CASE_FIXTURE(with_leases, "reader's locks: one that a member holds waits fo
   CHECK(holds(one));
 }
 
+TEST_CASE_FIXTURE(with_leases, "reader's locks: one that is in use at a stop expires, and is not renewed") {
+  bool member_held = false;
+  SUBCASE("it has a lease") {}
+  SUBCASE("a member holds it") {
+    use_release_0_2();
+    member_held = true;
+  }
+  use_reader();
+  const asked_lock& one = ask("/l");
+  if (member_held) {
+    net.answer(only_request(), protocol::lock_answer{1020, "/l/place", 20, 10'000});
+    net.answer(only_request(), protocol::lease_answer{10'000});
+  } else {
+    net.answer(enqueue(), protocol::turn_answer{turn::first});
+  }
+  end_barrier();
+  one.grant.lease->begin_work();
+  reader->stop();
+  net.pass(9s);
+  CHECK((holds(one) && one.warnings == 1 && is_quiet()));
+  net.pass(1s);
+  CHECK(!holds(one));
+}
+
 }  // namespace
 }  // namespace confman::detail::scripted

@@ -58,6 +58,30 @@ TEST_CASE("reader: a new holder finds the previous holder's writes in its replic
   CHECK((map.snapshot().revision() > written && value_of(map.get("/app/guarded")) == "1"));
 }
 
+TEST_CASE("reader: stop() ends its locks and announcements, but not those of its client") {
+  served_cluster cluster(1);
+  config_map& member = cluster[1];
+  ready_reader map(reading({cluster.address(1)}));
+  const lock_options how{.time_to_live = 5min};
+  const held_lock plain = map.lock("/plain", how), promised = map.lock("/promised", how);
+  REQUIRE(promised.still_held(1s));
+  const client_lock direct = map.client().lock("/direct", how);
+  auto waiter = map.async_lock("/direct", how, asio::use_future);
+  REQUIRE_GOOD(map.announce("/here", "1", 5min));
+  REQUIRE_GOOD(map.client().announce("/there", "1", 5min));
+  REQUIRE(eventually([&] { return member.get("/there") && member.list("/").size() == 6; }));
+
+  map.stop();
+  CHECK_THROWS_AS((void)waiter.get(), std::system_error);
+  CHECK(eventually([&] { return member.list("/").size() == 3; }));
+  CHECK((!plain.still_held() && promised.still_held() && direct.still_held()));
+  CHECK((member.holder("/promised") && member.holder("/direct") && member.get("/there")));
+  failure why;
+  CHECK_FALSE(map.lock("/late", how, why));
+  CHECK_ENDS(why, errc::stopped);
+  CHECK(map.client().lock("/late", how).still_held());
+}
+
 TEST_CASE("reader: one that never starts drops its announcements and candidates") {
   served_cluster cluster(1);
   {

@@ -96,7 +96,7 @@ class lock_call final : public client_call {
       if (ended) return next;  // The callback has released the lock.
       next = now + (warned_ ? left : left - risky_);
     }
-    if (!granted_ || renewal_ != 0) return next;
+    if (!granted_ || renewal_ != 0 || (held && !lease_->is_renewed())) return next;
     if (now < renew_at_) return std::min(next, renew_at_);
     asked_at_ = core.loop().boot_now();
     renewal_ = link->ask(protocol::renew_lock{id}, {number, 0, now, true, false});

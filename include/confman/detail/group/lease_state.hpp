@@ -102,6 +102,11 @@ class lease_state {
   // The lease sets `news` when it is lost or given up, so that the Raft thread need not poll each lease.
   void tells(std::shared_ptr<std::atomic<bool>> news) noexcept { news_ = std::move(news); }
 
+  // --- a client's thread ---
+  // Lets the lease expire. Unlike give_up(), it leaves the holder the time that is already confirmed.
+  void end_renewals() noexcept { renewed_ = false; }
+  [[nodiscard]] bool is_renewed() const noexcept { return renewed_; }
+
  private:
   static constexpr std::int64_t lost = -1;
   static constexpr unsigned takes_no_work = 1u << 31;  // a bit of works_
@@ -123,6 +128,7 @@ class lease_state {
   const boot_time trusted_for_;
   boot_time sent_{};
   std::uint64_t fence_base_ = 0;
+  bool renewed_ = true;
   std::atomic<std::uint64_t> id_{0};
   std::atomic<std::int64_t> until_{0};
   std::atomic<unsigned> works_{0};

@@ -212,9 +212,9 @@ CONFMAN_DECL void lease_port::renew() {
   std::vector<lease*> round;
   for (auto& [id, known] : leases_) {
     if (now < known.earliest) continue;
-    if (!known.state->holds(now)) {
+    if (const bool holds = known.state->holds(now); !holds || !known.state->is_renewed()) {
       known.earliest = known.due = boot_time::max();
-      lost = true;
+      lost = lost || !holds;
       continue;
     }
     if (const std::shared_ptr<member_link> late = std::exchange(known.asked, {}).lock())

@@ -71,7 +71,7 @@ class reader_node final : private reader_with_runtime, public any_node, private 
   [[nodiscard]] CONFMAN_DECL failure open_port();
   CONFMAN_DECL void leave() override;
   CONFMAN_DECL bool release() override;
-  void on_stopped() override { map().watches().close(); }
+  CONFMAN_DECL void on_stopped() override;
   CONFMAN_DECL void on_closed() override;
   [[nodiscard]] CONFMAN_DECL failure explain_exception() const override;
 

@@ -8,6 +8,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <system_error>
 #include <utility>
@@ -48,12 +49,25 @@ class replica_locks final : public lock_backend, public std::enable_shared_from_
     if (const auto node = requests_.extract(number)) client_->release(number | own);
   }
   void announce(const std::string& key, std::string value, std::chrono::milliseconds time_to_live) override {
+    announced_.insert(key);
     client_->announce(key, std::move(value), time_to_live);
   }
-  void withdraw(const std::string& key) override { client_->withdraw(key); }
+  void withdraw(const std::string& key) override {
+    announced_.erase(key);
+    client_->withdraw(key);
+  }
+  // As on a member, a lock that is in use stays valid until its lease expires.
   void stop() override {
-    for (auto next = requests_.begin(); next != requests_.end();)
-      cancel((next++)->first, failure(errc::stopped));
+    for (const std::string& key : std::exchange(announced_, {})) client_->withdraw(key);
+    for (auto next = requests_.begin(); next != requests_.end();) {
+      const auto& [number, r] = *next++;
+      if (r.asked.done)
+        cancel(number, failure(errc::stopped));
+      else if (r.grant.lease->give_up_unless_working())
+        release(number);
+      else
+        r.grant.lease->end_renewals();
+    }
   }
 
  private:
@@ -137,6 +151,7 @@ class replica_locks final : public lock_backend, public std::enable_shared_from_
   const catch_up_function catch_up_;
   const std::function<void(const failure&)> report_;
   std::map<std::uint64_t, request> requests_;
+  std::set<std::string> announced_;
 };
 
 }  // namespace confman::detail

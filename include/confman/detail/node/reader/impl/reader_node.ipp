@@ -239,8 +239,13 @@ CONFMAN_DECL bool reader_node::release() {
   return true;
 }
 
-CONFMAN_DECL void reader_node::on_closed() {
+CONFMAN_DECL void reader_node::on_stopped() {
   locks_->end_soon();
+  map().watches().close();
+}
+
+CONFMAN_DECL void reader_node::on_closed() {
+  locks_->end_soon();  // On its own thread, the node has not stopped yet.
   // The client object stays, because a callback that is still running may call reader::client().
   client_->engine_->close();
   if (state_ != state::stopped) return;
