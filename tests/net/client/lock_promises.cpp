@@ -33,7 +33,10 @@ class member_held_lock {
     };
     const detail::wanted_lock asked{.key = "/lock", .how = {.time_to_live = lease_time}, .done = done};
     auto answer = granted_.get_future();
-    engine_->submit(engine_->next_number(), std::make_shared<detail::lock_call>(asked, nullptr), {});
+    engine_->submit(engine_->next_number(),
+                    std::make_shared<detail::lock_call>(
+                        asked, [] {}, false),
+                    {});
     lease_ = answer.get();
   }
   member_held_lock(const member_held_lock&) = delete;
