@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <atomic>
 #include <future>
 #include <map>
 #include <mutex>
@@ -10,6 +11,7 @@
 #include <thread>
 
 #include "confman/client.hpp"
+#include "confman/detail/client/client_locks.hpp"
 #include "confman/detail/client/replies.hpp"
 #include "confman/detail/transport/name_lookup.hpp"
 #include "confman/detail/transport/tcp_context.hpp"
@@ -28,6 +30,13 @@ struct confman::detail::command_line {
   static call_outcome<full_status> status(client& through, const std::string& address,
                                           std::optional<std::uint64_t> hash_at) {
     return wait_for(through.engine_, plan_full_status(address, hash_at));
+  }
+  // Call this before the client's first call. on_problem() gets what the library reports about leases.
+  static void follow_announcements(client& through,
+                                   std::function<void(const std::string&, const announcement_news&)> on_news,
+                                   std::function<void(const failure&)> on_problem) {
+    through.engine_->core()->on_announcement = std::move(on_news);
+    through.locks_->also_report_to(std::move(on_problem));
   }
 };
 
@@ -85,14 +94,26 @@ bool is_command(const invocation& asked, std::string_view name) {
   return asked.command && asked.command->name == name;
 }
 
-// The client's thread stores the first refusal here.
-struct refusal_box {
+// The client's thread stores here what becomes of the announced key.
+struct announcement_box {
+  void take(const detail::announcement_news& news) {
+    using step = detail::announcement_news::step;
+    const std::lock_guard lock(mutex);
+    if (news.what == step::stored && known.first_revision == 0) known.first_revision = news.revision;
+    if (news.what == step::stored || news.what == step::occupied || news.what == step::erased)
+      known.exists = news.what == step::stored;
+    known.withdrawn = news.what == step::withdrawn;
+    known.occupied = news.what == step::occupied;
+    known.delay = news.what == step::delayed ? news.why : failure();
+    known.refusal = news.what == step::refused ? news.why : failure();
+  }
+
   std::mutex mutex;
-  failure first;
-  bool is_told = false;  // Errors go to standard error instead.
+  announced_key known;
+  std::atomic<bool> tells_problems{false};
 };
 
-client_options options_of(const invocation& asked, const std::shared_ptr<refusal_box>& refused) {
+client_options options_of(const invocation& asked) {
   client_options o;
   o.addresses = asked.addresses();
   o.wait_for_cluster = asked.waits_for_cluster;
@@ -107,15 +128,6 @@ client_options options_of(const invocation& asked, const std::shared_ptr<refusal
   if (is_command(asked, "watch"))
     o.on_log = [](const event& e) {
       if (e.kind == event_kind::lag) tell("confman: " + e.what);
-    };
-  if (is_command(asked, "announce"))
-    o.on_log = [refused](const event& e) {
-      if (!e.what.starts_with("announce(")) return;
-      const std::lock_guard lock(refused->mutex);
-      if (refused->is_told) return tell("confman: " + e.what);
-      if (refused->first || e.code == errc::compare_failed || e.code == errc::key_owned) return;
-      // The command exits at this error, so the library's promise to retry would be false.
-      refused->first = {e.code, e.what.substr(0, e.what.rfind(". confman keeps trying"))};
     };
   require_success(validate(o));
   return o;
@@ -296,14 +308,14 @@ auto at_revision(client& through, std::uint64_t revision, const Read& read) {
 
 struct cluster::state {
   explicit state(const invocation& asked)
-      : options(options_of(asked, refused)),
+      : options(options_of(asked)),
         revision(asked.number("revision")),
         stale(asked.has("stale")),
         uses_tls(asked.has("ca")),
         freshness(stale ? local : linearizable),
         through(options) {}
 
-  const std::shared_ptr<refusal_box> refused = std::make_shared<refusal_box>();
+  const std::shared_ptr<announcement_box> announced = std::make_shared<announcement_box>();
   const client_options options;
   const std::optional<std::uint64_t> revision;
   const bool stale;
@@ -455,6 +467,14 @@ std::optional<item> cluster::get(const std::string& key, const std::function<voi
 
 void cluster::announce(const std::string& key, const std::string& value,
                        std::chrono::milliseconds time_to_live) {
+  detail::command_line::follow_announcements(
+      state_->through,
+      [box = state_->announced](const std::string&, const detail::announcement_news& news) {
+        box->take(news);
+      },
+      [box = state_->announced](const failure& problem) {
+        if (box->tells_problems) tell("confman: " + problem.what);
+      });
   require_success(state_->through.announce(key, value, time_to_live));
 }
 
@@ -462,14 +482,13 @@ void cluster::withdraw(const std::string& key) {
   state_->through.withdraw(key);
 }
 
-void cluster::tell_refusals() {
-  const std::lock_guard lock(state_->refused->mutex);
-  state_->refused->is_told = true;
+void cluster::tell_problems() {
+  state_->announced->tells_problems = true;
 }
 
-failure cluster::refusal() const {
-  const std::lock_guard lock(state_->refused->mutex);
-  return state_->refused->first;
+announced_key cluster::announcement() const {
+  const std::lock_guard lock(state_->announced->mutex);
+  return state_->announced->known;
 }
 
 std::vector<leased_key> cluster::leases(const std::string& prefix) {

@@ -47,6 +47,17 @@ struct granted_lock {
   std::uint64_t revision = 0;
 };
 
+// What has become of an announced key so far.
+struct announced_key {
+  std::uint64_t first_revision = 0;  // It is 0 until the key has been created.
+  bool exists = false;
+  bool withdrawn = false;  // The work has ended. If the key still exists, it ends with its lease.
+  // These three describe the latest attempt to create it.
+  bool occupied = false;
+  failure delay{};    // The cluster was unavailable.
+  failure refusal{};  // Another attempt would fail too.
+};
+
 class cluster {
  public:
   // Connects to nothing yet. Reads obey the flags --revision and --stale.
@@ -84,13 +95,12 @@ class cluster {
 
   // As get(), but calls go_on() again and again while it waits; what that throws ends the wait.
   [[nodiscard]] std::optional<item> get(const std::string& key, const std::function<void()>& go_on);
-  // These two work in the background.
+  // These two work in the background. If announce() is called, it must be this object's first call.
   void announce(const std::string& key, const std::string& value, std::chrono::milliseconds time_to_live);
   void withdraw(const std::string& key);
-  // The first error of that work, other than that the key exists.
-  [[nodiscard]] failure refusal() const;
-  // From now on, prints such errors to standard error instead.
-  void tell_refusals();
+  [[nodiscard]] announced_key announcement() const;
+  // From now on, prints the problems of that work to standard error.
+  void tell_problems();
   // The leased keys that begin with `prefix`, in the order of in_queue_order().
   [[nodiscard]] std::vector<leased_key> leases(const std::string& prefix);
   [[nodiscard]] failure revoke(const std::string& lock, std::uint64_t fence);

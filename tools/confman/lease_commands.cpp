@@ -35,53 +35,59 @@ std::vector<std::string> command_to_announce(const invocation& asked) {
   return {words.begin() + 2, words.end()};
 }
 
-// Announces the key, and returns its entry once it exists. The library reports no success, so this reads it.
-item establish(cluster& in, const invocation& asked, const std::string& key, const std::string& value) {
-  const auto began = std::chrono::steady_clock::now();
-  const std::optional<std::chrono::milliseconds> wait = asked.time("wait");
-  const std::optional<item> before = in.get(key, throw_if_interrupted);
-  if (before && !before->owned)
+// Says what occupies the key, as far as the role may read it. Returns nothing if the key has become free.
+std::optional<std::string> describe_occupant(cluster& in, const std::string& key) {
+  std::optional<item> found;
+  try {
+    found = in.get(key, throw_if_interrupted);
+  } catch (const command_error& error) {
+    if (error.code() != exit_code::not_allowed) throw;
+    return word(key) + " exists already, as another process's key or as a permanent one";
+  }
+  if (!found) return std::nullopt;
+  if (!found->owned)
     throw command_error(exit_code::no,
                         fmt::format("{} is a permanent key: erase it, or announce another key", word(key)));
+  return fmt::format("another process has written {}, with the value {}", word(key), excerpt(found->value));
+}
+
+// Announces the key, and returns the revision that has created it.
+std::uint64_t establish(cluster& in, const invocation& asked, const std::string& key,
+                        const std::string& value) {
+  const auto began = std::chrono::steady_clock::now();
+  const std::optional<std::chrono::milliseconds> wait = asked.time("wait");
   in.announce(key, value, asked.time("ttl").value_or(0ms));
-  auto last_taken = began;
-  for (bool told = false;; std::this_thread::sleep_for(told ? 200ms : 20ms)) {
+  auto last_occupied = began;
+  for (bool told = false;; std::this_thread::sleep_for(told ? 200ms : 10ms)) {
     throw_if_interrupted();
-    const std::optional<item> now = in.get(key, throw_if_interrupted);
-    if (now && now->owned && now->value == value && (!before || now->created != before->created)) return *now;
-    require_success(in.refusal());
+    const announced_key now = in.announcement();
+    if (now.first_revision != 0) return now.first_revision;
+    require_success(now.refusal);
     const auto time = std::chrono::steady_clock::now();
-    if (!now && time - last_taken > asked.time("timeout").value_or(10s))
-      throw command_error(failure(errc::timed_out, word(key) + " could not be created within --timeout"));
-    if (!now) continue;
-    last_taken = time;
-    const std::string taken =
-        fmt::format("another process has written {}, with the value {}", word(key), excerpt(now->value));
-    if (wait && time - began >= *wait) throw command_error(exit_code::no, taken);
-    if (!std::exchange(told, true)) tell(taken + "; waiting until the key is free");
+    // Each attempt ends within --timeout, and its error says why the cluster was unavailable.
+    if (time - last_occupied >= asked.time("timeout").value_or(10s)) require_success(now.delay);
+    if (!now.occupied) continue;
+    last_occupied = time;
+    const bool gives_up = wait && time - began >= *wait;
+    if (told && !gives_up) continue;
+    const std::optional<std::string> occupant = describe_occupant(in, key);
+    if (!occupant || in.announcement().first_revision != 0) continue;
+    if (gives_up) throw command_error(exit_code::no, *occupant);
+    tell(*occupant + "; waiting until the key is free");
+    told = true;
   }
 }
 
 // Scripts rely on the key being gone when confman has exited.
-void withdraw_and_wait(cluster& in, const invocation& asked, const item& announced) {
+void withdraw_and_wait(cluster& in, const invocation& asked, const std::string& key) {
   const auto deadline = std::chrono::steady_clock::now() + asked.time("timeout").value_or(10s);
-  const auto go_on = [deadline] {
+  in.withdraw(key);
+  for (; !in.announcement().withdrawn && std::chrono::steady_clock::now() < deadline;
+       std::this_thread::sleep_for(5ms))
     throw_if_interrupted();
-    if (std::chrono::steady_clock::now() >= deadline)
-      throw command_error(exit_code::not_done, "the cluster did not respond within --timeout");
-  };
-  try {
-    // The key may have been created again since, after its lease had expired.
-    const std::optional<item> own = in.get(announced.key, go_on);
-    in.withdraw(announced.key);
-    if (!own || !own->owned || own->value != announced.value) return;
-    for (auto now = own; now && now->created == own->created; now = in.get(announced.key, go_on)) {
-      std::this_thread::sleep_for(10ms);
-      go_on();
-    }
-  } catch (const command_error& error) {
-    tell(fmt::format("confman: {} may exist until its TTL expires: {}", word(announced.key), error.what()));
-  }
+  if (in.announcement().exists)
+    tell(fmt::format("confman: {} may exist until its TTL expires: the cluster has not confirmed its erasure",
+                     word(key)));
 }
 
 // --- unlock
@@ -160,12 +166,12 @@ int run_announce(const invocation& asked) {
   hold_signals();
   if (!command.empty()) guard_command();
   cluster in(asked);
-  const item announced = establish(in, asked, key, asked.arguments[1]);
-  in.tell_refusals();
+  const std::uint64_t revision = establish(in, asked, key, asked.arguments[1]);
+  in.tell_problems();
   if (asked.has("json"))
-    print(json_line().bytes("key", key).number("revision", announced.created).finish());
+    print(json_line().bytes("key", key).number("revision", revision).finish());
   else
-    tell(fmt::format("announced {} at revision {}", word(key), announced.created));
+    tell(fmt::format("announced {} at revision {}", word(key), revision));
   int status = 0;
   if (command.empty()) {
     try {
@@ -176,7 +182,7 @@ int run_announce(const invocation& asked) {
     // Unlike a lock, a key that was lost is simply created again, so the command may always continue.
     status = run_child(command, {}, "the key", [] { return permission::granted; }).status;
   }
-  withdraw_and_wait(in, asked, announced);
+  withdraw_and_wait(in, asked, key);
   return status;
 }
 

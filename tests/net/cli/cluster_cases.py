@@ -264,7 +264,7 @@ def case_tls(c):
         c("status", "--ca", "a", "--cert", "b", code=2).says("built without TLS")
         return
     for days, folder, who in ((5, "certs", ["1", "2", "3"]),
-                              (90, "certs", ["admin/ann", "billing", "reader"]),
+                              (90, "certs", ["admin/ann", "billing", "reader", "service"]),
                               (90, "foreign", ["admin"])):
         subprocess.run(["tools/make-certificates.sh", "--days", str(days), c.path(folder), "shop", *who],
                        check=True, capture_output=True, timeout=PATIENCE)
@@ -292,3 +292,8 @@ def case_tls(c):
             s(*words, code=5)
         s("put", "/other", "x", *flags("billing"), code=5).says("put '/other': ")
         equal(s.value("/billing/rate"), "1")
+        # This role may write its key, but not read it.
+        announce = "announce", "/up/a", "here", *flags("service")
+        equal((s(*announce, "--", "confman", "get", "/up/a").out, s.value("/up/a")), ("here", None))
+        s.put("/up/a", "secret")
+        require("secret" not in s(*announce, "--wait", "0", code=1).says("exists already").err)

@@ -40,6 +40,17 @@ def case_announce_lasts_as_long_as_its_command(c):
     equal(c("leases", "/up/").says("no lock and no ephemeral key").out, "")
 
 
+def case_announce_without_a_cluster(c):
+    with c.another("short", (1,)).start() as short:
+        service = short.spawn("announce", "/up/c", "1", "--timeout", "3s", "--ttl", "1m")
+        require("announced /up/c" in next_line(service.stderr))
+        short.kill(1)
+        service.terminate()
+        short("announce", "/up/d", "1", "--timeout", "300ms", code=3).says(short.addresses[1])
+        require(b"may exist until its TTL expires" in service.communicate(timeout=PATIENCE)[1])
+        equal(service.returncode, 0)
+
+
 def case_unlock_revokes_only_the_holder_that_it_names(c):
     script = "echo $CONFMAN_FENCE; exec sleep 100"
     first, (fence,) = hold(c, "/u/it's", script, "--actor", "ann", "--ttl", "8s")

@@ -31,6 +31,8 @@
 
 namespace confman::detail {
 
+struct announcement_news;
+
 // The core reports to its owner through these functions, which must not call the core.
 class client_owner {
  public:
@@ -140,6 +142,9 @@ class client_core final : public client_dispatcher,
                                      std::chrono::milliseconds timeout, done_function done);
   // Starts a call that does not count against the limits for pending calls, and returns its number.
   CONFMAN_DECL std::uint64_t add_own(call_kind kind, protocol::request_body request, done_function done);
+
+  // If it is set, it learns what becomes of the client's announced keys. It must not call the core.
+  std::function<void(const std::string& key, const announcement_news&)> on_announcement;
 
   // These limit the events about watches that have ended, and about those that wait for a member.
   event_quota ended_watches, waiting_watches;

@@ -36,6 +36,9 @@ class lease_port final : public lock_port, public std::enable_shared_from_this<l
                                                               turn_handler done) override;
   [[nodiscard]] CONFMAN_DECL failure explain_timeout(std::string_view lock, std::string_view place,
                                                      std::chrono::milliseconds wait) override;
+  void on_announcement(const std::string& key, const announcement_news& news) override {
+    if (core_->on_announcement) core_->on_announcement(key, news);
+  }
 
   // Gives up all leases, and neither renews nor closes them.
   CONFMAN_DECL void abandon_leases();

@@ -16,6 +16,21 @@
 
 namespace confman::detail {
 
+// This is the outcome of one step in the work on an announced key.
+struct announcement_news {
+  enum class step : std::uint8_t {
+    stored,     // The key has the announced value since `revision`.
+    occupied,   // The key exists, and is permanent or belongs to another lease.
+    delayed,    // `why` is likely to pass.
+    refused,    // `why` is likely to last. The core retries nevertheless.
+    erased,     // The key no longer belongs to this process.
+    withdrawn,  // The core has forgotten the key. Unless it was erased, it lasts until its lease has ended.
+  };
+  step what = step::stored;
+  std::uint64_t revision = 0;
+  failure why{};
+};
+
 // All calls and handlers run on the core's loop. A handler runs once, and never inside a call of the port.
 // The core retries after no_leader, not_leader, busy, timed_out, outcome_unknown and unreachable. The error
 // session_expired must mean that the lease has ended.
@@ -47,6 +62,9 @@ class lock_port {
   // port knows a holder other than `place`, and otherwise no_leader or timed_out.
   [[nodiscard]] virtual failure explain_timeout(std::string_view lock, std::string_view place,
                                                 std::chrono::milliseconds wait) = 0;
+
+  // Lets the port's owner follow the announcements. It must not call the core.
+  virtual void on_announcement(const std::string& /*key*/, const announcement_news&) {}
 };
 
 }  // namespace confman::detail

@@ -57,7 +57,8 @@ int main(int argc, char** argv) {
     options.tls = *tls;
     options.clients.roles = {{"admin", confman::client_role::everything()},
                              {"billing", {.read = {"/billing"}, .write = {"/billing"}}},
-                             {"reader", {.read = {"/"}}}};
+                             {"reader", {.read = {"/"}}},
+                             {"service", {.write = {"/up"}}}};
   }
 #endif
   if (given.contains("restore"))

@@ -39,7 +39,10 @@ CONFMAN_DECL void lock_core::advance(const std::string& key) {
     leave_lease(key, *a);
     l = nullptr;
   }
-  if (!a->value) return (void)announcements_.erase(key);
+  if (!a->value) {
+    port_.on_announcement(key, {announcement_news::step::withdrawn});
+    return (void)announcements_.erase(key);
+  }
   if (!l) {
     l = &lease_for({a->time_to_live});
     a->known.lease_number = l->number;
@@ -78,6 +81,7 @@ CONFMAN_DECL void lock_core::published(const std::string& key, announcement& a, 
     a.told = false;
     a.excused_for = {};
     a.refused_since.reset();
+    port_.on_announcement(key, {announcement_news::step::stored, revision});
     return advance(key);
   }
   if (error.code == errc::outcome_unknown) {
@@ -115,6 +119,7 @@ CONFMAN_DECL void lock_core::take_back(const std::string& key, announcement& a, 
   }
   known.busy = true;
   erase(l, std::move(t), known.late.has_value(), [this, key] {
+    port_.on_announcement(key, {announcement_news::step::erased});
     leave_lease(key, announcements_.at(key));
     advance(key);
   });
@@ -130,6 +135,9 @@ CONFMAN_DECL void lock_core::leave_lease(const std::string& key, announcement& a
 CONFMAN_DECL void lock_core::refused(const std::string& key, announcement& a, const failure& why) {
   back_off(a.retry, [this, key] { advance(key); });
   const bool occupied = why.code == errc::compare_failed || why.code == errc::key_owned;
+  using step = announcement_news::step;
+  const step otherwise = is_transient(why.code) ? step::delayed : step::refused;
+  port_.on_announcement(key, {occupied ? step::occupied : otherwise, 0, why});
   if (occupied && !a.refused_since) a.refused_since = loop_.now();
   if (occupied && loop_.now() - *a.refused_since < a.excused_for) return;
   if (!a.value || is_transient(why.code) || std::exchange(a.told, true)) return;
