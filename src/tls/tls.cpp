@@ -89,6 +89,9 @@ class file_security final : public security {
     return {now->own.own.until, now->own.authority.until};
   }
   [[nodiscard]] std::int64_t valid_from() const override { return current_->get()->own.own.from; }
+  [[nodiscard]] std::int64_t authority_valid_from() const override {
+    return current_->get()->own.authority.from;
+  }
 
   failure reload() override {
     const std::lock_guard lock(loading_);

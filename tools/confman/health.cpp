@@ -342,7 +342,8 @@ class examination {
     };
     for (const member_report* r : answered_) {
       look(r->certificate_issued, r->figures.certificate_expiry, "the certificate of " + node(r->node.id));
-      look(0s, r->figures.authority_expiry, fmt::format("a CA that {} trusts", node(r->node.id)));
+      look(r->authority_issued, r->figures.authority_expiry,
+           fmt::format("a CA that {} trusts", node(r->node.id)));
     }
     if (first == std::chrono::seconds::max()) return skip("the members don't use TLS");
     return of_those_asked("the earliest certificate expiry is in " + time_in_words(first));

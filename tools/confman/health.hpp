@@ -32,6 +32,7 @@ struct member_report {
   std::uint64_t client_leases = 0;            // in the whole cluster
   std::uint64_t renewed_here = 0;             // of those, through this member
   std::chrono::seconds certificate_issued{};  // since 1970
+  std::chrono::seconds authority_issued{};    // since 1970
 };
 
 // All that was answered. At least one report isn't silent.

@@ -102,9 +102,10 @@ class security {
   [[nodiscard]] virtual tls_stage stage() const noexcept = 0;
   // Returns when the certificates that are now in use expire.
   [[nodiscard]] virtual expiry_times expiry() const = 0;
-  // Returns when this side's current certificate became valid, in seconds since 1970, or 0 if that is
-  // unknown.
+  // These return when this side's current certificate, and the CA that expiry() refers to, became valid. The
+  // result is in seconds since 1970, or 0 if it is unknown.
   [[nodiscard]] virtual std::int64_t valid_from() const { return 0; }
+  [[nodiscard]] virtual std::int64_t authority_valid_from() const { return 0; }
 
   // Rereads the files on the calling thread, for new connections. Errors: bad_certificate (nothing changes).
   virtual failure reload() = 0;

@@ -185,6 +185,13 @@ TEST_CASE("cli: states, disks, bounds, certificates and versions") {
     c.of(2).figures.certificate_expiry = c.now + 15 * 24h;
     CHECK(c.said().empty());
   }
+  SUBCASE("so is a short-lived CA") {
+    c.of(2).figures.authority_expiry = c.now + 7h;
+    c.of(2).authority_issued = c.now - 17h;
+    CHECK(c.said().empty());
+    c.now += 2h;
+    CHECK(c.said() == "a CA that node 2 trusts expires in 5 h: renew it\n");
+  }
   SUBCASE("versions") {
     c.of(3).version = "0.3.0";
     CHECK(c.said() ==

@@ -29,6 +29,7 @@ TEST_CASE("the script's certificates name members, roles and people") {
   const security::expiry_times ends = ca.member(7)->expiry();
   CHECK((ends.certificate - std::time(nullptr) + 3600) / 86400 == 30);
   CHECK((ends.authority - std::time(nullptr) + 3600) / 86400 == 3650);
+  CHECK((ends.authority - ca.member(7)->authority_valid_from() + 3600) / 86400 == 3650);
   ca.run("ls -l ca.key | grep -q '^-rw-------'");
   const std::string first = text_in(ca / "ca.crt");
   ca.issue("8");
