@@ -181,6 +181,7 @@ std::vector<member_report> ask_each(client& through, const std::set<std::string>
       r.client_leases = s.client_leases;
       r.renewed_here = s.renewed_here;
       r.certificate_issued = std::chrono::seconds(s.certificate_issued);
+      r.authority_issued = std::chrono::seconds(s.authority_issued);
       return r;
     }));
   std::vector<member_report> reports;

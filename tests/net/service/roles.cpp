@@ -63,6 +63,8 @@ TEST_CASE("a certificate's role decides what its client may do") {
   CHECK(status.state_hash == 0);
   CHECK(status.certificate_issued > 0);
   CHECK(status.certificate_issued < status.metrics.certificate_expiry.count());
+  CHECK(status.authority_issued > 0);
+  CHECK(status.authority_issued < status.metrics.authority_expiry.count());
   for (const member& each : status.node.members.incoming) CHECK_FALSE(each.incarnation);
   for (const member& each : billing.welcome.members.incoming)
     CHECK(each.incarnation != c.map().members().find_member(each.id)->incarnation);

@@ -198,6 +198,7 @@ struct status_answer {
   std::uint64_t client_leases = 0;      // The cluster has this many leases of clients and readers.
   std::uint64_t renewed_here = 0;       // So many of them are being renewed through this member.
   std::int64_t certificate_issued = 0;  // The member's certificate is valid from then: seconds since 1970.
+  std::int64_t authority_issued = 0;    // The CA of metrics.authority_expiry is valid from then.
 };
 
 // Of change_members, transfer_leadership and take_snapshot; also with errors.

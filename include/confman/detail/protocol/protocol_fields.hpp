@@ -163,7 +163,7 @@ void fields(auto& a, lease_answer& x) {
 void fields(auto& a, status_answer& x) {
   a(x.node, x.cluster, x.build, x.ready, x.state_hash, x.hash_revision, x.keys, x.oldest_revision, x.metrics);
   if (!ends_here(a)) a(x.plain_beyond_loopback);
-  if (!ends_here(a)) a(x.timeline, x.client_leases, x.renewed_here, x.certificate_issued);
+  if (!ends_here(a)) a(x.timeline, x.client_leases, x.renewed_here, x.certificate_issued, x.authority_issued);
 }
 void fields(auto& a, cluster_answer& x) {
   a(x.at, x.leader, x.leader_address);

@@ -269,7 +269,8 @@ class status_call final : public client_call {
                            said.timeline,
                            said.client_leases,
                            said.renewed_here,
-                           said.certificate_issued});
+                           said.certificate_issued,
+                           said.authority_issued});
   }
   void fail(client_core&, failure why) override { reply_(std::move(why)); }
 

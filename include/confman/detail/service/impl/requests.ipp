@@ -201,6 +201,7 @@ inline void handle(const request_context& o, protocol::status&& r) {
     told.client_leases = home.map().client_leases();
     told.renewed_here = home.leases->count();
     if (home.settings.tls) told.certificate_issued = home.settings.tls->valid_from();
+    if (home.settings.tls) told.authority_issued = home.settings.tls->authority_valid_from();
   }
   o.answer(std::move(told));
 }
