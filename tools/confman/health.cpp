@@ -361,10 +361,10 @@ class examination {
     if (all_.best().client_leases == 0) return "no client holds a lease";
     const std::optional<lease_counts> counts = count_leases(all_);
     if (!counts) return skip("the connections of lease holders can be counted only if all members answer");
-    const std::string held = "clients hold " + counted(counts->leases, "lease");
+    std::string held = "clients hold " + counted(counts->leases, "lease");
     if (members_.ids().size() == 1) return held;
     if (counts->missing == 0) return held + ", and renew each through two members";
-    const std::string lacking =
+    std::string lacking =
         fmt::format("{}, but lack {} to a second member", held, counted(counts->missing, "connection"));
     if (!all_.holders_reconnect) return lacking;
     return problem(lacking + ": they are still reconnecting, so wait before you restart another member");
@@ -444,8 +444,9 @@ node_id survey::leader_id() const {
 standby_observer::verdict standby_observer::observe(const survey& all,
                                                     std::chrono::steady_clock::time_point now) {
   const lease_counts counts = count_leases(all).value_or(lease_counts{});
-  // In a large fleet, some processes have always just started.
-  if (counts.missing <= counts.leases / 100) return missing_ = 0, verdict::settled;
+  // A new lease counts only after its first renewals, and a member accepts so few connections in a second.
+  constexpr std::uint64_t few = 100;
+  if (counts.missing <= std::max(few, counts.leases / 100)) return missing_ = 0, verdict::settled;
   if (missing_ == 0) began_ = now;
   // A lease that ends also lowers `missing`, and a new one also raises `connections`.
   if (missing_ == 0 || (counts.missing < missing_ && counts.connections > connections_))

@@ -262,8 +262,12 @@ TEST_CASE("cli: check waits for lease holders while they reconnect, and not for 
     c.holders_reconnect = true;
     CHECK(
         c.said().starts_with("clients hold 1,000 leases, but lack 500 connections to a second member: they"));
-    CHECK(at(16s, 1000, 589) == verdict::reconnecting);
-    CHECK(at(17s, 1000, 590) == verdict::settled);
+    CHECK(at(16s, 1000, 499) == verdict::reconnecting);
+    CHECK(at(17s, 1000, 500) == verdict::settled);
+  }
+  SUBCASE("a few new leases have not been renewed yet") {
+    for (member_report& r : c.reports) r.client_leases = 3, r.renewed_here = 0;
+    CHECK(holders.observe(c, std::chrono::steady_clock::time_point(2s)) == verdict::settled);
   }
   SUBCASE("they reach only one member, and come and go") {
     CHECK(at(4s, 990, 0) == verdict::undecided);
