@@ -144,7 +144,8 @@ class member_feed_server final : public feed_server, private readers::member_own
 
   void describe(readers::instant now) {
     if (now < describe_at_) return;
-    describe_at_ = now + std::chrono::milliseconds(200);
+    // A member that is not ready may learn its timeline at any moment, and its first state must carry it.
+    if (home_.source.ready()) describe_at_ = now + std::chrono::milliseconds(200);
     const node_status status = home_.source.status();
     std::vector<std::string> others;
     for (const node_id id : status.members.ids())
