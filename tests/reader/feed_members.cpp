@@ -28,6 +28,7 @@ TEST_CASE("members: readers and relays survive the replacement of all of them wi
   w.introduce(old);
   w.put("/a", "1");
   std::vector<process*> relays;
+  relays.reserve(10);
   for (int i = 0; i < 10; ++i) relays.push_back(&w.add_relay("relay" + std::to_string(i), from({"old2"})));
   w.run(3s);
   process& r = w.add_reader("r", saving_from({"relay0"}));
@@ -119,6 +120,7 @@ TEST_CASE("members: a reader returns to them, however many stale relays answer")
   process& m = w.add_member("m");
   w.put("/a", "1");
   std::vector<process*> relays;
+  relays.reserve(20);
   for (int i = 0; i < 20; ++i) relays.push_back(&w.add_relay("relay" + std::to_string(i), from({"m"})));
   w.run(3s);
   process& r = w.add_reader("r", from({"relay0"}));

@@ -184,7 +184,7 @@ class member_loop final : public event_loop, private readers::member_owner {
 };
 
 struct looped_reader final : reader_runtime::owner {
-  looped_reader(member_loop& on, std::string saved_file = {})
+  explicit looped_reader(member_loop& on, std::string saved_file = {})
       : loop(on),
         file(std::move(saved_file)),
         runtime({.addresses = {"member:1"}, .cluster = "shop", .directory = "d"}, *this, 5) {

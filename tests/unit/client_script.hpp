@@ -239,7 +239,7 @@ struct fixture : client_owner {
              const std::string& replaces = {}) {
     configuration all;
     for (const std::string& host : hosts) {
-      const auto id = static_cast<std::uint64_t>(host[0] - 'a' + 1);
+      const auto id = static_cast<std::uint64_t>(host[0]) - 'a' + 1;
       all.incoming.push_back({node_id(id), incarnation_id(100 * history + id), host + ":1"});
     }
     for (std::size_t i = 0; i < hosts.size(); ++i)

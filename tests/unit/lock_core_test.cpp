@@ -93,6 +93,7 @@ struct two_lockers {
 TEST_CASE_FIXTURE(two_lockers, "lock_core: waiters get the lock in order, and leave nothing behind") {
   const std::array<lock_process*, 4> order{&b, &a, &b, &a};
   std::vector<lock_outcome*> all;
+  all.reserve(order.size());
   for (lock_process* p : order) all.push_back(&take(*p, "/l"));
   CHECK(cluster.map.live().size() == 2);
   for (std::size_t i = 0; i < all.size(); ++i) {

@@ -262,6 +262,7 @@ TEST_CASE("client leases: a revoked lease is not renewed, and lasts as long as i
 TEST_CASE("client leases: the limit holds when all members open leases at once, and bad calls are refused") {
   leasing_cluster c;
   std::vector<lease_result> calls;
+  calls.reserve(12);
   for (std::uint64_t i = 0; i < 12; ++i)
     calls.push_back(begin_lease_call(c[i % 3 + 1], lease_call::open(2 * i, 1000, 5)));
   int refused = 0;

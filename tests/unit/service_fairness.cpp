@@ -142,6 +142,7 @@ TEST_CASE("service: a full request quota does not stop renewals") {
 TEST_CASE("service: the renewals of many holders are batched, and leave ordinary calls their share") {
   served_world w;
   std::vector<std::pair<test_peer*, p::lease_name>> holders;
+  holders.reserve(2000);
   for (std::uint64_t i = 0; i < 2000; ++i) holders.emplace_back(&w.dial(), w.add_lease(i));
   test_peer& other = w.connect();
   w.loop.run_for(1s);

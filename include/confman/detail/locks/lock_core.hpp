@@ -135,7 +135,8 @@ class lock_core final : public lock_backend, public std::enable_shared_from_this
     return [weak = weak_from_this(), work = std::move(work)](auto&&... arguments) {
       const std::shared_ptr<lock_core> self = weak.lock();
       if (!self || self->stopped_) return;
-      const Work kept = work;  // The work may destroy its own timer or wait.
+      // NOLINTNEXTLINE(performance-unnecessary-copy-initialization): the work may destroy its timer or wait
+      const Work kept = work;
       kept(std::forward<decltype(arguments)>(arguments)...);
     };
   }
