@@ -259,6 +259,9 @@ TEST_CASE("service: a lock is revoked only with the fencing token of its holder"
   (void)admin.must(p::close_lease{first.lease});
   CHECK(admin.ask(of_first).error.code == errc::compare_failed);
   CHECK(w.connect({}, "writer").ask(of_second).error.code == errc::not_allowed);
+  w.backend.lacks_majority = true;
+  CHECK(admin.ask(of_second).error.code == errc::busy);  // The client repeats the request after this error.
+  w.backend.lacks_majority = false;
   CHECK(admin.must(p::renew_leases{{second.lease}}).alive.size() == 1);
 
   (void)admin.must(of_second);

@@ -246,6 +246,7 @@ class fake_member final : public service::served_map {
   result<transaction> revert(std::string_view, std::uint64_t) const override { return transaction(); }
 
   void read_barrier(consistency freshness, std::function<void(std::error_code)> done) override {
+    if (lacks_majority) return later([done] { done(errc::timed_out); });
     if (freshness.token.index.value() <= map.revision()) return later([done] { done({}); });
     barriers_.emplace(freshness.token.index.value(), std::move(done));
   }
@@ -314,6 +315,7 @@ class fake_member final : public service::served_map {
   std::error_code renewal_error;
   std::size_t renewal_batches = 0;
   bool busy = false;
+  bool lacks_majority = false;
   bool has_leases = true;
 
  private:

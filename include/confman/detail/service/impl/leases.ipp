@@ -205,6 +205,8 @@ CONFMAN_DECL void handle(const request_context& o, protocol::revoke_lock&& r) {
   // A stale state could show a former holder, whose lease may have other locks.
   o.when_fresh(
       {protocol::freshness::level::linearizable, {}}, [o, asked = std::move(r)](const failure& stale) {
+        // A client repeats a revocation only if the error says that nothing was done.
+        if (stale.code == errc::timed_out) return o.refuse({errc::busy, "nothing was done: " + stale.what});
         if (stale) return o.refuse(stale);
         const result<std::uint64_t> lease = find_holder(o.client.home, asked);
         if (!lease) return o.refuse(lease.error());
