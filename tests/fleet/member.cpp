@@ -17,7 +17,7 @@ namespace {
 // Returns a handler that posts `done` to `thread`.
 template <class Done>
 auto on(loop& thread, Done done) {
-  return [&thread, done = std::move(done)](auto... outcome) {
+  return [&thread, done = std::move(done)](const auto&... outcome) {
     thread.post([done, outcome...] { done(outcome...); });
   };
 }
@@ -224,6 +224,7 @@ class member_process final : public process, private service::served_map, privat
   }
   void renew_leases(std::vector<service::lease_key> leases, renewal_done done) override {
     std::vector<lease_proof> proofs;
+    proofs.reserve(leases.size());
     for (const service::lease_key& each : leases) proofs.push_back({each.id, each.verifier});
     raft_->call(lease_call::renew(std::move(proofs)),
                 on(serving_,

@@ -85,4 +85,7 @@ stage_deep_tidy() { run_clang_tidy --deep; }
 stage_fuzz() { ./tests/fuzz.sh --smoke --target message --target frames --target clients; }
 
 # The simulation must soon detect these broken rules. tests/mutants.sh tries all of them.
-stage_mutants() { ./tests/mutants.sh --smoke; }
+stage_mutants() {
+  ./tests/mutants.sh --smoke
+  ./tests/mutants.sh --fleet --smoke
+}
