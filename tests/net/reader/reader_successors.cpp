@@ -118,6 +118,10 @@ TEST_CASE("readers: a wipe ends the watches, and settings continue if the cluste
   CHECK_HAS(errors->all()[0].what, "restart this process");
   CHECK(eventually([&] { return map.status().problem.code == errc::history_lost; }, 60s));
   CHECK(*rate == 1);
+  const watch_handle later = map.watch({.prefixes = {"/"}}, [errors](const watch_batch& batch) {
+    if (batch.error) errors->add(batch.error);
+  });
+  REQUIRE(errors->reaches(2));
 
   cluster.destroy(1);
   REQUIRE_GOOD(cluster.start(1));

@@ -88,7 +88,8 @@ struct core_status {
 // If a configured address shows a cluster that `replaces` the pinned one and has a higher revision, the
 // reader loads the full state of that successor. Its map, pin and saved state change when that is complete.
 // After any other restore or wipe the reader keeps its state and reports other_history, because it never goes
-// back. It marks its saved state as obsolete, so that its next run waits for the new cluster's state.
+// back. It ends its watches, and marks its saved state as obsolete, so that its next run waits for the new
+// cluster's state.
 //
 // Threads: map() as any map_reader; everything else on one thread. `now` never goes back, and should count
 // the time in which the machine was suspended. Any call may move next_time() and change the status.
@@ -166,6 +167,11 @@ class reader_core {
     bool crowded = false;
     bool adrift = false;
   };
+  // Another history has taken the place of the reader's, so its watches must fail.
+  struct history_end {
+    failure why;
+    instant next_interruption{0};
+  };
   struct relay_part {
     feed_source source;
     std::optional<gossip::swim> swim{};  // once the cluster is known
@@ -203,7 +209,10 @@ class reader_core {
   [[nodiscard]] CONFMAN_DECL failure check_cluster(const link& from, const feed_answer& answer) const;
   [[nodiscard]] CONFMAN_DECL std::error_code mismatch_code(const std::string& address, errc code) const;
   CONFMAN_DECL void check_obsolete(const feed_answer& answer, const failure& refused) noexcept;
-  CONFMAN_DECL void report_other_history();
+  CONFMAN_DECL void note_refusal(const std::string& address, const failure& why, instant now);
+  CONFMAN_DECL void report_other_history(instant now);
+  CONFMAN_DECL void end_history(instant when);
+  CONFMAN_DECL void interrupt_watches(instant now);
   CONFMAN_DECL void update_members();
   CONFMAN_DECL void forget_removed_members(const link& from, const feed_answer& answer);
   CONFMAN_DECL void keep_saved(saved_state&& saved);
@@ -256,7 +265,7 @@ class reader_core {
   bool from_disk_ = false;
   failure problem_;
   bool told_no_source_ = false, told_stale_ = false, told_other_history_ = false, told_save_failed_ = false;
-  bool told_watches_ = false;  // The watches were ended because the history is lost.
+  std::optional<history_end> history_end_;  // A fresh source or a successor clears it.
 
   std::optional<link> source_;
   source_news news_;

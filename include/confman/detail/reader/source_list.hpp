@@ -54,6 +54,8 @@ class source_list {
   [[nodiscard]] CONFMAN_DECL std::size_t relays() const noexcept;
   // Returns whether each configured address has answered or failed.
   [[nodiscard]] CONFMAN_DECL bool tried_all_given() const noexcept;
+  // Returns whether `address` is configured, and the reader's cluster has answered there or has named it.
+  [[nodiscard]] CONFMAN_DECL bool is_given_and_confirmed(std::string_view address) const noexcept;
 
  private:
   struct entry {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <algorithm>
+#include <chrono>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -123,14 +124,33 @@ CONFMAN_DECL void reader_core::check_obsolete(const feed_answer& answer, const f
   if (other_history && runs && acceptable && mirror_.revision() != 0) obsolete_ = true;
 }
 
-// Watches would otherwise keep a copy of a history that has ended. They get compacted, after which settings
-// watch again, because the reader's own cluster may still return. wrong_cluster may be just a wrong address.
-CONFMAN_DECL void reader_core::report_other_history() {
-  if (problem_.code == errc::history_lost && mirror_.revision() != 0 && !std::exchange(told_watches_, true))
-    mirror_.map().watches().interrupt(
-        {errc::compacted, "this reader gets no more changes: " + problem_.what});
+// After a restore without `replaces`, another cluster answers at a configured address of the reader's own. A
+// mistyped address was never the cluster's, and a learned one may simply have been reused. The delay gives
+// the reader time to find its own cluster, and a starting successor time to declare itself.
+CONFMAN_DECL void reader_core::note_refusal(const std::string& address, const failure& why, instant now) {
+  note(why);
+  if (why.code == errc::wrong_cluster && known_sources_.is_given_and_confirmed(address))
+    end_history(now + std::chrono::seconds(10));
+}
+
+CONFMAN_DECL void reader_core::report_other_history(instant now) {
+  if (problem_.code == errc::history_lost) end_history(now);
   if (std::exchange(told_other_history_, true)) return;
   owner_.report(reader_event::other_history, severity::error, problem_);
+}
+
+CONFMAN_DECL void reader_core::end_history(instant when) {
+  if (history_end_ || mirror_.revision() == 0) return;
+  history_end_ = history_end{{errc::compacted, "this reader gets no more changes: " + problem_.what}, when};
+}
+
+// Watches would otherwise keep a copy of a history that has ended. They get compacted, after which settings
+// watch again, because the reader's own cluster may still return. Later watches end at intervals: if the hub
+// refused them, a program that watches again at once would spin.
+CONFMAN_DECL void reader_core::interrupt_watches(instant now) {
+  if (!history_end_ || now < history_end_->next_interruption) return;
+  history_end_->next_interruption = now + std::chrono::seconds(2);
+  mirror_.map().watches().interrupt(history_end_->why);
 }
 
 // --- successors
@@ -157,7 +177,8 @@ CONFMAN_DECL void reader_core::follow(std::string address, const feed_answer& an
   news_ = {};
   search_ = {};
   problem_ = {};
-  silent_ = ever_fed_ = told_other_history_ = told_watches_ = false;
+  silent_ = ever_fed_ = told_other_history_ = false;
+  history_end_.reset();
   next_search_ = now + jittered(options_.heartbeat);
   followed_ = answer.cluster.name;
   if (mirror_.revision() == 0) {

@@ -82,8 +82,8 @@ CONFMAN_DECL void reader_core::on_lost(link_id source, const failure& why, insta
   if (told.code == errc::wrong_cluster) told.code = mismatch_code(address, errc::wrong_cluster);
   known_sources_.failed(address, now + options_.heartbeat / 4);
   if (c != candidates_.end()) {
+    note_refusal(address, told, now);
     candidates_.erase(c);
-    note(told);
   } else {
     lose_source(told, false);
   }
@@ -127,7 +127,7 @@ CONFMAN_DECL void reader_core::hear_source(const feed_answer& answer, instant no
       next_search_ = now + jittered(300 * options_.heartbeat);
     check_obsolete(answer, failed);
     lose_source(failed, true);
-    if (unusable_successor) report_other_history();
+    if (unusable_successor) report_other_history(now);
     return;
   }
   if (!from.first) observe(from, answer, now);
@@ -140,7 +140,10 @@ CONFMAN_DECL void reader_core::hear_source(const feed_answer& answer, instant no
   if (!stale) {
     if (problem_) problem_ = {};
     told_no_source_ = told_stale_ = false;
-    if (!successor_) told_other_history_ = told_watches_ = false;
+    if (!successor_) {
+      told_other_history_ = false;
+      history_end_.reset();
+    }
     if (answer.page.last) obsolete_ = false;
     forget_removed_members(from, answer);
   }
@@ -305,10 +308,12 @@ CONFMAN_DECL void reader_core::settle(instant now) {
   if (may_start && now >= started_ + options_.first_timeout) start_from_disk(now);
   if (saved_ && known_sources_.tried_all_given()) recall_members();
   run_search(now);
+  interrupt_watches(now);
   if (relay_) run_relay(now);
   collect_and_save(now);
   due_ = std::min({silent_at(), search_due(now), next_collect_});
   if (saved_ && may_start) due_ = std::min(due_, started_ + options_.first_timeout);
+  if (history_end_) due_ = std::min(due_, history_end_->next_interruption);
   if (!saving_ && unsaved()) due_ = std::min(due_, next_save_);
 }
 

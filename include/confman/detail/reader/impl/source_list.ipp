@@ -138,6 +138,11 @@ CONFMAN_DECL std::vector<std::string> source_list::members() const {
   return all;
 }
 
+CONFMAN_DECL bool source_list::is_given_and_confirmed(std::string_view address) const noexcept {
+  return std::any_of(entries_.begin(), entries_.end(),
+                     [address](const entry& e) { return e.address == address && e.given && e.heard != 0; });
+}
+
 CONFMAN_DECL std::size_t source_list::relays() const noexcept {
   std::size_t count = 0;
   for (const entry& e : entries_) count += e.depth != 0 && !e.failed ? 1 : 0;

@@ -135,7 +135,7 @@ CONFMAN_DECL void reader_core::end_round(instant now) {
   }
   if (search_.why < reason::stale) return;
   if (problem_.code == errc::history_lost || problem_.code == errc::wrong_cluster) {
-    report_other_history();
+    report_other_history(now);
   } else if (search_.why == reason::stale) {
     if (search_.rounds >= 2 && !std::exchange(told_stale_, true))
       owner_.report(
@@ -183,7 +183,7 @@ CONFMAN_DECL void reader_core::hear_candidate(link from, const feed_answer& answ
   if (answer.said == verdict::full && answer.path.empty() && !relay_ && known_sources_.relays() != 0)
     for (const std::string& member : known_sources_.members()) known_sources_.is_full(member, now);
   if (refused)
-    note(refused);
+    note_refusal(from.address, refused, now);
   else if (search_.why == reason::lost)
     note({errc::no_leader, "the source " + from.address +
                                " can't confirm that its map is up to date: it is disconnected from the "
