@@ -21,13 +21,23 @@ struct reader_site final : site {
     on.runs_reader = true;
   }
   [[nodiscard]] std::unique_ptr<process> launch() override;
-  void reconfigure() override { files = {}; }
+  // The operator follows the reader's advice. The files of a reader that has given none must be deleted.
+  void reconfigure() override {
+    if (!advises_restart || saving) {
+      files = {};
+      return;
+    }
+    if (saves) w.judge.count("readers restarted with their files");
+    keeps_option = names_cluster;
+  }
 
   const bool relay;
   const std::vector<std::string> sources;
   const bool saves = w.random.coin();
   memory_file_system files;
   watched_copy watched;
+  bool names_cluster = false, advises_restart = false, saving = false;  // These describe the latest run.
+  bool keeps_option = false;  // Only reader_options::cluster may exclude the saved state of the old cluster.
 };
 
 class relay_feeds final : public service::feed_server {
@@ -60,6 +70,8 @@ class reader_process final : public process, private reader_runtime::owner, priv
                  .request_timeout = runtime_.options().request_timeout}) {
     threads = {&thread_};
     const reader_options& o = runtime_.options();
+    at.names_cluster = !o.cluster.empty();
+    at.advises_restart = at.saving = false;
     if (at.relay) {
       of_relay_.cluster = o.cluster;
       of_relay_.tls = o.tls;
@@ -100,7 +112,7 @@ class reader_process final : public process, private reader_runtime::owner, priv
   [[nodiscard]] static reader_options options_of(const reader_site& at) {
     world& w = at.w;
     reader_options o{.addresses = at.sources.empty() ? w.addresses : at.sources, .prefix = watched_prefix};
-    if (w.random.coin()) o.cluster = w.current->name;
+    if (w.random.coin() || at.keeps_option) o.cluster = w.current->name;
     if (at.saves) o.directory = "/data";
     if (at.relay) o.listen = at.host.address;
     o.tls = w.client_certificate();
@@ -163,6 +175,9 @@ class reader_process final : public process, private reader_runtime::owner, priv
   void publish(readers::core_status&& seen, bool is_ready) override {
     problem_ = seen.problem;
     if (thread_.ended()) return;
+    // A foreign cluster may have caused wrong_cluster, which then says nothing about a wipe.
+    home_.advises_restart = problem_.code == errc::history_lost ||
+                            (problem_.code == errc::wrong_cluster && seen.cluster.name != w_.current->name);
     if (!std::exchange(ready_, is_ready) && is_ready) thread_.later(1, [this] { watch(); });
     replaces_ = seen.cluster.replaces;
     if (seen.revision != 0) of_relay_.cluster = seen.cluster.name;
@@ -181,7 +196,9 @@ class reader_process final : public process, private reader_runtime::owner, priv
   }
   void report_refusal(const failure&) override {}
   void save(readers::state_to_save&& what) override {
+    home_.saving = true;
     thread_.later(5 * ms, [this, kept = std::move(what)] {
+      home_.saving = false;
       runtime_.on_saved(readers::save_state(home_.files, "/data", kept));
     });
   }
