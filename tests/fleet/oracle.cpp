@@ -6,6 +6,7 @@
 
 #include "confman/detail/map/lock_queue.hpp"
 #include "confman/detail/map/state_loader.hpp"
+#include "confman/detail/map/timeline_label.hpp"
 
 namespace fleet {
 namespace {
@@ -17,6 +18,11 @@ constexpr const char* invariant_names[] = {"progress",     "one holder", "believ
 // A member puts the name of a client's certificate before the `who` of a lock that it holds for that client.
 std::string_view owner_of(const record& ephemeral) {
   return ephemeral.value().substr(ephemeral.value().rfind(' ') + 1);
+}
+
+// A process that knows no timeline may belong to any history.
+bool may_label(timeline_id label, const history& of) {
+  return !label || label == no_timeline || label == of.timeline;
 }
 
 std::string describe(const copy& keys) {
@@ -181,8 +187,7 @@ std::string oracle::leftover(const history& in, const tags& wanted) {
 void oracle::check_watch(const machine& on, timeline_id timeline, std::uint64_t through,
                          std::string_view prefix, const copy& keys) {
   for (const history& each : histories)
-    if (&each != stranger && (!timeline || timeline == each.timeline) && each.shows(through, prefix, keys))
-      return;
+    if (&each != stranger && may_label(timeline, each) && each.shows(through, prefix, keys)) return;
   fail(invariant::watch_copy, fmt::format("the watch at {} has {} at revision {} of timeline {}", on.address,
                                           describe(keys), through, timeline.value()));
 }
@@ -191,7 +196,7 @@ void oracle::check_holder_watch(const machine& on, const watch_batch& batch, std
                                 std::uint64_t place) {
   for (const history& each : histories) {
     const auto then = each.versions.find(batch.through);
-    if (then == each.versions.end() || (batch.timeline && batch.timeline != each.timeline)) continue;
+    if (then == each.versions.end() || !may_label(batch.timeline, each)) continue;
     const std::optional<map_entry> first = first_place(then->second, lock);
     if (place == (first ? first->create_revision() : 0)) return;
   }

@@ -1,4 +1,5 @@
 // Tests how a client finds its cluster, stays with it, follows it, and reports that it has none.
+#include "confman/detail/map/timeline_label.hpp"
 #include "unit/client_script.hpp"
 
 namespace confman::detail::scripted {
@@ -153,6 +154,60 @@ TEST_CASE_FIXTURE(fixture, "client core: a watch's timeline is checked, and neve
         watch({.keys = {"/k"}, .after = 5, .every_change = true, .timeline = timeline_id(7)});
     CHECK((changes->take_all().at(0).error.code == errc::compacted && a.asked.empty()));
   }
+}
+
+TEST_CASE_FIXTURE(fixture,
+                  "client core: a position of a cluster without a timeline does not survive a wipe") {
+  o.learn_members = false;
+  use_release_0_2();
+  const auto first = watch({.keys = {"/k"}, .after = 5});
+  const received watching = a.take();
+  tell(watching, 5), tell(watching, 6, "v");
+  watch_options stored{.keys = {"/k"}, .after = 6, .timeline = first->take_all().at(0).timeline};
+  crash();
+  cut_all();
+  SUBCASE("the cluster is the same") {
+    const auto changes = watch(stored);
+    const received resumed = a.take();
+    CHECK((resumed.as<protocol::watch>().what.after == 6u && !resumed.as<protocol::watch>().what.timeline));
+    tell(resumed, 6), tell(resumed, 7, "v");
+    CHECK(changes->take_all().at(0).timeline == stored.timeline);
+  }
+  SUBCASE("it was wiped") {
+    found("shop", 2, {"a", "b", "c"});
+    const auto changes = watch(stored);
+    CHECK(*a.take().as<protocol::watch>().what.after >= std::uint64_t{1} << 62);
+    stored.every_change = true;
+    const std::vector<watch_batch> last = watch(stored)->take_all();
+    CHECK((last.size() == 1 && last[0].error.code == errc::compacted));
+  }
+  SUBCASE("it was wiped, and the member learns its timeline after its welcome") {
+    a.welcome.version = 2;
+    const auto changes = watch(stored);
+    const received resumed = a.take();
+    CHECK(resumed.as<protocol::watch>().what.timeline == no_timeline);
+    tell(resumed, 6);
+    a.welcome.timeline = timeline_id(2);
+    tell(resumed, 7, "v");
+    CHECK(changes->take_all().empty());
+    CHECK(*a.take().as<protocol::watch>().what.after >= std::uint64_t{1} << 62);
+  }
+}
+
+TEST_CASE_FIXTURE(fixture, "client core: a running watch continues if the client learns the timeline late") {
+  o.learn_members = false;
+  use_release_0_2();
+  const auto changes = watch({.keys = {"/k"}, .after = 5, .every_change = true});
+  const received watching = a.take();
+  tell(watching, 5), tell(watching, 6, "v");
+  CHECK(changes->take_all().at(0).timeline == no_timeline);
+  found("shop", 1, {"a", "b", "c"});
+  net.cut(a);
+  net.pass(1s);
+  const received resumed = a.take();
+  CHECK(resumed.as<protocol::watch>().what.after == 6u);
+  tell(resumed, 6), tell(resumed, 7, "v");
+  CHECK(changes->take_all().at(0).timeline == timeline_id(1));
 }
 
 TEST_CASE_FIXTURE(fixture, "client core: an idle client wakes rarely") {

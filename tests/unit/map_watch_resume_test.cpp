@@ -255,6 +255,36 @@ TEST_CASE("timelines: a watch of another timeline resyncs or fails, whatever its
   }
 }
 
+TEST_CASE("timelines: a position of a cluster without a timeline continues there, but not after a wipe") {
+  map_state old, wiped;
+  put(old, "/old"), old.publish();
+  const watch_batch stored = next_batch(old, audit(old, {.prefixes = {"/"}, .after = 0}));
+  const watch_options what{.prefixes = {"/"}, .after = stored.through, .timeline = stored.timeline};
+  put(old, "/later"), old.publish();
+  constexpr bool caught_up = true;
+  const watch_batch same = next_batch(old, begin_watch(old, what, {}, {}, caught_up));
+  CHECK((text(same) == "+/later@2 " && same.timeline == stored.timeline));
+
+  wiped.set_timeline(new_line);
+  put(wiped, "/a"), put(wiped, "/b"), wiped.publish();
+  const watch_batch resync = next_batch(wiped, begin_watch(wiped, what, {}, {}));
+  CHECK((resync.anew && text(resync) == "snapshot: +/a@1 +/b@2 " && resync.timeline == new_line));
+  const result<watch_id> strict = audit(wiped, what);
+  CHECK((!strict && strict.error().code == errc::compacted));
+}
+
+TEST_CASE("timelines: a map that has caught up without a timeline does not continue another one") {
+  map_state map;
+  put(map, "/a"), put(map, "/b"), map.publish();
+  constexpr bool caught_up = true;
+  watch_options what{.prefixes = {"/"}, .after = 1, .timeline = old_line};
+  const watch_batch resync = next_batch(map, begin_watch(map, what, {}, {}, caught_up));
+  CHECK((resync.anew && text(resync) == "snapshot: +/a@1 +/b@2 " && resync.timeline == no_timeline));
+  what.every_change = true;
+  const result<watch_id> strict = begin_watch(map, what, {}, {}, caught_up);
+  CHECK((!strict && strict.error().code == errc::compacted));
+}
+
 TEST_CASE("timelines: watches that began earlier are checked when the timeline becomes known") {
   map_state map;
   put(map, "/a"), put(map, "/b"), map.publish();

@@ -11,6 +11,7 @@
 
 #include "confman/detail/map/map_state.hpp"
 #include "confman/detail/watch/watch_source.hpp"
+#include "unit/map_entries.hpp"
 
 using namespace confman;
 using namespace confman::detail;
@@ -56,4 +57,19 @@ TEST_CASE("a watch that waits for its revision asks again while its member is bu
   CHECK(watch->asked == 4);
   CHECK(watch->got.anew);
   CHECK_FALSE(watch->got.error);
+}
+
+TEST_CASE("a watch of a cluster without a timeline needs a majority only for a revision that is missing") {
+  for (const std::uint64_t after : {1u, 5u}) {
+    asio::io_context io;
+    const auto watch = std::make_shared<busy_source>(io);
+    for (const std::uint64_t index : {1u, 2u})
+      (void)watch->state.apply(map_test::make_entry(index, map_test::command(command_kind::put, "/a", "v")));
+    watch->state.publish();
+    watch->begin({.prefixes = {"/"}, .after = after, .timeline = no_timeline});
+    io.run_for(std::chrono::seconds(10));
+    CHECK(watch->asked == (after == 1 ? 0u : 4u));
+    CHECK(watch->got.anew == (after != 1));
+    CHECK((watch->got.through == 2 && watch->got.timeline == no_timeline));
+  }
 }

@@ -81,6 +81,32 @@ TEST_CASE("service: a watch keeps the client's timeline until it has a position 
   CHECK(peer.await(peer.last_id).value().error.code == errc::compacted);
 }
 
+TEST_CASE("service: a member without a timeline names none, and checks only the watches that ask for it") {
+  served_world w;
+  w.backend.map.set_timeline({});
+  w.backend.lacks_majority = true;
+  test_peer& peer = w.connect();
+  const std::uint64_t unchecked = peer.send(p::watch{{{"/a"}, {}, 1}}),
+                      checked = peer.send(p::watch{{{"/a"}, {}, 1, false, no_timeline}});
+  const auto more = [&](std::uint64_t id) {
+    peer.send(id, p::more{});
+    return peer.next<p::watch_answer>(id).batch;
+  };
+  for (const std::uint64_t id : {unchecked, checked})
+    CHECK_FALSE(peer.next<p::watch_answer>(id).batch.timeline);
+  (void)w.backend.put("/a", "1");
+  for (const std::uint64_t id : {unchecked, checked}) {
+    const watch_batch batch = more(id);
+    CHECK((batch.changes.size() == 1 && !batch.anew && !batch.timeline));
+  }
+  // The member drops the watches of a slow client, and learns its timeline before it continues them.
+  (void)w.backend.put("/a", "2");
+  w.loop.run_for(2s);
+  w.backend.map.set_timeline(timeline_id(7));
+  CHECK_FALSE(more(unchecked).anew);
+  CHECK(more(checked).anew);
+}
+
 TEST_CASE("service: a connection of version 1 refuses what version 2 adds") {
   const p::request_body additions[] = {p::open_lease{},
                                        p::renew_leases{},

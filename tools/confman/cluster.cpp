@@ -13,6 +13,7 @@
 #include "confman/client.hpp"
 #include "confman/detail/client/client_locks.hpp"
 #include "confman/detail/client/replies.hpp"
+#include "confman/detail/map/timeline_label.hpp"
 #include "confman/detail/transport/name_lookup.hpp"
 #include "confman/detail/transport/tcp_context.hpp"
 #include "confman/transport/address.hpp"
@@ -433,9 +434,10 @@ resume_point cluster::watch(watch_options what, watch_listener listener) {
         if (batch.error) listener.on_end(batch.error);
       });
   const std::uint64_t after = value_of(state_->watch.wait_until_begun());
-  // After an error the timeline is 0, which means unknown. If the timeline has changed meanwhile, the watch
-  // fails.
-  return {after, given ? given : detail::command_line::status(state_->through, {}, {}).value.timeline};
+  if (given) return {after, given};
+  // If the timeline has changed meanwhile, the watch fails.
+  const auto [error, told] = detail::command_line::status(state_->through, {}, {});
+  return {after, error ? timeline_id() : detail::timeline_label(told.timeline)};
 }
 
 granted_lock cluster::lock(const std::string& key, const std::string& who,

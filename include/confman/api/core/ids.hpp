@@ -52,7 +52,8 @@ using write_seq = tagged<struct write_seq_tag>;         // It numbers the writes
 using read_id = tagged<struct read_id_tag>;             // It identifies a read request in the Raft core.
 using chain_hash = tagged<struct chain_hash_tag>;       // This hash covers the log through one entry.
 // A timeline is the history that begins when a cluster is bootstrapped or restored. Revisions are comparable
-// only within one. The id is 0 if it is unknown, as in a cluster that release 0.2.0 or earlier has created.
+// only within one. The id is 0 if it is unknown. A cluster that release 0.2.0 or earlier has created has
+// none, so its watch batches carry a fixed substitute.
 using timeline_id = tagged<struct timeline_tag>;
 
 // A version is a write's log position. Raft orders versions by term, then index (paper, 5.4.1).

@@ -23,6 +23,7 @@
 #include "confman/config.hpp"
 #include "confman/detail/map/erasure_bounds.hpp"
 #include "confman/detail/map/map_reader.hpp"
+#include "confman/detail/map/timeline_label.hpp"
 #include "confman/detail/map/watch_buffer.hpp"
 #include "confman/detail/map/watch_selection.hpp"
 #include "confman/error.hpp"
@@ -243,11 +244,20 @@ class watch_hub {
 // known one by one any more, it gets the difference as far as the map knows it, else everything anew, as it
 // does after revision 0. Errors: those of add(); compacted only with every_change. `caught_up`: this member
 // has all that was committed when the revision was given out; one in the future is then of another cluster,
-// such as that of which this is a restored copy.
+// such as that of which this is a restored copy. If such a member knows no timeline, it cannot confirm one.
 template <class Map>
 [[nodiscard]] result<watch_id> begin_watch(Map& map, const watch_options& what, watch_limits limits,
                                            const watch_hub::notify_function& notify, bool caught_up = false) {
+  const bool unconfirmed =
+      caught_up && what.after && what.timeline && what.timeline != no_timeline && !map.timeline();
+  if (unconfirmed && what.every_change)
+    return failure(errc::compacted,
+                   "watch after revision " + std::to_string(*what.after) +
+                       ": this process knows no timeline, because release 0.2.0 has bootstrapped its cluster "
+                       "or sends its data, so it can't confirm the watch's; read the keys again, and watch "
+                       "after the revision of that read, without the old timeline");
   std::optional<watch_start> from;
+  if (unconfirmed) from = watch_start{std::nullopt, map.snapshot()};
   for (;;) {
     result<watch_id> added = map.watches().add(what, limits, notify, std::move(from));
     if (added || !what.after) return added;
@@ -261,7 +271,7 @@ template <class Map>
                          "backup; read the keys again, and watch after the revision of that read");
     if (what.every_change || (why != errc::compacted && !unheard_of)) return added;
     std::optional<map_snapshot> before;
-    if (*what.after != 0)
+    if (*what.after != 0 && !unconfirmed)
       if (result<map_snapshot> known = map.at(*what.after)) before = *std::move(known);
     from = watch_start{std::move(before), map.snapshot()};
   }

@@ -68,6 +68,7 @@ class watch_source : public std::enable_shared_from_this<watch_source> {
   CONFMAN_DECL void ask(step which);
   // Continues after a step. It runs on the Raft thread, within begin(), or while a map that never ran closes.
   CONFMAN_DECL void answered(step which, std::error_code code);
+  [[nodiscard]] CONFMAN_DECL bool continues_without_timeline();
   // Retries the linearizable read after a pause, because the member was busy.
   CONFMAN_DECL void ask_later();
 

@@ -14,6 +14,7 @@
 #include "confman/detail/client/watch_position.hpp"
 #include "confman/detail/client/watch_stream.hpp"
 #include "confman/detail/client/watched_keys.hpp"
+#include "confman/detail/map/timeline_label.hpp"
 
 namespace confman::detail {
 
@@ -38,7 +39,7 @@ class watch_call final : public client_call {
   }
   void prepare(client_core& core, const client_link& to, client_time) override {
     // The client compares the timelines itself, because a member of version 1 cannot.
-    if (timeline_ && timeline_ != core.timeline()) timeline_changed(core);
+    if (timeline_ && timeline_ != timeline_label(core.timeline())) timeline_changed(core);
     accepted_ = owes_more_ = false;
     if (lists()) {
       request = protocol::list{.prefix = wanted_.prefixes.front(),
@@ -48,7 +49,7 @@ class watch_call final : public client_call {
       return;
     }
     // A member that does not know its timeline yet would take any for a different one.
-    const bool compares = to.welcome().version >= 2 && to.timeline;
+    const bool compares = to.welcome().version >= 2 && (to.timeline || timeline_ == no_timeline);
     request = protocol::watch{{wanted_.keys, wanted_.prefixes, position_.resume(), wanted_.every_change,
                                compares ? timeline_ : timeline_id()}};
   }
@@ -56,9 +57,14 @@ class watch_call final : public client_call {
   void take(client_core& core, protocol::answer&& answer, client_time now) override {
     const bool is_first = !accepted_;
     if (!answer.error) {
-      accepted_ = true;
+      // The member was still starting when it got the watch, and has learned since that it has a timeline.
+      if (timeline_ == no_timeline && (core.timeline() || (link && link->timeline))) {
+        core.take_back(*this, now);
+        return timeline_changed(core);
+      }
+      accepted_ = served_ = true;
       answered_at_ = now;
-      timeline_ = core.timeline();
+      if (timeline_ != no_timeline) timeline_ = core.timeline();
     }
     if (!answer.error && lists())
       return take_page(core, std::get<protocol::list_page>(answer.body), answer.last, now);
@@ -192,7 +198,7 @@ class watch_call final : public client_call {
         end(core, std::move(each));
         return false;
       }
-      each.timeline = timeline_;
+      each.timeline = timeline_label(timeline_);
       if (!keys_ || !each.changes.empty()) stream_->push(std::move(each));
     }
     return true;
@@ -210,19 +216,22 @@ class watch_call final : public client_call {
       }
     } catch (const std::bad_alloc&) {  // NOLINT(bugprone-empty-catch): the consumer still needs its error
     }
-    batch.timeline = timeline_;
+    batch.timeline = served_ ? timeline_label(timeline_) : timeline_;
     stream_->push(std::move(batch));
   }
 
   const watch_options wanted_;
   const std::shared_ptr<watch_stream> stream_;
-  timeline_id timeline_;  // The position belongs to this timeline.
+  // The position belongs to this timeline. It is no_timeline only if the consumer has passed that, because a
+  // watch that began in this client's cluster must continue if the client learns the timeline late.
+  timeline_id timeline_;
   watch_position position_{std::nullopt, 0};
   std::optional<watched_keys> keys_;
   std::optional<client_time> warn_at_;  // This is empty while a member serves the watch.
   client_time answered_at_{};
   client_time needed_bulk_at_{};
   bool accepted_ = false;        // The member has answered the current attempt.
+  bool served_ = false;          // A member has answered some attempt.
   bool finds_revision_ = false;  // The listing asks for no values, because only its revision matters.
   bool lacks_room_ = false;      // The member's last answer has announced changes, but had none.
   bool warned_ = false;

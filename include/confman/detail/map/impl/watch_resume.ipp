@@ -135,8 +135,8 @@ CONFMAN_DECL failure watch_hub::check_timeline(watch_entry& w) const {
 
 CONFMAN_DECL timeline_id watch_hub::timeline_of(const watch_entry& w) const {
   if (w.claimed) return w.claimed;  // The consumer's next watch must still be checked.
-  return previous_timeline_ && w.through != 0 && w.through <= previous_through_ ? previous_timeline_
-                                                                                : timeline();
+  if (previous_timeline_ && w.through != 0 && w.through <= previous_through_) return previous_timeline_;
+  return current_ == 0 ? timeline() : timeline_label(timeline());  // An empty map has no history yet.
 }
 
 CONFMAN_DECL void watch_hub::set_timeline(timeline_id id) {

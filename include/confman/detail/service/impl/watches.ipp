@@ -32,7 +32,9 @@ class watch_task final : public task {
     if (!what_.after) what_.after = state().revision();
     // A member that is starting may not know its timeline yet, and a resync would give the client an old
     // state.
-    if (!(what_.timeline == timeline ? attach() : catch_up())) return;
+    const bool matches = what_.timeline == timeline ||
+                         (what_.timeline == timeline_label(timeline) && client_.home.source.ready());
+    if (!(matches ? attach() : catch_up())) return;
     protocol::watch_answer first;
     first.batch.through = told_ = *what_.after;
     first.batch.timeline = timeline_of(what_.timeline);
@@ -78,12 +80,14 @@ class watch_task final : public task {
     return std::static_pointer_cast<watch_task>(shared_from_this());
   }
   [[nodiscard]] timeline_id timeline_of(timeline_id known) const noexcept {
-    return client_.speaks() >= 2 ? known : timeline_id();
+    return client_.speaks() >= 2 && known != no_timeline ? known : timeline_id();
   }
-  // A revision has a meaning only together with its timeline.
+  // A revision has a meaning only together with its timeline. An unchecked watch must not adopt no_timeline,
+  // because it would then resync if this member learns its timeline late.
   void reach(std::uint64_t through) noexcept {
     what_.after = through;
-    if (taken_.timeline) what_.timeline = taken_.timeline;
+    if (taken_.timeline && (what_.timeline || taken_.timeline != no_timeline))
+      what_.timeline = taken_.timeline;
   }
 
   // The more watches there are, the less each may have waiting. In powers of two: equal limits share a

@@ -113,13 +113,21 @@ CONFMAN_DECL void watch_source::answered(step which, std::error_code code) {
   if (which == step::confirm && code == errc::timed_out) return ask(step::confirm);  // No majority answered.
   if (which == step::confirm && code == errc::busy) return ask_later();
   if (code) return refuse(failure(errc::stopped));  // Any other error means that the member has stopped.
-  if (which == step::catch_up) return ask(step::confirm);
+  if (which == step::catch_up && !continues_without_timeline()) return ask(step::confirm);
   // Computing the diff may take long, so it must not run on the Raft thread.
   (void)post_to_application(
       application(), application_task(shared_from_this(), [](watch_source& self) {
         constexpr bool caught_up = true;
         self.settle(begin_watch(*self.map(), *self.asked_, self.limits(), self.notification(), caught_up));
       }));
+}
+
+// A node that is ready has learned any timeline that its cluster can tell it, so it needs no majority for
+// this.
+CONFMAN_DECL bool watch_source::continues_without_timeline() {
+  const map_reader* const from = map();
+  return from != nullptr && asked_->timeline == no_timeline && !from->timeline() &&
+         asked_->after <= from->revision();
 }
 
 CONFMAN_DECL void watch_source::ask_later() {
