@@ -113,6 +113,7 @@ bool http_api::is_probe(const request& req) const {
 
 void http_api::complete(response& res) const {
   if (!res.headers.contains(version_header)) set_version(res, map_.read().at());
+  if (const confman::timeline_id id = map_.timeline()) res.headers["X-Confman-Timeline"] = timeline_text(id);
   res.headers.emplace(policy_header, policy_of_data);
   res.headers.emplace("X-Content-Type-Options", "nosniff");
 }

@@ -180,12 +180,13 @@ void http_api::list_tree(const call& c) {
 // --- watches ---
 
 void http_api::watch(const call& c) {
-  allow_parameters(c->req, {"prefix", "after", "keys_only"});
+  allow_parameters(c->req, {"prefix", "after", "timeline", "keys_only"});
   // A browser that reconnects says where it was, beside the `after` of its first request.
   const auto asked = number_parameter(c->req, "after"), seen = last_event_id(c->req);
   const std::uint64_t now = map_.read().revision();
   const watch_streams::wish wanted{prefix_parameter(c->req), seen.value_or(asked.value_or(now)),
-                                   flag_parameter(c->req, "keys_only"), seen.has_value()};
+                                   flag_parameter(c->req, "keys_only"), seen.has_value(),
+                                   timeline_parameter(c->req)};
   c->res.headers["Cache-Control"] = "no-store";
   if (c->req.method == "HEAD") {
     c->res.headers["Content-Type"] = "text/event-stream";

@@ -13,9 +13,9 @@ namespace demo {
 
 namespace {
 
-std::optional<std::uint64_t> to_number(std::string_view text) {
+std::optional<std::uint64_t> to_number(std::string_view text, int base = 10) {
   std::uint64_t value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value, base);
   if (text.empty() || error != std::errc() || end != text.data() + text.size()) return std::nullopt;
   return value;
 }
@@ -315,6 +315,23 @@ std::string file_name_parameter(const request& req, const char* name) {
         std::string(name) + "='" + text +
         "' is not a valid file name: use 1 to 128 letters, digits, '-', '_' and '.', not beginning with '.'");
   return text;
+}
+
+std::string timeline_text(confman::timeline_id id) {
+  std::string text(16, '0');
+  std::uint64_t rest = id.value();
+  for (auto digit = text.rbegin(); rest != 0; rest /= 16) *digit++ = "0123456789abcdef"[rest % 16];
+  return text;
+}
+
+confman::timeline_id timeline_parameter(const request& req) {
+  const auto text = parameter(req, "timeline");
+  if (!text) return {};
+  const auto value = text->size() == 16 ? to_number(*text, 16) : std::nullopt;
+  if (!value)
+    throw bad_request("timeline='" + *text +
+                      "' is not 16 hexadecimal digits: pass the X-Confman-Timeline header of a response");
+  return confman::timeline_id(*value);
 }
 
 std::optional<std::uint64_t> last_event_id(const request& req) {

@@ -83,6 +83,11 @@ void check_origin(const request& req);
 // "12:3456"
 [[nodiscard]] std::string to_string(confman::version v);
 
+// Returns 16 hexadecimal digits, as the command line prints them.
+[[nodiscard]] std::string timeline_text(confman::timeline_id id);
+// Parses ?timeline=, and returns 0 if it is absent.
+[[nodiscard]] confman::timeline_id timeline_parameter(const request& req);
+
 struct freshness {
   bool linearizable = false;
   std::optional<confman::version> at_least;

@@ -93,6 +93,7 @@ class watch_streams::stream : public std::enable_shared_from_this<stream> {
 
   void begin() {
     all_.quiet_.add(wish_.prefix);
+    if (const confman::failure refusal = check_timeline()) return end(refusal);
     if (const std::uint64_t now = all_.map_.read().revision(); wish_.after > now)
       return end(
           {errc::revision_in_future, "the watch can't start after revision " + std::to_string(wish_.after) +
@@ -117,6 +118,20 @@ class watch_streams::stream : public std::enable_shared_from_this<stream> {
   }
 
  private:
+  // watch_options::timeline would make the watch wait for a majority, while heartbeats advance the id.
+  [[nodiscard]] confman::failure check_timeline() const {
+    const bool ready = all_.map_.ready();  // A member learns its timeline before it becomes ready.
+    if (!wish_.timeline || wish_.timeline == all_.map_.timeline()) return {};
+    if (!ready)
+      return {errc::revision_in_future,
+              "the watch can't start, because this member hasn't caught up since it started, and can't "
+              "confirm the timeline: wait until it has caught up, or use another member"};
+    return {errc::compacted, "the watch can't resume after revision " + std::to_string(wish_.after) +
+                                 ", which belongs to another timeline: the cluster was restored or "
+                                 "bootstrapped again. List the keys again, and watch after that list's "
+                                 "revision, with its timeline"};
+  }
+
   void open() {
     if (call_->answered()) return;
     call_->res.headers["Content-Type"] = "text/event-stream";

@@ -48,7 +48,8 @@ class watch_streams {
     std::string prefix;
     std::uint64_t after = 0;
     bool keys_only = false;
-    bool reconnects = false;  // the client sent Last-Event-ID: 204 tells it to give up
+    bool reconnects = false;          // the client sent Last-Event-ID: 204 tells it to give up
+    confman::timeline_id timeline{};  // `after` belongs to it; 0 skips the check
   };
 
   watch_streams(asio::io_context& io, const confman::config_map& map) : io_(io), map_(map), quiet_(map) {}

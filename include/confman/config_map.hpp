@@ -179,6 +179,10 @@ class any_config_map : public past_reads<any_config_map>,
   [[nodiscard]] CONFMAN_DECL confman::metrics metrics() const;
   // Returns the error that stopped the map or prevented its start, or no failure if there was none.
   [[nodiscard]] failure last_failure() const { return node_->last_failure(); }
+  // Returns the timeline of this member's revisions, as its watch batches report it. Store it with the
+  // revision of a read, for watch_options::timeline. It may be 0 until the member is ready(). It never
+  // blocks.
+  [[nodiscard]] timeline_id timeline() const noexcept { return node_->map().timeline(); }
 
   // --- writes ---
 

@@ -1,5 +1,7 @@
 """Cases about server-sent events: what a client loses when it reconnects (nothing), and slow clients."""
-from cluster import equal, eventually, require
+import re
+
+from cluster import NODES, equal, eventually, require
 
 CASES = []
 
@@ -55,6 +57,59 @@ def a_hopeless_reconnect_gets_204(c):
         c.ask(5, "PUT", "/v1/kv/a", b"y").expect(200)
         with c.watch(5, "/v1/watch", Last_Event_ID=str(new)) as events:
             equal(events.next()[2]["value"], "y", "a reconnect that is possible")
+
+
+def timeline_of(c, i):
+    timeline = c.ask(i, "GET", "/v1/kv?limit=1").expect(200).headers["X-Confman-Timeline"]
+    require(re.fullmatch("[0-9a-f]{16}", timeline or ""), "a list has X-Confman-Timeline", timeline)
+    return timeline
+
+
+@case
+def a_watch_resumes_on_any_member_of_its_timeline(c):
+    timeline = timeline_of(c, 1)
+    seen = c.ask(1, "PUT", "/v1/kv/timeline/a", b"x").expect(201, X_Confman_Timeline=timeline).json()
+    c.ask(1, "PUT", "/v1/kv/timeline/b", b"y").expect(201)
+    for i in NODES:
+        target = f"/v1/watch?prefix=/timeline/&timeline={timeline}"
+        with c.watch(i, target, Last_Event_ID=str(seen["revision"])) as events:
+            equal(events.response.headers["X-Confman-Timeline"], timeline, "the timeline of a stream")
+            equal(events.next()[2]["key"], "/timeline/b", "the change")
+    for bad in ("", "12", "g" * 16, "-" + "1" * 15, timeline + "0"):
+        c.ask(1, "GET", "/v1/watch?timeline=" + bad).expect_problem(400, "bad_request")
+    c.wait_without_watches()
+
+
+@case
+def a_watch_does_not_resume_after_a_wipe(c):
+    with c.alone():
+        seen = c.ask(5, "PUT", "/v1/kv/old", b"x").json()["revision"]
+        old = timeline_of(c, 5)
+    with c.alone():  # The new cluster has the same name and address, and reuses the revision.
+        while c.ask(5, "PUT", "/v1/kv/new", b"y").json()["revision"] <= seen:
+            pass
+        for after in (seen, 999999999):
+            with c.watch(5, f"/v1/watch?after={after}&timeline={old}") as events:
+                _, kind, data = events.next()
+            equal((kind, data.get("code")), ("error", "compacted"), "a watch of the old timeline")
+            require("another timeline" in data["detail"], data)
+        with c.watch(5, f"/v1/watch?timeline={old}", Last_Event_ID=str(seen)) as events:
+            require(events.refusal, "a reconnect to another timeline gets a stream")
+            events.refusal.expect(204)
+        for checked in ("", "&timeline=" + timeline_of(c, 5)):
+            with c.watch(5, f"/v1/watch?after={seen}{checked}") as events:
+                equal(events.next()[2]["key"], "/new", "a watch without the old timeline")
+
+
+@case
+def a_member_that_knows_no_timeline_tells_a_watch_to_wait(c):
+    c.start(5, redirects=False, members=(4, 5), cluster="unborn", directory="unborn")
+    try:
+        eventually(lambda: c.ask(5, "GET", "/healthz"), "node 5 answers").expect(200, X_Confman_Timeline=None)
+        with c.watch(5, f"/v1/watch?timeline={timeline_of(c, 1)}", Last_Event_ID="0") as events:
+            equal(events.next()[2]["code"], "revision_in_future", "the end of the stream")
+    finally:
+        c.kill(5)
 
 
 def flood(c, count):
