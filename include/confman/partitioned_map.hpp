@@ -159,6 +159,10 @@ class partitioned_map {
   [[nodiscard]] partitioned_status status() const { return node_->status(); }
   // Returns why the map shut down or did not start, or no failure if all is well.
   [[nodiscard]] failure last_failure() const { return node_->last_failure(); }
+  // Returns the id of the cluster's history, which differs after a wipe. Store it with the `versions` of a
+  // result, for partitioned_watch_options::timeline. It is 0 until this host knows the shard map, which it
+  // does once it is ready() or a list() has succeeded. It then never changes.
+  [[nodiscard]] CONFMAN_DECL timeline_id timeline() const noexcept;
   // Returns this host's hybrid clock, which lives as long as the map. Its now() is later than every change
   // that the host has seen or acknowledged. Pass the time of a write on another host to observe() to order
   // this host's later writes after it. The clock follows the majority of the hosts' clocks, and does not know
@@ -445,6 +449,7 @@ class partitioned_map {
     return watch(below(prefix, std::nullopt), std::move(on_change));
   }
   // Watches `prefix` for the changes after the given versions. It waits for partitions that are behind them.
+  // To resume from stored versions, use partitioned_watch_options with their timeline, which detects a wipe.
   template <class OnChange>
   [[nodiscard]] partitioned_watch watch(key_prefix prefix, version_vector after, OnChange on_change) const {
     return watch(below(prefix, std::move(after)), std::move(on_change));

@@ -2,6 +2,7 @@
 #include <doctest/doctest.h>
 
 #include "confman/detail/partition/coalesced_heartbeat.hpp"
+#include "confman/detail/partition/watch_messages.hpp"
 #include "partition/host_callers.hpp"
 
 using namespace confman;
@@ -416,4 +417,27 @@ TEST_CASE("host: a leaving replica that leads serves again after a restart") {
   REQUIRE(c.run_until([&] { return c[from]->ready(); }));
   REQUIRE(c[from]->shards().shards[0].find(from)->leaving);
   CHECK(c.run_until([&] { return c[from]->serves(0); }));
+}
+
+TEST_CASE("a host that has survived a wipe takes no watch messages from the new cluster's hosts") {
+  struct counter final : host_listener {
+    void on_message(node_id, std::uint8_t, shared_bytes&&) override { ++messages; }
+    int messages = 0;
+  } heard;
+  host_cluster c({.hosts = 1, .replicas = 1});
+  c.start(2);
+  REQUIRE(c.run_until([&] { return c.steady(); }));
+  c[2]->set_listener(&heard);
+  const auto send = [&] {
+    c.at(1).send(node_id(2), watch_service_number, encode_watch_message(watch_answer{}));
+    c.settle();
+  };
+  send();
+  CHECK(heard.messages == 1);
+  c.wipe(1);
+  c.start(1);
+  REQUIRE(c.run_until([&] { return c[1]->ready(); }));
+  send();
+  CHECK(heard.messages == 1);
+  CHECK(c[1].table->timeline() != c[2].table->timeline());
 }

@@ -41,6 +41,17 @@ class watched_hosts {
     merger_.add(1, what, {}, now_);
     run();
   }
+  void resume(std::uint64_t id, std::uint64_t after, timeline_id timeline) {
+    partitioned_watch_options what{{}, {"/"}, version_vector(), false, timeline};
+    what.after->raise(0, after);
+    merger_.add(id, what, {}, now_);
+    run();
+  }
+  void show_shards(const shard_map& map) {
+    tables_[1].set_shards(map);
+    merger_.look_again(now_);
+    run();
+  }
   void put(const std::string& key, const std::string& value = "") {
     command_view command;
     command.key = key;
@@ -224,6 +235,30 @@ TEST_CASE("a watch waits for a revision that no replica has reached") {
   hosts.put("/b");
   hosts.run(1s);
   CHECK(hosts.keys == "/b");
+}
+
+TEST_CASE("watches that resume before the shard map is known are checked against its timeline") {
+  watched_hosts hosts;
+  shard_map map = *hosts.own_table().shards();
+  map.founders = {{node_id(2), incarnation_id(20)}, {node_id(3), incarnation_id(30)}, {node_id(4), {}}};
+  hosts.put("/a");
+  hosts.put("/b");
+  hosts.show_shards({});
+  hosts.resume(1, 1, timeline_id(50));
+  hosts.resume(2, 1, timeline_id(49));
+  hosts.resume(3, 9, timeline_id(49));  // No replica has reached this revision.
+  hosts.resume(4, 1, {});
+  CHECK(hosts.batches.empty());
+  hosts.show_shards(map);
+  REQUIRE(hosts.batches.size() == 4);
+  CHECK(hosts.keys == "/b/b");
+  for (const std::size_t refused : {0u, 1u}) {
+    // A consumer that stores the last batch's position must be refused again.
+    CHECK(hosts.batches[refused].error.code == errc::compacted);
+    CHECK(hosts.batches[refused].timeline == timeline_id(49));
+    CHECK(hosts.batches[refused].through.changes_of(0) == (refused == 0 ? 1 : 9));
+  }
+  for (const std::size_t served : {2u, 3u}) CHECK(hosts.batches[served].timeline == timeline_id(50));
 }
 
 TEST_CASE("a slow watcher holds one batch, an idle one keeps its feed, and one that ends frees it") {

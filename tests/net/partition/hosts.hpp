@@ -3,6 +3,7 @@
 
 #include <doctest/doctest.h>
 
+#include <filesystem>
 #include <set>
 
 #include "confman/partitioned_map.hpp"
@@ -61,6 +62,10 @@ class socket_hosts {
     for (std::uint64_t id = 1; id <= founders_; ++id) wait_until_ready(id);
   }
   void destroy(std::uint64_t id) { maps_.erase(id); }
+  void wipe(std::uint64_t id) {
+    destroy(id);
+    std::filesystem::remove_all(options_of(id).directory);
+  }
   [[nodiscard]] partitioned_map& operator[](std::uint64_t id) { return *maps_.at(id); }
 
   // How many partitions a host serves, and leads.
@@ -110,6 +115,7 @@ class told {
     return [all = all_](const partitioned_batch& batch) {
       const std::lock_guard lock(all->mutex);
       all->through = batch.through;
+      all->timeline = batch.timeline;
       all->error = batch.error;
       for (const change& c : batch.changes)
         all->values[std::string(c.key())].emplace_back(c.kind == change_kind::put ? c.entry.value() : "-");
@@ -122,6 +128,7 @@ class told {
   // By key, in their order; "-": it was erased.
   [[nodiscard]] auto values() const { return read(&seen::values); }
   [[nodiscard]] version_vector through() const { return read(&seen::through); }
+  [[nodiscard]] timeline_id timeline() const { return read(&seen::timeline); }
   [[nodiscard]] bool ends_with(errc code) const {
     return eventually([&] { return read(&seen::error).code == code; });
   }
@@ -132,6 +139,7 @@ class told {
     std::map<std::string, std::vector<std::string>> values;
     std::size_t count = 0;
     version_vector through;
+    timeline_id timeline;
     failure error;
   };
   template <class T>

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "confman/api/core/ids.hpp"
 #include "confman/api/map/change.hpp"
 #include "confman/api/partition/key_hash.hpp"
 #include "confman/clock/version_vector.hpp"
@@ -23,6 +24,10 @@ struct partitioned_watch_options {
   // If this is true, the watch fails with compacted when no replica still has the individual changes.
   // Otherwise it continues with batch.anew or batch.from_snapshot.
   bool every_change = false;
+  // Pass the timeline that `after` belongs to: that of its batch, or partitioned_map::timeline() after a
+  // list. If the cluster was wiped since, the watch fails with compacted, even without every_change, because
+  // the keys may be partitioned differently now. 0 skips the check.
+  timeline_id timeline{};
 };
 
 // A batch holds changes of one partition.
@@ -44,6 +49,8 @@ struct partitioned_batch {
   // This error says why the watch ended: stopped, process_forked, compacted, bad_option or key_*. Only the
   // last batch has one, and that batch has no changes.
   failure error;
+  // `through` belongs to this timeline. Store both; see partitioned_watch_options::timeline.
+  timeline_id timeline{};
 };
 
 }  // namespace confman

@@ -119,6 +119,8 @@ struct shard_change {
                                                      std::uint32_t partitions, std::uint32_t replicas);
 // Returns the members of a partition's group at bootstrap.
 [[nodiscard]] CONFMAN_DECL configuration founding_members(const shard_map& map, partition_id partition);
+// Returns the cluster's timeline, which depends only on the founders, or 0 for a map without founders.
+[[nodiscard]] CONFMAN_DECL timeline_id founding_timeline(const shard_map& map) noexcept;
 
 // Returns the map with the change begun, or the unchanged map if it had begun already. Errors: bad_change,
 // not_a_member, already_a_member, change_in_flight (a replica is still leaving that host), last_voter (a

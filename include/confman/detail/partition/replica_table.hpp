@@ -27,6 +27,9 @@ class replica_table {
   // 0 while the shard map isn't known.
   [[nodiscard]] std::uint32_t partitions() const noexcept { return count_.load(std::memory_order_acquire); }
 
+  // Returns 0 while the shard map isn't known.
+  [[nodiscard]] timeline_id timeline() const noexcept { return timeline_id(timeline_.load()); }
+
   // Reads a key without a lock. False: its partition isn't served here, or the replica is behind floors().
   [[nodiscard]] bool get(std::string_view key, std::optional<map_entry>& found) const {
     const std::uint32_t count = partitions();
@@ -87,6 +90,7 @@ class replica_table {
   mutable read_floors floors_;
   std::array<std::atomic<bool>, max_partitions> quiesced_{};
   std::atomic<std::uint32_t> count_{0};
+  std::atomic<std::uint64_t> timeline_{0};  // It is stored before count_.
   std::array<std::atomic<const map_reader*>, max_partitions> readable_{};
   std::vector<std::pair<std::uint64_t, std::shared_ptr<map_reader>>>
       retired_;               // with the epoch that ended it

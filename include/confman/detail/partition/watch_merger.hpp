@@ -111,7 +111,7 @@ class watch_merger {
   };
   static constexpr std::size_t rounds_to_warn = 10;
   struct watched {
-    partitioned_watch_options what;
+    partitioned_watch_options what;  // Its timeline is the cluster's once there are streams.
     version_vector here;
     std::map<partition_id, partition_stream> streams;  // It is empty until the shard map is known.
     bool begun = false;
@@ -122,6 +122,7 @@ class watch_merger {
     partition_id partition = 0;
   };
 
+  // Ends the watch instead if its position belongs to another timeline.
   CONFMAN_DECL void make_streams(std::uint64_t id, watched& w, time now);
   // Returns the hosts that have the partition, this one first.
   [[nodiscard]] CONFMAN_DECL std::vector<node_id> hosts_of(partition_id partition) const;

@@ -113,6 +113,7 @@ class watch_service {
       lock.unlock();
       partitioned_batch last;
       last.through = what.after.value_or(version_vector());
+      last.timeline = what.timeline;
       last.error = stopped();
       return watcher->deliver(std::move(last));
     }

@@ -48,6 +48,7 @@ CONFMAN_DECL void replica_table::set_shards(const shard_map& shards) {
   auto copy = std::make_shared<const shard_map>(shards);
   const std::lock_guard lock(mutex_);
   shards_.swap(copy);
+  timeline_.store(founding_timeline(shards).value());
   count_.store(static_cast<std::uint32_t>(shards.shards.size()), std::memory_order_release);
 }
 

@@ -237,6 +237,14 @@ CONFMAN_DECL configuration founding_members(const shard_map& map, partition_id p
   return members;
 }
 
+// Incarnations are random, and the first leader binds its electors before it writes the first map.
+CONFMAN_DECL timeline_id founding_timeline(const shard_map& map) noexcept {
+  if (map.founders.empty()) return {};
+  std::uint64_t sum = 0;
+  for (const member& m : map.founders) sum += m.incarnation.value();
+  return timeline_id(std::max<std::uint64_t>(sum, 1));
+}
+
 CONFMAN_DECL result<shard_map> begin_change(shard_map map, const shard_change& change) {
   using action = shard_change::action;
   failure error;

@@ -28,6 +28,15 @@ CONFMAN_DECL void watch_merger::add(std::uint64_t watch, partitioned_watch_optio
 CONFMAN_DECL void watch_merger::make_streams(std::uint64_t id, watched& w, time now) {
   const std::uint32_t count = replicas_.partitions();
   if (count == 0 || !w.streams.empty()) return;
+  const timeline_id timeline = replicas_.timeline();
+  // A resync of each partition would leave the keys of partitions that the new cluster lacks.
+  if (w.what.after && w.what.timeline && w.what.timeline != timeline)
+    return end(id,
+               {errc::compacted,
+                "the watch can't resume, because its versions belong to another timeline: the cluster was "
+                "bootstrapped again. Discard the watched keys, call list(), and start a new watch from "
+                "the versions in its result, with the map's timeline()"});
+  w.what.timeline = timeline;
   for (const std::string& key : w.what.keys) w.streams[partition_of(key, count)];
   for (const std::string& prefix : w.what.prefixes) {
     if (key_tag(prefix))  // All keys with this prefix have its tag.
@@ -76,6 +85,7 @@ CONFMAN_DECL void watch_merger::remove(std::uint64_t watch) {
 CONFMAN_DECL void watch_merger::end(std::uint64_t id, failure why) {
   partitioned_batch last;
   last.through = reached(watches_.at(id));
+  last.timeline = watches_.at(id).what.timeline;
   last.error = std::move(why);
   remove(id);
   to_.deliver(id, std::move(last));
@@ -231,6 +241,7 @@ CONFMAN_DECL void watch_merger::take_answer(stream_name name, watch_answer&& ans
   if (batch.changes.empty() && !batch.anew) return resume(name, now);
   s.is = step::delivered;
   batch.through = reached(w);
+  batch.timeline = w.what.timeline;
   to_.deliver(name.watch, std::move(batch));
 }
 
@@ -257,7 +268,10 @@ CONFMAN_DECL void watch_merger::unreachable(node_id peer, time now) {
 
 CONFMAN_DECL void watch_merger::look_again(time now) {
   restart_if([](const partition_stream& s) { return s.is == step::paused; }, now);
-  for (auto& [id, w] : watches_) make_streams(id, w, now);
+  for (auto next = watches_.begin(); next != watches_.end();) {
+    auto& [id, w] = *next++;
+    make_streams(id, w, now);
+  }
 }
 
 CONFMAN_DECL void watch_merger::tick(time now) {

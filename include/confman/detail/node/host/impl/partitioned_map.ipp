@@ -225,6 +225,10 @@ CONFMAN_DECL detail::route_answer partitioned_map::wait_for(request&& what) cons
   return answer;
 }
 
+CONFMAN_DECL timeline_id partitioned_map::timeline() const noexcept {
+  return replicas_.timeline();
+}
+
 CONFMAN_DECL partition_id partitioned_map::partition_of(std::string_view key) const noexcept {
   const std::uint32_t known = replicas_.partitions();
   return confman::detail::partition_of(key, known != 0 ? known : std::max(how_.partitions, 1u));
@@ -327,6 +331,8 @@ CONFMAN_DECL partitioned_watch
 partitioned_map::begin_watch(partitioned_watch_options what,
                              std::unique_ptr<detail::watch_delivery<partitioned_batch>> delivery) const {
   partitioned_batch refusal;
+  refusal.through = what.after.value_or(version_vector());
+  refusal.timeline = what.timeline;
   refusal.error = node_that_calls()->forked() ? failure(errc::process_forked)
                                               : detail::watch_selection::check({what.keys, what.prefixes});
   const std::shared_ptr<detail::watch_service> service = refusal.error ? nullptr : node_->watches();
