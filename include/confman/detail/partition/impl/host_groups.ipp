@@ -6,6 +6,7 @@
 
 #include "confman/detail/map/content_hash.hpp"
 #include "confman/detail/partition/host_groups.hpp"
+#include "confman/detail/partition/watch_messages.hpp"
 
 namespace confman::detail {
 
@@ -125,6 +126,9 @@ CONFMAN_DECL std::error_code host_groups::receive(message&& m) {
   if (m.cluster != raft().cluster) return errc::wrong_cluster;
   if (m.to != raft().self || m.from == m.to || !m.from) return errc::unknown_peer;
   if (own->service == 0) return receive_beat(m, own->bytes.view());
+  // After a wipe that this host has survived, the sender's revisions belong to another timeline.
+  const host_peer* const sender = own->service == watch_service_number ? peer(m.from) : nullptr;
+  if (sender && sender->bound && sender->bound != m.incarnation) return errc::wrong_incarnation;
   if (listener) listener->on_message(m.from, own->service, std::move(own->bytes));
   return {};
 }
