@@ -243,6 +243,7 @@ TEST_CASE("watches that resume before the shard map is known are checked against
   map.founders = {{node_id(2), incarnation_id(20)}, {node_id(3), incarnation_id(30)}, {node_id(4), {}}};
   hosts.put("/a");
   hosts.put("/b");
+  hosts.takes = false;  // take() serves only watch 1.
   hosts.show_shards({});
   hosts.resume(1, 1, timeline_id(50));
   hosts.resume(2, 1, timeline_id(49));
