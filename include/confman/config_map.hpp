@@ -32,6 +32,7 @@
 #include "confman/detail/features/commit.hpp"
 #include "confman/detail/features/config_map_parts.hpp"
 #include "confman/detail/map/map_reader.hpp"
+#include "confman/detail/map/timeline_label.hpp"
 #include "confman/detail/node/any_node.hpp"
 #include "confman/detail/node/initiate.hpp"
 #include "confman/edit.hpp"
@@ -182,7 +183,9 @@ class any_config_map : public past_reads<any_config_map>,
   // Returns the timeline of this member's revisions, as its watch batches report it. Store it with the
   // revision of a read, for watch_options::timeline. It may be 0 until the member is ready(). It never
   // blocks.
-  [[nodiscard]] timeline_id timeline() const noexcept { return node_->map().timeline(); }
+  [[nodiscard]] timeline_id timeline() const noexcept {
+    return ready() ? detail::timeline_label(node_->timeline()) : node_->timeline();
+  }
 
   // --- writes ---
 
