@@ -127,6 +127,14 @@ TEST_CASE(
   CHECK(firsts.size() == 3);
 }
 
+TEST_CASE("client: a slow dial starts another beside it, unless only the standby is missing") {
+  member_roster roster(three(), 1);
+  roster.dialing(at(roster, "a:1"), dawn);
+  CHECK(!roster.to_dial(dawn + 249ms));
+  CHECK(roster.to_dial(dawn + 250ms));
+  CHECK(!roster.to_dial(dawn + 2s, node_id(9)));
+}
+
 TEST_CASE("client: it stays with a member until that fails or has no leader") {
   member_roster roster(three(), 1);
   known_member& a = connect(roster, at(roster, "a:1"), dawn);

@@ -82,6 +82,7 @@ class member_link : public std::enable_shared_from_this<member_link> {
   [[nodiscard]] client_time pinged_at() const noexcept { return pinged_at_; }
   // Of the answer that is arriving.
   [[nodiscard]] std::size_t arriving_bytes() const noexcept { return arriving_; }
+  [[nodiscard]] bool has_unsent() const noexcept { return !outbox_.empty(); }
   [[nodiscard]] bool opened() const noexcept { return open_; }
   [[nodiscard]] bool welcomed() const noexcept { return welcomed_; }
   [[nodiscard]] std::size_t address_count() const noexcept { return stream_->address_count(); }

@@ -343,6 +343,8 @@ CONFMAN_DECL void client_core::keep_up(client_link& link, turn_state& look) {
     const auto idle_ms = std::clamp<std::uint64_t>(link.welcome().idle_timeout_ms / 3, 10, 30'000);
     client_time due =
         link.pinged_at() + std::min(idle_interval(), milliseconds(static_cast<std::int64_t>(idle_ms)));
+    // A holder's ping waits a little for the next renewal, so that the member wakes up once for both.
+    if (wants_standby_ && !link.has_unsent()) due += (due - link.pinged_at()) / 4;
     if (busy) due = std::min(due, link.pinged_at() + options_.silence_timeout);
     if (who.leaderless_since && (awaited || busy))
       due = std::min(due, link.pinged_at() + options_.silence_timeout / 2);

@@ -289,7 +289,8 @@ CONFMAN_DECL known_member* member_roster::to_dial(client_time now, node_id excep
   known_member* best = nullptr;
   for (known_member& m : all_) {
     if (!serves_all(m)) continue;
-    if (m.state == known_member::link::dialing && !is_slow_to_answer(m, now)) return nullptr;
+    // A standby is not urgent. When many clients need one, parallel attempts would delay all handshakes.
+    if (m.state == known_member::link::dialing && (except || !is_slow_to_answer(m, now))) return nullptr;
     // An election is usually over before another connection would help.
     if (m.leaderless_since && now - *m.leaderless_since < next_member) return nullptr;
     if (m.state != known_member::link::none || m.breaker.pauses(now) || (except && m.id == except)) continue;
