@@ -70,10 +70,10 @@ class member_process final : public process, private service::served_map, privat
     if (at.host.old) server_.newest_version = 1;
     at.host.listener = &serving_;
     at.host.accept = [this](std::unique_ptr<byte_stream> stream) {
-      server_.share.defer(service::work_class::handshake,
-                          [this, kept = std::make_shared<std::unique_ptr<byte_stream>>(std::move(stream))] {
-                            server_.accept(std::move(*kept));
-                          });
+      server_.admit([kept = std::make_shared<std::unique_ptr<byte_stream>>(std::move(stream))](bool wanted) {
+        if (!wanted) (*kept)->close();
+        return wanted ? std::move(*kept) : nullptr;
+      });
     };
     if (w_.random.chance(400) && &at.of != w_.judge.stranger) user_.emplace(w_, application_, *core_, true);
     if (at.settings.self == 1 || w_.random.coin()) write_later(0);

@@ -212,6 +212,29 @@ TEST_CASE("service: handshakes get the larger share while holders of leases arri
   }
 }
 
+TEST_CASE("service: the newest clients are greeted while more arrive than the share can accept") {
+  served_world w([](options& o) { o.tls = std::make_shared<unused_security>(); });
+  w.backend.busy = true;
+  std::size_t arrived = 0, opened = 0, dropped = 0;
+  for (int tick = 0; tick < 1200; ++tick, w.loop.run_for(10ms))
+    for (int i = 0; i < 20; ++i, ++arrived)
+      w.front->admit([&, since = w.loop.now()](bool wanted) -> std::unique_ptr<byte_stream> {
+        ++(wanted ? opened : dropped);
+        if (!wanted) return nullptr;
+        CHECK(w.loop.now() - since < 100ms);
+        w.loop.compute(50us);
+        test_peer& peer = w.peers.emplace_back(w.loop);
+        peer.identity = tls_identity{"new", {}, "writer", {}};
+        peer.send(0, p::hello{});
+        return std::make_unique<memory_stream>(peer);
+      });
+  // The share pays for 160 handshakes in this time.
+  CHECK(std::count_if(w.peers.begin(), w.peers.end(), [](auto& each) { return each.received != 0; }) > 120);
+  CHECK(dropped > 2000);  // They have waited for hello_timeout.
+  w.front->finish();
+  CHECK(opened + dropped == arrived);
+}
+
 // --- use_bulk
 
 TEST_CASE("service: a large answer is redirected before its first page, and small items never are") {

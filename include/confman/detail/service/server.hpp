@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -53,6 +54,10 @@ class server {
 
   // Serves an accepted stream whose preamble is consumed. It ignores null.
   CONFMAN_DECL void accept(std::unique_ptr<byte_stream> stream, connection_ticket ticket = {});
+  // Setting up a socket costs system calls, so a new connection waits for the share of handshakes. The server
+  // calls `open` exactly once: with true to get the stream, or with false to have the socket closed.
+  using opener = std::function<std::unique_ptr<byte_stream>(bool wanted)>;
+  CONFMAN_DECL void admit(opener open, connection_ticket ticket = {});
   // Returns the `dead_after` for accepted streams. The server's own deadlines expire earlier.
   [[nodiscard]] CONFMAN_DECL std::chrono::milliseconds dead_after() const noexcept;
   // Stops the server from starting further operations that wait for the map.
@@ -114,17 +119,25 @@ class server {
     std::uint64_t left_out = 0;
   };
 
+  struct arrival {
+    loop_time at;
+    opener open;
+    connection_ticket ticket;
+  };
+
   CONFMAN_DECL server(event_loop& on, served_source& of, served_map* of_member, const options& given,
                       connection_counters& counts);
   CONFMAN_DECL void plan_handshake() noexcept;
   CONFMAN_DECL void start_handshake();
-  CONFMAN_DECL void plan_round();
+  CONFMAN_DECL void drop_arrivals(loop_time until);
+  CONFMAN_DECL void plan_round(bool needed = false);
   CONFMAN_DECL void make_round();
 
   served_map* const map_;
   std::vector<char> scratch_;
   std::map<std::pair<event_kind, int>, told> told_;
   std::map<std::pair<std::vector<std::string>, std::vector<std::string>>, std::size_t> combinations_;
+  std::deque<arrival> arrivals_;
   std::deque<std::weak_ptr<connection>> handshake_queue_;
   std::size_t handshakes_ = 0;
   std::multimap<loop_time, std::shared_ptr<client_lock>> left_locks_;

@@ -109,11 +109,13 @@ class client_service final : public part_of_map,
         if (!server_)
           server_.emplace(loop_, static_cast<service::served_map&>(*this), map_.options_, directory_,
                           limiter_.counters());
-        // Setting up the socket costs system calls, so a storm of connections must wait for its share.
-        server_->share.defer(
-            service::work_class::handshake, [this, descriptor, kept = std::move(given)]() mutable {
-              server_->accept(loop_.adopt(descriptor, server_->dead_after()), std::move(kept));
-            });
+        server_->admit(
+            [this, descriptor](bool wanted) -> std::unique_ptr<byte_stream> {
+              if (wanted) return loop_.adopt(descriptor, server_->dead_after());
+              close_descriptor(descriptor);
+              return nullptr;
+            },
+            std::move(given));
       } catch (const std::exception&) {
         close_descriptor(descriptor);
         throw;

@@ -53,6 +53,18 @@ CONFMAN_DECL void server::accept(std::unique_ptr<byte_stream> stream, connection
   plan_round();
 }
 
+CONFMAN_DECL void server::admit(opener open, connection_ticket ticket) {
+  if (finished_) return void(open(false));
+  plan_round(true);
+  arrivals_.push_back({loop.now(), std::move(open), std::move(ticket)});
+  plan_handshake();
+}
+
+CONFMAN_DECL void server::drop_arrivals(loop_time until) {
+  for (; !arrivals_.empty() && arrivals_.front().at <= until; arrivals_.pop_front())
+    arrivals_.front().open(false);
+}
+
 CONFMAN_DECL std::chrono::milliseconds server::dead_after() const noexcept {
   return 2 * std::max(settings.clients.idle_timeout, settings.clients.stall_timeout);
 }
@@ -67,6 +79,7 @@ CONFMAN_DECL void server::finish() {
   ended_ = finished_ = true;
   timer_->cancel();
   if (readers) readers->finish();
+  drop_arrivals(loop_time::max());
   handshake_queue_.clear();
   while (!connections_.empty()) std::shared_ptr(connections_.begin()->second)->finish();
   share.lift_limits();
@@ -101,8 +114,8 @@ CONFMAN_DECL void server::end_handshake() noexcept {
 }
 
 CONFMAN_DECL void server::plan_handshake() noexcept {
-  if (handshake_planned_ || handshake_queue_.empty() || handshakes_ >= settings.clients.max_handshakes)
-    return;
+  const bool may_start = !handshake_queue_.empty() && handshakes_ < settings.clients.max_handshakes;
+  if (handshake_planned_ || (!may_start && arrivals_.empty())) return;
   try {
     share.defer(work_class::handshake, [this] { start_handshake(); });
     handshake_planned_ = true;
@@ -111,6 +124,7 @@ CONFMAN_DECL void server::plan_handshake() noexcept {
 }
 
 // The newest comes first, because after a rush the oldest have little time left, or have given up.
+// Handshakes precede arrivals, or a storm of connections could use the whole share without serving any.
 CONFMAN_DECL void server::start_handshake() {
   handshake_planned_ = false;
   while (!handshake_queue_.empty() && handshakes_ < settings.clients.max_handshakes) {
@@ -119,8 +133,12 @@ CONFMAN_DECL void server::start_handshake() {
     if (!next || next->closed()) continue;
     ++handshakes_;
     next->shake_hands();
-    break;
+    return plan_handshake();
   }
+  if (arrivals_.empty()) return;
+  arrival newest = std::move(arrivals_.back());
+  arrivals_.pop_back();
+  accept(newest.open(true), std::move(newest.ticket));
   plan_handshake();
 }
 
@@ -154,8 +172,9 @@ CONFMAN_DECL log_index server::members_at(const node_status& now) {
 }
 
 // One timer looks after all deadlines. With many connections it does so less often, and costs the same.
-CONFMAN_DECL void server::plan_round() {
-  if (round_planned_ || finished_ || (connections_.empty() && left_locks_.empty())) return;
+CONFMAN_DECL void server::plan_round(bool needed) {
+  needed = needed || !connections_.empty() || !arrivals_.empty() || !left_locks_.empty();
+  if (round_planned_ || finished_ || !needed) return;
   const auto looked_at = static_cast<std::int64_t>(connections_.size() + used[resource::watches]);
   timer_->set(loop.now() + std::chrono::milliseconds(100) + std::chrono::microseconds(50) * looked_at);
   round_planned_ = true;
@@ -168,6 +187,7 @@ CONFMAN_DECL void server::make_round() {
   const loop_time now = loop.now();
   left_locks_.erase(left_locks_.begin(), left_locks_.upper_bound(now));
   left_locks_quota_.set(left_locks_.size());
+  drop_arrivals(now - settings.clients.hello_timeout);
   std::erase_if(handshake_queue_, [](const std::weak_ptr<connection>& each) { return each.expired(); });
   if (leases) leases->prune(now);
   if (used[resource::watches] != 0) {

@@ -108,6 +108,9 @@ CONFMAN_DECL void stream::detect_kind(std::shared_ptr<security> tls, open_handle
                  "the connecting side speaks TLS, but the member has no certificate: set options.tls on the "
                  "member, or turn TLS off on the connecting side"});
   heard_ = true;
+  // A peer that has given up while it waited for its turn is not worth a signature.
+  for (int reads = 0; reads < 2 && !error; ++reads) error = receive_more(tls_record_bytes);
+  if (error && error != asio::error::would_block) return done(ended_in_handshake(error));
   channel_ = tls->make_channel(security::side::accepts);
   shake_hands(std::move(done));
 }
