@@ -1,4 +1,5 @@
 """announce, leases and unlock, and leases during a rolling restart."""
+
 import json
 import os
 import signal
@@ -16,8 +17,10 @@ def case_announce_lasts_until_a_signal(c):
     said = json.loads(next_line(first.stdout))
     entry = c("get", "/up/a", "--json").json()
     equal((entry["value"], entry["owned"], entry["revision"]), ("10.0.0.7:80", True, said["revision"]))
-    equal([(k["key"], k["kind"], k["fence"], k["ttl_ms"] // 1000) for k in listed(c, "/up/")],
-          [("/up/a", "ephemeral", None, 20)])
+    equal(
+        [(k["key"], k["kind"], k["fence"], k["ttl_ms"] // 1000) for k in listed(c, "/up/")],
+        [("/up/a", "ephemeral", None, 20)],
+    )
     c("announce", "/up/a", "10.0.0.7:80", "--wait", "0", "--", "touch", "ran", code=1).says("another process")
     second = c.spawn("announce", "/up/a", "next")
     require("waiting until the key is free" in next_line(second.stderr))
@@ -59,8 +62,10 @@ def case_unlock_revokes_only_the_holder_that_it_names(c):
         waiters.append(c.spawn("lock", "/u/it's", "--actor", name, "--", "sh", "-c", script))
         eventually(lambda: len(listed(c, "/u/")) == 1 + len(waiters), "a place in the queue")
     queue = listed(c, "/u/it's")
-    equal([(k["kind"], k["value"].split()[0]) for k in queue],
-          [("holder", "ann"), ("waiter", "zoe"), ("waiter", "bob")])
+    equal(
+        [(k["kind"], k["value"].split()[0]) for k in queue],
+        [("holder", "ann"), ("waiter", "zoe"), ("waiter", "bob")],
+    )
     equal(c("leases", "/u/").rows()[1][1:3], ["holder", fence])
     c("unlock", "/u/it's", code=2).says("ann", f"\n  confman unlock '/u/it'\\''s' --fence {fence}\n")
     c("unlock", "/u/it's", "--fence", queue[1]["fence"], code=1).says("Nothing was revoked")
