@@ -1,4 +1,5 @@
 """The command line behind a name with several addresses, and behind a port-forward."""
+
 import signal
 import subprocess
 
@@ -11,9 +12,15 @@ NAMES = "".join(f"{ip} node{i}.test all.test\n" for i, ip in IPS.items())
 def with_hosts(c, name, hosts):
     """The words that run a program with an /etc/hosts of its own, or None if that is impossible here."""
     files = c.path(c.file(name, hosts)), c.path(c.file("nsswitch.conf", "hosts: files\n"))
-    words = ["unshare", "--map-root-user", "--mount", "sh", "-c",
-             'mount --bind "$0" /etc/hosts && mount --bind "$1" /etc/nsswitch.conf && shift && exec "$@"',
-             *files]
+    words = [
+        "unshare",
+        "--map-root-user",
+        "--mount",
+        "sh",
+        "-c",
+        'mount --bind "$0" /etc/hosts && mount --bind "$1" /etc/nsswitch.conf && shift && exec "$@"',
+        *files,
+    ]
     if subprocess.run([*words, "true"], capture_output=True, timeout=PATIENCE, check=False).returncode == 0:
         return words
     print("there are no mount namespaces here: names are not checked")
@@ -56,8 +63,10 @@ def case_a_port_forward_reaches_one_member(c):
             far.environment["CONFMAN_ADDRESS"] = f"{IPS[via]}:{port}"
             status = eventually(lambda: (s := far("status", "--json").json())["healthy"] and s, "health")
             equal(status["leader"], leader)
-            equal([(m["role"], m["reachable"]) for m in status["members"]],
-                  [("leader" if i == leader else "follower", i == via) for i in IPS])
+            equal(
+                [(m["role"], m["reachable"]) for m in status["members"]],
+                [("leader" if i == leader else "follower", i == via) for i in IPS],
+            )
             far("check", "--skip", "disk").prints("this machine can't reach node")
             far.put("/a", str(via))
             far("lock", "/l", "--", "true")
