@@ -94,7 +94,9 @@ def case_leases_survive_a_rolling_restart(c):
     next_line(service.stderr)
     before = listed(c, "/r/")
     for node in 1, 2, 3:
-        c.restart(node)("check", "--skip", "disk", "--wait", "40s").prints("renew each through two members")
+        c.restart(node)("check", "--skip", "disk", "--wait", "40s").prints("clients hold 2 leases")
+    # The check does not wait for so few connections.
+    eventually(lambda: "renew each through two members" in c("check", "--skip", "disk").out, "the standbys")
     equal((listed(c, "/r/"), before[0]["fence"], job.poll()), (before, int(fence), None))
     for process, code in (job, 128 + signal.SIGTERM), (service, 0):
         process.terminate()

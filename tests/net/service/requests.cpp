@@ -181,6 +181,8 @@ TEST_CASE("a watch whose changes are forgotten begins anew in parts, or ends if 
   (void)client.must(p::watch{{{}, {"/k/"}, 1}});
   (void)second.must(p::watch{{{}, {"/k/"}, now + 1000}});
   watch_batch batch = client.next_batch(client.last_id());
+  const watch_batch waits = second.next_batch(second.last_id());
+  CHECK((waits.more && !waits.anew && waits.changes.empty()));
   second.send(second.last_id(), p::more{});
   CHECK(second.next(300ms).error.code == errc::unreachable);
   for (greeted_client* const each : {&client, &second}) {
