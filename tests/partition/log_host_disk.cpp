@@ -233,8 +233,8 @@ TEST_CASE("host disk: snapshots of two groups are received side by side") {
     check_map(r);
   }
   REQUIRE_FALSE(to.drop(group_1));
-  CHECK(to.files_of("group-").size() == 1);
-  CHECK(to.files_of("group-11-").size() == 1);
+  CHECK(to.files_of("group-").size() == 2);  // These are the snapshot and its summary of erasures.
+  CHECK(to.files_of("group-11-").size() == 2);
 }
 
 TEST_CASE("host disk: a start is refused if a group's snapshot doesn't go with its log") {
