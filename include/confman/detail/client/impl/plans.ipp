@@ -184,11 +184,11 @@ class leases_call final : public client_call {
       return reply_(std::move(answer.error));
     }
     auto& page = std::get<protocol::lease_page>(answer.body);
-    std::string& last = std::get<protocol::list_leases>(request).start_after;
+    std::string& cursor = std::get<protocol::list_leases>(request).start_after;
     const std::size_t before = found_.size();
     for (protocol::lease_entry& each : page.entries) {
-      if (!each.key || each.key.key() <= last) continue;
-      last = each.key.key();
+      if (!each.key || each.key.key() <= cursor) continue;
+      cursor = each.key.key();
       size_ += client_bytes(each.key);
       const std::chrono::milliseconds time_to_live(
           static_cast<std::int64_t>(std::min(each.time_to_live_ms, max_live_ttl_ms)));
