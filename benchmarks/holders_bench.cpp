@@ -69,7 +69,7 @@ int be_member(const std::vector<std::string>& words) {
          std::this_thread::sleep_for(10ms))
       map.put("/host/" + words[1], "v", ignored);
   });
-  for (std::string line; std::getline(std::cin, line); std::cout << std::endl) {
+  for (std::string line; std::getline(std::cin, line); std::cout << '\n' << std::flush) {
     if (line == "leads") std::cout << bench::leads(map);
     if (line == "ready") std::cout << said(map.wait_until_ready(60s));
     if (line == "reload") std::cout << said(o.tls->reload());
@@ -92,7 +92,7 @@ int be_member(const std::vector<std::string>& words) {
   const auto tls = load_certificate(words[1] + "/client-holder");
   bench::holders all({.addresses = {words.begin() + 3, words.end()}, .tls = tls}, words[2] == "idle");
   try {
-    for (std::string line; std::getline(std::cin, line); std::cout << std::endl) {
+    for (std::string line; std::getline(std::cin, line); std::cout << '\n' << std::flush) {
       if (line.starts_with("add ")) all.add(std::stoull(line.substr(4)));
       if (line == "cheat") all.cheat();
       if (line == "upload") std::cout << said(all.upload());

@@ -268,7 +268,7 @@ int run_client(const std::string& address) {
   writer loads(client);
   for (std::string line; std::getline(std::cin, line);) {
     const job j = job::parse(line);
-    std::cout << (j.command == "write" ? loads.write(j) : loads.pipeline(j)) << std::endl;
+    std::cout << (j.command == "write" ? loads.write(j) : loads.pipeline(j)) << '\n' << std::flush;
   }
   return 0;
 }

@@ -78,6 +78,7 @@ class members {
   [[nodiscard]] std::string id(std::size_t place) const { return arguments_[place][1]; }
   [[nodiscard]] std::vector<std::string> addresses() const {
     std::vector<std::string> found;
+    found.reserve(arguments_.size());
     for (const auto& own : arguments_)
       found.push_back(fmt::format("127.0.0.1:{}", std::stoi(own[2]) + std::stoi(own[1])));
     return found;

@@ -50,16 +50,17 @@ std::chrono::milliseconds milliseconds(const std::string& text) {
 }
 
 int serve(const commands& known) {
-  std::cout << "ok" << std::endl;
+  std::cout << "ok" << '\n' << std::flush;
   for (std::string line; std::getline(std::cin, line);) {
     const words given = split(line);
     try {
       const std::string answer = known.at(given.at(0))({given.begin() + 1, given.end()});
-      std::cout << "ok " << answer << std::endl;
+      std::cout << "ok " << answer << '\n' << std::flush;
     } catch (const std::system_error& failed) {
       const bool taken = failed.code() == confman::errc::lock_taken;
       std::cout << "error " << (taken ? "lock_taken" : std::to_string(failed.code().value())) << " "
-                << failed.what() << std::endl;
+                << failed.what() << '\n'
+                << std::flush;
     }
   }
   return 0;
@@ -162,6 +163,6 @@ int main(int argc, char** argv) try {
       {"client", run_client}, {"reader", run_reader}, {"restore", run_restore}};
   return roles.at(given.at(0))(named);
 } catch (const std::exception& failed) {
-  std::cout << "error fatal " << failed.what() << std::endl;
+  std::cout << "error fatal " << failed.what() << '\n' << std::flush;
   return 1;
 }

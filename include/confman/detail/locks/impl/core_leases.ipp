@@ -191,7 +191,7 @@ CONFMAN_DECL void lock_core::run_erasure(std::uint64_t lease_number, std::uint64
     else
       e.retry = {{}, after(std::exchange(e.again_after, 2 * e.again_after), again)};
     if (then) then();
-  });  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): the port owns the handler
-}
+  });
+}  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): the port owns the handler
 
 }  // namespace confman::detail
