@@ -190,25 +190,23 @@ class fleet {
     progress("the leader was killed, and is back");
   }
 
-  // Open connections keep their certificates, so only a change of the CA makes all of them use the new ones.
-  void renew_certificates(seconds pause) {
+  // Follows the manual's three steps. The last one would close every connection with an old certificate.
+  void renew_certificates() {
     const std::set<std::string> before = client_sockets();
-    for (const char* const issuer : {"old", "new"}) {
-      for (const char* const who : run_directory::everyone) files_.install(who, issuer, {"old", "new"});
+    const auto install = [&](const std::string& issuer, const std::vector<std::string>& trusted) {
+      for (const char* const who : run_directory::everyone) files_.install(who, issuer, trusted);
       for (auto& member : members_.all()) demand(*member, "reload");
       for (auto& process : processes_) demand(*process, "reload");
-    }
-    for (std::size_t place = 0; place < 3; ++place) {
-      files_.install("member-" + members_.id(place), "new", {"new"});
-      demand(*members_.all()[place], "reload");
-      std::this_thread::sleep_for(pause / 2);
-    }
-    files_.install("client-holder", "new", {"new"});
-    for (auto& process : processes_) demand(*process, "reload");
+    };
+    install("old", {"old", "new"});
+    install("new", {"old", "new"});
     await("the end of all connections with old certificates", [&] {
       return std::ranges::none_of(client_sockets(), [&](const std::string& s) { return before.contains(s); });
     });
     progress(fmt::format("new certificates replaced {} connections", before.size()));
+    install("new", {"new"});
+    std::this_thread::sleep_for(lease_lifetime);
+    progress("the old CA was removed everywhere at once");
   }
 
   void upload() {
@@ -296,8 +294,8 @@ class fleet {
 
   void await(const std::string& what, const std::function<bool()>& holds) {
     for (const auto begin = bench::clock::now(); !holds(); std::this_thread::sleep_for(50ms))
-      if (bench::clock::now() - begin > 60s)
-        throw std::runtime_error("waited a minute for " + what + ": " + state());
+      if (bench::clock::now() - begin > 120s)
+        throw std::runtime_error("waited two minutes for " + what + ": " + state());
   }
 
   [[nodiscard]] std::set<std::string> client_sockets() const {
@@ -343,7 +341,7 @@ bool measure(const std::vector<std::string>& words) {
   } else {
     all.restart_each_member(pause);
     all.kill_the_leader(pause);
-    all.renew_certificates(pause);
+    all.renew_certificates();
     all.upload();
     std::this_thread::sleep_for(lease_lifetime);
   }

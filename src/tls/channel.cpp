@@ -159,6 +159,11 @@ class channel final : public secure_channel {
     ERR_clear_error();
   }
 
+  [[nodiscard]] bool certificate_replaced() const override {
+    const std::shared_ptr<const credentials> now = current_->get();
+    return X509_cmp(SSL_get_certificate(ssl_.get()), SSL_CTX_get0_certificate(now->context.get())) != 0;
+  }
+
   // Inside handshake().
   bool judge(X509_STORE_CTX* check) {
     const result<verified> found = verify(check);

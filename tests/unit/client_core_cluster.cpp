@@ -427,5 +427,44 @@ TEST_CASE_FIXTURE(fixture, "client core: it keeps a standby connection, and send
   crash();
 }
 
+TEST_CASE_FIXTURE(fixture, "client core: a holder replaces the connections of an old certificate in turn") {
+  bool connection::*side = &connection::old_on_client;
+  SUBCASE("its own") {}
+  SUBCASE("the member's") {
+    side = &connection::old_on_member;
+  }
+  const auto count_old = [&](bool renew) {
+    int found = 0;
+    for (auto& [host, m] : net.members)
+      for (const std::shared_ptr<connection>& each : m.connections) {
+        if (renew) (*each).*side = true;
+        found += each->open && (*each).*side ? 1 : 0;
+      }
+    return found;
+  };
+  status();
+  REQUIRE(count_old(true) == 1);
+  net.pass(5min);
+  CHECK(count_old(false) == 1);  // A client without leases can afford to reconnect late.
+
+  b.is = c.is = state::down;
+  core().want_standby(true);
+  net.pass(5min);
+  CHECK(count_old(false) == 1);  // Its only connection stays.
+
+  b.is = c.is = state::up;
+  net.pass(5s);
+  REQUIRE(count_old(true) == 2);
+  for (int step = 0; step < 750; ++step) {
+    net.pass(100ms);
+    REQUIRE(core().main_link());
+  }
+  CHECK(count_old(false) == 0);
+  CHECK(core().standby_link());
+  const unsigned dials = a.dials + b.dials + c.dials;
+  net.pass(5min);
+  CHECK(a.dials + b.dials + c.dials == dials);
+}
+
 }  // namespace
 }  // namespace confman::detail::scripted

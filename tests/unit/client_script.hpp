@@ -30,6 +30,7 @@ struct connection {
   std::string answers{};
   std::function<void()> read{};  // It completes the client's pending read.
   bool open = true;
+  bool old_on_client = false, old_on_member = false;  // That side has loaded a newer certificate.
 };
 
 struct received {
@@ -133,6 +134,7 @@ class network final : public confman_test::manual_loop {
     void abort() noexcept override { close(); }
     [[nodiscard]] failure explain(std::error_code error) const override { return {error, "it was reset"}; }
     [[nodiscard]] const tls_identity* peer() const noexcept override { return nullptr; }
+    [[nodiscard]] bool certificate_replaced() const override { return c->old_on_client; }
 
     // A client uses none of these.
     void async_accept(std::shared_ptr<security>, open_handler) override {}
@@ -182,7 +184,7 @@ class network final : public confman_test::manual_loop {
       reply(w);
     } else if (std::holds_alternative<protocol::ping>(r.body)) {
       reply(protocol::pong{w.leader, m.revision, w.ready, protocol::incarnations_of(w.members), w.timeline,
-                           false, m.members_at});
+                           false, m.members_at, r.on->old_on_member});
     } else if (std::holds_alternative<protocol::status>(r.body)) {
       ++m.statuses;
       protocol::status_answer told;

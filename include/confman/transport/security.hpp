@@ -72,6 +72,9 @@ class secure_channel {
   [[nodiscard]] virtual failure write(std::string_view plain, std::string& to_send) = 0;
   // Announces the end of this side's data, unless it has already done so.
   virtual void end(std::string& to_send) noexcept = 0;
+
+  // Returns whether this side has loaded another certificate than the one that this channel presented.
+  [[nodiscard]] virtual bool certificate_replaced() const { return false; }
 };
 
 // A security object holds a certificate, its key and the trusted CAs. Thread safety: any thread may call any

@@ -51,6 +51,9 @@ struct client_link final : member_link {
   std::uint64_t expected_revision = 0;
   client_time expected_since{};
 
+  // Either side has a newer certificate, so a holder of leases replaces the link from this time on.
+  std::optional<client_time> replace_at{};
+
   // The bulk link beside this one has last failed in this way.
   failure bulk_failure{};
   client_time bulk_failed_at{};

@@ -89,6 +89,7 @@ class member_link : public std::enable_shared_from_this<member_link> {
   [[nodiscard]] const protocol::welcome& welcome() const noexcept { return welcome_; }
   // Returns whom the peer's certificate names, or null without TLS.
   [[nodiscard]] const tls_identity* peer() const noexcept { return stream_->peer(); }
+  [[nodiscard]] bool certificate_replaced() const { return stream_->certificate_replaced(); }
 
   known_member& member;
   // The owner sets these before it dials.

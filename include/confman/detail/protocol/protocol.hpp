@@ -118,7 +118,8 @@ struct pong {
   // Version 2 adds these fields.
   timeline_id timeline{};
   bool offers_leases = false;
-  log_index members_at{};  // The membership last changed at this index, or earlier.
+  log_index members_at{};             // The membership last changed at this index, or earlier.
+  bool certificate_replaced = false;  // The member has loaded another certificate since the handshake.
 };
 
 struct value_answer {

@@ -119,7 +119,7 @@ void fields(auto& a, welcome& x) {
 }
 void fields(auto& a, pong& x) {
   a(x.leader, x.revision, x.ready, x.incarnations);
-  if (!ends_here(a)) a(x.timeline, x.offers_leases, x.members_at);
+  if (!ends_here(a)) a(x.timeline, x.offers_leases, x.members_at, x.certificate_replaced);
 }
 void fields(auto& a, value_answer& x) {
   a(x.entry, x.at);

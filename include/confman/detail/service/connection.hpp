@@ -83,6 +83,7 @@ class connection : public std::enable_shared_from_this<connection> {
   [[nodiscard]] const caller& who() const noexcept { return who_; }
   // Returns the protocol version that the handshake has negotiated.
   [[nodiscard]] std::uint16_t speaks() const noexcept { return version_; }
+  [[nodiscard]] bool certificate_replaced() const { return stream_->certificate_replaced(); }
   // Returns whether the client must get use_bulk instead of a large answer.
   [[nodiscard]] bool redirects() const noexcept { return version_ >= 2 && class_ != work_class::bulk; }
   // Returns the name for events, such as "client 10.0.0.7:50112 (admin/ann)".

@@ -50,6 +50,8 @@ class byte_stream {
 
   // Returns whom the other side's certificate names, or null in plain text.
   [[nodiscard]] virtual const tls_identity* peer() const noexcept = 0;
+  // Returns whether this side has loaded another certificate since the handshake.
+  [[nodiscard]] virtual bool certificate_replaced() const { return false; }
   // Returns the other side's numeric address and port, or an empty host if the stream is not connected.
   [[nodiscard]] virtual host_port remote() = 0;
   // Returns false after TLS has failed.

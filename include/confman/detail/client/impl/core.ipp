@@ -157,6 +157,7 @@ CONFMAN_DECL void client_core::turn() {
   turn_state look{loop_.now()};
   each_link([&](client_link& link) { check_silence(link, look); });
   each_link([&](client_link& link) { check_leader(link, look); });
+  each_link([&](client_link& link) { check_replacement(link, look); });
   schedule_.touch_due(look.now);
   dispatch(look);
   if (closes_at_ && (calls_.empty() || look.now >= *closes_at_)) return shut_down();

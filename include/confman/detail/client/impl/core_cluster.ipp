@@ -162,6 +162,7 @@ CONFMAN_DECL bool client_core::observe(client_link& from, const protocol::answer
     if (!heard_timeline(from, pong->timeline) || !heard(from, pong->leader && pong->ready, now)) return false;
     from.revision = pong->revision;
     from.patience.reset();
+    if (pong->certificate_replaced || from.certificate_replaced()) plan_replacement(from, now);
     if (!from.bulk) check_lag(from, now);
     if (!from.bulk) check_members(from, *pong, now);
     timer_due_.reset();  // An idle client need not wake for the end of this ping's timeout.

@@ -317,6 +317,28 @@ CONFMAN_DECL void client_core::check_lag(client_link& link, client_time now) {
     if (other->of_cluster) link.expected_revision = std::max(link.expected_revision, other->revision);
 }
 
+// When a certificate expires or its CA is removed, all connections that used it end together. The members
+// could not complete that many handshakes within a lease's time to live, so holders reconnect earlier, each
+// at a random time.
+CONFMAN_DECL void client_core::plan_replacement(client_link& link, client_time now) {
+  constexpr std::uint64_t spread_ms = 60'000;
+  if (wants_standby_ && !link.bulk && !link.replace_at)
+    link.replace_at = now + std::chrono::milliseconds(static_cast<std::int64_t>(loop_.random() % spread_ms));
+}
+
+CONFMAN_DECL void client_core::check_replacement(client_link& link, turn_state& look) {
+  if (!link.replace_at || !wants_standby_) return;
+  if (look.now < *link.replace_at) return look.wake_by(*link.replace_at);
+  // The other link carries the renewals meanwhile, and no call may fail because of the replacement.
+  if (link.requests() != 0 || link_to(&link.member, true)) return;
+  if (!standby_link() && link.welcome().members.ids().size() > 1) return;
+  const std::vector<call_pointer> there = calls_at(link);
+  const auto can_move = [](const call_pointer& call) { return call->repeatable && !call->held; };
+  if (std::all_of(there.begin(), there.end(), can_move))
+    hang_up(link, {errc::unreachable, link.member.name() + ": reconnecting with a new certificate"},
+            look.now);
+}
+
 // A client without calls wakes this often.
 CONFMAN_DECL std::chrono::milliseconds client_core::idle_interval() const noexcept {
   return std::min<std::chrono::milliseconds>(5 * options_.silence_timeout, std::chrono::seconds(30));

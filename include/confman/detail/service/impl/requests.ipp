@@ -144,6 +144,7 @@ inline void handle(const request_context& o, protocol::ping&&) {
     told.timeline = home.source.timeline();
     told.offers_leases = !home.is_relay() && home.map().offers_leases();
     told.members_at = home.members_at(now);
+    told.certificate_replaced = o.client.certificate_replaced();
   }
   digest_incarnations(now.members);
   told.incarnations = protocol::incarnations_of(now.members);

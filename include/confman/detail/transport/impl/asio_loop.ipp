@@ -80,6 +80,7 @@ class asio_loop::socket_stream final : public byte_stream {
   }
 
   [[nodiscard]] const tls_identity* peer() const noexcept override { return stream_.peer(); }
+  [[nodiscard]] bool certificate_replaced() const override { return stream_.certificate_replaced(); }
   [[nodiscard]] host_port remote() override {
     std::error_code gone;
     const asio::ip::tcp::endpoint at = stream_.socket().remote_endpoint(gone);
