@@ -52,6 +52,21 @@ TEST_CASE("service: version 2 tells the timeline, the predecessor and the leases
   CHECK(error_of({2, 1, "other", false, false, true}) == errc::wrong_cluster);
 }
 
+TEST_CASE("service: a pong of version 2 tells whether the member has replaced the connection's certificate") {
+  served_world w;
+  test_peer &peer = w.connect(), &later = w.connect(), &old = w.connect(old_hello);
+  CHECK_FALSE(peer.must(p::ping{}).certificate_replaced);
+  peer.has_old_certificate = old.has_old_certificate = true;
+  CHECK(peer.must(p::ping{}).certificate_replaced);
+  CHECK_FALSE(later.must(p::ping{}).certificate_replaced);
+  CHECK_FALSE(old.must(p::ping{}).certificate_replaced);
+
+  // The fields of version 2 have the documented order.
+  std::string bytes;
+  p::append_answer(bytes, {1, true, {}, p::pong{{}, 0, true, {}, timeline_id(7), false, log_index(5), true}});
+  CHECK(bytes.ends_with(std::string("\x07\0\0\0\0\0\0\0\0\x05\0\0\0\0\0\0\0\x01", 18)));
+}
+
 TEST_CASE("service: a watch keeps the client's timeline until it has a position in the member's") {
   served_world w;
   test_peer& peer = w.connect();

@@ -267,6 +267,35 @@ TEST_CASE("open connections outlive a renewal and a new authority, but not the w
   CHECK(channel_pair(one, two).talk());
 }
 
+TEST_CASE("a channel knows whether its own side has loaded another certificate") {
+  const authority ca("1 admin/ann"), other("1");
+  const auto client = ca.load(ca.files("client-admin-ann")), member = ca.member(1);
+  using sides = std::pair<bool, bool>;
+  const auto replaced = [](const channel_pair& ends) {
+    return sides(ends.caller.channel->certificate_replaced(), ends.called.channel->certificate_replaced());
+  };
+  channel_pair first(client, member);
+  REQUIRE(first.talk());
+  CHECK(replaced(first) == sides(false, false));
+
+  replace_file(ca / "ca.crt", text_in(ca / "ca.crt") + text_in(other / "ca.crt"));
+  REQUIRE_FALSE(client->reload());
+  REQUIRE_FALSE(member->reload());
+  CHECK(replaced(first) == sides(false, false));
+
+  ca.issue("1 admin/ann");
+  CHECK(replaced(first) == sides(false, false));  // Nobody has loaded the files yet.
+  REQUIRE_FALSE(client->reload());
+  CHECK(replaced(first) == sides(true, false));
+  REQUIRE_FALSE(member->reload());
+  CHECK(replaced(first) == sides(true, true));
+  CHECK(first.talk());
+
+  channel_pair second(client, member);
+  REQUIRE(second.talk());
+  CHECK(replaced(second) == sides(false, false));
+}
+
 TEST_CASE("certificates of an intermediate authority, trusted by its root or by itself") {
   const authority root("9"), middle("");
   root.set_extension("member-9", NID_basic_constraints, "critical,CA:TRUE");
