@@ -287,6 +287,49 @@ TEST_CASE_FIXTURE(fixture, "client core: writes do not wait for the bulk listing
   CHECK(a.take().as<protocol::watch>().what.after == 10u);
 }
 
+TEST_CASE_FIXTURE(fixture, "client core: a watch says so while it waits behind the client's own upload") {
+  a.welcome.max_value_bytes = 4 << 20;
+  const auto changes = watch({.keys = {"/k"}, .after = 20});
+  const received first = a.take();
+  const auto upload = [this](const std::shared_ptr<connection>& on) {
+    on->slow = true;
+    put("/large", std::string(std::size_t{2} << 20, 'x'));
+  };
+  const auto send_chunks = [this](const std::shared_ptr<connection>& on, int count) {
+    for (int i = 0; i < count; ++i) net.pass(900ms), net.take_chunk(on);
+  };
+  get("/k");
+  net.answer(a.take(), protocol::use_bulk{});
+  const received read = a.take();
+  net.answer(read, protocol::value_answer{});
+
+  std::optional<received> moved;
+  SUBCASE("its request waits") {
+    upload(read.on);
+    net.answer(first, protocol::use_bulk{});
+  }
+  SUBCASE("its request for the next part of a resync waits") {
+    net.answer(first, protocol::use_bulk{});
+    moved = a.take();
+    tell(*moved, 20);
+    upload(read.on);
+    send_chunks(read.on, 3);
+    CHECK(events.empty());  // The member may still send one answer.
+    tell(*moved, 0, "v", true);
+  }
+  send_chunks(read.on, 2);
+  CHECK(events.empty());
+  send_chunks(read.on, 2);
+  CHECK((events.size() == 1 && events_with("behind an upload") == 1));
+
+  read.on->slow = false;
+  net.take_chunk(read.on);
+  apply(a.take());
+  if (!moved) tell(a.take(), 20);
+  net.pass(2s);
+  CHECK((events.size() == 2 && events_with("has resumed") == 1));
+}
+
 // It counts how often the core attends to it.
 struct counting_call final : client_call {
   counting_call(call_kind kind, protocol::request_body body, unsigned& into)

@@ -28,8 +28,10 @@ struct connection {
   protocol::hello hello{};
   frame_reader requests{protocol::max_answer_bytes, 4096};
   std::string answers{};
-  std::function<void()> read{};  // It completes the client's pending read.
+  std::function<void()> read{};   // It completes the client's pending read.
+  std::function<void()> write{};  // It completes the client's pending write.
   bool open = true;
+  bool slow = false;                                  // Each write waits for network::take_chunk().
   bool old_on_client = false, old_on_member = false;  // That side has loaded a newer certificate.
 };
 
@@ -83,6 +85,10 @@ class network final : public confman_test::manual_loop {
     send(to.on, {to.id, last, std::move(error), std::move(body)});
     run();
   }
+  void take_chunk(const std::shared_ptr<connection>& c) {
+    if (c->write) post(std::exchange(c->write, nullptr));
+    run();
+  }
   void cut(const std::shared_ptr<connection>& c) {
     c->open = false;
     wake(c);
@@ -125,10 +131,11 @@ class network final : public confman_test::manual_loop {
       net.wake(c);
     }
     void async_write(std::string_view bytes, handler done) override {
-      net.post([this, bytes, written = std::move(done)] {
+      c->write = [this, bytes, written = std::move(done)] {
         net.receive(c, bytes);
         written({});
-      });
+      };
+      net.wake(c);
     }
     void close() noexcept override { net.cut(c); }
     void abort() noexcept override { close(); }
@@ -152,6 +159,7 @@ class network final : public confman_test::manual_loop {
 
   void wake(const std::shared_ptr<connection>& c) {
     if (c->read && (!c->open || !c->answers.empty())) post(std::exchange(c->read, nullptr));
+    if (c->write && (!c->open || !c->slow)) post(std::exchange(c->write, nullptr));
   }
   void send(const std::shared_ptr<connection>& c, const protocol::answer& what) {
     if (c->open) protocol::append_answer(c->answers, what);

@@ -83,6 +83,9 @@ class member_link : public std::enable_shared_from_this<member_link> {
   // Of the answer that is arriving.
   [[nodiscard]] std::size_t arriving_bytes() const noexcept { return arriving_; }
   [[nodiscard]] bool has_unsent() const noexcept { return !outbox_.empty(); }
+  // These count the bytes since the connection began.
+  [[nodiscard]] std::uint64_t queued() const noexcept { return queued_; }
+  [[nodiscard]] std::uint64_t written() const noexcept { return written_; }
   [[nodiscard]] bool opened() const noexcept { return open_; }
   [[nodiscard]] bool welcomed() const noexcept { return welcomed_; }
   [[nodiscard]] std::size_t address_count() const noexcept { return stream_->address_count(); }

@@ -1,7 +1,9 @@
 // This file has the call that runs a client's watch, and the queue that holds its batches.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
+#include <cstdint>
 #include <new>
 #include <optional>
 #include <string>
@@ -41,6 +43,7 @@ class watch_call final : public client_call {
     // The client compares the timelines itself, because a member of version 1 cannot.
     if (timeline_ && timeline_ != timeline_label(core.timeline())) timeline_changed(core);
     accepted_ = owes_more_ = false;
+    note_upload(to);
     if (lists()) {
       request = protocol::list{.prefix = wanted_.prefixes.front(),
                                .start_after = keys_->last_key(),
@@ -64,6 +67,7 @@ class watch_call final : public client_call {
       }
       accepted_ = served_ = true;
       answered_at_ = now;
+      if (std::exchange(upload_ends_, 0) != 0) resumed(core);
       if (timeline_ != no_timeline) timeline_ = core.timeline();
     }
     if (!answer.error && lists())
@@ -112,14 +116,16 @@ class watch_call final : public client_call {
 
   client_time look(client_core& core, client_time now) override {
     if (!link || !accepted_ || lacks_room_ || link->member.leaderless_since) return unserved(core, now);
-    warn_at_.reset();
-    if (std::exchange(warned_, false))
-      core.log(severity::info, {std::error_code(), watch_name(wanted_) + " has resumed"}, event_kind::lag);
-    if (!bulk || lists()) return client_time::max();
+    client_time due = client_time::max();
+    if (link->written() < upload_ends_)  // No event tells the watch when the upload has been sent.
+      due = std::min(unserved(core, now), now + core.options().silence_timeout);
+    else
+      resumed(core);
+    if (!bulk || lists()) return due;
     // In an idle cluster no answer comes after which the watch could leave the bulk link.
-    if (now < answered_at_ + unused_link_stays) return answered_at_ + unused_link_stays;
+    if (now < answered_at_ + unused_link_stays) return std::min(due, answered_at_ + unused_link_stays);
     if (!may_leave_bulk(now) || owes_more_ || position_.after() < link->revision)
-      return now + unused_link_stays;
+      return std::min(due, now + unused_link_stays);
     leave_bulk(core, now);
     return client_time::max();
   }
@@ -127,7 +133,7 @@ class watch_call final : public client_call {
   void ask_for_more() {
     if (!owes_more_ || !link || !stream_->has_room()) return;
     owes_more_ = false;
-    link->tell(id, protocol::more{});
+    send_more();
   }
 
  private:
@@ -140,6 +146,24 @@ class watch_call final : public client_call {
     stream_->begun(wanted_.after.value_or(*position_.after()));
   }
 
+  void send_more() {
+    note_upload(*link);
+    link->tell(id, protocol::more{});
+  }
+  // The member sends nothing until it has the watch's next frame, and that frame cannot overtake an upload.
+  void note_upload(const client_link& on) {
+    upload_ends_ = on.bulk && on.bytes() != 0 && on.has_unsent() ? on.queued() : 0;
+    if (upload_ends_ != 0)
+      last = {errc::busy,
+              "it waits behind an upload of this client to " + on.member.name() +
+                  ", because large values share one connection; a separate client for uploads avoids this"};
+  }
+
+  void resumed(client_core& core) {
+    warn_at_.reset();
+    if (std::exchange(warned_, false))
+      core.log(severity::info, {std::error_code(), watch_name(wanted_) + " has resumed"}, event_kind::lag);
+  }
   // The consumer could mistake a watch that waits for a lack of changes.
   [[nodiscard]] client_time unserved(client_core& core, client_time now) {
     if (!warn_at_) warn_at_ = now + core.options().silence_timeout;
@@ -185,7 +209,7 @@ class watch_call final : public client_call {
     note_begun();  // The client's writes must not wait for a long listing.
     if (std::get<protocol::list>(request).keys_only == keys_->keeps_values())
       return core.take_back(*this, now);  // The listing continues without values.
-    link->tell(id, protocol::more{});
+    send_more();
   }
 
   // Passes the batches to the consumer. Returns false if the watch has ended.
@@ -230,6 +254,9 @@ class watch_call final : public client_call {
   std::optional<client_time> warn_at_;  // This is empty while a member serves the watch.
   client_time answered_at_{};
   client_time needed_bulk_at_{};
+  // If it is not 0, the watch's latest frame follows an upload, and is sent after this many bytes of the
+  // link.
+  std::uint64_t upload_ends_ = 0;
   bool accepted_ = false;        // The member has answered the current attempt.
   bool served_ = false;          // A member has answered some attempt.
   bool finds_revision_ = false;  // The listing asks for no values, because only its revision matters.
