@@ -331,7 +331,8 @@ CONFMAN_DECL void client_core::check_replacement(client_link& link, turn_state& 
   if (look.now < *link.replace_at) return look.wake_by(*link.replace_at);
   // The other link carries the renewals meanwhile, and no call may fail because of the replacement.
   if (link.requests() != 0 || link_to(&link.member, true)) return;
-  if (!standby_link() && link.welcome().members.ids().size() > 1) return;
+  const client_link* const other = main_link() == &link ? standby_link() : main_link();
+  if (other ? other->patience.has_value() : link.welcome().members.ids().size() > 1) return;
   const std::vector<call_pointer> there = calls_at(link);
   const auto can_move = [](const call_pointer& call) { return call->repeatable && !call->held; };
   if (std::all_of(there.begin(), there.end(), can_move))
