@@ -2,6 +2,7 @@
 // Members and clients are real processes with default limits. See benchmarks/README.md.
 #include <signal.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -89,6 +90,8 @@ int be_member(const std::vector<std::string>& words) {
 
 // The arguments are `holders TLS_DIRECTORY MODE ADDRESS...`.
 [[noreturn]] void be_holders(const std::vector<std::string>& words) {
+  // Real clients run on other machines. Here their threads must not take the members' CPU time.
+  if (::setpriority(PRIO_PROCESS, 0, 19) != 0) throw std::runtime_error("setpriority");
   const auto tls = load_certificate(words[1] + "/client-holder");
   bench::holders all({.addresses = {words.begin() + 3, words.end()}, .tls = tls}, words[2] == "idle");
   try {
