@@ -92,15 +92,9 @@ class client_process final : public process {
 
   void watch() {
     std::make_shared<slow_stream>(client_.core, thread_, [this](const watch_batch& batch) {
-      if (!home_.watched.wants_every_change()) check_that_it_resumes(batch);
       home_.watched.apply(w_, home_.host, batch);
       if (batch.error && !leaving_) thread_.later(w_.random.skewed(50 * ms, second), [this] { watch(); });
     })->begin(home_.watched.resume(w_));
-  }
-
-  void check_that_it_resumes(const watch_batch& batch) {
-    if (batch.error.code == errc::compacted || batch.error.code == errc::watch_lagged)
-      w_.judge.fail(invariant::watch_copy, "a watch that could resume has ended: " + batch.error.what);
   }
 
   void watch_holder() {
@@ -112,7 +106,7 @@ class client_process final : public process {
     std::make_shared<slow_stream>(
         client_.core, thread_,
         [this, place, follow](const watch_batch& batch) mutable {
-          check_that_it_resumes(batch);
+          w_.judge.check_resumable_watch(batch);
           follow(batch);
           if (batch.error && !leaving_) thread_.later(second, [this] { watch_holder(); });
           if (batch.error || batch.through == 0 || (batch.from_snapshot && batch.more)) return;
@@ -162,16 +156,20 @@ class client_process final : public process {
     thread_.later(w_.random.skewed(ms, 200 * ms), [this, times] { report_progress(times - 1); });
   }
 
-  // Starts a call, and checks invariant 9 at its end.
+  // Starts a call, and checks invariants 9 and 10 at its end.
   std::uint64_t call(call_kind kind, protocol::request_body request, client_core::done_function done) {
     ++pending_;
     const client_options& o = client_.core->options();
+    // Large values can queue beyond their deadlines without any fault.
+    const bool must_succeed = w_.only_renewals && !w_.has_bulk;
     return client_.call(kind, std::move(request),
-                        [this, &o, deadline = thread_.now() + o.request_timeout,
+                        [this, &o, deadline = thread_.now() + o.request_timeout, must_succeed,
                          done = std::move(done)](protocol::answer&& got) {
                           --pending_;
                           const std::error_code code = got.error.code;
                           if (code) w_.net.trace(home_.host, "{}", got.error.what);
+                          if (must_succeed && code && code != std::errc::operation_canceled)
+                            w_.judge.fail(invariant::renewal, "a call has failed: " + got.error.what);
                           if (o.wait_for_cluster && (code == errc::unreachable || code == errc::no_leader ||
                                                      code == errc::timed_out)) {
                             if (thread_.now() < deadline)
@@ -229,7 +227,7 @@ class client_process final : public process {
   void revoke() {
     const char* const lock = shared_locks[w_.random.below(shared_locks.size())];
     const std::shared_ptr<holder> who = w_.judge.holder_of(lock);
-    if (!who || home_.host.old || w_.old_members) return;
+    if (!who || home_.host.old || w_.old_members || w_.only_renewals) return;
     const bool outdated = w_.random.chance(300);
     // A member may still apply the revocation after the call's deadline.
     if (!outdated) w_.judge.excuse(w_.net.now() + 10 * second, who->on);

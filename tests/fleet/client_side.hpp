@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include "confman/detail/client/core.hpp"
 #include "confman/detail/client/lock_router.hpp"
@@ -26,7 +27,9 @@ class client_side final : private client_owner {
         locks(lock_router::make(core, [](const failure&) {})),
         user(in, on, *locks, false),
         w_(in),
-        thread_(on) {}
+        thread_(on) {
+    if (w_.tls) count_replacements();
+  }
 
   // `done` runs later, unless the process has crashed.
   std::uint64_t call(call_kind kind, protocol::request_body request, client_core::done_function done) {
@@ -60,6 +63,16 @@ class client_side final : private client_owner {
   std::function<void(const cluster_memory&)> learned;
 
  private:
+  // Counts the links that end within 100 ms of their planned replacement, so it misses those that must wait.
+  void count_replacements() {
+    for (const auto& [link, due] : std::exchange(planned_, {}))
+      if (link.expired() && due <= thread_.now()) w_.judge.count("connections replaced after a renewal");
+    for (client_link* const link : {core->main_link(), core->standby_link()})
+      if (link && link->replace_at && *link->replace_at > thread_.now())
+        planned_.emplace_back(link->weak_from_this(), *link->replace_at);
+    thread_.later(100 * ms, [this] { count_replacements(); });
+  }
+
   void on_event(event what) override { w_.net.trace(thread_.host, "client: {}", what.what); }
   void on_learned(const cluster_memory& known) override { learned(known); }
   void on_closed() override {
@@ -69,6 +82,7 @@ class client_side final : private client_owner {
   world& w_;
   loop& thread_;
   std::function<void()> closed_;
+  std::vector<std::pair<std::weak_ptr<member_link>, client_time>> planned_;
 };
 
 }  // namespace fleet

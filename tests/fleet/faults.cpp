@@ -151,6 +151,48 @@ void world::transfer_leadership() {
   if (member_site* const from = leader()) from->raft->operate(cluster_operation::action::transfer);
 }
 
+// --- certificates
+
+void world::renew(machine& which) {
+  net.trace(which, "renews its certificate");
+  judge.count("renewed certificates");
+  ++which.certificate;
+}
+
+// A renewal excuses nothing, and also overlaps with the faults of a gentle world.
+void world::renew_some_later() {
+  net.after(random.below(4 * second), [this] {
+    if (healing || only_renewals) return;
+    for (machine& each : net.machines())
+      if (random.chance(300)) renew(each);
+    renew_some_later();
+  });
+}
+
+// The operator renews the certificates of one side, and waits before the old ones would end.
+void world::renew_and_wait() {
+  next_fault_ = UINT64_MAX;
+  for (int waited = 0; operating_ && waited < 300 && !net.halted; ++waited) net.run(100 * ms);
+  net.run(5 * second);
+  only_renewals = true;
+  const micros began = net.now();
+  if (random.coin())
+    for (member_site* const each : present_members()) renew(each->host);
+  else
+    for (const std::unique_ptr<site>& each : others_) renew(each->host);
+  // A slow clock takes 67 s for the minute, which begins with the next ping.
+  net.run(80 * second);
+  for (const std::unique_ptr<site>& each : others_) {
+    const machine& on = each->host;
+    if (!judge.has_held_since(on, began)) continue;
+    judge.count("holders that outlasted a renewal");
+    // A reader's feed stays, and so do the connections to a member with which large values are exchanged.
+    const bool some_stay = on.runs_reader || has_bulk;
+    if (some_stay ? network::count_connections(on, false) == 0 : network::count_connections(on, true) != 0)
+      judge.fail(invariant::renewal, "the holder at " + on.address + " still relies on an old certificate");
+  }
+}
+
 // --- procedures
 
 void world::poll(std::function<bool()> step) {

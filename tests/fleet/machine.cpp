@@ -141,6 +141,11 @@ struct socket_end : std::enable_shared_from_this<socket_end> {
   void opened(const failure& why) {
     if (on_open) thread.post([done = std::exchange(on_open, nullptr), why] { done(why); });
   }
+  void present(const std::shared_ptr<security>& tls) {
+    if (tls) name = tls->self();
+    certificate = thread.host.certificate;
+  }
+  [[nodiscard]] bool certificate_replaced() const { return name && certificate != thread.host.certificate; }
   [[nodiscard]] failure check_certificate() const {
     if (name.has_value() != far_name.has_value()) return failure(errc::tls_mismatch);
     return name && name->cluster != far_name->cluster ? failure(errc::bad_certificate) : failure();
@@ -240,6 +245,7 @@ struct socket_end : std::enable_shared_from_this<socket_end> {
   machine* far = nullptr;
   std::weak_ptr<socket_end> peer;
   std::optional<tls_identity> name, far_name;
+  std::uint64_t certificate = 0;
   std::deque<segment> flying;
   micros link_free = 0;
   std::size_t unread = 0;  // The other end has not read this many of the sent bytes.
@@ -263,12 +269,12 @@ class simulated_stream final : public byte_stream {
   void async_connect(const host_port& to, std::size_t, std::shared_ptr<security> tls,
                      open_handler done) override {
     if (end_->closed) return;
-    if (tls) end_->name = tls->self();
+    end_->present(tls);
     end_->on_open = std::move(done);
     end_->net.after(2 * end_->net.delay(), [end = end_, address = to_string(to)] { end->connect(address); });
   }
   void async_accept(std::shared_ptr<security> tls, open_handler done) override {
-    if (tls) end_->name = tls->self();
+    end_->present(tls);
     if (end_->far_name) {
       end_->inbox.erase(0, client_hello.size());
       end_->thread.compute(handshake_cost);
@@ -281,6 +287,7 @@ class simulated_stream final : public byte_stream {
   [[nodiscard]] const tls_identity* peer() const noexcept override {
     return end_->far_name ? &*end_->far_name : nullptr;
   }
+  [[nodiscard]] bool certificate_replaced() const override { return end_->certificate_replaced(); }
   [[nodiscard]] host_port remote() override {
     return end_->far ? *parse_address(end_->far->address) : host_port{};
   }
@@ -457,6 +464,16 @@ bool network::break_connection(machine& on, bool half_open) {
     other->forget(asio::error::connection_reset);
   end.forget(asio::error::connection_reset);
   return true;
+}
+
+std::size_t network::count_connections(const machine& on, bool outdated) {
+  std::size_t found = 0;
+  for (const std::weak_ptr<socket_end>& each : on.sockets) {
+    const std::shared_ptr<socket_end> end = each.lock(), other = end ? end->peer.lock() : nullptr;
+    if (!other || end->error || other->error) continue;
+    if ((end->certificate_replaced() || other->certificate_replaced()) == outdated) ++found;
+  }
+  return found;
 }
 
 void network::print(const machine& on, const std::string& text) const {

@@ -47,6 +47,7 @@ struct machine {
   // The process behaves as release 0.2.0: each of its connections negotiates client protocol 1.
   bool old = false;
   bool runs_reader = false;
+  std::uint64_t certificate = 0;  // Each renewal increments it.
   loop* listener = nullptr;
   std::function<void(std::unique_ptr<byte_stream>)> accept{};
   std::vector<std::weak_ptr<socket_end>> sockets{};
@@ -78,6 +79,8 @@ class network {
   void end_process(machine& on, bool power_loss);
   // Resets one open connection, or makes this machine forget it, so that the other end is half-open.
   bool break_connection(machine& on, bool half_open);
+  // Counts the open connections of which either side has renewed its certificate, or those of which none has.
+  [[nodiscard]] static std::size_t count_connections(const machine& on, bool outdated);
 
   void mix(std::uint64_t fact) noexcept { digest = (digest ^ fact ^ now() << 20) * 0x100000001B3u; }
   template <class... Arguments>

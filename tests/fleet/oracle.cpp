@@ -13,7 +13,7 @@ namespace {
 
 constexpr const char* invariant_names[] = {"progress",     "one holder", "believed lease", "lease kept",
                                            "nothing left", "watch copy", "reader state",   "write order",
-                                           "bulk delay",   "patience"};
+                                           "bulk delay",   "patience",   "renewal"};
 
 // A member puts the name of a client's certificate before the `who` of a lock that it holds for that client.
 std::string_view owner_of(const record& ephemeral) {
@@ -118,6 +118,7 @@ void oracle::granted(const std::shared_ptr<holder>& who) {
   if (who->in == stranger) return fail(invariant::reader_state, who->who + " holds a foreign cluster's lock");
   if (std::exchange(who->in->fences[who->lock], who->fence) >= who->fence)
     fail(invariant::one_holder, fmt::format("{} gets the fence {}, which is not new", who->who, who->fence));
+  who->since = net_.now();
   holders_.push_back(who);
   check_holders();
 }
@@ -168,6 +169,13 @@ std::shared_ptr<holder> oracle::holder_of(std::string_view lock) const {
   return nullptr;
 }
 
+bool oracle::has_held_since(const machine& on, micros time) const {
+  return std::any_of(holders_.begin(), holders_.end(), [&](const std::weak_ptr<holder>& each) {
+    const std::shared_ptr<holder> who = each.lock();
+    return who && who->on == &on && who->owns_lease && !who->lost && who->since <= time;
+  });
+}
+
 void oracle::excuse(micros until, const machine* only) {
   excused_[only] = std::max(excused_[only], until);
 }
@@ -192,6 +200,13 @@ void oracle::check_watch(const machine& on, timeline_id timeline, std::uint64_t 
                                           describe(keys), through, timeline.value()));
 }
 
+void oracle::check_resumable_watch(const watch_batch& batch) {
+  // A reader whose cluster is lost ends its watches on purpose.
+  if (histories.front().ended && batch.error.what.starts_with("this reader gets no more changes")) return;
+  if (batch.error.code == errc::compacted || batch.error.code == errc::watch_lagged)
+    fail(invariant::watch_copy, "a watch that could resume has ended: " + batch.error.what);
+}
+
 void oracle::check_holder_watch(const machine& on, const watch_batch& batch, std::string_view lock,
                                 std::uint64_t place) {
   for (const history& each : histories) {
@@ -208,6 +223,8 @@ void oracle::check_holder_watch(const machine& on, const watch_batch& batch, std
 void oracle::check_reader(const machine& on, std::vector<const history*>& possible, const map_view& view,
                           std::string_view prefix) {
   const copy keys = copy_of(view, prefix);
+  // Each founded cluster begins with this state, also one that has not committed it yet.
+  if (view.revision() == 1 && keys.empty()) return;
   const std::vector<const history*> before = std::exchange(possible, {});
   for (const history& each : histories) {
     const auto precedes = [&each](const history* earlier) { return each.succeeds(*earlier); };

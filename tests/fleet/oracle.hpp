@@ -32,6 +32,7 @@ enum class invariant {
   write_order,
   bulk_delay,
   patience,
+  renewal,
 };
 
 using tags = std::set<std::string, std::less<>>;
@@ -82,6 +83,7 @@ struct holder {
   bool lost = false;
   std::optional<micros> revoked{};
   micros promised_until = 0;  // still_held() has promised a margin that lasts until this time.
+  micros since = 0;
 };
 
 class oracle {
@@ -103,11 +105,14 @@ class oracle {
   void check_holders();
   // Returns the process that believes in this lock, if there is one.
   [[nodiscard]] std::shared_ptr<holder> holder_of(std::string_view lock) const;
+  // Returns whether the process on this machine has kept a lock under its own lease since that time.
+  [[nodiscard]] bool has_held_since(const machine& on, micros time) const;
   // Invariant 4. It describes an ephemeral key whose value is not in `wanted`, if there is one.
   [[nodiscard]] static std::string leftover(const history& in, const tags& wanted);
   // Invariant 5.
   void check_watch(const machine& on, timeline_id timeline, std::uint64_t through, std::string_view prefix,
                    const copy& keys);
+  void check_resumable_watch(const watch_batch& batch);
   // `place` is the revision of the holder's place, or 0 if the lock seems free.
   void check_holder_watch(const machine& on, const watch_batch& batch, std::string_view lock,
                           std::uint64_t place);

@@ -1,5 +1,7 @@
 // A reader's process runs the real reader_runtime and its client, and on a relay the real service too.
 #include <algorithm>
+#include <asio/io_context.hpp>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -9,6 +11,7 @@
 #include "confman/detail/node/reader/reader_runtime.hpp"
 #include "confman/detail/service/feed_server.hpp"
 #include "confman/detail/service/server.hpp"
+#include "confman/detail/watch/watch_source.hpp"
 #include "confman/storage/memory_file_system.hpp"
 #include "fleet/client_side.hpp"
 
@@ -56,6 +59,42 @@ class relay_feeds final : public service::feed_server {
   reader_runtime& runtime_;
 };
 
+// This is the library's watch of a reader that is ready. The consumer takes its batches after a delay.
+class reader_watch final : public watch_source {
+ public:
+  reader_watch(loop& thread, reader_runtime& of, const bool& running, std::function<void()> consume)
+      : thread_(thread), runtime_(of), running_(running), consume_(std::move(consume)) {}
+  using watch_source::take;
+
+ private:
+  void notified() override { thread_.later(thread_.net.random.skewed(1, 200 * ms), consume_); }
+  [[nodiscard]] map_reader* map() noexcept override { return &runtime_.map(); }
+  [[nodiscard]] watch_limits limits() const override { return {runtime_.options().watch_buffer_changes}; }
+  void when_ready(read_operation& who) override { who.complete({}); }
+  [[nodiscard]] std::error_code send(node_request& request) override {
+    thread_.post([this, self = shared_from_this(), &read = dynamic_cast<read_operation&>(request)] {
+      if (!running_) return read.complete(errc::stopped);
+      runtime_.accept(read);
+      runtime_.settle();
+    });
+    return {};
+  }
+  // The simulated thread runs what the caller is about to post.
+  [[nodiscard]] asio::any_io_executor application() const noexcept override {
+    thread_.post([this, self = shared_from_this()] {
+      posted_.restart();
+      posted_.poll();
+    });
+    return posted_.get_executor();
+  }
+
+  loop& thread_;
+  reader_runtime& runtime_;
+  const bool& running_;
+  const std::function<void()> consume_;
+  mutable asio::io_context posted_;
+};
+
 class reader_process final : public process, private reader_runtime::owner, private service::served_source {
  public:
   explicit reader_process(reader_site& at)
@@ -89,6 +128,7 @@ class reader_process final : public process, private reader_runtime::owner, priv
     if (w_.random.coin()) write_later();
   }
   ~reader_process() override {
+    running_ = false;
     if (server_) server_->finish();
     runtime_.close();
     client_.end();
@@ -104,6 +144,7 @@ class reader_process final : public process, private reader_runtime::owner, priv
     return found.what.empty() ? client_.user.lacks() : found;
   }
   void leave(std::function<void()> done) override {
+    running_ = false;
     left_ = std::move(done);
     thread_.post([this] { runtime_.leave(); });
   }
@@ -115,36 +156,39 @@ class reader_process final : public process, private reader_runtime::owner, priv
     if (w.random.coin() || at.keeps_option) o.cluster = w.current->name;
     if (at.saves) o.directory = "/data";
     if (at.relay) o.listen = at.host.address;
-    o.tls = w.client_certificate();
+    o.tls = w.client_certificate(at.relay && w.has_false_relay ? "monitor" : "app");
     o.clients = w.settings.clients;
+    if (w.has_false_relay && !at.relay) {
+      o.clients.roles.at("monitor").relay = false;
+      if (!at.sources.empty()) o.addresses.insert(o.addresses.end(), w.addresses.begin(), w.addresses.end());
+    }
     o.request_timeout = in_ms(w.random.pick(2 * second, 10 * second));
     o.save_interval = in_ms(second);
     o.watch_history_changes = w.settings.watch_history_changes;
+    o.watch_buffer_changes = w.random.pick(2, 1000);
     return o;
   }
 
   void watch() {
-    const auto notify = [this] { thread_.later(w_.random.skewed(1, 200 * ms), [this] { take_batches(); }); };
-    const result<watch_id> begun = begin_watch(state(), home_.watched.resume(w_), {}, notify, !problem_);
-    if (!begun) return thread_.later(300 * ms, [this] { watch(); });
-    watch_ = *begun;
-    take_batches();
+    watch_ = std::make_shared<reader_watch>(thread_, runtime_, running_, [this] { take_batches(); });
+    watch_->begin(home_.watched.resume(w_));
   }
   void take_batches() {
-    for (bool more = true; more && watch_ && !left_;) {
-      watch_batch batch;
-      state().watches().take(watch_, 3, batch);
+    const std::uint64_t lagged = state().watches().measure().lagged;
+    if (std::exchange(lagged_, lagged) != lagged) w_.judge.count("overflows of readers' watches");
+    for (bool more = true; more && watch_ && running_;) {
+      const watch_batch batch = watch_->take();
       home_.watched.apply(w_, home_.host, batch);
       more = batch.more;
       if (!batch.error) continue;
-      state().watches().remove(std::exchange(watch_, {}));
+      std::exchange(watch_, nullptr)->end();
       thread_.later(300 * ms, [this] { watch(); });
     }
   }
 
   void write_later() {
     thread_.later(w_.random.skewed(ms, 5 * second), [this] {
-      if (w_.healing || left_) return;
+      if (w_.healing || !running_) return;
       for (std::uint64_t n = w_.random.between(1, 2); n > 0; --n) put();
       runtime_.settle();
       write_later();
@@ -187,10 +231,14 @@ class reader_process final : public process, private reader_runtime::owner, priv
       w_.judge.fail(invariant::reader_state, "the reader at " + home_.host.address + " has gone back");
     if (home_.host.old) w_.judge.count("states of 0.2.0 readers");
     if (seen.depth > 1) w_.judge.count("readers fed by a relay");
+    if (seen.depth > 1 && w_.has_false_relay)
+      w_.judge.fail(invariant::reader_state, home_.host.address + " is fed by a role that is no relay");
     w_.judge.check_reader(home_.host, possible_, state().read(), watched_prefix);
   }
   void report(readers::reader_event what, severity, const failure& why) override {
     w_.net.trace(home_.host, "reader: {}", why.what);
+    if (why.what.find("is not a relay") != std::string::npos)
+      w_.judge.count("sources refused for their role");
     if (what == readers::reader_event::from_disk) w_.judge.count("readers that started from disk");
     if (what == readers::reader_event::followed) w_.judge.count("readers that followed a successor");
   }
@@ -224,7 +272,7 @@ class reader_process final : public process, private reader_runtime::owner, priv
   bool ready() const override { return ready_; }
   node_status status() const override {
     node_status now;
-    now.running = !left_;
+    now.running = running_;
     return now;
   }
   void report(event what) override { w_.net.trace(home_.host, "relay: {}", what.what); }
@@ -246,9 +294,11 @@ class reader_process final : public process, private reader_runtime::owner, priv
   std::vector<const history*> possible_;
   std::uint64_t revision_ = 0;
   failure problem_;
-  watch_id watch_;
+  std::shared_ptr<reader_watch> watch_;
+  std::uint64_t lagged_ = 0;
   bool ready_ = false;
-  std::function<void()> left_;  // It is set while the reader stops.
+  bool running_ = true;
+  std::function<void()> left_;
 };
 
 std::unique_ptr<process> reader_site::launch() {

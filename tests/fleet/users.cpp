@@ -25,10 +25,13 @@ void lock_user::ask(worker& me) {
   lock_options how{.time_to_live = in_ms(w_.time_to_live), .who = me.who = w_.tag("lock")};
   if (w_.random.chance(300)) how.wait = in_ms(w_.random.skewed(0, second));
   w_.net.trace(thread_.host, "{} asks for {}", me.who, key);
-  const auto done = [this, &me, key](const failure& why, const lock_grant& got) {
+  const auto done = [this, &me, key, must_succeed = w_.only_renewals && !how.wait](const failure& why,
+                                                                                   const lock_grant& got) {
     if (thread_.ended() || stopped_) return;
     if (!why) return granted(me, key, got);
     w_.net.trace(thread_.host, "{} fails: {}", me.who, why.what);
+    if (must_succeed && why.code != std::errc::operation_canceled)
+      w_.judge.fail(invariant::renewal, me.who + " has failed: " + why.what);
     ask_later(me);
   };
   me.number = w_.next_number();
@@ -133,6 +136,7 @@ void watched_copy::apply(world& w, const machine& on, const watch_batch& batch) 
   w.net.trace(on, "watch: {} changes through {}{}{}{} {}", batch.changes.size(), batch.through,
               batch.anew ? ", anew" : "", batch.from_snapshot ? ", a diff" : "", batch.more ? ", more" : "",
               batch.error.what);
+  if (!every_change_) w.judge.check_resumable_watch(batch);
   if (batch.anew) keys_.clear();
   if (batch.anew && through_ != 0) w.judge.count("watches that began anew");
   if (batch.from_snapshot && !batch.anew) w.judge.count("watches that got a diff");

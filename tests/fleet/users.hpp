@@ -67,7 +67,6 @@ class watched_copy {
   void start(const map_view& read);
   void apply(world& w, const machine& on, const watch_batch& batch);
   [[nodiscard]] shortfall lacks(const world& w) const;
-  [[nodiscard]] bool wants_every_change() const noexcept { return every_change_; }
 
  private:
   std::string prefix_ = watched_prefix;

@@ -57,7 +57,8 @@ world::world(std::uint64_t seed, bool print) : net(seed, print) {
   settings.watch_buffer_changes = random.pick(4, 1000);
   settings.history_bytes = random.pick(0, 1 << 20);
   settings.clients.max_readers = random.pick(1, 32);
-  if (tls) settings.clients.roles = {{"app", client_role::everything()}};
+  if (tls)
+    settings.clients.roles = {{"app", client_role::everything()}, {"monitor", client_role::everything()}};
 
   for (std::uint64_t n = gentle ? 3 : random.pick(1, 3, 3, 3, 5); n > 0; --n)
     first_machines_.push_back(&net.add_machine());
@@ -74,7 +75,8 @@ world::world(std::uint64_t seed, bool print) : net(seed, print) {
   };
   for (std::uint64_t n = random.between(2, 3); n > 0; --n)
     others_.push_back(make_client(*this, add_machine()));
-  if (random.coin()) relay_ = others_.emplace_back(make_reader(*this, add_machine(), true, {})).get();
+  if (has_false_relay || random.coin())
+    relay_ = others_.emplace_back(make_reader(*this, add_machine(), true, {})).get();
   for (std::uint64_t n = random.between(relay_ ? 1 : 0, 2); n > 0; --n) {
     std::vector<std::string> sources;
     if (relay_ && random.chance(300)) sources.push_back(*configured_.insert(relay_->host.address).first);
@@ -139,8 +141,8 @@ member_site* world::leader() const {
   return nullptr;
 }
 
-std::shared_ptr<security> world::client_certificate() const {
-  return tls ? certificate_of({.cluster = current->name, .role = "app"}) : nullptr;
+std::shared_ptr<security> world::client_certificate(std::string role) const {
+  return tls ? certificate_of({.cluster = current->name, .role = std::move(role)}) : nullptr;
 }
 
 void world::observe() {
@@ -178,7 +180,10 @@ void world::run() {
   // Invariant 8 needs some time without faults.
   next_fault_ = random.between(second, 3 * second) + (gentle && has_bulk ? 4 * second : 0);
   observe();
+  if (tls) renew_some_later();
   net.run(gentle ? 16 * second : random.between(6 * second, 14 * second));
+  // This wait takes long to simulate, and large values weaken its checks.
+  if (gentle && tls && (!has_bulk || random.chance(200))) renew_and_wait();
   healing = true;
   for (int waited = 0; operating_ && waited < 100 && !net.halted; ++waited) net.run(100 * ms);
   heal();

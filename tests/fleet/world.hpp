@@ -113,7 +113,7 @@ class world {
   [[nodiscard]] bool is_calm_since(micros time) const noexcept { return time >= judge.disturbed_until; }
   // Returns the member with this id, or null.
   [[nodiscard]] member_site* find_member(const history& of, node_id id) const;
-  [[nodiscard]] std::shared_ptr<security> client_certificate() const;
+  [[nodiscard]] std::shared_ptr<security> client_certificate(std::string role = "app") const;
 
   network net;
   dice& random = net.random;
@@ -126,12 +126,15 @@ class world {
   const bool old_members = !gentle && random.chance(250);
   const bool has_disaster = !gentle && random.chance(600);
   const bool has_bulk = random.chance(gentle ? 500 : 150);
+  // The members grant the relay's role the right to feed readers, but the other readers do not.
+  const bool has_false_relay = tls && random.chance(300);
   const micros time_to_live = gentle ? 6 * second : random.pick(3 * second, 4 * second);
   options settings;  // All members share them.
 
   history* current = nullptr;
   std::vector<std::string> addresses;  // Clients and readers are configured with these members.
   bool healing = false;                // Applications begin nothing new.
+  bool only_renewals = false;          // All other faults are over, so invariant 10 applies.
 
  private:
   // --- world.cpp
@@ -152,6 +155,9 @@ class world {
   micros congest(machine& which);
   void outlast_leases(machine& which);
   void transfer_leadership();
+  void renew(machine& which);
+  void renew_some_later();
+  void renew_and_wait();
   void roll(std::vector<member_site*> left);
   void replace(std::vector<member_site*> left);
   void take_over(site& gone);

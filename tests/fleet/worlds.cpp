@@ -37,6 +37,8 @@ constexpr std::string_view important_events[] = {
     "partitions",
     "broken connections",
     "congested machines",
+    "connections replaced after a renewal",
+    "holders that outlasted a renewal",
     "locks of members",
     "locks under clients' leases",
     "locks that members hold for clients",
@@ -57,6 +59,8 @@ constexpr std::string_view important_events[] = {
     "writes of readers",
     "states of 0.2.0 readers",
     "readers fed by a relay",
+    "sources refused for their role",
+    "overflows of readers' watches",
     "readers that started from disk",
     "readers that followed a successor",
 };
