@@ -116,16 +116,16 @@ class watch_call final : public client_call {
 
   client_time look(client_core& core, client_time now) override {
     if (!link || !accepted_ || lacks_room_ || link->member.leaderless_since) return unserved(core, now);
-    client_time due = client_time::max();
+    client_time next = client_time::max();
     if (link->written() < upload_ends_)  // No event tells the watch when the upload has been sent.
-      due = std::min(unserved(core, now), now + core.options().silence_timeout);
+      next = std::min(unserved(core, now), now + core.options().silence_timeout);
     else
       resumed(core);
-    if (!bulk || lists()) return due;
+    if (!bulk || lists()) return next;
     // In an idle cluster no answer comes after which the watch could leave the bulk link.
-    if (now < answered_at_ + unused_link_stays) return std::min(due, answered_at_ + unused_link_stays);
+    if (now < answered_at_ + unused_link_stays) return std::min(next, answered_at_ + unused_link_stays);
     if (!may_leave_bulk(now) || owes_more_ || position_.after() < link->revision)
-      return std::min(due, now + unused_link_stays);
+      return std::min(next, now + unused_link_stays);
     leave_bulk(core, now);
     return client_time::max();
   }
