@@ -173,7 +173,7 @@ class client_process final : public process {
                           if (o.wait_for_cluster && (code == errc::unreachable || code == errc::no_leader ||
                                                      code == errc::timed_out)) {
                             if (thread_.now() < deadline)
-                              w_.judge.fail(invariant::patience, "before its deadline, " + got.error.what);
+                              w_.judge.fail(invariant::waiting, "before its deadline, " + got.error.what);
                             w_.judge.count("patient calls that reached their deadline");
                           }
                           done(std::move(got));

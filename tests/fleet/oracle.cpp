@@ -13,7 +13,7 @@ namespace {
 
 constexpr const char* invariant_names[] = {"progress",     "one holder", "believed lease", "lease kept",
                                            "nothing left", "watch copy", "reader state",   "write order",
-                                           "bulk delay",   "patience",   "renewal"};
+                                           "bulk delay",   "waiting",    "renewal"};
 
 // A member puts the name of a client's certificate before the `who` of a lock that it holds for that client.
 std::string_view owner_of(const record& ephemeral) {

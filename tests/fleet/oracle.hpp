@@ -31,7 +31,7 @@ enum class invariant {
   reader_state,
   write_order,
   bulk_delay,
-  patience,
+  waiting,
   renewal,
 };
 

@@ -46,7 +46,7 @@ struct client_link final : member_link {
 
   std::uint64_t renewed_in = 0;  // Its latest renewal had this position among the client's attempts.
   // After a missed renewal, the member must answer a ping within this time.
-  std::optional<client_time::duration> patience{};
+  std::optional<client_time::duration> ping_timeout{};
   // The client knew this revision at that time, so the member should reach it soon after.
   std::uint64_t expected_revision = 0;
   client_time expected_since{};

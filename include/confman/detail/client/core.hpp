@@ -130,8 +130,8 @@ class client_core final : public client_dispatcher,
   [[nodiscard]] CONFMAN_DECL client_link* standby_link();
   // Returns the link whose turn it is to carry a renewal, or null. Breakers do not apply to renewals.
   [[nodiscard]] CONFMAN_DECL client_link* renewal_link();
-  // Pings the member, and replaces the link if it stays silent for `patience`. The link may be closed.
-  CONFMAN_DECL void probe(client_link& link, client_time::duration patience);
+  // Pings the member, and replaces the link if it stays silent for `timeout`. The link may be closed.
+  CONFMAN_DECL void probe(client_link& link, client_time::duration timeout);
   // Keeps the pauses after failures below `most`, so that they cannot outlast a lease.
   void limit_pauses(std::chrono::microseconds most) { roster_.limit_pauses(most, loop_.now()); }
   [[nodiscard]] failure why_no_member() const { return roster_.explain(); }

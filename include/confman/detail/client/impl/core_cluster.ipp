@@ -161,7 +161,7 @@ CONFMAN_DECL bool client_core::observe(client_link& from, const protocol::answer
   if (const auto* const pong = std::get_if<protocol::pong>(&answer.body)) {
     if (!heard_timeline(from, pong->timeline) || !heard(from, pong->leader && pong->ready, now)) return false;
     from.revision = pong->revision;
-    from.patience.reset();
+    from.ping_timeout.reset();
     if (pong->certificate_replaced || from.certificate_replaced()) plan_replacement(from, now);
     if (!from.bulk) check_lag(from, now);
     if (!from.bulk) check_members(from, *pong, now);

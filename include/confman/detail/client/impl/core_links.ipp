@@ -55,7 +55,7 @@ CONFMAN_DECL client_link* client_core::standby_link() {
 CONFMAN_DECL client_link* client_core::renewal_link() {
   const client_link *const main = main_link(), *const standby = standby_link();
   const auto order = [&](const client_link& link) {
-    return std::tuple(link.member.leaderless_since.has_value(), link.patience.has_value(),
+    return std::tuple(link.member.leaderless_since.has_value(), link.ping_timeout.has_value(),
                       &link != main && &link != standby, link.renewed_in);
   };
   client_link* best = nullptr;
@@ -70,8 +70,8 @@ CONFMAN_DECL client_link* client_core::renewal_link() {
   return best;
 }
 
-CONFMAN_DECL void client_core::probe(client_link& link, client_time::duration patience) {
-  link.patience = std::min(patience, link.patience.value_or(patience));
+CONFMAN_DECL void client_core::probe(client_link& link, client_time::duration timeout) {
+  link.ping_timeout = std::min(timeout, link.ping_timeout.value_or(timeout));
   if (!link.silent_since()) link.ping(loop_.now());
   ask_for_turn();
 }
@@ -266,7 +266,7 @@ CONFMAN_DECL void client_core::check_silence(client_link& link, turn_state& look
   const auto limit =
       std::min<client_time::duration>(options_.silence_timeout * (1 + std::min(who.breaker.failures(), 2u)) +
                                           std::chrono::milliseconds((bulk ? bulk : &link)->bytes() >> 14),
-                                      link.patience.value_or(client_time::duration::max()));
+                                      link.ping_timeout.value_or(client_time::duration::max()));
   if (who.state != known_member::link::silent && look.now < *since + limit)
     return look.wake_by(*since + limit);
   const std::vector<call_pointer> there = calls_at(link);
@@ -332,7 +332,7 @@ CONFMAN_DECL void client_core::check_replacement(client_link& link, turn_state& 
   // The other link carries the renewals meanwhile, and no call may fail because of the replacement.
   if (link.requests() != 0 || link_to(&link.member, true)) return;
   const client_link* const other = main_link() == &link ? standby_link() : main_link();
-  if (other ? other->patience.has_value() : link.welcome().members.ids().size() > 1) return;
+  if (other ? other->ping_timeout.has_value() : link.welcome().members.ids().size() > 1) return;
   const std::vector<call_pointer> there = calls_at(link);
   const auto can_move = [](const call_pointer& call) { return call->repeatable && !call->held; };
   if (std::all_of(there.begin(), there.end(), can_move))
