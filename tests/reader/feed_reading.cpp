@@ -179,6 +179,8 @@ TEST_CASE("the age allows for clocks that run at different rates, and for any nu
   CHECK(fresh_as_of(0s, 10s, 6'500'000, 0) <= 6400ms);
   // It is slow, and says that its state is younger than it is.
   CHECK(fresh_as_of(10s, 10s, 0, 6'300'000) <= 10s - 6400ms);
+  CHECK(fresh_as_of(0s, 20s, 11'000'000, 0, extreme_rates) <= 9s);
+  CHECK(fresh_as_of(20s, 20s, 0, 9'000'000, extreme_rates) <= 9s);
   CHECK(fresh_as_of(0s, 1s, ~0ull, 0) <= 1s);
   CHECK(fresh_as_of(0s, 1s, 0, ~0ull) < -24h);
 }

@@ -147,6 +147,28 @@ TEST_CASE("a reader moves while writes go on, and misses none") {
   CHECK(r.map().watches().take(watch).changes.size() == 2000);
 }
 
+TEST_CASE("a stale relay with a slow clock doesn't convince a reader that its history is lost") {
+  world w;
+  w.checks_ages = false;  // Ages allow for less drift.
+  process &m1 = w.add_member("m1"), &m2 = w.add_member("m2");
+  w.add_relay("relay", from({"m1"})).speed = 82;
+  process& r = w.add_reader("r", from({"m2", "relay"}));
+  r.cannot_reach = "relay";
+  w.put("/a", "1");
+  w.run(1s);
+  w.kill(m1);
+  w.put("/a", "2");
+  w.run(20s);
+  REQUIRE(r.value("/a") == "2");
+  const watch_id watch = *r.map().watches().add("/", std::nullopt, {}, {}, true);
+  r.cannot_reach.clear();
+  w.kill(m2);
+  w.run(20s);
+  CHECK(r.core->status().problem.what.find("behind this reader") != std::string::npos);
+  CHECK(r.told(reader_event::other_history) == 0);
+  CHECK_FALSE(r.map().watches().take(watch).error);
+}
+
 TEST_CASE("the readers of a member that is cut off grow old, and the relay moves for all") {
   world w;
   process& m1 = w.add_member("m1");

@@ -69,6 +69,7 @@ struct process : reader_owner, member_owner {
   world& in;
   const std::string address;
   const duration offset;     // no two clocks agree
+  int speed = 100;           // of its clock, in percent; set it before any time has passed
   bool silent = false;       // it neither sends nor receives, and no connection is reset
   bool cut_off = false;      // a member that hears nothing of the others
   std::string cannot_reach;  // Its connections to this address are refused.
@@ -194,7 +195,7 @@ class world {
     const instant due = p.core ? p.core->next_time() : p.member->next_time();
     if (due >= p.timer) return;
     p.timer = due;
-    at(due > p.now() ? due - p.now() : duration(0), p, [&p, due] {
+    at(due > p.now() ? ((due - p.now()) * 100 + duration(p.speed - 1)) / p.speed : duration(0), p, [&p, due] {
       if (p.timer != due) return;
       p.timer = instant::max();
       p.core ? p.core->on_time(p.now()) : p.member->on_time(p.now());
@@ -233,7 +234,7 @@ class world {
 };
 
 inline instant process::now() const {
-  return in.now + offset;
+  return in.now * speed / 100 + offset;
 }
 inline void process::dial(link_id source, const std::string& to) {
   ++dials;

@@ -156,10 +156,20 @@ struct feed_answer {
 [[nodiscard]] CONFMAN_DECL result<feed_request> decode_request(std::string_view bytes);
 [[nodiscard]] CONFMAN_DECL result<feed_answer> decode_answer(std::string_view bytes);
 
-// The time of the asker's clock at which a state of this age was certainly complete. The source got the
-// request after it was sent, so no agreement of clocks is needed; their rates may differ by 1 in 64.
+// While the fastest clock advances by `fast`, the slowest one advances by at least `slow`.
+struct clock_rates {
+  duration::rep slow, fast;
+};
+// Each relay applies these rates again, so wider ones would multiply the ages that deep readers report.
+inline constexpr clock_rates rates_for_ages{63, 64};
+// Leases allow for the same drift: each clock may be 10% fast or slow.
+inline constexpr clock_rates extreme_rates{9, 11};
+
+// Returns the time of the asker's clock at which a state of this age was certainly complete. The source got
+// the request after it was sent, so the clocks need not agree.
 [[nodiscard]] CONFMAN_DECL instant fresh_as_of(instant asked, instant answered, std::uint64_t held_us,
-                                               std::uint64_t age_us) noexcept;
+                                               std::uint64_t age_us,
+                                               clock_rates rates = rates_for_ages) noexcept;
 
 }  // namespace confman::detail::readers
 

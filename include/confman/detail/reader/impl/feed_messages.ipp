@@ -96,13 +96,14 @@ CONFMAN_DECL result<feed_answer> decode_answer(std::string_view bytes) {
   });
 }
 
-CONFMAN_DECL instant fresh_as_of(instant asked, instant answered, std::uint64_t held_us,
-                                 std::uint64_t age_us) noexcept {
+CONFMAN_DECL instant fresh_as_of(instant asked, instant answered, std::uint64_t held_us, std::uint64_t age_us,
+                                 clock_rates rates) noexcept {
   constexpr std::uint64_t longest = std::uint64_t{1} << 56;  // 2,000 years: sums can't overflow
   const duration held(static_cast<duration::rep>(std::min(held_us, longest)));
   const duration age(static_cast<duration::rep>(std::min(age_us, longest)));
-  const instant left = std::min(asked + held - held / 64, answered);
-  return left - age - age / 63 - duration(1);  // the last for what the divisions cut off
+  const duration::rep gap = rates.fast - rates.slow;
+  const instant left = std::min(asked + held - held * gap / rates.fast, answered);
+  return left - age - age * gap / rates.slow - duration(1);  // the last for what the divisions cut off
 }
 
 }  // namespace confman::detail::readers

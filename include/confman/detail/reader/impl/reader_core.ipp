@@ -222,8 +222,7 @@ CONFMAN_DECL failure reader_core::check_answer(const link& from, const feed_answ
   if (failure other = check_cluster(from, answer)) return other;
   // This verdict ends the reader's watches, so it allows for a relay whose slow clock understates the age.
   if (answer.revision < mirror_.revision() && answer.age_us &&
-      readers::fresh_as_of(from.asked, now, answer.held_us, *answer.age_us) >
-          advanced_ + std::chrono::microseconds(std::min<std::uint64_t>(*answer.age_us / 4, 1ULL << 40)))
+      readers::fresh_as_of(from.asked, now, answer.held_us, *answer.age_us, extreme_rates) > advanced_)
     return refused(errc::history_lost,
                    "reports that its cluster is at revision " + std::to_string(answer.revision) +
                        ", but this reader has already seen revision " + std::to_string(mirror_.revision()));
