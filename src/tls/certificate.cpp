@@ -160,7 +160,10 @@ result<verified> verify(X509_STORE_CTX* check) {
     return who.error();
   }
   STACK_OF(X509)* const chain = X509_STORE_CTX_get0_chain(check);
-  verified found{*who, validity_of(certificate), validity_of(sk_X509_value(chain, sk_X509_num(chain) - 1))};
+  X509* const root = sk_X509_value(chain, sk_X509_num(chain) - 1);
+  verified found{*who, validity_of(certificate), validity_of(root)};
+  if (unsigned char digest[EVP_MAX_MD_SIZE]; X509_pubkey_digest(root, EVP_sha256(), digest, nullptr) == 1)
+    for (int i = 0; i < 8; ++i) found.root = found.root << 8 | digest[i];
   for (int i = 1; i < sk_X509_num(chain); ++i)
     if (const validity one = validity_of(sk_X509_value(chain, i)); one.until < found.authority.until)
       found.authority = one;

@@ -19,7 +19,8 @@ struct validity {
 struct verified {
   tls_identity who;
   validity own;
-  validity authority;  // of those that vouch for it, the first to expire
+  validity authority;      // of those that vouch for it, the first to expire
+  std::uint64_t root = 0;  // It identifies the key of the chain's trusted CA, for reports only.
 };
 
 // Runs a verification that is set up, and reads the name. On failure `check` has an error, of which OpenSSL

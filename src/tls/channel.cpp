@@ -96,7 +96,9 @@ class channel final : public secure_channel {
  public:
   channel(std::shared_ptr<const current_credentials> current, security::side which)
       : current_(std::move(current)), side_(which), trust_changes_(current_->trust_changes()) {
-    ssl_ = made(SSL_new(current_->get()->context.get()));
+    const std::shared_ptr<const credentials> presented = current_->get();
+    own_root_ = presented->own.root;
+    ssl_ = made(SSL_new(presented->context.get()));
     BIO* const bio = made(BIO_new(memory_method())).release();
     BIO_set_data(bio, &ends_);
     BIO_set_init(bio, 1);
@@ -164,6 +166,11 @@ class channel final : public secure_channel {
     return X509_cmp(SSL_get_certificate(ssl_.get()), SSL_CTX_get0_certificate(now->context.get())) != 0;
   }
 
+  [[nodiscard]] bool uses_other_authority() const override {
+    const std::uint64_t root = current_->get()->own.root;
+    return own_root_ != root || peer_root_ != root;
+  }
+
   // Inside handshake().
   bool judge(X509_STORE_CTX* check) {
     const result<verified> found = verify(check);
@@ -190,6 +197,7 @@ class channel final : public secure_channel {
       return false;
     }
     peer_ = found->who;
+    peer_root_ = found->root;
     trusted_until_ = std::min(found->own.until, found->authority.until);
     return true;
   }
@@ -243,6 +251,7 @@ class channel final : public secure_channel {
   std::uint64_t trust_changes_;     // when the peer's certificate was last verified
   std::int64_t trusted_until_ = 0;  // in seconds since 1970; 0 before that
   std::size_t records_ = 0;         // sent under the present key
+  std::uint64_t own_root_ = 0, peer_root_ = 0;
   memory_ends ends_;
   owned<SSL> ssl_;
   tls_identity peer_;

@@ -92,6 +92,7 @@ class file_security final : public security {
   [[nodiscard]] std::int64_t authority_valid_from() const override {
     return current_->get()->own.authority.from;
   }
+  [[nodiscard]] std::uint64_t authority_id() const override { return current_->get()->own.root; }
 
   failure reload() override {
     const std::lock_guard lock(loading_);

@@ -158,9 +158,9 @@ TEST_CASE("service: the renewals of many holders are batched, and leave ordinary
   w.loop.run_for(200ms);
   CHECK(w.backend.renewal_batches < 110);
   CHECK(std::all_of(holders.begin(), holders.end(), [](auto& each) { return each.first->received == 3; }));
-  CHECK(other.must(p::status{}).renewed_here == 2000);
+  CHECK(other.must(p::status{.counts_holders = true}).renewed_here == 2000);
   w.loop.run_for(10s);
-  CHECK(other.must(p::status{}).renewed_here == 0);
+  CHECK(other.must(p::status{.counts_holders = true}).renewed_here == 0);
 }
 
 TEST_CASE("service: a 100 MiB upload beside busy hosts meets its deadline, and delays no small call") {

@@ -52,6 +52,23 @@ TEST_CASE("service: version 2 tells the timeline, the predecessor and the leases
   CHECK(error_of({2, 1, "other", false, false, true}) == errc::wrong_cluster);
 }
 
+TEST_CASE("service: a status counts the holders that rely on another CA, if it is asked to") {
+  served_world w;
+  std::uint64_t seed = 0;
+  for (const bool other : {false, true, true}) {
+    test_peer& holder = w.connect();
+    holder.uses_other_authority = other;
+    CHECK(holder.must(p::renew_leases{{w.add_lease(++seed)}}).alive.size() == 1);
+    CHECK(holder.must(p::renew_leases{{{999, {}}}}).alive.empty());
+  }
+  test_peer& asking = w.connect();
+  asking.uses_other_authority = true;  // It holds no lease.
+  CHECK(asking.must(p::status{.counts_holders = true}).holders_on_other_authority == 2);
+  CHECK(asking.must(p::status{}).holders_on_other_authority == 0);
+  w.loop.run_for(11s);
+  CHECK(asking.must(p::status{.counts_holders = true}).holders_on_other_authority == 0);
+}
+
 TEST_CASE("service: a pong of version 2 tells whether the member has replaced the connection's certificate") {
   served_world w;
   test_peer &peer = w.connect(), &later = w.connect(), &old = w.connect(old_hello);
@@ -126,6 +143,7 @@ TEST_CASE("service: a connection of version 1 refuses what version 2 adds") {
   const p::request_body additions[] = {p::open_lease{},
                                        p::renew_leases{},
                                        p::revoke_lock{},
+                                       p::status{.counts_holders = true},
                                        p::write{command_kind::put, "/a", "", 0, {{1, 0}, 2, 1}, 1},
                                        p::commit{"", {}, 0, {1, {}}},
                                        p::watch{{{"/a"}, {}, 1, false, timeline_id(7)}}};

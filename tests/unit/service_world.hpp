@@ -138,6 +138,7 @@ struct test_peer {
   std::uint64_t last_id = 0;
   bool ended = false, closed = false;
   bool has_old_certificate = false;  // The member has loaded a newer one since the handshake.
+  bool uses_other_authority = false;
 };
 
 // A read or write costs 5 µs and a nanosecond per byte, and a TLS handshake costs 3 ms.
@@ -156,6 +157,7 @@ class memory_stream final : public byte_stream {
   }
   const tls_identity* peer() const noexcept override { return peer_.identity ? &*peer_.identity : nullptr; }
   bool certificate_replaced() const override { return peer_.has_old_certificate; }
+  bool uses_other_authority() const override { return peer_.uses_other_authority; }
   host_port remote() override { return {"10.0.0.7", 1}; }
   bool writable() const noexcept override { return true; }
   bool has_unread_bytes() override { return peer_.taken != peer_.input.size(); }

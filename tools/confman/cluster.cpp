@@ -183,6 +183,8 @@ std::vector<member_report> ask_each(client& through, const std::set<std::string>
       r.renewed_here = s.renewed_here;
       r.certificate_issued = std::chrono::seconds(s.certificate_issued);
       r.authority_issued = std::chrono::seconds(s.authority_issued);
+      r.authority_id = s.authority_id;
+      r.holders_on_other_authority = s.holders_on_other_authority;
       return r;
     }));
   std::vector<member_report> reports;
@@ -544,6 +546,10 @@ survey cluster::ask_all() {
       std::chrono::duration_cast<std::chrono::seconds>(std::chrono::system_clock::now().time_since_epoch());
   forget_past_slowness(state_->through, all);
   return all;
+}
+
+std::uint64_t cluster::authority_id() const {
+  return state_->options.tls ? state_->options.tls->authority_id() : 0;
 }
 
 void cluster::change_members(const member_change& change, bool force) {

@@ -113,6 +113,8 @@ class cluster {
   [[nodiscard]] survey ask_members();
   // The same, and asks again where examine() needs it: for hashes of one revision, and about slow disks.
   [[nodiscard]] survey ask_all();
+  // Returns security::authority_id() of the command's own certificate, or 0 without TLS.
+  [[nodiscard]] std::uint64_t authority_id() const;
   void change_members(const member_change& change, bool force);
   void transfer_leadership(std::uint64_t to);
   // `progress` runs on another thread. After go_on() has thrown, this object can only be destroyed.

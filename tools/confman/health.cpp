@@ -97,6 +97,7 @@ class examination {
     check("certificates", &examination::certificates);
     check("versions", &examination::versions);
     check("leases", &examination::leases);
+    if (all_.rotated_to) check("rotation", &examination::rotation);
     return std::move(found_);
   }
 
@@ -368,6 +369,30 @@ class examination {
         fmt::format("{}, but lack {} to a second member", held, counted(counts->missing, "connection"));
     if (!all_.holders_reconnect) return lacking;
     return problem(lacking + ": they are still reconnecting, so wait before you restart another member");
+  }
+
+  // The removal of a CA closes all its connections together, and their holders may not all reconnect in time.
+  std::string rotation() {
+    for (const node_id id : members_.ids()) {
+      const member_report* const r = all_.answer_of(id);
+      if (!r || r->authority_id == 0)
+        problem(
+            fmt::format("the CA of {} is unknown: the member must answer, use TLS, and run confman 0.3 or "
+                        "later",
+                        node(id)));
+      else if (r->authority_id != all_.rotated_to)
+        problem(
+            fmt::format("the certificates of {} and of this command have different CAs: give both a "
+                        "certificate from the new CA",
+                        node(id)));
+      else if (r->holders_on_other_authority != 0)
+        problem(
+            fmt::format("at {}, lease holders have {} on the old CA: give every client and reader a new "
+                        "certificate. A holder reconnects about 75 s later, unless it always has calls "
+                        "pending or reaches only one member; restart such a holder",
+                        node(id), counted(r->holders_on_other_authority, "connection")));
+    }
+    return "all members and lease holders use the CA of this command's certificate";
   }
 
   const survey& all_;

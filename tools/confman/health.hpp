@@ -29,10 +29,12 @@ struct member_report {
   std::optional<bool> plain_beyond_loopback{};
   // A member of 0.2.0 reports 0 for the remaining fields.
   timeline_id timeline{};
-  std::uint64_t client_leases = 0;            // in the whole cluster
-  std::uint64_t renewed_here = 0;             // of those, through this member
-  std::chrono::seconds certificate_issued{};  // since 1970
-  std::chrono::seconds authority_issued{};    // since 1970
+  std::uint64_t client_leases = 0;               // in the whole cluster
+  std::uint64_t renewed_here = 0;                // of those, through this member
+  std::chrono::seconds certificate_issued{};     // since 1970
+  std::chrono::seconds authority_issued{};       // since 1970
+  std::uint64_t authority_id = 0;                // It is 0 without TLS.
+  std::uint64_t holders_on_other_authority = 0;  // These connections renew leases.
 };
 
 // All that was answered. At least one report isn't silent.
@@ -41,6 +43,8 @@ struct survey {
   std::chrono::seconds now{};  // since 1970
   // One survey can't show this, so the caller sets it from what a standby_observer says.
   bool holders_reconnect = false;
+  // The caller sets this to the authority_id that everything must use by now, to check a CA rotation.
+  std::optional<std::uint64_t> rotated_to{};
 
   // Null unless a member says of itself that it leads, in the highest term that a leader claims.
   [[nodiscard]] const member_report* leader() const;
@@ -92,7 +96,7 @@ struct finding {
 // Explains why a process that knows no members has no cluster.
 [[nodiscard]] std::string waiting_to_join(node_id id);
 
-// At least one finding for each check, in the order of check_names.
+// At least one finding for each check, in the order of check_names. `rotation` needs survey::rotated_to.
 [[nodiscard]] std::vector<finding> examine(const survey& all);
 
 // What an operator should know although the cluster is healthy. These change no exit code.

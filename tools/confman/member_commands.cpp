@@ -200,7 +200,9 @@ void run_check(const invocation& asked) {
     const bool last = std::chrono::steady_clock::now() >= deadline;
     survey all;
     try {
-      all = cluster(asked).ask_all();
+      cluster in(asked);
+      all = in.ask_all();
+      if (asked.has("rotation")) all.rotated_to = in.authority_id();
     } catch (const command_error& error) {
       if (last || error.code() != exit_code::not_done) throw;
       holders = {};

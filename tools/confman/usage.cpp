@@ -56,6 +56,7 @@ constexpr flag_usage flags[] = {
      "0 to 255; the voter with the highest priority is the preferred leader; default 1"},
     {"force", 0, "", "", "make the change even if it leaves too few members reachable"},
     {"skip", 0, "CHECK,...", "", "skip these checks"},
+    {"rotation", 0, "", "", "also check that members and lease holders use the CA of --cert"},
 };
 
 const std::vector<command_usage> commands = {
@@ -157,11 +158,11 @@ const std::vector<command_usage> commands = {
      "The file is verified, and only you can read it. A new cluster can be restored\n"
      "from it. Without --stale it contains every write committed before the command\nstarted.",
      "backup billing-$(date +%F).backup"},
-    {"check", "[FILE]", "skip wait", "check the cluster or a backup; exit code 1 on a problem",
+    {"check", "[FILE]", "skip wait rotation", "check the cluster or a backup; exit code 1 on a problem",
      "The checks: leader, answers, spare, members, lag, states, disk, bounds,\n"
      "certificates, versions, leases.\n"
      "With --wait it repeats the checks until they all pass. Run that between the\n"
-     "restarts of a rolling restart.",
+     "restarts of a rolling restart. Add --rotation before you remove an old CA.",
      "check\ncheck --wait 2m\ncheck --skip spare,versions --json\ncheck billing.backup"},
     {"completion", "SHELL", "", "print a completion script for bash, zsh or fish", "",
      "completion bash > ~/.local/share/bash-completion/completions/confman\n"

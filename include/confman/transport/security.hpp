@@ -75,6 +75,8 @@ class secure_channel {
 
   // Returns whether this side has loaded another certificate than the one that this channel presented.
   [[nodiscard]] virtual bool certificate_replaced() const { return false; }
+  // Returns whether a certificate of the handshake has another CA than this side's current certificate.
+  [[nodiscard]] virtual bool uses_other_authority() const { return false; }
 };
 
 // A security object holds a certificate, its key and the trusted CAs. Thread safety: any thread may call any
@@ -109,6 +111,9 @@ class security {
   // result is in seconds since 1970, or 0 if it is unknown.
   [[nodiscard]] virtual std::int64_t valid_from() const { return 0; }
   [[nodiscard]] virtual std::int64_t authority_valid_from() const { return 0; }
+  // Returns a number that identifies the trusted CA of this side's current certificate, or 0 if it is
+  // unknown.
+  [[nodiscard]] virtual std::uint64_t authority_id() const { return 0; }
 
   // Rereads the files on the calling thread, for new connections. Errors: bad_certificate (nothing changes).
   virtual failure reload() = 0;

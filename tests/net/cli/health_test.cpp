@@ -245,6 +245,28 @@ TEST_CASE("cli: members that all wait to join have one problem, which names the 
   CHECK(c.said(finding::result::ok).empty());
 }
 
+TEST_CASE("cli: a CA rotation is finished when all members and lease holders use the new CA") {
+  made_up c;
+  for (member_report& r : c.reports) r.authority_id = 7;
+  c.rotated_to = 7;
+  CHECK(c.said().empty());
+  SUBCASE("holders remain") {
+    c.of(1).holders_on_other_authority = 1300;
+    CHECK(c.said().find("lease holders have 1,300 connections on the old CA") != std::string::npos);
+  }
+  SUBCASE("a member was forgotten") {
+    c.of(2).authority_id = 6;
+    CHECK(c.said().find("have different CAs") != std::string::npos);
+  }
+  SUBCASE("a member is too old to say") {
+    c.of(3).authority_id = 0;
+    CHECK(c.said().find("is unknown") != std::string::npos);
+  }
+  // Several CAs may be in use permanently.
+  c.rotated_to.reset();
+  CHECK(c.said().empty());
+}
+
 TEST_CASE("cli: check waits for lease holders while they reconnect, and not for those that never will") {
   using verdict = standby_observer::verdict;
   made_up c;

@@ -3,6 +3,7 @@
 import json
 import os
 import signal
+import subprocess
 
 from harness import PATIENCE, equal, eventually, next_line, require
 from lock_cases import hold
@@ -101,3 +102,33 @@ def case_leases_survive_a_rolling_restart(c):
     for process, code in (job, 128 + signal.SIGTERM), (service, 0):
         process.terminate()
         equal(process.wait(PATIENCE), code)
+
+
+def case_check_follows_a_ca_rotation(c):
+    if "without TLS" in c("--version").out:
+        return
+    for folder in ("old", "new"):
+        command = ["tools/make-certificates.sh", c.path(folder), "shop", "1", "admin"]
+        subprocess.run(command, check=True, capture_output=True, timeout=PATIENCE)
+    both = c.read("old/ca.crt") + c.read("new/ca.crt")
+
+    def flags(folder):
+        own = c.path(f"{folder}/client-admin")
+        return "--ca", c.path(c.file(f"{folder}/ca.crt", both)), "--cert", own + ".crt", "--key", own + ".key"
+
+    old, new = flags("old"), flags("new")
+    with c.another("rotating", [1], certificates=c.path("old")).start() as s:
+
+        def check_says(text, code):
+            said = s("check", "--rotation", "--skip", "disk,spare", *new, code=None)
+            return text in said.out and said.code == code
+
+        early = s.spawn("announce", "/up/early", "1", "--ttl", "20s", *old)
+        require("announced" in next_line(early.stderr))
+        eventually(lambda: check_says("have different CAs", 1), "the member's old certificate")
+        s.options["certificates"] = c.path("new")
+        s.restart(1)
+        s.spawn("announce", "/up/late", "1", *new)
+        eventually(lambda: check_says("1 connection on the old CA", 1), "the holder's old certificate")
+        early.terminate()
+        eventually(lambda: check_says("all members and lease holders use", 0), "the end of the rotation")

@@ -257,6 +257,10 @@ TEST_CASE("open connections outlive a renewal and a new authority, but not the w
   CHECK(reverse.talk());
   channel_pair mixed(one, two);
   CHECK(mixed.talk());
+  CHECK(one->authority_id() != two->authority_id());
+  CHECK_FALSE(first.caller.channel->uses_other_authority());
+  for (const channel_pair* ends : {&first, &mixed}) CHECK(ends->called.channel->uses_other_authority());
+  CHECK(mixed.caller.channel->uses_other_authority());
 
   old.run("cp '" + fresh.beside("ca.crt") + "' '" + fresh.beside("member-1.") + "'* .");
   REQUIRE_FALSE(two->reload());

@@ -58,6 +58,8 @@ struct full_status : member_status {
   std::uint64_t renewed_here = 0;
   std::int64_t certificate_issued = 0;
   std::int64_t authority_issued = 0;
+  std::uint64_t authority_id = 0;
+  std::uint64_t holders_on_other_authority = 0;
 };
 [[nodiscard]] CONFMAN_DECL client_plan<full_status> plan_full_status(which_member of,
                                                                      std::optional<std::uint64_t> hash_at);

@@ -200,6 +200,9 @@ struct status_answer {
   std::uint64_t renewed_here = 0;       // So many of them are being renewed through this member.
   std::int64_t certificate_issued = 0;  // The member's certificate is valid from then: seconds since 1970.
   std::int64_t authority_issued = 0;    // The CA of metrics.authority_expiry is valid from then.
+  std::uint64_t authority_id = 0;       // See security::authority_id().
+  // So many connections renew leases, and rely on another CA than that one.
+  std::uint64_t holders_on_other_authority = 0;
 };
 
 // Of change_members, transfer_leadership and take_snapshot; also with errors.
@@ -396,6 +399,9 @@ struct holder {
 struct status {
   using answer_type = status_answer;
   std::optional<std::uint64_t> hash_at{};  // a past revision for state_hash; errors as of at()
+  // Version 2: the answer has renewed_here and holders_on_other_authority. The member visits every connection
+  // for them, so a client that only learns the membership does not ask.
+  bool counts_holders = false;
 };
 // Only the leader accepts change_members and transfer_leadership.
 struct change_members {

@@ -163,7 +163,9 @@ void fields(auto& a, lease_answer& x) {
 void fields(auto& a, status_answer& x) {
   a(x.node, x.cluster, x.build, x.ready, x.state_hash, x.hash_revision, x.keys, x.oldest_revision, x.metrics);
   if (!ends_here(a)) a(x.plain_beyond_loopback);
-  if (!ends_here(a)) a(x.timeline, x.client_leases, x.renewed_here, x.certificate_issued, x.authority_issued);
+  if (ends_here(a)) return;
+  a(x.timeline, x.client_leases, x.renewed_here, x.certificate_issued, x.authority_issued);
+  a(x.authority_id, x.holders_on_other_authority);
 }
 void fields(auto& a, cluster_answer& x) {
   a(x.at, x.leader, x.leader_address);
@@ -247,6 +249,9 @@ void fields(auto& a, holder& x) {
 }
 void fields(auto& a, status& x) {
   a(x.hash_at);
+  if (!continues(a, x.counts_holders)) return;
+  a(x.counts_holders);
+  a.require(x.counts_holders, unset_addition);
 }
 void fields(auto& a, change_members& x) {
   a(x.changes, x.forced);

@@ -79,11 +79,13 @@ class connection : public std::enable_shared_from_this<connection> {
   server& home;
   protocol::session_name proven;  // The last session whose proof was verified.
   allowance pings;
+  loop_time holds_until = loop_time::min();  // The leases that it has renewed last until then.
 
   [[nodiscard]] const caller& who() const noexcept { return who_; }
   // Returns the protocol version that the handshake has negotiated.
   [[nodiscard]] std::uint16_t speaks() const noexcept { return version_; }
   [[nodiscard]] bool certificate_replaced() const { return stream_->certificate_replaced(); }
+  [[nodiscard]] bool uses_other_authority() const { return stream_->uses_other_authority(); }
   // Returns whether the client must get use_bulk instead of a large answer.
   [[nodiscard]] bool redirects() const noexcept { return version_ >= 2 && class_ != work_class::bulk; }
   // Returns the name for events, such as "client 10.0.0.7:50112 (admin/ann)".

@@ -33,6 +33,11 @@ class renewals {
 
   // Returns how many leases were confirmed through this member within their time to live.
   [[nodiscard]] CONFMAN_DECL std::size_t count() const;
+  // Returns when count() stops including this lease, unless it is renewed again.
+  [[nodiscard]] loop_time kept_until(std::uint64_t id) const {
+    const auto found = known_.find(id);
+    return found == known_.end() ? loop_time::min() : found->second.kept_until;
+  }
   void forget(std::uint64_t id) { known_.erase(id); }
   // Forgets the leases that are no longer renewed here. The server calls this periodically.
   CONFMAN_DECL void prune(loop_time now);

@@ -111,6 +111,8 @@ class server {
   [[nodiscard]] CONFMAN_DECL std::shared_ptr<void> count_combination(const watch_options& what);
   // Returns where the log ended when the server first saw the membership of `now`.
   [[nodiscard]] CONFMAN_DECL log_index members_at(const node_status& now);
+  // Takes time in proportion to the connections.
+  [[nodiscard]] CONFMAN_DECL std::size_t count_holders_on_other_authority() const;
 
  private:
   struct told {

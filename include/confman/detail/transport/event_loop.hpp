@@ -52,6 +52,7 @@ class byte_stream {
   [[nodiscard]] virtual const tls_identity* peer() const noexcept = 0;
   // Returns whether this side has loaded another certificate since the handshake.
   [[nodiscard]] virtual bool certificate_replaced() const { return false; }
+  [[nodiscard]] virtual bool uses_other_authority() const { return false; }
   // Returns the other side's numeric address and port, or an empty host if the stream is not connected.
   [[nodiscard]] virtual host_port remote() = 0;
   // Returns false after TLS has failed.

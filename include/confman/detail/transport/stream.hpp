@@ -75,6 +75,7 @@ class stream {
   // Whom the other side's certificate names, once it is open; null in plain text.
   [[nodiscard]] const tls_identity* peer() const noexcept { return open_ ? &channel_->peer() : nullptr; }
   [[nodiscard]] bool certificate_replaced() const { return open_ && channel_->certificate_replaced(); }
+  [[nodiscard]] bool uses_other_authority() const { return open_ && channel_->uses_other_authority(); }
   // False when TLS has failed.
   [[nodiscard]] bool writable() const noexcept { return !broken_; }
 

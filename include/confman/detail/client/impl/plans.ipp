@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <asio/error.hpp>
 #include <string>
+#include <type_traits>
 #include <utility>
 
 #include "confman/detail/async/caught.hpp"
@@ -256,6 +257,10 @@ class status_call final : public client_call {
     });
   }
 
+  void prepare(client_core&, const client_link& to, client_time) override {
+    std::get<protocol::status>(request).counts_holders =
+        std::is_same_v<Status, full_status> && to.welcome().version >= 2;
+  }
   void take(client_core& core, protocol::answer&& answer, client_time) override {
     const std::string address = link->member.address;
     core.finish(*this);
@@ -270,7 +275,9 @@ class status_call final : public client_call {
                            said.client_leases,
                            said.renewed_here,
                            said.certificate_issued,
-                           said.authority_issued});
+                           said.authority_issued,
+                           said.authority_id,
+                           said.holders_on_other_authority});
   }
   void fail(client_core&, failure why) override { reply_(std::move(why)); }
 

@@ -221,8 +221,10 @@ CONFMAN_DECL failure reader_core::check_answer(const link& from, const feed_answ
   };
   if (failure other = check_cluster(from, answer)) return other;
   // This verdict ends the reader's watches, so it allows for a relay whose slow clock understates the age.
+  // Each relay may also have overestimated how long its own source held a request.
   if (answer.revision < mirror_.revision() && answer.age_us &&
-      readers::fresh_as_of(from.asked, now, answer.held_us, *answer.age_us, extreme_rates) > advanced_)
+      readers::fresh_as_of(from.asked, now, answer.held_us, *answer.age_us, extreme_rates) >
+          advanced_ + options_.heartbeat * static_cast<int>(answer.path.size()) / 4)
     return refused(errc::history_lost,
                    "reports that its cluster is at revision " + std::to_string(answer.revision) +
                        ", but this reader has already seen revision " + std::to_string(mirror_.revision()));

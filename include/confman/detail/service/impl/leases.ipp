@@ -98,6 +98,9 @@ CONFMAN_DECL void handle(const request_context& o, protocol::renew_leases&& r) {
   home.leases->renew(std::move(keys), [waiting = *waits](std::error_code code,
                                                          std::vector<std::uint64_t> alive) {
     waiting->finish([&] {
+      connection& client = *waiting->client;
+      for (const std::uint64_t id : alive)
+        client.holds_until = std::max(client.holds_until, client.home.leases->kept_until(id));
       waiting->answer(code ? failure(code, "the renewal was not confirmed: " + code.message()) : failure(),
                       protocol::leases_renewed{std::move(alive)});
     });

@@ -200,7 +200,9 @@ inline void handle(const request_context& o, protocol::status&& r) {
   if (o.client.speaks() >= 2) {
     told.timeline = home.map().timeline();
     told.client_leases = home.map().client_leases();
-    told.renewed_here = home.leases->count();
+    if (r.counts_holders) told.renewed_here = home.leases->count();
+    if (r.counts_holders) told.holders_on_other_authority = home.count_holders_on_other_authority();
+    if (home.settings.tls) told.authority_id = home.settings.tls->authority_id();
     if (home.settings.tls) told.certificate_issued = home.settings.tls->valid_from();
     if (home.settings.tls) told.authority_issued = home.settings.tls->authority_valid_from();
   }
@@ -267,6 +269,7 @@ inline void handle(const request_context& o, protocol::take_snapshot&&) {
   if (const auto* const r = std::get_if<protocol::write>(&asked)) return r->after != 0;
   if (const auto* const r = std::get_if<protocol::commit>(&asked)) return r->after != 0 || r->lease.id != 0;
   if (const auto* const r = std::get_if<protocol::watch>(&asked)) return static_cast<bool>(r->what.timeline);
+  if (const auto* const r = std::get_if<protocol::status>(&asked)) return r->counts_holders;
   return protocol::concerns_leases(asked);
 }
 

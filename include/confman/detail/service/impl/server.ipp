@@ -171,6 +171,14 @@ CONFMAN_DECL log_index server::members_at(const node_status& now) {
   return members_at_;
 }
 
+CONFMAN_DECL std::size_t server::count_holders_on_other_authority() const {
+  const loop_time now = loop.now();
+  return static_cast<std::size_t>(
+      std::count_if(connections_.begin(), connections_.end(), [now](const auto& each) {
+        return now < each.second->holds_until && each.second->uses_other_authority();
+      }));
+}
+
 // One timer looks after all deadlines. With many connections it does so less often, and costs the same.
 CONFMAN_DECL void server::plan_round(bool needed) {
   needed = needed || !connections_.empty() || !arrivals_.empty() || !left_locks_.empty();

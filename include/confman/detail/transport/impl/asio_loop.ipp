@@ -81,6 +81,7 @@ class asio_loop::socket_stream final : public byte_stream {
 
   [[nodiscard]] const tls_identity* peer() const noexcept override { return stream_.peer(); }
   [[nodiscard]] bool certificate_replaced() const override { return stream_.certificate_replaced(); }
+  [[nodiscard]] bool uses_other_authority() const override { return stream_.uses_other_authority(); }
   [[nodiscard]] host_port remote() override {
     std::error_code gone;
     const asio::ip::tcp::endpoint at = stream_.socket().remote_endpoint(gone);
