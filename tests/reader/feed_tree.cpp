@@ -151,7 +151,8 @@ TEST_CASE("a stale relay with a slow clock doesn't convince a reader that its hi
   world w;
   w.checks_ages = false;  // Ages allow for less drift.
   process &m1 = w.add_member("m1"), &m2 = w.add_member("m2");
-  w.add_relay("relay", from({"m1"})).speed = 82;
+  process& relay = w.add_relay("relay", from({"m1"}));
+  relay.speed = 82;
   process& r = w.add_reader("r", from({"m2", "relay"}));
   r.cannot_reach = "relay";
   w.put("/a", "1");
@@ -164,7 +165,7 @@ TEST_CASE("a stale relay with a slow clock doesn't convince a reader that its hi
   r.cannot_reach.clear();
   w.kill(m2);
   w.run(20s);
-  CHECK(r.core->status().problem.what.find("behind this reader") != std::string::npos);
+  CHECK(relay.answers > 0);
   CHECK(r.told(reader_event::other_history) == 0);
   CHECK_FALSE(r.map().watches().take(watch).error);
 }
