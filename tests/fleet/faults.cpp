@@ -261,7 +261,9 @@ void world::replace(std::vector<member_site*> left) {
     net.after(random.below(500 * ms), [this, &gone, left] {
       gone.crash(random.coin());
       if (!gentle) take_over(gone);
-      net.after(gentle ? 1500 * ms : 0, [this, left] { replace(left); });
+      // A client needs a ping interval and two silence timeouts to leave two dead members for the last one.
+      const micros pause = left.size() == 1 ? 5 * second : 1500 * ms;
+      net.after(gentle ? pause : 0, [this, left] { replace(left); });
     });
     return true;
   });
