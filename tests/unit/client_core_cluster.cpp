@@ -114,6 +114,19 @@ TEST_CASE_FIXTURE(established, "client core: a reader's client follows when the 
   check_it_starts_over(timeline_id(2));
 }
 
+TEST_CASE_FIXTURE(fixture, "client core: without a timeline, a reader vouches for members that are all new") {
+  use_release_0_2();
+  core().pin("shop", {});
+  (void)status();
+  cut_all(fake_member::state::down);
+  found("shop", 2, {"d"});
+  use_release_0_2();
+  core().hear_of({"d:1"});
+  const started_call& asked = status();
+  net.pass(3s);
+  CHECK(asked.succeeded());
+}
+
 TEST_CASE_FIXTURE(established, "client core: the timeline identifies a cluster whose members are all new") {
   o.learn_members = false;
   establish();

@@ -311,6 +311,25 @@ TEST_CASE_FIXTURE(with_leases, "client leases: a waiter from before the upgrade 
   CHECK((holds(one) && one.grant.lease->id() != 0));
 }
 
+TEST_CASE_FIXTURE(with_leases, "client leases: an announcement changes although a member was downgraded") {
+  o.learn_members = false;
+  o.addresses = {"a:1", "b:1"};
+  router().announce("/here", "1", {});
+  net.run();
+  open(only_request());
+  apply(only_request());
+  // The first member becomes the client's main one again, and only the second one renews the lease.
+  a.welcome.version = 1;
+  net.cut(a);
+  serve(3s);
+  net.cut(b);
+  serve(3s);
+  router().announce("/here", "2", {});
+  serve(1s);
+  const received change = only_request();
+  CHECK((&member_of(change) == &b && change.as<protocol::commit>().lease.id != 0 && reports.empty()));
+}
+
 TEST_CASE_FIXTURE(with_leases, "client leases: an announcement waits for the upgrade of the cluster") {
   use_release_0_2();
   router().announce("/here", "1", {});

@@ -190,6 +190,7 @@ class client_core final : public client_dispatcher,
   [[nodiscard]] CONFMAN_DECL bool gives_up(client_call& call, turn_state& look);
   [[nodiscard]] CONFMAN_DECL bool one_cluster(client_call& call, turn_state& look);
   [[nodiscard]] CONFMAN_DECL client_link* bulk_link(client_call& call, client_link& beside, client_time now);
+  CONFMAN_DECL void avoid_old_member(client_call& call, const known_member& old, client_time now);
   CONFMAN_DECL void send(client_call& call, client_link& ordinary, turn_state& look);
   CONFMAN_DECL void transmit(client_call& call, client_link& link, client_time now);
   CONFMAN_DECL void answered(client_call& call, protocol::answer&& answer, client_time now);

@@ -129,14 +129,25 @@ CONFMAN_DECL client_link* client_core::bulk_link(client_call& call, client_link&
 
 // --- sending
 
+// A lease outlives the downgrade of a member while others renew it, so its keys must follow it there.
+CONFMAN_DECL void client_core::avoid_old_member(client_call& call, const known_member& old, client_time now) {
+  call.last = {errc::format_unsupported,
+               old.name() + " is too old for clients' leases: upgrade all members to confman 0.3 or later"};
+  const auto renews = [](const link_pointer& link) {
+    return link->of_cluster && link->welcome().version >= 2;
+  };
+  if (std::holds_alternative<protocol::open_lease>(call.request) || call.has_target() ||
+      std::none_of(links_.begin(), links_.end(), renews))
+    return fail(call, failure(call.last));
+  pass_over(call, old.id, {}, now);
+}
+
 // Sends the call to this member, unless it has to wait.
 CONFMAN_DECL void client_core::send(client_call& call, client_link& ordinary, turn_state& look) {
   const bool writes = call.record.kind == call_kind::write;
   const bool changes = call.record.has_effect() || call.record.kind == call_kind::lock;
   if (ordinary.welcome().version < 2 && protocol::concerns_leases(call.request))
-    return fail(call, {errc::format_unsupported, ordinary.member.name() +
-                                                     " is too old for clients' leases: upgrade all members "
-                                                     "to confman 0.3 or later"});
+    return avoid_old_member(call, ordinary.member, look.now);
   if (changes && !one_cluster(call, look)) return;
   if (const auto* const write = std::get_if<protocol::write>(&call.request))
     if (failure wrong = validate_value(write->key, call.bytes,
