@@ -114,9 +114,11 @@ TEST_CASE_FIXTURE(established, "client core: a reader's client follows when the 
   check_it_starts_over(timeline_id(2));
 }
 
-TEST_CASE_FIXTURE(fixture, "client core: without a timeline, a reader vouches for members that are all new") {
+TEST_CASE_FIXTURE(established,
+                  "client core: without a timeline, a reader vouches for members that are all new") {
   use_release_0_2();
   core().pin("shop", {});
+  core().on_new_timeline([this](const failure&) { ++new_timelines; });
   (void)status();
   cut_all(fake_member::state::down);
   found("shop", 2, {"d"});
@@ -125,6 +127,7 @@ TEST_CASE_FIXTURE(fixture, "client core: without a timeline, a reader vouches fo
   const started_call& asked = status();
   net.pass(3s);
   CHECK(asked.succeeded());
+  CHECK(new_timelines == 0);
 }
 
 TEST_CASE_FIXTURE(established, "client core: the timeline identifies a cluster whose members are all new") {
