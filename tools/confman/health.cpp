@@ -386,11 +386,12 @@ class examination {
                         "certificate from the new CA",
                         node(id)));
       else if (r->holders_on_other_authority != 0)
-        problem(
-            fmt::format("at {}, lease holders have {} on the old CA: give every client and reader a new "
-                        "certificate. A holder reconnects about 75 s later, unless it always has calls "
-                        "pending or reaches only one member; restart such a holder",
-                        node(id), counted(r->holders_on_other_authority, "connection")));
+        problem(fmt::format(
+            "at {}, lease holders have {} on the old CA: give every client and reader a new "
+            "certificate. A holder reconnects about 75 s later, unless it always has calls "
+            "pending or reaches only one member; restart such a holder. If a key was stolen, "
+            "remove the old CA without waiting longer, because the thief may be one of these holders",
+            node(id), counted(r->holders_on_other_authority, "connection")));
     }
     return "all members and lease holders use the CA of this command's certificate";
   }

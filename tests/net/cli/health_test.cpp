@@ -253,6 +253,7 @@ TEST_CASE("cli: a CA rotation is finished when all members and lease holders use
   SUBCASE("holders remain") {
     c.of(1).holders_on_other_authority = 1300;
     CHECK(c.said().find("lease holders have 1,300 connections on the old CA") != std::string::npos);
+    CHECK(c.said().find("If a key was stolen") != std::string::npos);
   }
   SUBCASE("a member was forgotten") {
     c.of(2).authority_id = 6;
