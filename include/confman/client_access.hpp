@@ -22,9 +22,12 @@ struct client_role {
   bool administer = false;
   // The role may serve other readers, and report which sources are alive: see confman/reader.hpp.
   bool relay = false;
+  // The role's catalogs and reports count for validation and rollouts, if it may read their keys. Those of
+  // other roles are only listed. A relay needs this permission for the readers below it.
+  bool declare = false;
 
-  // Returns a role that may read and write every key, administer the cluster and act as a relay.
-  [[nodiscard]] static client_role everything() { return {{"/"}, {"/"}, true, true}; }
+  // Returns a role that may read and write every key, administer the cluster, act as a relay and declare.
+  [[nodiscard]] static client_role everything() { return {{"/"}, {"/"}, true, true, true}; }
 };
 
 // These options control a member's clients. Use equal values on all members, since a client may ask any one.

@@ -13,6 +13,7 @@
 #include "confman/client_access.hpp"
 #include "confman/error.hpp"
 #include "confman/event.hpp"
+#include "confman/settings/process_options.hpp"
 
 namespace confman {
 
@@ -110,6 +111,9 @@ struct options {
   std::shared_ptr<security> tls{};
   // These rules and limits apply to clients on the member's port: confman::client and the command line.
   client_access clients{};
+  // Name your program here to get validated writes, fleet status, rollouts and durable history. A new cluster
+  // then writes a format that release 0.2.0 cannot read. An existing one waits for `confman upgrade`.
+  process_options process{};
 };
 
 // Checks the options without side effects. A failure names the invalid option, its value and its valid range.

@@ -11,6 +11,7 @@
 #include "confman/client_access.hpp"
 #include "confman/error.hpp"
 #include "confman/event.hpp"
+#include "confman/settings/process_options.hpp"
 
 namespace confman {
 
@@ -72,6 +73,9 @@ struct reader_options {
   std::function<void(const failure&)> on_event{};
   // This callback receives all that on_event does, and each change of source. The two never run concurrently.
   std::function<void(const event&)> on_log{};
+
+  // Name your program here to publish its settings, report their values and take part in rollouts.
+  process_options process{};
 };
 
 }  // namespace confman

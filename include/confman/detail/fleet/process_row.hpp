@@ -1,0 +1,131 @@
+// Each process that names its program reports its state in one row. Rows stay in memory, and have no values.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "confman/detail/wire/archive.hpp"
+
+namespace confman::detail::fleet {
+
+using duration = std::chrono::microseconds;
+using instant = std::chrono::microseconds;  // It is a reading of the caller's monotonic clock.
+
+using process_id = std::uint64_t;    // A process draws a random one at each start. It is never 0.
+using catalog_hash = std::uint64_t;  // 0 means that the process has not published a catalog yet.
+
+inline constexpr std::size_t max_rows = 65'536;
+inline constexpr std::size_t max_exceptions = 8;      // A row lists at most this many.
+inline constexpr std::size_t max_reason_bytes = 256;  // Longer reasons are truncated.
+
+enum class exception_kind : std::uint8_t {
+  refused,          // The process cannot use the key's value.
+  environment,      // The value comes from an environment variable.
+  overridden,       // The value comes from a setting_override.
+  callback_failed,  // A callback threw or hangs.
+};
+
+// An exception describes a setting that does not simply follow its key.
+struct setting_exception {
+  std::string key;  // This is the whole key in the map.
+  exception_kind kind = exception_kind::refused;
+  std::uint64_t revision = 0;  // The map's value with this revision is in force; 0 means that none is.
+  std::string reason{};        // It never has the value of a secret.
+
+  friend bool operator==(const setting_exception&, const setting_exception&) = default;
+  template <class Archive>
+  void serialize(Archive& archive) {
+    archive(key, kind, revision, reason);
+  }
+};
+
+enum class candidate_state : std::uint8_t {
+  accepted,  // In a trial, the process has checked the candidate without using it.
+  refused,   // The process cannot use the candidate, or a callback failed with it.
+  in_use,    // The process uses the candidate, and its callbacks have returned.
+  dropped,   // The process has given the candidate up until the next stage, because its lease ended.
+};
+
+// A process reports this about a rollout whose current stage includes it.
+struct candidate_report {
+  std::uint64_t rollout = 0;
+  std::uint64_t stage_revision = 0;  // The stage began at this revision.
+  candidate_state state = candidate_state::accepted;
+  bool healthy_before = true;  // The process was healthy when it first took this rollout's candidate.
+  std::string reason{};
+
+  friend bool operator==(const candidate_report&, const candidate_report&) = default;
+  template <class Archive>
+  void serialize(Archive& archive) {
+    archive(rollout, stage_revision, state, healthy_before, reason);
+  }
+};
+
+struct label {
+  std::string name, value;
+
+  friend bool operator==(const label&, const label&) = default;
+  template <class Archive>
+  void serialize(Archive& archive) {
+    archive(name, value);
+  }
+};
+
+struct process_row {
+  process_id id = 0;
+  std::uint64_t sequence = 0;  // The process raises it with each change, so the higher one wins a merge.
+  std::string name{};
+  std::vector<label> labels{};
+  std::uint64_t member = 0;  // This is the member's id, or 0 for a reader.
+  catalog_hash catalog = 0;
+  std::uint64_t first_revision = 0;  // The process's first fresh state had this revision.
+  // The settings have taken all changes of their keys up to this revision, and their callbacks have returned.
+  // Changes of other keys do not raise it.
+  std::uint64_t handled = 0;
+  std::string unhealthy{};                      // This is the reason, or empty if the process is healthy.
+  std::vector<setting_exception> exceptions{};  // Refusals come first, the newest one at the front.
+  std::uint32_t more_exceptions = 0;            // This many are not listed.
+  std::vector<candidate_report> candidates{};
+  bool left = false;  // The process has stopped in an orderly way.
+
+  friend bool operator==(const process_row&, const process_row&) = default;
+  template <class Archive>
+  void serialize(Archive& archive) {
+    archive(id, sequence, name, labels, member, catalog, first_revision, handled, unhealthy, exceptions,
+            more_exceptions, candidates, left);
+  }
+};
+
+enum class presence : std::uint8_t {
+  live,
+  left,     // It has stopped in an orderly way.
+  lost,     // Its source lives, but nobody has heard from the process for 10 s.
+  unknown,  // A source between it and this table is gone.
+};
+
+// A table knows this about one process.
+struct process_status {
+  process_row row;
+  presence state = presence::live;
+  std::uint64_t absent_ms = 0;  // The process has not been live for this long.
+  bool binding = true;          // The roles of the process and of the relays above it allow it to declare.
+
+  template <class Archive>
+  void serialize(Archive& archive) {
+    archive(row, state, absent_ms, binding);
+  }
+};
+
+}  // namespace confman::detail::fleet
+
+namespace confman::detail {
+template <>
+inline constexpr std::uint64_t last_enumerator<fleet::exception_kind> = 3;
+template <>
+inline constexpr std::uint64_t last_enumerator<fleet::candidate_state> = 3;
+template <>
+inline constexpr std::uint64_t last_enumerator<fleet::presence> = 3;
+}  // namespace confman::detail

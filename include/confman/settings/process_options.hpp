@@ -1,0 +1,28 @@
+// These options identify a process to its cluster. docs/develop/safe-changes.md is the guide.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <string>
+#include <vector>
+
+namespace confman {
+
+// A member or reader that names its `program` publishes its attached settings as a catalog, reports which
+// values it uses, and takes part in rollouts. Threads and lifetime: it is a value, and a map copies it.
+struct process_options {
+  // This name, such as "billing", has at most 64 bytes. If it is empty, the other options must be empty too.
+  std::string program{};
+  std::string version{};  // Messages show this version of the program, such as "2.4.1". At most 64 bytes.
+  std::string name{};  // Reports show the process by this name, by default the host name. At most 64 bytes.
+  // A rollout's stage can select processes by these labels. There may be 8, each with 64 bytes in all.
+  std::map<std::string, std::string> labels{};
+  // Members refuse a client's new key in these directories unless a program declares it. Each ends with '/'.
+  std::vector<std::string> closed{};
+  // This function returns why the process is unhealthy, or "" if it is healthy. It is called once a second on
+  // a thread of the library, never concurrently, and never after the map's destructor has returned. A call
+  // that throws or lasts longer than 2 s counts as unhealthy.
+  std::function<std::string()> health{};
+};
+
+}  // namespace confman
