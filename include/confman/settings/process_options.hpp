@@ -6,6 +6,9 @@
 #include <string>
 #include <vector>
 
+#include "confman/config.hpp"
+#include "confman/error.hpp"
+
 namespace confman {
 
 // A member or reader that names its `program` publishes its attached settings as a catalog, reports which
@@ -25,4 +28,16 @@ struct process_options {
   std::function<std::string()> health{};
 };
 
+namespace detail {
+
+// The message of a failure begins with the option's path, such as "process.program".
+// Errors: bad_option.
+[[nodiscard]] CONFMAN_DECL failure validate_process(const process_options& options);
+
+}  // namespace detail
+
 }  // namespace confman
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/detail/settings/impl/process_options.ipp"
+#endif

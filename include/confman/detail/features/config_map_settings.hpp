@@ -4,6 +4,7 @@
 #include <asio/any_io_executor.hpp>
 #include <atomic>
 #include <chrono>
+#include <cstddef>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -19,6 +20,7 @@
 
 namespace confman {
 class settings;
+struct process_options;
 }  // namespace confman
 
 namespace confman::detail {
@@ -26,6 +28,8 @@ namespace confman::detail {
 class any_node;
 class attached_settings;
 class event_gate;
+class process_agent;
+struct process_host;
 class setting_threads;
 class setting_value;
 
@@ -40,6 +44,18 @@ class settings_of_map : public std::enable_shared_from_this<settings_of_map> {
 
   // A reader calls this in its constructor.
   void restrict_keys(key_check check) noexcept { check_key_ = std::move(check); }
+  // Makes the map report its process (process_agent.hpp). Call it once, before begin(). It does nothing if
+  // `options` names no program. `context` is as for add(). The first row is published before follow() first
+  // returns, so that a member can wait for its catalog before it reports that it is ready.
+  CONFMAN_DECL void report_process(const process_options& options, process_host host,
+                                   const std::shared_ptr<any_node>& node, std::shared_ptr<void> context);
+  // Publishes the last row, with `left`, on the calling thread if any row was published. The process_host is
+  // not called afterwards. Call it when the map stops in an orderly way, before the connections close. end()
+  // calls it too. It waits for no callback or health function.
+  CONFMAN_DECL void leave() noexcept;
+  // Returns how many keys have a value that an attached setting refuses now. It needs no report_process(),
+  // and never blocks.
+  [[nodiscard]] CONFMAN_DECL std::size_t refused() const noexcept;
   // Attaches `which` to the keys below `below`. `context` is the map's own callback thread, or null. After
   // `limit`, the settings fall back to the member's last snapshot.
   [[nodiscard]] CONFMAN_DECL failure add(const settings& which, std::string_view below,
