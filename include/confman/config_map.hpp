@@ -60,6 +60,7 @@ struct tcp_options;
 namespace detail {
 
 struct connection_counters;
+struct control_access;
 
 }  // namespace detail
 
@@ -340,6 +341,10 @@ class any_config_map : public past_reads<any_config_map>,
                                     std::error_code& error);
   CONFMAN_DECL commit_result commit(const transaction& t, failure& error);
   CONFMAN_DECL commit_result commit(const transaction& t);
+  // Validates `t` against the programs' catalogs in the local state, as a member validates a client's write.
+  // Call it before you commit a user's input: this map's own writes are not validated. It does not wait for
+  // the cluster, and calls no setting's `check` function. Errors: bad_value, and those of t.problem().
+  [[nodiscard]] CONFMAN_DECL failure check(const transaction& t) const;
 
   // Updates `key` based on its current value. The operation reads the key, calls
   // change(std::optional<std::string_view>), and applies the returned `edit` if the key has not changed in
@@ -584,6 +589,7 @@ class any_config_map : public past_reads<any_config_map>,
   friend class detail::reader_access;
   friend class detail::member_locks;
   friend class detail::client_service;
+  friend struct detail::control_access;
 
   template <class CompletionToken>
   auto write(detail::command_kind kind, std::string_view key, std::string_view value, std::uint64_t expected,

@@ -207,6 +207,26 @@ struct metrics {
   // --- events, counted even without on_log and on_event ---
   std::array<std::array<std::uint64_t, event_kind_count>, severity_count> events{};  // [severity][event_kind]
 
+  // --- settings and the fleet ---
+  // The cluster stores its data in this format. Catalogs, rollouts and durable history need 3. It is 0 in the
+  // status of a member of release 0.2.0.
+  std::uint64_t format = 0;
+  bool awaits_upgrade = false;  // This member names its program, but the cluster needs `confman upgrade`.
+  std::uint64_t refused_settings = 0;  // This many settings of this process refuse their key's value.
+  std::uint64_t refused_writes = 0;    // Validation here has refused this many writes of clients.
+  // The following fields describe the whole cluster as this member sees it, and lag by up to a second. Only
+  // processes that name their program count.
+  std::uint64_t live_processes = 0;
+  std::uint64_t lost_processes = 0;       // These have been silent for 10 s, without an orderly stop.
+  std::uint64_t unknown_processes = 0;    // The member or relay that reported these is gone.
+  std::uint64_t unhealthy_processes = 0;  // These live processes report that they are unhealthy.
+  std::uint64_t refusing_processes = 0;   // These live processes refuse the value of a key.
+  std::uint64_t split_keys = 0;           // Processes use different revisions of this many keys.
+  std::uint64_t catalogs = 0;
+  std::uint64_t running_rollouts = 0;
+  std::uint64_t holding_rollouts = 0;  // These rollouts wait for processes that do not answer.
+  std::uint64_t rollbacks = 0;         // This member has seen this many rollouts being rolled back.
+
   // --- shortcuts ---
 
   // Returns true if this member knows a leader.

@@ -146,6 +146,9 @@ class client_core final : public client_dispatcher,
   // If it is set, it learns what becomes of the client's announced keys. It must not call the core.
   std::function<void(const std::string& key, const announcement_news&)> on_announcement;
 
+  // Members skip these checks of the client's writes. Set it before the first call.
+  control::skipped_checks skipped = control::skipped_checks::none;
+
   // These limit the events about watches that have ended, and about those that wait for a member.
   event_quota ended_watches, waiting_watches;
 

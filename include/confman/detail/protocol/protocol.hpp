@@ -24,6 +24,7 @@
 #include "confman/api/map/watch_options.hpp"
 #include "confman/api/monitor/node_status.hpp"
 #include "confman/config.hpp"
+#include "confman/detail/control/messages.hpp"
 #include "confman/detail/transport/framing.hpp"
 #include "confman/error.hpp"
 #include "confman/metrics.hpp"

@@ -1,0 +1,51 @@
+// The command line uses these functions of a client, which are not public.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <utility>
+#include <variant>
+
+#include "confman/client.hpp"
+#include "confman/detail/client/client_locks.hpp"
+#include "confman/detail/client/replies.hpp"
+#include "confman/detail/control/answer_to.hpp"
+
+namespace confman::detail {
+
+struct command_line {
+  static call_outcome<full_status> status(client& through, const std::string& address,
+                                          std::optional<std::uint64_t> hash_at) {
+    return wait_for(through.engine_, plan_full_status(address, hash_at));
+  }
+  // Call this before the client's first call. on_problem() gets what the library reports about leases.
+  static void follow_announcements(client& through,
+                                   std::function<void(const std::string&, const announcement_news&)> on_news,
+                                   std::function<void(const failure&)> on_problem) {
+    through.engine_->core()->on_announcement = std::move(on_news);
+    through.locks_->also_report_to(std::move(on_problem));
+  }
+
+  // Makes members skip checks of this client's writes. Call this before the client's first call. With `all`,
+  // the member also records in each write's note that it was forced.
+  static void skip_checks(client& through, control::skipped_checks skipped) {
+    through.engine_->core()->skipped = skipped;
+  }
+
+  // Sends a request of control/messages.hpp, and blocks until it is answered. The client retries it on other
+  // members. Errors: those of the request and of every client call; format_unsupported if no member that the
+  // client reaches runs 0.3 or later.
+  template <class Request>
+  static result<typename Request::answer> ask(client& through, Request asked) {
+    return control::answer_to<Request>(ask_any(through, control::request(std::move(asked))));
+  }
+  static result<control::answer> ask_any(client& through, const control::request& asked) {
+    call_outcome<std::string> got = wait_for(through.engine_, plan_control(control::encode(asked)));
+    if (got.error) return std::move(got.error);
+    return control::decode_answer(got.value);
+  }
+};
+
+}  // namespace confman::detail
