@@ -48,6 +48,12 @@ struct setting_rules {
   // secret declaration hides the key for all settings of the same `settings` object. The map still stores the
   // value as it is, and get() returns it.
   bool secret = false;
+  // This text says what the setting is for. The catalog shows it as one line of at most 1 KiB. The setting's
+  // constructor copies it.
+  const char* description = nullptr;
+  // If the program publishes its catalog, members refuse a client's change of this setting unless it is made
+  // by a rollout, or explicitly skips that check.
+  bool staged = false;
 };
 
 namespace detail {
@@ -161,6 +167,15 @@ class typed_value final : public setting_value {
  private:
   using place_type = std::conditional_t<is_small, std::atomic<word_for<T>>, pin_slot>;
 
+  void describe_type(setting_declaration& all) const override {
+    all.has_check = rules_.check != nullptr;
+    if constexpr (!std::same_as<limit_of<T>, no_limit>) {
+      if (rules_.min) all.min = write_text<T>(*rules_.min);
+      if (rules_.max) all.max = write_text<T>(*rules_.max);
+    }
+    all.initial = write_text(value_of(*initial_));
+  }
+
   // Calls fill(T&) with a copy of the default, and applies the rules to the result.
   template <class Fill>
   [[nodiscard]] content parse(std::string& why, const Fill& fill) const {
@@ -214,6 +229,8 @@ template <class T>
   const declaration what{&type_mark<T>,
                          rules.environment,
                          rules.secret,
+                         rules.description,
+                         rules.staged,
                          &own,
                          [](const setting_value& there, const void* d) {
                            const auto& wanted = *static_cast<const details*>(d);

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "confman/detail/settings/pins.hpp"
+#include "confman/detail/settings/type_description.hpp"
 #include "confman/error.hpp"
 #include "confman/settings/setting_key.hpp"
 #include "confman/settings/value_text.hpp"
@@ -30,6 +31,20 @@ namespace detail {
     return "an unknown exception";
   }
 }
+
+class setting_value;
+
+// How a setting asks for its value.
+struct declaration {
+  const void* type;  // one address for each T
+  const char* environment;
+  bool secret;
+  const char* description;
+  bool staged;
+  void* details;  // its default and rules
+  bool (*is_like)(const setting_value& there, const void* details);
+  std::unique_ptr<setting_value> (*make)(void* details);
+};
 
 // Settings with the same key, type and default share this object. The registry calls all its functions under
 // the lock. Functions that run the user's code do not propagate its exceptions.
@@ -67,18 +82,38 @@ class setting_value {
   // No layer holds it any more, and readers don't find it.
   virtual void give_up(content old) noexcept = 0;
 
+  // Copies the description and `staged` from a declaration that uses this value. The first description wins,
+  // and one staged declaration is enough. Returns whether that changes describe().
+  bool annotate(const declaration& what) {
+    const bool describes = description_.empty() && what.description != nullptr && *what.description != '\0';
+    if (describes) description_ = what.description;
+    const bool stages = what.staged && !staged_;
+    staged_ = staged_ || what.staged;
+    return describes || stages;
+  }
+  // Returns the declaration for a catalog. The registry must add `key`, `environment` and `secret`. It runs
+  // the type's serialize() or to_json() on a copy of the default.
+  [[nodiscard]] setting_declaration describe() const {
+    setting_declaration all;
+    all.description = description_;
+    all.staged = staged_;
+    try {
+      describe_type(all);
+    } catch (...) {
+      all.initial.reset();  // The type remains opaque unless only the default's text has failed.
+    }
+    return all;
+  }
+
   // The registry's record of this value, which owns this object.
   struct kept_value* kept = nullptr;
-};
 
-// How a setting asks for its value.
-struct declaration {
-  const void* type;  // one address for each T
-  const char* environment;
-  bool secret;
-  void* details;  // its default and rules
-  bool (*is_like)(const setting_value& there, const void* details);
-  std::unique_ptr<setting_value> (*make)(void* details);
+ private:
+  // Sets the type, the default, the limits and has_check.
+  virtual void describe_type(setting_declaration& all) const = 0;
+
+  std::string description_;
+  bool staged_ = false;
 };
 
 // The value for that key and declaration: one that is there, or a new one. release() it. Throws

@@ -1,0 +1,57 @@
+// A catalog lists the settings of one version of a program. docs/format/catalogs.md specifies its JSON form.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "confman/config.hpp"
+#include "confman/detail/settings/type_description.hpp"
+#include "confman/error.hpp"
+
+namespace confman::detail {
+
+inline constexpr std::size_t max_catalog_bytes = std::size_t{256} << 10;
+// One transaction must be able to mark all keys of a catalog.
+inline constexpr std::size_t max_catalog_settings = 4000;
+
+struct program_catalog {
+  std::string program{}, version{};
+  std::vector<std::string> closed{};  // Each of these directories begins and ends with '/'.
+  // A key has several declarations if they conflict. parse_catalog() sorts them by key.
+  std::vector<setting_declaration> settings{};
+
+  // Returns "billing 2.4.1", as one printable line.
+  [[nodiscard]] CONFMAN_DECL std::string title() const;
+  // Returns whether a setting has `key`, or is a struct or map above `key`. Precondition: the settings are
+  // sorted by key.
+  [[nodiscard]] CONFMAN_DECL bool declares(std::string_view key) const;
+};
+
+// Returns the JSON form, with one line per setting and no final newline. The order of the settings and
+// repeated declarations do not affect it. It has no default of a key that any declaration marks as secret,
+// and no defaults at all if they would make it longer than max_catalog_bytes. It may still exceed the limits,
+// and parse_catalog() then says so.
+[[nodiscard]] CONFMAN_DECL std::string catalog_json(const program_catalog& catalog);
+
+// Returns the hash that identifies a catalog, which is never 0. It ignores defaults and white space. It takes
+// the JSON form, so that it covers the fields of later releases. It returns 0 if `json` is not JSON.
+[[nodiscard]] CONFMAN_DECL std::uint64_t hash_of_catalog(std::string_view json);
+
+// Parses any bytes. It ignores unknown fields, and takes unknown types as opaque. Errors: value_too_large
+// beyond the two limits above; bad_value.
+[[nodiscard]] CONFMAN_DECL result<program_catalog> parse_catalog(std::string_view json);
+
+// Returns a short printable name for tables and messages: "int32", "duration", "one of debug, info",
+// "list of string", "struct {rate, burst}", "JSON".
+[[nodiscard]] CONFMAN_DECL std::string type_name(const type_description& type);
+// Returns the type as it appears in the JSON form. Equal types have equal texts.
+[[nodiscard]] CONFMAN_DECL std::string type_json(const type_description& type);
+
+}  // namespace confman::detail
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/detail/settings/impl/catalog.ipp"
+#endif
