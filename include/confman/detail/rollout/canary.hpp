@@ -48,9 +48,9 @@ struct candidate {
   std::vector<key_change> changes{};  // They are sorted by key. Only a trial has shadowed keys.
 };
 
-// Call update() after each change of a setting's key or of a `candidate` key, after each health call or change
-// of leadership, and at least once a second while active(). Put reports() into the row after every call of a
-// non-const function. Threads: it is not thread-safe.
+// Call update() after each change of a setting's key or of a `candidate` key, after each health call or
+// change of leadership, and at least once a second while active(). Put reports() into the row after every
+// call of a non-const function. Threads: it is not thread-safe.
 class canary {
  public:
   // Returns all candidates that the process must check or use now, in order of their rollouts. The process
@@ -81,7 +81,8 @@ class canary {
     fleet::instant since{};  // The bake began at this time.
   };
 
-  CONFMAN_DECL static std::map<std::uint64_t, offer> offers_in(const map_view& view, const process_facts& facts);
+  CONFMAN_DECL static std::map<std::uint64_t, offer> offers_in(const map_view& view,
+                                                               const process_facts& facts);
   CONFMAN_DECL static void begin_stage(taken& mine, const offer& offered, const process_facts& facts,
                                        fleet::instant now);
   CONFMAN_DECL static void observe(taken& mine, const offer& offered, const process_facts& facts);
