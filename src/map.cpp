@@ -25,6 +25,8 @@
 #include "confman/detail/map/state_encoder.hpp"
 #include "confman/detail/map/state_format.hpp"
 #include "confman/detail/map/state_loader.hpp"
+#include "confman/detail/map/system_changes.hpp"
+#include "confman/detail/map/system_state.hpp"
 #include "confman/detail/map/transaction_items.hpp"
 #include "confman/detail/map/transaction_plan.hpp"
 #include "confman/detail/map/trie.hpp"

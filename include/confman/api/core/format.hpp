@@ -40,12 +40,12 @@ inline constexpr format_number unasked_format = CONFMAN_NEXT(3 +) 1;
 
 namespace detail {
 
-// This format adds only messages. No cluster raises its format to it, and no file is written in it.
+// This is the format of the messages that release 0.3.0 has added.
 inline constexpr format_number messages_only_format = 3;
 
 // Returns the newest format of logs and snapshots that a build which reads up to `reads` supports.
 [[nodiscard]] constexpr format_number stored_format(format_number reads) noexcept {
-  return reads == messages_only_format ? format_number{2} : reads;
+  return reads;
 }
 
 }  // namespace detail

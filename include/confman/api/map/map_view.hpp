@@ -82,6 +82,9 @@ class map_view {
  private:
   // Returns the root, for code that walks the trie itself.
   [[nodiscard]] friend detail::trie_ref root_of(const map_view& view) noexcept { return view.state_->root; }
+  [[nodiscard]] friend const detail::published_state& state_of(const map_view& view) noexcept {
+    return *view.state_;
+  }
 
   bool guarded_;  // This is true if the view may use the record_index.
 };

@@ -22,6 +22,7 @@ struct difference;
 
 namespace detail {
 
+class system_change_log;
 class watch_hub;
 
 // The answer to who asks for the past of a member that keeps none. `what` it was, to begin the sentence.
@@ -61,6 +62,8 @@ class map_reader {
 
   // The watches on this map.
   [[nodiscard]] CONFMAN_DECL watch_hub& watches() noexcept;
+  // The changes of system keys.
+  [[nodiscard]] CONFMAN_DECL system_change_log& system_changes() const noexcept;
   // Returns the timeline of the revisions, or 0 while it is unknown.
   [[nodiscard]] CONFMAN_DECL timeline_id timeline() const noexcept;
   // The node calls this when it learns the timeline; see watch_hub::set_timeline(). Throws std::bad_alloc.

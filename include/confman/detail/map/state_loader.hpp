@@ -19,6 +19,7 @@
 #include "confman/detail/map/later_state.hpp"
 #include "confman/detail/map/live_table.hpp"
 #include "confman/detail/map/log_clock.hpp"
+#include "confman/detail/map/published_state.hpp"
 #include "confman/detail/map/record_builder.hpp"
 #include "confman/detail/map/record_cache.hpp"
 #include "confman/detail/map/session_table.hpp"
@@ -37,10 +38,23 @@ struct loaded_state {
     void retire(trie_ref) const { CONFMAN_ASSERT(false, "a tree that is being loaded has no reader"); }
   };
 
-  loaded_state() { tree.begin_edit(1); }
-  ~loaded_state() { tree.clear(); }
+  loaded_state() { tree.begin_edit(1), system_tree.begin_edit(1); }
+  ~loaded_state() { tree.clear(), system_tree.clear(); }
   loaded_state(const loaded_state&) = delete;
   loaded_state& operator=(const loaded_state&) = delete;
+
+  // Takes over one reference to the record of a plain key or a system key. Precondition: the key is new.
+  void add(const record* r) {
+    const bool is_system = is_system_key(r->key());
+    trie_editor<nothing_retired>& into = is_system ? system_tree : tree;
+    [[maybe_unused]] const record* const there = into.seek(r->key());
+    CONFMAN_ASSERT(there == nullptr, "a state has each key once");
+    into.put(r);
+    if (is_system) return system.enter(*r);
+    ++count;
+    hash += r->content_hash();
+    record_bytes += r->heap_bytes();
+  }
 
   // An entry of the log has left a trace in the state.
   void show(version place) {
@@ -66,6 +80,8 @@ struct loaded_state {
   nothing_retired retire;
   std::unique_ptr<trie_node_pool> pool = std::make_unique<trie_node_pool>();
   trie_editor<nothing_retired> tree{*pool, retire};
+  trie_editor<nothing_retired> system_tree{*pool, retire};
+  system_version system;  // Its root is not set.
 };
 
 // A state that was loaded and checked, to be adopted by a map. Thread safety: none; may go to another thread.

@@ -42,6 +42,13 @@ inline constexpr std::size_t item_header_bytes = 8;
 
 // A transaction too large for one entry arrives as an upload of this key.
 inline constexpr std::string_view transaction_upload_key = "/";
+// One that names system keys has this key instead, because the command must show that it needs format 3.
+inline constexpr std::string_view system_upload_key = "/\xffs";
+
+[[nodiscard]] CONFMAN_DECL bool names_system_keys(std::string_view items) noexcept;
+[[nodiscard]] inline std::string_view upload_key_of(std::string_view items) noexcept {
+  return names_system_keys(items) ? system_upload_key : transaction_upload_key;
+}
 
 CONFMAN_DECL void append_item(std::string& bytes, const transaction_item& item);
 
@@ -64,8 +71,12 @@ class transaction_reader {
 // printed does nothing to a terminal, and an actor begins no line in a log.
 [[nodiscard]] CONFMAN_DECL const char* wrong_note(std::string_view actor, std::string_view comment) noexcept;
 
-// Why these bytes are no transaction that can be applied; nullptr if they are one.
-[[nodiscard]] CONFMAN_DECL const char* wrong_transaction(std::string_view bytes) noexcept;
+// Why these bytes are no transaction that can be applied; nullptr if they are one. Only the state machine
+// passes `with_system_keys`, for a command of format 3.
+[[nodiscard]] CONFMAN_DECL const char* wrong_transaction(std::string_view bytes,
+                                                         bool with_system_keys = false) noexcept;
+// Returns whether a transaction may have this item, whose key is a system key.
+[[nodiscard]] CONFMAN_DECL bool is_valid_system_item(const transaction_item& item) noexcept;
 
 // A folder key ends in '/', because "/billing" would match "/billing2/x" as well.
 [[nodiscard]] inline bool is_folder_key(std::string_view key) noexcept {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include "confman/detail/map/system_keys.hpp"
 #include "confman/detail/map/transaction_items.hpp"
 #include "confman/detail/wire/archive.hpp"
 #include "confman/detail/wire/utf8.hpp"
@@ -62,7 +63,23 @@ CONFMAN_DECL const char* wrong_note(std::string_view actor, std::string_view com
   return nullptr;
 }
 
-CONFMAN_DECL const char* wrong_transaction(std::string_view bytes) noexcept {
+CONFMAN_DECL bool names_system_keys(std::string_view items) noexcept {
+  transaction_item item;
+  for (transaction_reader reader(items); reader.next(item);)
+    if (!item.describes() && is_system_key(item.key)) return true;
+  return false;
+}
+
+// A `history` key without a revision never exists. Erasing it purges the versions of its plain key.
+CONFMAN_DECL bool is_valid_system_item(const transaction_item& item) noexcept {
+  if (!is_system_key(item.key) || item.kind == item_kind::erase_below) return false;
+  const key_tag tag = tag_of(item.key);
+  if (!is_version_tag(tag)) return is_valid_system_key(item.key);
+  return tag == key_tag::history && item.kind != item_kind::put && item.key.size() <= max_key_bytes &&
+         item.key.find('\0') == std::string_view::npos;
+}
+
+CONFMAN_DECL const char* wrong_transaction(std::string_view bytes, bool with_system_keys) noexcept {
   if (bytes.empty()) return "the transaction has no items";
   if (bytes.size() > max_transaction_bytes) return "the transaction is too large";
   transaction_reader reader(bytes);
@@ -88,6 +105,7 @@ CONFMAN_DECL const char* wrong_transaction(std::string_view bytes) noexcept {
       continue;
     }
     if (++items > max_transaction_items) return "the transaction has too many items";
+    if (with_system_keys && is_valid_system_item(item)) continue;
     if (item.kind == item_kind::erase_below ? !is_folder_key(item.key) : !is_valid_key(item.key))
       return "the transaction has an invalid key";
   }
