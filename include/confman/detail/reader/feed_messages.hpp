@@ -11,6 +11,7 @@
 
 #include "confman/api/core/ids.hpp"
 #include "confman/api/core/snapshot_meta.hpp"
+#include "confman/detail/fleet/link.hpp"
 #include "confman/detail/gossip/message.hpp"
 #include "confman/detail/gossip/phi_accrual.hpp"
 #include "confman/detail/wire/archive.hpp"
@@ -82,6 +83,8 @@ struct feed_request {
   bool wants_others = false;
   std::uint64_t relay = 0;              // the number by which a relay appears in paths; 0: no relay
   std::optional<gossip::source> offer;  // of a relay
+  // This is not sent. The source's server sets it if the reader's role has the permission `declare`.
+  bool declares = false;
 
   template <class Archive>
   void serialize(Archive& archive) {

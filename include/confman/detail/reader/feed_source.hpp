@@ -73,6 +73,9 @@ class feed_source {
   [[nodiscard]] source_standing& standing() noexcept { return standing_; }
   [[nodiscard]] const source_standing& standing() const noexcept { return standing_; }
 
+  // Puts the readers' rows into `rows`, which must outlive this object. Call it before the first request.
+  void collect_rows(fleet::table& rows) noexcept { rows_ = &rows; }
+
   // Takes the place of the link's request before, if that is still unanswered.
   CONFMAN_DECL void on_request(link_id link, feed_request request, instant now);
   CONFMAN_DECL void on_gone(link_id link);
@@ -158,6 +161,7 @@ class feed_source {
   sampler others_;
   random_source random_;
   source_standing standing_;
+  fleet::table* rows_ = nullptr;
   reader_map readers_;
   std::size_t relays_ = 0;        // among them
   std::size_t kept_changes_ = 0;  // of the deliveries that have a ticket

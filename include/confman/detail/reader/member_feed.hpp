@@ -44,7 +44,13 @@ class member_feed {
   CONFMAN_DECL void describe(bool leads, std::vector<std::string> other_members, timeline_id timeline = {},
                              std::string replaces = {});
 
-  // Precondition: the caller's role may read request.prefix. You number the links.
+  // Puts the readers' rows into `rows`, which must outlive this object and use the same clock. Call it before
+  // the first request. on_request(), on_gone() and on_time() may then change the table, whose owner calls
+  // table::on_time().
+  void collect_rows(fleet::table& rows) noexcept { source_.collect_rows(rows); }
+
+  // Preconditions: the caller's role may read request.prefix, and you have set request.declares. You number
+  // the links.
   CONFMAN_DECL void on_request(link_id link, feed_request request, instant now);
   // The link's connection has ended. Unknown links are ignored.
   CONFMAN_DECL void on_gone(link_id link);
