@@ -18,7 +18,10 @@ using process_id = std::uint64_t;    // A process draws a random one at each sta
 using catalog_hash = std::uint64_t;  // 0 means that the process has not published a catalog yet.
 
 inline constexpr std::size_t max_rows = 65'536;
-inline constexpr std::size_t max_exceptions = 8;      // A row lists at most this many.
+inline constexpr std::size_t max_exceptions = 8;  // A row lists at most this many.
+inline constexpr std::size_t max_candidate_reports = 32;
+inline constexpr std::size_t max_labels = 8;
+inline constexpr std::size_t max_name_bytes = 64;     // It also applies to the name and the value of a label.
 inline constexpr std::size_t max_reason_bytes = 256;  // Longer reasons are truncated.
 
 enum class exception_kind : std::uint8_t {
@@ -47,6 +50,7 @@ enum class candidate_state : std::uint8_t {
   refused,   // The process cannot use the candidate, or a callback failed with it.
   in_use,    // The process uses the candidate, and its callbacks have returned.
   dropped,   // The process has given the candidate up until the next stage, because its lease ended.
+  applying,  // The process has taken the candidate, but its callbacks have not returned.
 };
 
 // A process reports this about a rollout whose current stage includes it.
@@ -55,12 +59,14 @@ struct candidate_report {
   std::uint64_t stage_revision = 0;  // The stage began at this revision.
   candidate_state state = candidate_state::accepted;
   bool healthy_before = true;  // The process was healthy when it first took this rollout's candidate.
+  // With a state other than `refused`, this says why the process has turned unhealthy in this stage.
   std::string reason{};
+  bool baked = false;  // The process has survived the stage's bake by its own clock.
 
   friend bool operator==(const candidate_report&, const candidate_report&) = default;
   template <class Archive>
   void serialize(Archive& archive) {
-    archive(rollout, stage_revision, state, healthy_before, reason);
+    archive(rollout, stage_revision, state, healthy_before, reason, baked);
   }
 };
 
@@ -125,7 +131,7 @@ namespace confman::detail {
 template <>
 inline constexpr std::uint64_t last_enumerator<fleet::exception_kind> = 3;
 template <>
-inline constexpr std::uint64_t last_enumerator<fleet::candidate_state> = 3;
+inline constexpr std::uint64_t last_enumerator<fleet::candidate_state> = 4;
 template <>
 inline constexpr std::uint64_t last_enumerator<fleet::presence> = 3;
 }  // namespace confman::detail
