@@ -44,6 +44,8 @@ class control_owner {
   using completion = std::function<void(const failure&, std::uint64_t revision)>;
 
   [[nodiscard]] virtual instant now() const = 0;
+  // Returns microseconds since 1970. Rollouts show this time, and decide nothing by it.
+  [[nodiscard]] virtual std::int64_t wall_time() const = 0;
   [[nodiscard]] virtual map_snapshot snapshot() const = 0;
   [[nodiscard]] virtual node_status status() const = 0;
   [[nodiscard]] virtual cluster_id cluster() const = 0;

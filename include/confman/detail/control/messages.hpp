@@ -173,6 +173,15 @@ struct rollout_list {
   }
 };
 
+struct key_names {
+  std::vector<std::string> keys{};
+
+  template <class Archive>
+  void serialize(Archive& archive) {
+    archive(keys);
+  }
+};
+
 // --- Requests. Each names its answer. Those that write fail with format_unsupported before `upgrade`.
 
 struct list_catalogs {
@@ -204,7 +213,8 @@ struct add_catalog {
   }
 };
 
-// Erases the catalogs of a program, or of one version. It fails while a live process has one of them.
+// Erases the catalogs of a program, or of one version. It fails while a live process has one of them. The
+// answer has the revision 0 if there was none.
 struct forget_catalogs {
   using answer = done;
   std::string program, version{};
@@ -313,12 +323,23 @@ struct purge_history {
   }
 };
 
+// Lists the secret settings that begin with `prefix` or lie above it.
+struct list_secrets {
+  using answer = key_names;
+  std::string prefix{};
+
+  template <class Archive>
+  void serialize(Archive& archive) {
+    archive(prefix);
+  }
+};
+
 // The position of an alternative is its kind on the wire, so add new ones at the end.
-using request =
-    std::variant<list_catalogs, get_catalog, add_catalog, forget_catalogs, check_change, summarize_fleet,
-                 list_processes, start_rollout, list_rollouts, end_rollout, upgrade, purge_history>;
-using answer =
-    std::variant<done, catalog_list, catalog_text, verdict, fleet_summary, process_page, rollout_list>;
+using request = std::variant<list_catalogs, get_catalog, add_catalog, forget_catalogs, check_change,
+                             summarize_fleet, list_processes, start_rollout, list_rollouts, end_rollout,
+                             upgrade, purge_history, list_secrets>;
+using answer = std::variant<done, catalog_list, catalog_text, verdict, fleet_summary, process_page,
+                            rollout_list, key_names>;
 
 [[nodiscard]] CONFMAN_DECL std::string encode(const request& message);
 [[nodiscard]] CONFMAN_DECL std::string encode(const answer& message);
