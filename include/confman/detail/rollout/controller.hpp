@@ -6,7 +6,6 @@
 #include <map>
 #include <optional>
 #include <string>
-#include <system_error>
 #include <vector>
 
 #include "confman/config.hpp"
@@ -39,9 +38,8 @@ class controller {
   // otherwise.
   [[nodiscard]] CONFMAN_DECL std::vector<proposal> step(const surroundings& at);
 
-  // Reports that a proposal has failed. Without this call, it is replaced after 2 s. After state_full, the
-  // next step aborts the rollout by erasing alone.
-  CONFMAN_DECL void failed(std::uint64_t rollout, std::error_code why);
+  // Reports that a proposal has failed with compare_failed. Any other one is replaced after 2 s.
+  CONFMAN_DECL void failed(std::uint64_t rollout);
 
  private:
   class turn;
@@ -52,7 +50,6 @@ class controller {
     std::optional<fleet::instant> stuck_since{};
     std::uint64_t proposed_for = 0;  // The last proposal expects this revision of the rollout's record.
     fleet::instant proposed_at{};
-    bool map_full = false;
   };
 
   std::uint64_t term_ = 0;

@@ -88,11 +88,12 @@ struct status {
   // These are in microseconds since 1970. The current stage began, or the rollout ended, at `changed_at`.
   std::int64_t started_at = 0, changed_at = 0;
   cohort_counts cohort{};
+  std::uint32_t more_changes = 0;  // This many changes are not listed.
 
   template <class Archive>
   void serialize(Archive& archive) {
     archive(id, actor, comment, planned, changes, state, stage_index, reason, revision, started_at,
-            changed_at, cohort);
+            changed_at, cohort, more_changes);
   }
 };
 

@@ -50,9 +50,6 @@ struct start {
 [[nodiscard]] CONFMAN_DECL std::optional<transaction> promote_rollout(const surroundings& at,
                                                                       std::uint64_t id,
                                                                       std::string_view actor);
-// Aborts a rollout by erasing alone. Use it when abort_rollout()'s transaction has failed with state_full.
-[[nodiscard]] CONFMAN_DECL std::optional<transaction> withdraw_rollout(const map_view& view,
-                                                                       std::uint64_t id);
 
 }  // namespace confman::detail::rollout
 

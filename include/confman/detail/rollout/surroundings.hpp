@@ -2,11 +2,10 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
-#include <string_view>
 #include <vector>
 
 #include "confman/api/map/map_view.hpp"
+#include "confman/detail/catalog/catalog_set.hpp"
 #include "confman/detail/fleet/process_row.hpp"
 
 namespace confman::detail::fleet {
@@ -25,19 +24,11 @@ struct cluster_facts {
       unreachable{};  // The leader does not hear these members. Only it needs the list.
 };
 
-// These functions answer from the stored catalogs. A setting declares every key that it reads.
-struct catalog_facts {
-  // It returns false for a catalog that is not stored.
-  std::function<bool(fleet::catalog_hash catalog, std::string_view key)> declares{};
-  std::function<bool(std::string_view key)> declared{};  // Some catalog declares the key.
-  std::function<bool(std::string_view key)> secret{};    // Some catalog declares the key as a secret.
-};
-
 // Lifetime: build it for one call. Nothing keeps its references.
 struct surroundings {
   const map_view& view;
   const fleet::table& rows;
-  const catalog_facts& catalogs;
+  const catalog::catalog_set& catalogs;
   const cluster_facts& cluster;
   fleet::instant now{};
   std::int64_t wall_time = 0;  // It is in microseconds since 1970. It is only shown, and decides nothing.
