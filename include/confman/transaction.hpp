@@ -24,6 +24,7 @@ namespace detail {
 
 class map_reader;
 class scope_keys;
+struct system_items;
 
 }  // namespace detail
 
@@ -103,8 +104,10 @@ class transaction {
 
  private:
   friend class detail::scope_keys;
+  friend struct detail::system_items;
 
   transaction& add(const detail::transaction_item& item);
+  CONFMAN_DECL transaction& append(const detail::transaction_item& item);  // It does not check the key.
   CONFMAN_DECL transaction& expect_held(std::string_view key, std::uint64_t revision);
   void refuse(failure why) {
     if (!problem_) problem_ = std::move(why);

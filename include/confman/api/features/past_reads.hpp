@@ -15,6 +15,8 @@
 #include "confman/api/map/map_view.hpp"
 #include "confman/config.hpp"
 #include "confman/detail/map/map_reader.hpp"
+#include "confman/detail/map/revert_builder.hpp"
+#include "confman/detail/map/system_state.hpp"
 #include "confman/error.hpp"
 #include "confman/transaction.hpp"
 
@@ -22,8 +24,9 @@ namespace confman {
 
 // This is a base class of any_config_map that reads earlier revisions. Each member keeps its own history,
 // limited by options.history_bytes. After a restart or a snapshot transfer, the history begins at that
-// snapshot. These functions are local reads, which never wait for another member or a writer. Call
-// async_read_barrier() first if you need a linearizable result.
+// snapshot. Once the cluster writes format 3, history() and revert() also use the durable history, which is
+// replicated and needs no option (docs/develop/history.md). These functions are local reads, which never wait
+// for another member or a writer. Call async_read_barrier() first if you need a linearizable result.
 //
 // Threads: Any thread may call them. Lifetime: Their results may outlive the map.
 // Errors: compacted (the revision is older than oldest_revision(); the result is never an empty map instead),
@@ -65,7 +68,9 @@ class past_reads {
   // `to`, and erases those that did not exist then. Review it with describe(), add a note(), and commit it.
   // It expects the current local revision of each key that it changes, so a concurrent write makes the commit
   // fail instead of being overwritten. It leaves alone keys whose value is unchanged and keys that are
-  // created later. If nothing differs, its size() is 0.
+  // created later. If nothing differs, its size() is 0. A key can be reverted to every revision that
+  // history() lists with a value. Before oldest_revision(), the error compacted names the keys whose value at
+  // `to` is unknown.
   // Further errors: key_*, value_too_large (one value is too large for a transaction), and bad_option (`to`
   // is 0, no such keys exist at either revision, or the changes exceed one transaction).
   [[nodiscard]] result<transaction> revert(key_prefix what, std::uint64_t to) const {
@@ -77,27 +82,29 @@ class past_reads {
                          "or more), or use erase_below() to erase the keys. If the 0 came from the result of "
                          "a write, that write failed or changed nothing");
     const result<map_snapshot> then = at(to);
+    if (!then && then.error().code == errc::compacted)
+      return detail::revert_beyond_memory(self().node_->map(), what, to, then.error());
     if (!then) return then.error();
     const map_snapshot now = self().node_->map().snapshot();
     if (const std::string_view prefix = what;
         prefix.size() > 1 && prefix.ends_with('/') && !has_keys(*then, prefix) && !has_keys(now, prefix))
-      return failure(
-          errc::bad_option,
-          "revert(" + detail::quoted(what) +
-              "): there is no such directory, neither now nor at the requested revision: check its spelling");
+      return detail::revert_builder::no_such_directory(what);
     return detail::make_revert(*then, now, what);
   }
 
   // Returns the changes of `key`, oldest first. If the key existed at oldest_revision(), the first change is
   // the put that gave it its value. The list is empty if the key has not existed since that revision.
-  // Errors: key_*, compacted (options.history_bytes is 0), bad_option (`key` ends in '/' and has no history),
-  // process_forked.
+  // The durable history adds older changes. It may have gaps, which show in key_version(), and it leaves out
+  // the values of secrets and those above 64 KiB: see change::erasure.
+  // Errors: key_*, compacted (options.history_bytes is 0, and there is no durable history), bad_option (`key`
+  // ends in '/' and has no history), process_forked.
   [[nodiscard]] result<std::vector<change>> history(std::string_view key) const {
     if (self().node_->forked()) return failure(errc::process_forked);
     if (failure wrong = validate_key(key)) return wrong;
-    if (self().options_.history_bytes == 0)
+    if (self().options_.history_bytes == 0 &&
+        detail::written_format(self().node_->map().read()) < detail::system_keys_format)
       return detail::no_history("the history of " + detail::quoted(key));
-    std::vector<change> all = self().node_->map().history(key);
+    std::vector<change> all = detail::whole_history(self().node_->map(), key);
     if (all.empty() && key.ends_with('/'))
       return failure(errc::bad_option, "history(" + detail::quoted(key) +
                                            "): that is a directory, but history() takes a single key: pass a "

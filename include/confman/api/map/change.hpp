@@ -19,7 +19,9 @@ struct change {
   change_kind kind = change_kind::put;
   version at;       // This log entry made the change.
   map_entry entry;  // It holds the new record of a put, or the previous record of an erase.
-  // This entry holds the metadata of an erase, and has no key or value.
+  // This entry holds the metadata of an erase, and has no key or value. The exception is a change from
+  // history() whose value was not kept: this entry then has the value "not kept", also for a put, and the
+  // value of `entry` is empty.
   map_entry erasure{};
 
   // Returns the key. The view is valid as long as `entry`.

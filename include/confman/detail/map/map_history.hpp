@@ -57,6 +57,12 @@ class map_history {
   CONFMAN_DECL void announce();
   // Writer: the whole state is about to be replaced by that of `at`. Precondition: nothing is staged.
   CONFMAN_DECL void restart(version at);
+  // Writer: drops everything before the entry at `at`, which is being applied.
+  void purge(version at) {
+    staged_.clear();
+    restart(at);
+  }
+  [[nodiscard]] bool enabled() const noexcept { return max_bytes_ != 0; }
 
   // Writer: memory that takes long to give back, to be destroyed on any thread.
   [[nodiscard]] std::vector<std::shared_ptr<const void>>& discarded() noexcept { return discarded_; }

@@ -59,6 +59,8 @@ class map_reader {
   // The smallest revision that at() gives. It grows when the bound is reached, and is that of the snapshot
   // after a state was loaded.
   [[nodiscard]] CONFMAN_DECL std::uint64_t oldest_revision() const;
+  // Whether the map has an in-memory history.
+  [[nodiscard]] CONFMAN_DECL bool keeps_history() const noexcept;
 
   // The watches on this map.
   [[nodiscard]] CONFMAN_DECL watch_hub& watches() noexcept;

@@ -26,6 +26,7 @@
 #include "confman/detail/map/record_builder.hpp"
 #include "confman/detail/map/record_cache.hpp"
 #include "confman/detail/map/session_table.hpp"
+#include "confman/detail/map/system_table.hpp"
 #include "confman/detail/map/trie_editor.hpp"
 #include "confman/detail/map/trie_node_pool.hpp"
 #include "confman/detail/map/upload_table.hpp"
@@ -40,11 +41,17 @@ struct map_core {
   map_core(const map_core&) = delete;
   map_core& operator=(const map_core&) = delete;
 
+  void begin_edit(std::uint64_t edit) noexcept {
+    tree.begin_edit(edit);
+    system_tree.begin_edit(edit);
+  }
+
   // The order matters: the tree gives its memory to the reclaimer's pool.
   record_cache records;
   epoch_domain epochs;
   reclaimer garbage{records, epochs};
   trie_editor<reclaimer> tree{garbage.pool(), garbage};
+  trie_editor<reclaimer> system_tree{garbage.pool(), garbage};
 };
 
 // Bytes that a transaction can add to the state.
@@ -188,7 +195,8 @@ class map_state : public map_reader {
   [[nodiscard]] const detail::session_table& sessions() const noexcept { return *sessions_; }
   // Writer: a fencing token is the sum of this number and the revision of a lock's place.
   [[nodiscard]] std::uint64_t fence_base() const noexcept { return extra_.fence_base; }
-  // Writer: memory that the state takes: keys, values, nodes, sessions, uploads under way. O(1).
+  // Writer: memory that the state takes: keys, values, nodes, sessions, uploads under way, but no system
+  // keys. O(1).
   [[nodiscard]] CONFMAN_DECL std::size_t state_bytes() const noexcept;
   // Bytes that a command can add to the state. A large value counts with its first piece, and not again when
   // it is put; what is erased or replaced isn't counted.
@@ -217,6 +225,9 @@ class map_state : public map_reader {
   // Brings what the entries will touch into the cache; changes nothing.
   CONFMAN_DECL void prepare(const entry* const* entries, std::size_t count) const noexcept;
   CONFMAN_DECL void advance(version to);
+  CONFMAN_DECL void raise_format(format_number to);
+  // Fills in everything but the epoch.
+  CONFMAN_DECL void describe_next(published_state& state);
   CONFMAN_DECL void write(const command_view& command, apply_result& answer);
   // A transaction: all of its changes, or none.
   CONFMAN_DECL void commit(const command_view& command, apply_result& answer);
@@ -268,6 +279,7 @@ class map_state : public map_reader {
   static constexpr std::size_t collect_portion = 1024;
   std::size_t collect_at_ = collect_portion;
   std::size_t retired_before_ = 0;
+  detail::system_table system_{core_->system_tree, core_->records, core_->garbage};
 };
 
 }  // namespace confman::detail

@@ -92,6 +92,7 @@ class reclaimer {
     std::uint64_t generation;
     std::uint64_t epoch;
     trie_ref root;
+    trie_ref system_root;  // It is freed after `root`.
     std::uint64_t records;
     std::vector<step> path;
   };

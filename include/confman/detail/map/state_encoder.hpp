@@ -31,7 +31,7 @@ class state_encoder {
   [[nodiscard]] version at() const noexcept { return state_.at(); }
 
  private:
-  enum class section : std::uint8_t { header, clocks, sessions, uploads, live, entries, end, done };
+  enum class section : std::uint8_t { header, clocks, sessions, uploads, live, later, entries, end, done };
 
   void put_header();
   CONFMAN_NEXT(void put_counter();)
@@ -40,6 +40,7 @@ class state_encoder {
   void put_stamps();
   void put_fences();
   void put_live(const detail::live_session_row& s);
+  void put_forgotten();
   void put_note(const record& r);
   void put_entry(const record& r);
   // Writes the next item; the caller has made sure that there is room.
@@ -52,6 +53,7 @@ class state_encoder {
   [[nodiscard]] std::size_t room() const noexcept { return static_cast<std::size_t>(end_ - at_); }
 
   map_capture state_;
+  const system_version* system_;  // null before format 3, and once its keys are being written
   std::vector<const detail::session*> sessions_;
   detail::trie_cursor cursor_;
   section section_ = section::header;

@@ -6,6 +6,8 @@
 
 #include "confman/api/core/format.hpp"
 #include "confman/api/map/limits.hpp"
+#include "confman/detail/map/forgotten_erases.hpp"
+#include "confman/detail/map/system_keys.hpp"
 #include "confman/detail/map/transaction_items.hpp"
 
 namespace confman {
@@ -23,7 +25,7 @@ namespace detail::state_format {
 inline constexpr std::size_t block_header_bytes = 8;
 
 // The first byte of an item. Items of a lower section come before those of a higher one; `more` follows
-// whatever isn't complete. 16 to 45 are kept for further sections.
+// whatever isn't complete. 17 to 45 are kept for further sections.
 enum class tag : std::uint8_t {
   header = 1,
   clock = 2,
@@ -33,7 +35,8 @@ enum class tag : std::uint8_t {
   stamps = 13,
   fences = 14,
   live = 15,                                // a live session; the keys that it owns say so themselves
-  CONFMAN_NEXT(counter = 16, ) owner = 46,  // of the entry that follows
+  forgotten = 16,                           // see forgotten_erases
+  CONFMAN_NEXT(counter = 17, ) owner = 46,  // of the entry that follows
   note = 47,                                // the same
   entry = 48,
   more = 62,  // further bytes of the value before
@@ -50,6 +53,7 @@ CONFMAN_NEXT(inline constexpr std::size_t counter_bytes = 1 + 8;)
 inline constexpr std::size_t stamps_bytes = 1 + 2 * 8;
 inline constexpr std::size_t fences_bytes = 1 + 2 * 8;
 inline constexpr std::size_t live_bytes = 1 + 4 * 8 + 1;
+inline constexpr std::size_t forgotten_bytes = 1 + forgotten_erases::size * 8;
 inline constexpr std::size_t owner_bytes = 1 + 8;
 inline constexpr std::size_t note_bytes = 1 + 2 + 2;
 inline constexpr std::size_t entry_bytes = 1 + 6 * 8 + 2 + 4;
@@ -58,7 +62,7 @@ inline constexpr std::size_t end_bytes = 1 + 8;
 
 // An item begins in a block only if that much is left, so that its fields and key are never split.
 inline constexpr std::size_t least_room = 1024;
-static_assert(entry_bytes + max_key_bytes < least_room);
+static_assert(entry_bytes + max_system_key_bytes < least_room && forgotten_bytes < least_room);
 static_assert(note_bytes + max_actor_bytes + max_comment_bytes < least_room);
 
 }  // namespace detail::state_format

@@ -16,6 +16,7 @@
 #include "confman/api/core/snapshot_meta.hpp"
 #include "confman/config.hpp"
 #include "confman/detail/map/erasure_bounds.hpp"
+#include "confman/detail/map/history_quotas.hpp"
 #include "confman/detail/map/later_state.hpp"
 #include "confman/detail/map/live_table.hpp"
 #include "confman/detail/map/log_clock.hpp"
@@ -82,6 +83,7 @@ struct loaded_state {
   trie_editor<nothing_retired> tree{*pool, retire};
   trie_editor<nothing_retired> system_tree{*pool, retire};
   system_version system;  // Its root is not set.
+  std::unique_ptr<history_quotas> quotas = std::make_unique<history_quotas>();
 };
 
 // A state that was loaded and checked, to be adopted by a map. Thread safety: none; may go to another thread.
@@ -141,6 +143,7 @@ class state_loader {
   const char* read_stamps();
   const char* read_fences();
   const char* read_live();
+  const char* read_forgotten();
   const char* read_owner();
   const char* read_note();
   const char* read_entry();
@@ -148,7 +151,7 @@ class state_loader {
   const char* read_end();
   const char* check_place(tag t) noexcept;
   const char* finish_session();
-  void add(const record* r);
+  const char* add(const record* r);
   template <class Integer>
   Integer get() noexcept;
   [[nodiscard]] std::string_view get_bytes(std::size_t size) noexcept;

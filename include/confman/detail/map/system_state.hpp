@@ -60,8 +60,8 @@ void scan_system(const map_view& view, std::string_view prefix, Visitor&& visit)
 // machine writes `history` and `last_good` keys. An invalid key is recorded in transaction::problem().
 //
 // System keys do not count against max_state_bytes, and a transaction that names one is accepted by a full
-// map, together with its plain puts. The exception is a `candidate` key that the transaction first expects to
-// be absent and then puts: it needs room, so a rollout cannot start on a full map, but can always end.
+// map, together with its plain puts. The exception is one that expects a `candidate` key to be absent: its
+// candidates need room, so a rollout cannot start on a full map, but can always end.
 
 // Requires the key's modify revision to be `revision`, where 0 means that the key must not exist.
 CONFMAN_DECL transaction& expect_system(transaction& t, std::string_view key, std::uint64_t revision);
@@ -130,8 +130,8 @@ struct past_value {
 // watches ignore them:
 // - map_state::take() accepts a change of a system key, also one that is not later than the published state.
 // - loaded_state::add() accepts a system key's record, and adopt() then replaces all system keys.
-// Check keys from the network with is_valid_system_key(). `history` and `last_good` keys contain a NUL and
-// have up to max_system_key_bytes.
+// Check keys from the network with is_valid_system_key(). `history`, `last_good` and trial keys contain a
+// NUL, and have up to max_system_key_bytes.
 
 }  // namespace confman::detail
 

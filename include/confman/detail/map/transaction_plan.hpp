@@ -42,7 +42,8 @@ struct transaction_plan {
 
 // Expectations see the version as it is; changes see those written before them. Precondition:
 // wrong_transaction(items) found nothing. Throws std::bad_alloc.
-[[nodiscard]] CONFMAN_DECL transaction_plan plan_transaction(std::string_view items, trie_ref root);
+[[nodiscard]] CONFMAN_DECL transaction_plan plan_transaction(std::string_view items, trie_ref root,
+                                                             trie_ref system_root = {});
 
 }  // namespace confman::detail
 

@@ -10,13 +10,14 @@
 #include <string_view>
 
 #include "confman/config.hpp"
+#include "confman/detail/map/system_keys.hpp"
 #include "confman/detail/map/trie_node.hpp"
 #include "confman/detail/platform/prefetch.hpp"
 
 namespace confman::detail {
 
 // Nodes on the longest possible path (invariant 2 of trie_node).
-inline constexpr std::size_t max_trie_path = max_key_bytes + 1;
+inline constexpr std::size_t max_trie_path = max_system_key_bytes + 1;
 
 // The child on the way to `key`, or nothing. Precondition: `at` is a node.
 [[nodiscard]] inline trie_ref child_towards(trie_ref at, std::string_view key) noexcept {
@@ -68,6 +69,8 @@ inline constexpr std::size_t max_trie_path = max_key_bytes + 1;
 class trie_cursor {
  public:
   explicit trie_cursor(trie_ref root) noexcept : root_(root) {}
+  // Continues in another trie, with seek().
+  void reset(trie_ref root) noexcept { root_ = root; }
 
   // Goes to the first record whose key is not less than `key` (greater, if `after`). nullptr if there is
   // none.

@@ -9,6 +9,7 @@
 #include "confman/api/map/command.hpp"
 #include "confman/api/map/limits.hpp"
 #include "confman/detail/map/intents.hpp"
+#include "confman/detail/map/system_keys.hpp"
 #include "confman/detail/map/transaction_items.hpp"
 
 namespace confman {
@@ -108,9 +109,22 @@ inline constexpr std::size_t piece_bytes = 16;
   return numbers >= 1 && numbers <= most ? nullptr : "its list of leases is empty or too long";
 }
 
+[[nodiscard]] inline const char* check_transaction(const command_view& command, std::uint64_t argument,
+                                                   bool with_system_keys) noexcept {
+  const bool roomless = command.guarded && command.key == roomless_upload_key;
+  const std::string_view upload_key = with_system_keys ? system_upload_key : transaction_upload_key;
+  if (argument != 0 || (command.upload != 0 ? !roomless && command.key != upload_key : !command.key.empty()))
+    return "a transaction has an unexpected argument or key";
+  if (command.upload != 0) return nullptr;
+  if (with_system_keys && !names_system_keys(command.value))
+    return "a transaction of format 3 has no system key";
+  return wrong_transaction(command.value, with_system_keys);
+}
+
 // What the sections say, and whether everything fits the kind; nullptr if it does.
 [[nodiscard]] CONFMAN_DECL const char* read_sections(const char* at, std::uint8_t tagged,
-                                                     std::uint64_t argument, command_view& command) noexcept {
+                                                     std::uint64_t argument, bool with_system_keys,
+                                                     command_view& command) noexcept {
   const command_kind kind = command.kind;
   const bool in_session = (tagged & session_flag) != 0, from_upload = (tagged & upload_flag) != 0;
   if (in_session) {
@@ -131,12 +145,8 @@ inline constexpr std::size_t piece_bytes = 16;
     if (from_upload && (!carries_value(kind) || !command.value.empty()))
       return "it refers to an uploaded value, but it also has an inline value, or this kind of command takes "
              "no value";
-    if (kind != command_kind::transaction) return nullptr;
-    const bool roomless = command.guarded && command.key == roomless_upload_key;
-    if (argument != 0 ||
-        (from_upload ? !roomless && command.key != transaction_upload_key : !command.key.empty()))
-      return "a transaction has an unexpected argument or key";
-    return from_upload ? nullptr : wrong_transaction(command.value);
+    return kind == command_kind::transaction ? check_transaction(command, argument, with_system_keys)
+                                             : nullptr;
   }
   if (kind == command_kind::upload_piece) {
     command.total_bytes = load<std::uint64_t>(at);
@@ -175,6 +185,9 @@ namespace detail {
 CONFMAN_DECL format_number format_of(const command_view& command) noexcept {
   if (command.kind == command_kind::raise_format) return command.format;
   if (command.guarded) return 2;
+  if (command.kind == command_kind::transaction &&
+      (command.upload != 0 ? command.key == system_upload_key : names_system_keys(command.value)))
+    return system_keys_format;
   return static_cast<format_number>(
       detail::command_codec::format_of_kind(static_cast<unsigned>(command.kind)));
 }
@@ -240,7 +253,9 @@ CONFMAN_DECL result<command_view> decode(const shared_bytes& bytes, format_numbe
   const unsigned kind = tagged & (guarded ? codec::guarded_kinds - 1u : codec::kind_mask);
   if (format == 0 || kind == 0) return codec::bad_command("its format number or its kind is 0");
   // The header stays the same in every format: fewer bytes were never a command.
-  const unsigned since = guarded ? 2 : codec::format_of_kind(kind);
+  const bool with_system_keys =
+      format == system_keys_format && kind == static_cast<unsigned>(command_kind::transaction);
+  const unsigned since = guarded ? 2 : with_system_keys ? format : codec::format_of_kind(kind);
   if (std::max(format, since) > reads)
     return failure(errc::format_unsupported,
                    "the command has format " + std::to_string(format) + " and kind " + std::to_string(kind) +
@@ -270,8 +285,8 @@ CONFMAN_DECL result<command_view> decode(const shared_bytes& bytes, format_numbe
   CONFMAN_NEXT(if (command.kind == command_kind::count) command.expected_revision = argument;)
   const bool writes_key = codec::writes_key(command.kind);
   if (before_key != codec::command_header_bytes || !writes_key)
-    if (const char* const wrong =
-            codec::read_sections(at + codec::command_header_bytes, tagged, argument, command))
+    if (const char* const wrong = codec::read_sections(at + codec::command_header_bytes, tagged, argument,
+                                                       with_system_keys, command))
       return codec::bad_command(wrong);
   if ((writes_key || command.kind == command_kind::upload_piece) && !detail::is_valid_key(command.key))
     return codec::bad_command("the key " + detail::quoted(command.key) + " is not a valid key");

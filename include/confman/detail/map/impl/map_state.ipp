@@ -33,12 +33,13 @@ CONFMAN_DECL map_core::map_core() {
   published_state* const empty = make_state(garbage.pool());
   empty->epoch = epochs.current();
   epochs.publish(empty, empty->epoch);
-  tree.begin_edit(empty->epoch + 1);
+  begin_edit(empty->epoch + 1);
 }
 
 // Nobody reads any more: the records of the newest version, published or not, are still the tree's.
 CONFMAN_DECL map_core::~map_core() {
   tree.clear();
+  system_tree.clear();
   const auto* const last = static_cast<const published_state*>(epochs.load_published());
   last->~published_state();
   garbage.pool().free(const_cast<published_state*>(last), sizeof(published_state));
@@ -64,6 +65,14 @@ CONFMAN_DECL std::vector<change> map_reader::history(std::string_view key) const
 
 CONFMAN_DECL std::uint64_t map_reader::oldest_revision() const {
   return static_cast<const map_state*>(this)->history_.oldest(revision());
+}
+
+CONFMAN_DECL bool map_reader::keeps_history() const noexcept {
+  return static_cast<const map_state*>(this)->history_.enabled();
+}
+
+CONFMAN_DECL system_change_log& map_reader::system_changes() const noexcept {
+  return static_cast<const map_state*>(this)->system_.changes();
 }
 
 CONFMAN_DECL watch_hub& map_reader::watches() noexcept {
@@ -104,7 +113,7 @@ CONFMAN_DECL apply_result map_state::apply(const entry& e) {
   advance(answer.at);
   if (!command) return answer;
   if (command->kind == command_kind::raise_format) {  // proposed by a leader's runtime, which has no clock
-    extra_.format = std::max(extra_.format, command->format);
+    raise_format(command->format);
     return answer;
   }
   if (command->kind == command_kind::time) {
@@ -128,6 +137,12 @@ CONFMAN_DECL void map_state::advance(version to) {
   if (to.term != next_.at.term) history_.begin_term(to);
   next_.at = to;
   changed_ = true;
+}
+
+CONFMAN_DECL void map_state::raise_format(format_number to) {
+  if (extra_.format < system_keys_format && to >= system_keys_format)
+    system_.begin_history(next_.at.index.value());
+  extra_.format = std::max(extra_.format, to);
 }
 
 CONFMAN_DECL failure map_state::unreadable(const entry& e) const {
@@ -302,6 +317,7 @@ CONFMAN_DECL void map_state::put(const command_view& command, const record* exis
   core_->tree.put(added);
   index_.replace(added->key(), existing, added);
   history_.stage(next_.at, existing, *added);
+  if (extra_.format >= system_keys_format && existing) system_.replaced(*existing, *added);
   next_.hash += added->content_hash();
   next_.record_bytes += added->heap_bytes();
   if (existing)
@@ -318,6 +334,7 @@ CONFMAN_DECL void map_state::erase(const record* existing, const map_entry& eras
   core_->tree.erase();
   index_.replace(existing->key(), existing, nullptr);
   history_.stage(next_.at, existing, *erasure);
+  if (extra_.format >= system_keys_format) system_.replaced(*existing, *erasure);
   --next_.count;
   discard(existing);
   watches_.stage(std::move(event), {}, previous);
@@ -336,6 +353,20 @@ CONFMAN_DECL void map_state::discard(const record* replaced) {
   }
 }
 
+CONFMAN_DECL void map_state::describe_next(published_state& state) {
+  state.root = core_->tree.root();
+  state.index = index_.current();
+  state.at = next_.at;
+  state.count = next_.count;
+  state.state_hash = next_.hash;
+  state.replica_hash = replica_hash();
+  state.bytes = state_bytes();
+  state.generation = core_->garbage.generation();
+  state.system = system_.publish();
+  state.format = extra_.format;
+  state.had_writes = clock_.size() != 0;
+}
+
 CONFMAN_DECL void map_state::publish() {
   if (!changed_) return;
   changed_ = false;
@@ -345,22 +376,16 @@ CONFMAN_DECL void map_state::publish() {
   if (!index_.suits(next_.count)) index_.restart(next_.count, epoch);
   index_.fill(core_->tree.root(), indexed_per_publish);
   detail::published_state* const state = detail::make_state(core_->garbage.pool());
-  state->root = core_->tree.root();
-  state->index = index_.current();
-  state->at = next_.at;
-  state->count = next_.count;
-  state->state_hash = next_.hash;
-  state->replica_hash = replica_hash();
-  state->bytes = state_bytes();
+  describe_next(*state);
   state->epoch = epoch;
-  state->generation = core_->garbage.generation();
   history_.announce();
   watches_.announce(state->revision());
   epochs.publish(state, epoch);
   core_->garbage.superseded(old, epoch);
   published_revision_ = state->revision();
-  core_->tree.begin_edit(epoch + 1);
+  core_->begin_edit(epoch + 1);
   watches_.dispatch();
+  system_.changes().dispatch();
   for (map_entry& forgotten : watches_.forgotten()) core_->records.release(forgotten.detach());
   detail::clear_batch(watches_.forgotten());
   std::vector<map_entry>& large = core_->records.large();
@@ -408,7 +433,10 @@ CONFMAN_DECL discarded_memory map_state::take_discarded() {
 }
 
 CONFMAN_DECL std::uint64_t map_state::replica_hash() const noexcept {
-  return next_.hash + sessions_->hash() + uploads_.hash() + clock_.hash() + extra_.hash() + live_.hash();
+  // The system keys of a reader's map are no part of its state: they are not in its captures.
+  const std::uint64_t system = extra_.format >= system_keys_format ? system_.next().hash() : 0;
+  return system + next_.hash + sessions_->hash() + uploads_.hash() + clock_.hash() + extra_.hash() +
+         live_.hash();
 }
 
 CONFMAN_DECL map_capture map_state::capture() const {
@@ -441,24 +469,24 @@ CONFMAN_DECL void map_state::adopt(loaded_map&& loaded) {
   core_->garbage.replaced(old, epoch, std::move(from.pool));
   core_->tree.replace(pool, from.tree.root(), from.tree.node_bytes());
   from.tree.replace(pool, {}, 0);
+  core_->system_tree.replace(pool, from.system_tree.root(), from.system_tree.node_bytes());
+  from.system_tree.replace(pool, {}, 0);
+  const bool had_system_keys = system_.next().count != 0;
+  std::shared_ptr<const void> quotas =
+      system_.adopt(from.system, std::move(from.quotas), from.at.index.value());
+  if (had_system_keys) history_.discarded().push_back(std::move(quotas));
   std::optional<erasure_bounds> erased = std::move(from.erasures);
   loaded.state_.reset();
 
-  state->root = core_->tree.root();
-  state->index = index_.current();
-  state->at = next_.at;
-  state->count = next_.count;
-  state->state_hash = next_.hash;
-  state->replica_hash = replica_hash();
-  state->bytes = state_bytes();
+  describe_next(*state);
   state->epoch = epoch;
-  state->generation = core_->garbage.generation();
   history_.restart(next_.at);
   watches_.announce(state->revision());
   epochs.publish(state, epoch);
   published_revision_ = state->revision();
-  core_->tree.begin_edit(epoch + 1);
+  core_->begin_edit(epoch + 1);
   watches_.restart(before, snapshot(), std::move(erased));
+  system_.changes().dispatch();
   for (map_entry& forgotten : watches_.forgotten()) core_->records.release(forgotten.detach());
   detail::clear_batch(watches_.forgotten());
 }
@@ -499,7 +527,8 @@ CONFMAN_DECL std::size_t map_state::state_bytes() const noexcept {
 
 CONFMAN_DECL map_state::memory_figures map_state::memory() const noexcept {
   memory_figures figures;
-  figures.live_records = records_created_ - records_discarded_ - core_->garbage.records_released();
+  figures.live_records =
+      records_created_ + system_.records_created() - records_discarded_ - core_->garbage.records_released();
   figures.live_nodes = core_->garbage.blocks_in_use();
   figures.node_bytes = core_->garbage.bytes_in_use();
   figures.backlog = core_->garbage.backlog();

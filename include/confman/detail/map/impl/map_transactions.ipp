@@ -11,7 +11,21 @@
 
 namespace confman::detail {
 
+// Only the start of a rollout needs room, so that a full map never keeps one from ending.
+[[nodiscard]] inline std::size_t new_candidate_bytes(std::string_view items) noexcept {
+  bool starts = false;
+  std::size_t sum = 0;
+  transaction_item item;
+  for (transaction_reader reader(items); reader.next(item);) {
+    if (item.describes() || item.key.empty() || tag_of(item.key) != key_tag::candidate) continue;
+    if (item.kind == item_kind::expect_revision && item.revision == 0) starts = true;
+    if (item.kind == item_kind::put) sum += item.key.size() + item.value.size();
+  }
+  return starts ? sum : 0;
+}
+
 CONFMAN_DECL std::size_t largest_branch(std::string_view items) noexcept {
+  if (names_system_keys(items)) return new_candidate_bytes(items);
   std::size_t most = 0, sum = 0;
   std::size_t note = 0;  // the largest so far: each record keeps one
   transaction_item item;
@@ -28,6 +42,9 @@ CONFMAN_DECL std::size_t largest_branch(std::string_view items) noexcept {
 }
 
 CONFMAN_DECL void map_state::commit(const command_view& command, apply_result& answer) {
+  // A leader raises the format first. This keeps the state loadable whatever the log holds.
+  if (extra_.format < system_keys_format && format_of(command) == system_keys_format)
+    raise_format(system_keys_format);
   if (command.upload == 0) return commit_items(command.value, command, answer);
   detail::record_builder* const upload = uploads_.complete(command, answer.revision, clock_.now());
   if (upload == nullptr) {
@@ -38,7 +55,7 @@ CONFMAN_DECL void map_state::commit(const command_view& command, apply_result& a
   const std::string_view items = upload->value();
   map_entry memory = upload->abandon();
   uploads_.taken(command);
-  if (detail::wrong_transaction(items))
+  if (detail::wrong_transaction(items, command.key == system_upload_key))
     answer.code = make_error_code(errc::bad_command);
   else
     commit_items(items, command, answer);
@@ -65,7 +82,8 @@ CONFMAN_DECL void map_state::commit_items(std::string_view items, const command_
     answer.code = make_error_code(errc::lock_taken);
     return;
   }
-  const detail::transaction_plan plan = detail::plan_transaction(items, core_->tree.root());
+  const detail::transaction_plan plan =
+      detail::plan_transaction(items, core_->tree.root(), core_->system_tree.root());
   answer.previous_revision = plan.outcome.packed();
   answer.existed = answer.previous_revision != 0;
   if (plan.what != verdict::applies) {
@@ -81,7 +99,13 @@ CONFMAN_DECL void map_state::commit_items(std::string_view items, const command_
   one.author = command.author;
   map_entry note, erasure;  // of all changes
   if (!plan.actor.empty()) note = map_entry::adopt(core_->records.create(plan.actor, plan.comment, {}, 1));
+  // System keys sort last, but go first: a declaration already covers the writes beside it.
+  for (auto last = plan.changes.rbegin(); last != plan.changes.rend() && is_system_key(last->first); ++last) {
+    if (tag_of(last->first) == key_tag::history) history_.purge(next_.at);
+    system_.write(last->first, last->second, origin_of(one, nullptr, note));
+  }
   for (const auto& [key, value] : plan.changes) {
+    if (is_system_key(key)) break;
     one.key = key;
     const record* const existing = core_->tree.seek(key);
     if (value) {

@@ -21,7 +21,8 @@ CONFMAN_DECL reclaimer::~reclaimer() {
     for (const trie_ref gone : p.held) free_thing(gone, p.state->generation);
     free_state(p.state);
   }
-  for (abandoned& tree : abandoned_) free_tree(tree, unlimited);
+  for (abandoned& tree : abandoned_)
+    while (tree.root) free_tree(tree, unlimited);
 }
 
 CONFMAN_DECL trie_node_pool& reclaimer::pool_of(std::uint64_t generation) noexcept {
@@ -45,7 +46,10 @@ CONFMAN_DECL std::size_t reclaimer::bytes_in_use() const noexcept {
 CONFMAN_DECL void reclaimer::replaced(const published_state* old, std::uint64_t epoch,
                                       std::unique_ptr<trie_node_pool> pool) {
   CONFMAN_ASSERT(waiting_.size() == bagged_, "a state is replaced between batches");
-  abandoned_.push_back({old->generation, epoch, old->root, old->count, {}});
+  abandoned tree{old->generation, epoch, old->root, old->system_root(), old->count, {}};
+  if (old->system) tree.records += old->system->count;
+  if (!tree.root) std::swap(tree.root, tree.system_root);
+  abandoned_.push_back(std::move(tree));
   superseded(old, epoch);
   const std::uint64_t next = generation() + 1;
   pools_.push_back({next, std::move(pool)});
@@ -77,7 +81,7 @@ CONFMAN_DECL std::size_t reclaimer::collect_abandoned(std::size_t& work) {
     if (!bags_.empty() && bags_.front().epoch <= tree.epoch) break;
     if (!pinned_.empty() && pinned_.front().state->generation <= tree.generation) break;
     freed += free_tree(tree, work);
-    if (tree.root) break;
+    if (tree.root) continue;
     CONFMAN_ASSERT(pools_.front().generation == tree.generation && pools_.front().pool->blocks_in_use() == 0,
                    "a replaced state leaves nothing in its pool");
     empty_pools_.push_back(std::move(pools_.front().pool));
@@ -93,8 +97,7 @@ CONFMAN_DECL std::size_t reclaimer::free_tree(abandoned& tree, std::size_t& work
   if (tree.root && tree.path.empty()) {
     if (tree.root.is_record()) {
       free_thing(tree.root, tree.generation);
-      tree.root = {};
-      tree.records = 0;
+      --tree.records;
       --work;
     } else {
       tree.path.push_back({tree.root.as_node(), 0});
@@ -114,7 +117,7 @@ CONFMAN_DECL std::size_t reclaimer::free_tree(abandoned& tree, std::size_t& work
       tree.path.push_back({next.as_node(), 0});
     }
   }
-  if (tree.path.empty()) tree.root = {};
+  if (tree.path.empty()) tree.root = std::exchange(tree.system_root, trie_ref{});
   return before - work;
 }
 

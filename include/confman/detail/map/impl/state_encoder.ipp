@@ -15,6 +15,7 @@ namespace confman::detail {
 
 CONFMAN_DECL state_encoder::state_encoder(map_capture state)
     : state_(std::move(state)),
+      system_(state_.extra_.format >= system_keys_format ? state_.keys_.state_->system.get() : nullptr),
       sessions_(state_.sessions_.sorted()),
       cursor_(state_.keys_.state_->root),
       record_(cursor_.seek({}, false)) {}
@@ -79,11 +80,18 @@ CONFMAN_DECL void state_encoder::put_next() {
       return put_upload(state_.uploads_[place_++]);
     case section::live:
       if (done_with(state_.live_->size())) {
-        CONFMAN_NEXT(if (state_.extra_.counter != 0) put_counter();)
-        return go_to(section::entries);
+        if (system_ && system_->forgotten.hash() != 0) put_forgotten();
+        return go_to(section::later);
       }
       return put_live((*state_.live_)[place_++]);
+    case section::later:
+      CONFMAN_NEXT(if (state_.extra_.counter != 0) put_counter();)
+      return go_to(section::entries);
     case section::entries:
+      if (record_ == nullptr && system_) {
+        cursor_.reset(std::exchange(system_, nullptr)->root);
+        record_ = cursor_.seek({}, false);
+      }
       if (record_ == nullptr) return go_to(section::end);
       if (record_->owner() != 0 && !std::exchange(owned_, true)) {
         put(static_cast<std::uint8_t>(detail::state_format::tag::owner));
@@ -108,7 +116,8 @@ CONFMAN_DECL void state_encoder::put_header() {
   put(std::uint32_t{state_.extra_.format});  // nothing of later ones is in the state
   put(state_.at().term.value()), put(state_.at().index.value());
   put(state_.at().index.value());  // the history's floor: what came before isn't known change by change
-  put(state_.clock_.now()), put(state_.keys_.size()), put(state_.replica_hash());
+  put(state_.clock_.now()), put(state_.keys_.size() + (system_ ? system_->count : 0)),
+      put(state_.replica_hash());
   put(static_cast<std::uint32_t>(state_.clock_.size()));
   put(static_cast<std::uint32_t>(sessions_.size())), put(static_cast<std::uint32_t>(state_.uploads_.size()));
 }
@@ -150,6 +159,11 @@ CONFMAN_DECL void state_encoder::put_live(const detail::live_session_row& s) {
   put(static_cast<std::uint8_t>(detail::state_format::tag::live));
   put(s.id), put(s.member.value()), put(s.incarnation.value()), put(s.time_to_live_ms);
   put(static_cast<std::uint8_t>(s.revoked));
+}
+
+CONFMAN_DECL void state_encoder::put_forgotten() {
+  put(static_cast<std::uint8_t>(detail::state_format::tag::forgotten));
+  for (const std::uint64_t revision : system_->forgotten.slots()) put(revision);
 }
 
 CONFMAN_DECL void state_encoder::put_note(const record& r) {

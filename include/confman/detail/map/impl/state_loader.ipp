@@ -103,6 +103,9 @@ CONFMAN_DECL const char* state_loader::check_place(tag t) noexcept {
     case tag::live:
       least = format::live_bytes;
       break;
+    case tag::forgotten:
+      least = format::forgotten_bytes;
+      break;
     case tag::owner:
       least = format::owner_bytes;
       break;
@@ -143,6 +146,8 @@ CONFMAN_DECL const char* state_loader::read_item(tag t) {
       return read_fences();
     case tag::live:
       return read_live();
+    case tag::forgotten:
+      return read_forgotten();
     case tag::owner:
       return read_owner();
     case tag::note:
@@ -281,6 +286,17 @@ CONFMAN_DECL const char* state_loader::read_live() {
   return nullptr;
 }
 
+CONFMAN_DECL const char* state_loader::read_forgotten() {
+  if (state_->extra.format < system_keys_format || last_ == tag::forgotten)
+    return "the history's bounds are misplaced";
+  for (std::size_t slot = 0; slot < forgotten_erases::size; ++slot) {
+    const auto revision = get<std::uint64_t>();
+    if (revision > state_->at.index.value()) return "the history's bounds are invalid";
+    state_->system.forgotten.raise(slot, revision);
+  }
+  return nullptr;
+}
+
 // A key must not outlive its session: nobody would ever erase it.
 CONFMAN_DECL const char* state_loader::read_owner() {
   owner_ = get<std::uint64_t>();
@@ -311,7 +327,9 @@ CONFMAN_DECL const char* state_loader::read_entry() {
   const std::size_t key_bytes = get<std::uint16_t>();
   const std::size_t value_bytes = get<std::uint32_t>();
   const std::string_view key = get_bytes(key_bytes);
-  if (entries_-- == 0 || key.size() != key_bytes || !detail::is_valid_key(key) || key <= key_)
+  const bool may_be_system = state_->extra.format >= system_keys_format && origin_.owner == 0;
+  if (entries_-- == 0 || key.size() != key_bytes || key <= key_ ||
+      !(detail::is_valid_key(key) || (may_be_system && is_valid_system_key(key))))
     return "a key is invalid or out of order";
   if (origin_.create_revision == 0 || origin_.create_revision > origin_.at.index.value() ||
       origin_.at > state_->at || origin_.at.index > state_->at.index || origin_.key_version == 0 ||
@@ -319,10 +337,7 @@ CONFMAN_DECL const char* state_loader::read_entry() {
     return "a key's entry is invalid";
   key_.assign(key);
   const std::string_view here = get_bytes(value_bytes);
-  if (here.size() == value_bytes) {
-    add(state_->records.create(key, here, origin_, 1));
-    return nullptr;
-  }
+  if (here.size() == value_bytes) return add(state_->records.create(key, here, origin_, 1));
   builder_.emplace(key, value_bytes);
   builder_->append(here);
   missing_ = value_bytes - here.size();
@@ -336,19 +351,23 @@ CONFMAN_DECL const char* state_loader::read_more() {
   (builder_ ? *builder_ : state_->uploads.last()).append(bytes);
   missing_ -= size;
   if (missing_ != 0 || !builder_) return nullptr;
-  add(builder_->seal(origin_, 1));
+  const record* const whole = builder_->seal(origin_, 1);
   builder_.reset();
-  return nullptr;
+  return add(whole);
 }
 
-CONFMAN_DECL void state_loader::add(const record* r) {
-  state_->tree.seek(r->key());
-  state_->tree.put(r);
+CONFMAN_DECL const char* state_loader::add(const record* r) {
+  state_->add(r);
   if (r->owner() != 0) state_->live.own(r->owner(), r->key());
-  ++state_->count;
-  state_->hash += r->content_hash();
-  state_->record_bytes += r->heap_bytes();
   state_->show(r->at());
+  if (!is_version_tag(tag_of(r->key()))) return nullptr;
+  const std::optional<kept_record> kept = decode_kept(*r);
+  if (!kept) return "a version in the history is invalid";
+  // The declarations come earlier in the stream.
+  const std::string plain = plain_key(r->key());
+  state_->quotas->add(*r, kept->replaced.index.value(), plain,
+                      find_declaration(state_->system_tree.root(), plain));
+  return nullptr;
 }
 
 CONFMAN_DECL const char* state_loader::read_end() {
@@ -364,7 +383,8 @@ CONFMAN_DECL result<loaded_map> state_loader::finish() {
   if (!state_ || !ended_) return fail("the end marker is missing");
   if (!state_->sessions->restored()) return fail("two sessions have the same last-used log index");
   const std::uint64_t hash = state_->hash + state_->sessions->hash() + state_->uploads.hash() +
-                             state_->clock.hash() + state_->extra.hash() + state_->live.hash();
+                             state_->clock.hash() + state_->extra.hash() + state_->live.hash() +
+                             state_->system.hash();
   if (hash != expected_hash_) return fail("the loaded state doesn't match the stored hash");
   return loaded_map(std::move(state_));
 }

@@ -5,6 +5,7 @@
 
 #include "confman/api/map/difference.hpp"
 #include "confman/detail/map/map_reader.hpp"
+#include "confman/detail/map/revert_builder.hpp"
 #include "confman/detail/map/transaction_plan.hpp"
 #include "confman/transaction.hpp"
 
@@ -12,6 +13,10 @@ namespace confman {
 
 CONFMAN_DECL transaction& transaction::add(const detail::transaction_item& item) {
   if (failure wrong = validate_key(item.key)) return refuse(std::move(wrong)), *this;
+  return append(item);
+}
+
+CONFMAN_DECL transaction& transaction::append(const detail::transaction_item& item) {
   // Before the copy, which would be for nothing.
   if (item.value.size() > max_transaction_bytes) {
     refuse({errc::value_too_large,
@@ -182,38 +187,15 @@ CONFMAN_DECL result<transaction> make_revert(const map_view& then, const map_vie
                                              std::string_view what) {
   if (failure wrong = validate_key(what)) return wrong;
   const bool one_key = !is_folder_key(what);
-  if (one_key && !then.find(what) && !now.find(what))
-    return failure(errc::bad_option, "revert(" + quoted(what) +
-                                         "): there is no such key, neither now nor at the requested "
-                                         "revision; to revert a subtree, pass a prefix that ends in '/'");
-  transaction all;
-  failure too_much;
-  std::size_t keys = 0;
+  if (one_key && !then.find(what) && !now.find(what)) return revert_builder::no_such_key(what);
+  revert_builder all;
   for_each_difference(then, now, what, [&](const record* was, const record* is) {
     CONFMAN_ASSERT(was || is, "a difference has at least one side");
     if (one_key && (was ? was : is)->key() != what) return false;  // it comes before longer ones
-    if (was && is && was->value() == is->value()) return true;
-    // A revert neither restores nor changes the keys of live sessions: locks and announcements.
-    if ((was && was->owner() != 0) || (is && is->owner() != 0)) return true;
-    ++keys;
-    if (too_much) return true;
-    all.expect((was ? was : is)->key(), is ? is->modify_revision() : 0);
-    if (was)
-      all.put(was->key(), was->value());
-    else
-      all.erase(is->key());
-    too_much = all.problem();
+    all.add(was, is);
     return true;
   });
-  if (!too_much) return all;
-  if (too_much.code == errc::value_too_large) return too_much;
-  return failure(errc::bad_option, "revert(" + quoted(what) + "): " + std::to_string(keys) +
-                                       " keys differ from revision " + std::to_string(then.revision()) +
-                                       ", but one transaction can revert at most " +
-                                       std::to_string(max_transaction_items / 2) + " keys and " +
-                                       std::to_string(max_transaction_bytes >> 20) +
-                                       " MiB of data; revert smaller subtrees one at a time, or build "
-                                       "several transactions from the result of diff()");
+  return all.finish(what, then.revision());
 }
 
 // The lock in whose queue this key is a place, as name_place() writes one; empty for other keys.
@@ -265,7 +247,7 @@ CONFMAN_DECL result<transaction> make_revert(const map_view& then, const map_vie
 // The map may have moved on since the answer. Then this names the key that is in the way now, or none.
 [[nodiscard]] inline std::string owned_key(std::string_view items, const map_reader& map) {
   const read_guard now = map.read();
-  const transaction_plan plan = plan_transaction(items, root_of(now));
+  const transaction_plan plan = plan_transaction(items, root_of(now), state_of(now).system_root());
   for (const auto& change : plan.changes) {
     const record* const found = now.find(change.first);
     if (!found || found->owner() == 0 || found->owner() == plan.owner) continue;

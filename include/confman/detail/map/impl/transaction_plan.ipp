@@ -56,7 +56,8 @@ inline void take_description(const transaction_item& item, transaction_plan& pla
   }
 }
 
-CONFMAN_DECL transaction_plan plan_transaction(std::string_view items, trie_ref root) {
+CONFMAN_DECL transaction_plan plan_transaction(std::string_view items, trie_ref plain_root,
+                                               trie_ref system_root) {
   transaction_plan plan;
   transaction_item item;
   // The first branch whose expectations hold.
@@ -73,6 +74,7 @@ CONFMAN_DECL transaction_plan plan_transaction(std::string_view items, trie_ref 
       if (number == 0) take_description(item, plan);
     } else if (item.expects()) {
       ++expectation;
+      const trie_ref root = is_system_key(item.key) ? system_root : plain_root;
       if (!good || holds(item, root)) continue;
       good = false;
       if (number == 0) plan.outcome.failed = expectation;
@@ -82,7 +84,7 @@ CONFMAN_DECL transaction_plan plan_transaction(std::string_view items, trie_ref 
   plan.outcome.branch = number;
   for (transaction_reader reader(branch); reader.next(item) && item.kind != item_kind::otherwise;) {
     if (item.describes()) take_description(item, plan);
-    if (item.describes() || item.expects() || add_change(item, root, plan)) continue;
+    if (item.describes() || item.expects() || add_change(item, plain_root, plan)) continue;
     plan.what = transaction_plan::verdict::too_many_keys;
     plan.changes.clear();
     return plan;

@@ -24,7 +24,8 @@ CONFMAN_DECL const record* trie_cursor::next() noexcept {
 CONFMAN_DECL const record* trie_cursor::seek(std::string_view key, bool after) noexcept {
   height_ = 0;
   if (!root_) return nullptr;
-  // No key has a NUL, so what follows "a\0..." is what follows "a".
+  // No plain key has a NUL, so what follows "a\0..." is what follows "a". Among numbered system keys, this
+  // finds the first that begins with "a\0".
   if (const auto nul = key.find('\0'); nul != std::string_view::npos) key = key.substr(0, nul), after = true;
   // Down to some record that shares as much of the key as any does ...
   trie_ref at = root_;

@@ -1,0 +1,164 @@
+#pragma once
+
+#include <algorithm>
+#include <initializer_list>
+#include <string>
+#include <utility>
+
+#include "confman/detail/map/system_table.hpp"
+
+namespace confman::detail {
+
+CONFMAN_DECL void system_table::make_version() {
+  next_.root = tree_.root();
+  published_ = std::make_shared<const system_version>(next_);
+  changed_ = false;
+  changes_.announce();
+}
+
+CONFMAN_DECL std::shared_ptr<const void> system_table::adopt(const system_version& loaded,
+                                                             std::unique_ptr<history_quotas> quotas,
+                                                             std::uint64_t revision) {
+  changed_ = published_ || loaded.count != 0 || loaded.hash() != 0;
+  next_ = loaded;
+  records_created_ += loaded.count;
+  changes_.restart(revision);
+  return std::exchange(quotas_, std::move(quotas));
+}
+
+CONFMAN_DECL void system_table::link(const record* added) {
+  const record* const existing = tree_.seek(added->key());
+  tree_.put(added);
+  ++records_created_;
+  next_.enter(*added);
+  changed_ = true;
+  changes_.stage(added->at(), *added, change_kind::put);
+  if (existing == nullptr) return;
+  next_.leave(*existing);
+  garbage_.retire(trie_ref(existing));
+}
+
+CONFMAN_DECL void system_table::unlink(std::string_view key, version at) {
+  const record* const existing = tree_.seek(key);
+  if (existing == nullptr) return;
+  tree_.erase();
+  next_.leave(*existing);
+  changed_ = true;
+  changes_.stage(at, *existing, change_kind::erase);
+  garbage_.retire(trie_ref(existing));
+}
+
+CONFMAN_DECL void system_table::take(const change& made) {
+  if (made.kind == change_kind::erase) return unlink(made.key(), made.at);
+  made.entry->acquire();
+  link(&*made.entry);
+}
+
+CONFMAN_DECL void system_table::write(std::string_view key, std::optional<std::string_view> value,
+                                      const record::origin& now) {
+  const std::string plain = plain_key(key);
+  std::vector<const record*> versions;
+  if (tag_of(key) == key_tag::history) {
+    find_versions(plain, plain.ends_with('/'), versions);
+    for (const record* const r : versions) evict(*r, now.at);
+    return;
+  }
+  const record* const existing = find_record(tree_.root(), key);
+  // A changed declaration moves the versions that it covers to other quotas, and may purge their values.
+  if (tag_of(key) == key_tag::declared && (!existing || value != existing->value())) {
+    find_versions(plain, false, versions);
+    find_versions(plain + '/', true, versions);
+  }
+  std::sort(versions.begin(), versions.end(),
+            [](const record* a, const record* b) { return a->key().substr(1) < b->key().substr(1); });
+  std::vector<std::pair<std::string, kept_record>> moved;
+  moved.reserve(versions.size());
+  for (const record* const r : versions) moved.emplace_back(plain_key(r->key()), remove_version(*r, now.at));
+  if (value) {
+    record::origin from = now;
+    from.create_revision = existing ? existing->create_revision() : now.at.index.value();
+    from.key_version = existing ? existing->key_version() + 1 : 1;
+    link(records_.create(key, *value, from, 1));
+  } else {
+    unlink(key, now.at);
+  }
+  for (const auto& [its_key, kept] : moved) add_version(its_key, kept, now);
+}
+
+CONFMAN_DECL void system_table::keep(const record& before, const record& by) {
+  kept_record kept;
+  kept.origin = {before.create_revision(), before.at(), before.key_version(), before.timestamp(),
+                 before.author()};
+  kept.actor = before.actor();
+  kept.comment = before.comment();
+  kept.has_value = before.value().size() <= max_kept_value_bytes;
+  if (kept.has_value) kept.value = before.value();
+  kept.replaced = by.at();
+  kept.erased = by.key().empty();
+  kept.rewritten = !kept.erased && kept.has_value && before.value() == by.value();
+  if (kept.erased) {
+    kept.erased_at = by.timestamp();
+    kept.erased_by = by.author();
+    kept.erase_actor = by.actor();
+    kept.erase_comment = by.comment();
+  }
+  add_version(before.key(), kept, {0, by.at(), 1, by.timestamp(), by.author()});
+}
+
+CONFMAN_DECL void system_table::add_version(std::string_view plain, kept_record kept,
+                                            const record::origin& now) {
+  const declaration declared = find_declaration(tree_.root(), plain);
+  if (declared.secret) {
+    kept.value = {};
+    kept.has_value = kept.rewritten = false;
+  }
+  const bool may_be_good = declared.key_bytes != 0 && kept.has_value && !kept.rewritten;
+  store_version(may_be_good ? key_tag::last_good : key_tag::history, plain, kept, now);
+
+  std::vector<const record*> versions;  // `history` comes before `last_good`, and each begins with the oldest
+  find_versions(plain, false, versions);
+  if (versions.size() > max_last_good_values) {
+    const record& fifth = *versions[versions.size() - 1 - max_last_good_values];
+    if (tag_of(fifth.key()) == key_tag::last_good) {
+      store_version(key_tag::history, plain, remove_version(fifth, now.at), now);
+      versions.clear();
+      find_versions(plain, false, versions);
+    }
+  }
+  if (versions.size() > max_kept_versions) evict(*versions.front(), now.at);
+  while (const record* const oldest = quotas_->excess(plain, declared)) evict(*oldest, now.at);
+}
+
+CONFMAN_DECL void system_table::store_version(key_tag tag, std::string_view plain, const kept_record& kept,
+                                              const record::origin& now) {
+  // The record bears the revision that made it, as diffs and the reclaimer require. It needs no note.
+  const record::origin from{now.at.index.value(), now.at, 1, now.timestamp, now.author};
+  const std::string key = numbered_key(system_key(tag, plain), kept.origin.at.index.value());
+  // Only a forged snapshot can have this version already. The quotas must not keep pointing to it.
+  if (const record* const existing = find_record(tree_.root(), key)) (void)remove_version(*existing, now.at);
+  const record* const added = records_.create(key, encode_kept(kept), from, 1);
+  link(added);
+  quotas_->add(*added, kept.replaced.index.value(), plain, find_declaration(tree_.root(), plain));
+}
+
+CONFMAN_DECL kept_record system_table::remove_version(const record& r, version at) {
+  const kept_record kept = decode_kept(r).value_or(kept_record{});
+  const std::string plain = plain_key(r.key());
+  quotas_->remove(r, kept.replaced.index.value(), plain, find_declaration(tree_.root(), plain));
+  unlink(r.key(), at);
+  return kept;
+}
+
+CONFMAN_DECL void system_table::evict(const record& r, version at) {
+  const kept_record kept = remove_version(r, at);
+  if (kept.erased) forget_erase(plain_key(r.key()), kept.replaced.index.value());
+}
+
+CONFMAN_DECL void system_table::find_versions(std::string_view plain, bool is_prefix,
+                                              std::vector<const record*>& into) const {
+  for (const key_tag tag : {key_tag::history, key_tag::last_good})
+    scan(tree_.root(), is_prefix ? system_key(tag, plain) : versions_prefix(tag, plain), {},
+         [&into](const record& r) { return into.push_back(&r), true; });
+}
+
+}  // namespace confman::detail
