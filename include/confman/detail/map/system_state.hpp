@@ -89,7 +89,8 @@ struct kept_version {
 [[nodiscard]] CONFMAN_DECL std::vector<kept_version> kept_versions(const map_view& view,
                                                                    std::string_view key);
 // Returns the newest four replaced values of a declared key or of a key below one, newest first. All have
-// their value. A write that repeats the current value does not count as a replacement.
+// their value. A write that repeats the current value does not count as a replacement. A value
+// above 64 KiB counts as one of the four, but is left out.
 [[nodiscard]] CONFMAN_DECL std::vector<kept_version> last_good(const map_view& view, std::string_view key);
 // Returns last_good() of all keys that begin with `prefix`, also of erased ones, by descending `replaced`.
 // Undoing them in this order on the current keys yields the earlier states of a struct's field keys. A key

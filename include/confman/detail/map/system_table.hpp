@@ -78,8 +78,8 @@ class system_table {
   CONFMAN_DECL void add_version(std::string_view plain, kept_record kept, const record::origin& now);
   // These two change the trie and the quotas. remove_version() returns views into `r`, which stays valid
   // until the next publication.
-  CONFMAN_DECL void store_version(key_tag tag, std::string_view plain, const kept_record& kept,
-                                  const record::origin& now);
+  CONFMAN_DECL const record* store_version(key_tag tag, std::string_view plain, const kept_record& kept,
+                                           const record::origin& now);
   CONFMAN_DECL kept_record remove_version(const record& r, version at);
   CONFMAN_DECL void evict(const record& r, version at);
   // Appends the `history` and `last_good` records of the key `plain`, or of all keys that begin with it.

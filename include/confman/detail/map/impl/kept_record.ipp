@@ -76,11 +76,16 @@ CONFMAN_DECL std::optional<kept_record> decode_kept(const record& r) noexcept {
   const bool ordered =
       kept.origin.create_revision != 0 && kept.origin.create_revision <= kept.origin.at.index.value() &&
       kept.origin.at.index < kept.replaced.index && kept.replaced.index.value() <= r.modify_revision();
-  const bool fits_tag = kept.has_value || (kept.value.empty() && tag_of(r.key()) == key_tag::history);
+  const bool fits_tag = tag_of(r.key()) == key_tag::last_good ? kept.has_value && !kept.rewritten
+                                                              : kept.has_value || kept.value.empty();
   if (flags > 7 || !ordered || !fits_tag || !kept_format::is_note(kept.actor, kept.comment) ||
       !kept_format::is_note(kept.erase_actor, kept.erase_comment))
     return std::nullopt;
   return kept;
+}
+
+CONFMAN_DECL bool was_rewritten(const record& r) noexcept {
+  return (static_cast<unsigned char>(r.value().front()) & kept_format::rewritten) != 0;
 }
 
 // A key that is a prefix of others is the child 0 of a node on their path.

@@ -9,6 +9,12 @@
 
 namespace confman::detail {
 
+// Sorts `history` and `last_good` records by their plain keys, and then from the oldest to the newest.
+inline void sort_versions(std::vector<const record*>& versions) {
+  std::sort(versions.begin(), versions.end(),
+            [](const record* a, const record* b) { return a->key().substr(1) < b->key().substr(1); });
+}
+
 CONFMAN_DECL void system_table::make_version() {
   next_.root = tree_.root();
   published_ = std::make_shared<const system_version>(next_);
@@ -69,8 +75,7 @@ CONFMAN_DECL void system_table::write(std::string_view key, std::optional<std::s
     find_versions(plain, false, versions);
     find_versions(plain + '/', true, versions);
   }
-  std::sort(versions.begin(), versions.end(),
-            [](const record* a, const record* b) { return a->key().substr(1) < b->key().substr(1); });
+  sort_versions(versions);
   std::vector<std::pair<std::string, kept_record>> moved;
   moved.reserve(versions.size());
   for (const record* const r : versions) moved.emplace_back(plain_key(r->key()), remove_version(*r, now.at));
@@ -115,22 +120,24 @@ CONFMAN_DECL void system_table::add_version(std::string_view plain, kept_record 
   const bool may_be_good = declared.key_bytes != 0 && kept.has_value && !kept.rewritten;
   store_version(may_be_good ? key_tag::last_good : key_tag::history, plain, kept, now);
 
-  std::vector<const record*> versions;  // `history` comes before `last_good`, and each begins with the oldest
+  std::vector<const record*> versions;
   find_versions(plain, false, versions);
-  if (versions.size() > max_last_good_values) {
-    const record& fifth = *versions[versions.size() - 1 - max_last_good_values];
-    if (tag_of(fifth.key()) == key_tag::last_good) {
-      store_version(key_tag::history, plain, remove_version(fifth, now.at), now);
-      versions.clear();
-      find_versions(plain, false, versions);
-    }
+  sort_versions(versions);
+  // A value that is too large to keep counts as one of the newest, so that older ones do not stay for ever.
+  std::size_t newer = 0;
+  for (auto r = versions.rbegin(); r != versions.rend(); ++r) {
+    if (!was_rewritten(**r) && ++newer > max_last_good_values && tag_of((*r)->key()) == key_tag::last_good)
+      *r = store_version(key_tag::history, plain, remove_version(**r, now.at), now);
   }
-  if (versions.size() > max_kept_versions) evict(*versions.front(), now.at);
+  if (versions.size() > max_kept_versions) {
+    const auto is_history = [](const record* r) { return tag_of(r->key()) == key_tag::history; };
+    evict(**std::find_if(versions.begin(), versions.end(), is_history), now.at);
+  }
   while (const record* const oldest = quotas_->excess(plain, declared)) evict(*oldest, now.at);
 }
 
-CONFMAN_DECL void system_table::store_version(key_tag tag, std::string_view plain, const kept_record& kept,
-                                              const record::origin& now) {
+CONFMAN_DECL const record* system_table::store_version(key_tag tag, std::string_view plain,
+                                                       const kept_record& kept, const record::origin& now) {
   // The record bears the revision that made it, as diffs and the reclaimer require. It needs no note.
   const record::origin from{now.at.index.value(), now.at, 1, now.timestamp, now.author};
   const std::string key = numbered_key(system_key(tag, plain), kept.origin.at.index.value());
@@ -139,6 +146,7 @@ CONFMAN_DECL void system_table::store_version(key_tag tag, std::string_view plai
   const record* const added = records_.create(key, encode_kept(kept), from, 1);
   link(added);
   quotas_->add(*added, kept.replaced.index.value(), plain, find_declaration(tree_.root(), plain));
+  return added;
 }
 
 CONFMAN_DECL kept_record system_table::remove_version(const record& r, version at) {
