@@ -76,7 +76,7 @@ TEST_CASE("custom transport: members of 0.1.0 and 0.2.0 are upgraded one by one,
       }
       CHECK_FALSE(write_in_format_2(c));
       check_serving(c);
-      CHECK(c[c.leader()].map.format() == stored_format(newest_format));
+      CHECK(c[c.leader()].map.format() == std::max<format_number>(2, unasked_format));
       CHECK(c.rejected == 0);
     }
 }

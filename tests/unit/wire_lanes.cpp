@@ -63,6 +63,7 @@ const shared_bytes kib_100 = shared_bytes::copy(std::string(100 * 1024, 'o'));
 TEST_CASE("each message has the lane that its waiting asks for") {
   CHECK(lane_of(snapshot_piece{}) == lane::bulk);
   CHECK(lane_of(snapshot_erasures{}) == lane::bulk);  // It must arrive before the last piece.
+  CHECK(lane_of(control_message{}) == lane::bulk);
   CHECK(lane_of(append_request{}) == lane::ordinary);
   CHECK(lane_of(forward_request{}) == lane::ordinary);
   CHECK(lane_of(extended_forward_request{}) == lane::ordinary);

@@ -77,6 +77,7 @@ std::vector<message> one_of_each() {
   all.push_back(wrap(lease_renewal_response{24, {1, 0}}));
   all.push_back(wrap(metadata_notice{timeline_id(29), "billing", {{node_id(2), 3, 30}}, true, false, true}));
   all.push_back(wrap(snapshot_erasures{shared_bytes::copy("summary")}));
+  all.push_back(wrap(control_message{shared_bytes::copy("rows")}));
   return all;
 }
 
@@ -116,7 +117,7 @@ TEST_CASE("a connection of format 2 accepts no message of format 3") {
     CHECK(static_cast<bool>(decode_message(encode(m), 2)) == (format_of(m) <= 2));
     if (format_of(m) == 3) ++newer;
   }
-  CHECK(newer == 5);
+  CHECK(newer == 6);
   metadata_notice notice;
   notice.replaces.assign(max_replaces_bytes + 1, 'n');
   CHECK_FALSE(decode_message(encode(wrap(notice))));

@@ -14,7 +14,9 @@ namespace confman {
 enum class lane : std::uint8_t {
   urgent = 0,    // This lane carries small messages that elections, reads or writers wait for.
   ordinary = 1,  // This lane carries log entries and forwarded writes.
-  bulk = 2,  // This lane carries snapshot pieces. It gets the spare bandwidth, and at least a small share.
+  // This lane carries snapshot pieces and control messages. It gets the spare bandwidth, and at least a small
+  // share.
+  bulk = 2,
 };
 inline constexpr std::size_t lane_count = 3;
 
@@ -34,7 +36,8 @@ inline constexpr std::size_t default_max_bulk_bytes = std::size_t{8} << 20;
 // before its entries arrive. The response to a forwarded write is urgent unless it is large.
 [[nodiscard]] inline lane lane_of(const message_body& body) noexcept {
   constexpr std::size_t large_answer = 16 * 1024;
-  if (std::holds_alternative<snapshot_piece>(body) || std::holds_alternative<snapshot_erasures>(body))
+  if (std::holds_alternative<snapshot_piece>(body) || std::holds_alternative<snapshot_erasures>(body) ||
+      std::holds_alternative<control_message>(body))
     return lane::bulk;
   if (std::holds_alternative<append_request>(body) || std::holds_alternative<forward_request>(body) ||
       std::holds_alternative<extended_forward_request>(body) || std::holds_alternative<commit_notice>(body))

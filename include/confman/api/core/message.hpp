@@ -235,13 +235,19 @@ struct snapshot_erasures {
   shared_bytes summary;
 };
 
+// Members send each other the states of their processes with this message, once the cluster writes format 3
+// (docs/format/fleet.md). The envelope's term has no effect.
+struct control_message {
+  shared_bytes bytes;
+};
+
 using message_body =
     std::variant<pre_vote_request, pre_vote_response, vote_request, vote_response, append_request, append_ok,
                  append_reject, heartbeat, heartbeat_response, commit_notice, read_index_request,
                  read_index_response, stale_term, refused, forward_request, forward_response, timeout_now,
                  snapshot_piece, snapshot_piece_response, join_request, join_response, live_request,
                  live_response, host_message, extended_forward_request, lease_renewal_request,
-                 lease_renewal_response, metadata_notice, snapshot_erasures>;
+                 lease_renewal_response, metadata_notice, snapshot_erasures, control_message>;
 
 // A message wraps a body in its envelope, and is the unit that a transport carries.
 struct message {

@@ -53,6 +53,7 @@ namespace confman::conformance::detail {
       lease_renewal_response{18, {1, 0}},
       metadata_notice{timeline_id(23), "predecessor", {{node_id(2), 3, 24}}, true, true, true},
       snapshot_erasures{bytes},
+      control_message{bytes},
   };
   return all;
 }

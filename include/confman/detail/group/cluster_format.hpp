@@ -76,7 +76,7 @@ class cluster_format {
 
   // A proposed raise may still be on its way: members are not changed until it has arrived or is given up.
   [[nodiscard]] bool raising(format_number written, tick_count now) const noexcept {
-    return written < stored_format(reads_) && now < next_;
+    return written < proposed_ && now < next_;
   }
 
  private:
@@ -100,8 +100,9 @@ class cluster_format {
   format_number assured_;
   const cluster_metadata* metadata_;
   std::pair<term_t, format_number> leader_{};
-  tick_count next_ = 0;
-  format_number told_ = oldest_format;  // what the owner was told last
+  format_number proposed_ = oldest_format;  // The last proposal raises to this format.
+  tick_count next_ = 0;                     // It may be repeated at this time.
+  format_number told_ = oldest_format;      // what the owner was told last
   format_number wanted_;
   tick_count asked_ = 0;  // when something wanted that last
   tick_count now_ = 0;

@@ -12,6 +12,10 @@
 
 namespace confman::detail {
 
+// This format has added metadata notices, ordered writes and the renewal of clients' leases. A member sends
+// those messages to every peer that reads it, whatever the cluster writes.
+inline constexpr format_number extended_messages_format = 3;
+
 using member_format = metadata_notice::member_format;
 
 // Raft needs none of this. A member that has lost it learns it again from its peers.

@@ -43,6 +43,8 @@ struct group_options {
   // Every member there can be reads this format. The group writes it from its first leader on, whoever is
   // away.
   format_number assured_format = oldest_format;
+  // If this member leads a cluster that has never had a write, it first raises the format to this one.
+  format_number format_if_new = oldest_format;
   // Before a majority founds the cluster, it waits up to this many ticks for each other voter to answer or to
   // be unreachable. With 0 a founder neither waits nor abstains, which suits a unanimous first election.
   tick_count founding_wait = 0;
@@ -133,6 +135,9 @@ class group {
 
   // Performs a call on clients' leases. `deadline` is absolute.
   CONFMAN_DECL void submit(lease_call call, tick_count deadline, lease_handler done);
+
+  // Sends a control_message. It is dropped unless `peer` is a member and the cluster writes format 3.
+  CONFMAN_DECL void send_control(node_id peer, shared_bytes bytes);
 
   // Ends the live sessions of this process, but for those under which work runs: whoever waits for what they
   // own gets it at once. Call it before hand_over(), and wait for a moment until ending_live_sessions() is
@@ -228,6 +233,8 @@ class group {
   [[nodiscard]] failure another_history(errc code, const std::string& found) const;
 
   void ask_to_join();
+
+  std::error_code receive_control(message&& m);
 
   std::error_code receive_join(const message& m);
 

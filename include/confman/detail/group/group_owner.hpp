@@ -81,6 +81,8 @@ class group_owner {
   virtual void on_metadata(const cluster_metadata&, bool /*offers_leases*/) {}
   // Leases were opened, revoked or ended; before the writes that did so complete.
   virtual void on_leases(const lease_view&) {}
+  // A member has sent a control_message.
+  virtual void on_control(node_id /*from*/, const shared_bytes&) {}
   // Something a person may have to know; the group goes on.
   virtual void on_event(const failure&) {}
 

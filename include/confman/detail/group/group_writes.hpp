@@ -22,6 +22,7 @@
 #include "confman/detail/group/operation.hpp"
 #include "confman/detail/group/unapplied_writes.hpp"
 #include "confman/detail/map/map_state.hpp"
+#include "confman/detail/map/system_state.hpp"
 #include "confman/error.hpp"
 
 namespace confman::detail {
@@ -54,6 +55,8 @@ class write_gate {
     return map_.live().image()->of_clients() + unapplied_.client_leases();
   }
 
+  // Returns whether no user's command has ever been applied.
+  [[nodiscard]] bool is_unused() const { return !has_had_writes(map_.read()); }
   // Returns the format that the cluster writes.
   [[nodiscard]] format_number written() const noexcept { return map_.format(); }
 
@@ -246,6 +249,12 @@ class group_writes {
   // notices when its connection to this member loses an answer.
   CONFMAN_DECL void ask_log();
 
+  // From now on, while this member leads a cluster that has never had a write, it raises the format to
+  // `wanted` first. Writes wait for that, unless a member is too old or stays silent.
+  void upgrade_if_new(format_number wanted) noexcept { first_format_ = wanted; }
+  // Proposes that raise, and returns true if writes must still wait for it. Call it at every tick.
+  CONFMAN_DECL bool raise_first();
+
   // --- termination ---
 
   // Completes the writes that `pick(operation)` chooses: with `sent` those that may be applied, with `unsent`
@@ -333,6 +342,7 @@ class group_writes {
   void put_back();
   // The leader checks the format with this before it proposes a write that passed the gate.
   [[nodiscard]] cluster_format::answer may_write(const write_gate::verdict& passed) {
+    if (first_format_ != 0 && raise_first()) return cluster_format::answer::soon;
     return passed.needs == 0 ? cluster_format::answer::yes
                              : formats_.may_write(core_, passed.needs, gate_.written());
   }
@@ -402,6 +412,8 @@ class group_writes {
   term_t term_;
   bool reachable_ = true;
   bool asks_again_ = false;
+  format_number first_format_ = 0;  // See upgrade_if_new(). It is 0 once the cluster is not new.
+  bool holds_first_ = false;        // held_ has writes that wait for raise_first().
   std::uint64_t turns_ = 0;
 };
 

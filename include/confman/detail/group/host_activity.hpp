@@ -11,14 +11,15 @@
 
 namespace confman::detail {
 
-// Returns whether a command is an application's own work, and not the upkeep of sessions, leases or locks.
+// Returns whether a command is an application's own work, and not the upkeep of sessions, leases, locks
+// or system keys.
 [[nodiscard]] inline bool is_application_write(const command_view& command) noexcept {
   if (command.kind != command_kind::transaction)
     return command.kind <= command_kind::compare_erase || command.kind == command_kind::upload_piece;
   transaction_item item;
   for (transaction_reader items(command.value); items.next(item) && item.describes();)
     if (item.kind == item_kind::owner) return false;
-  return true;
+  return !names_system_keys(command.value);
 }
 
 // Hosts count as writing for a second after a window of 100 ms with at least one write per 20 ms. The leader

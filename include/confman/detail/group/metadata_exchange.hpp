@@ -65,7 +65,7 @@ class metadata_exchange {
     tick_count at = 0;
   };
 
-  [[nodiscard]] bool enabled() const noexcept { return reads_ >= messages_only_format; }
+  [[nodiscard]] bool enabled() const noexcept { return reads_ >= extended_messages_format; }
   [[nodiscard]] bool is_bound(const directory& who) const noexcept;
   [[nodiscard]] bool is_foreign(const peer& p) const noexcept {
     return known_.timeline && p.notice && p.notice->timeline && p.notice->timeline != known_.timeline;

@@ -199,9 +199,8 @@ CONFMAN_DECL std::error_code raft_core::dispatch(message& m) {
       [](const detail::one_of<stale_term, forward_request, forward_response, snapshot_piece,
                               snapshot_piece_response, join_request, join_response, live_request,
                               live_response, host_message, extended_forward_request, lease_renewal_request,
-                              lease_renewal_response, metadata_notice, snapshot_erasures> auto&) {
-        return std::error_code{};
-      },
+                              lease_renewal_response, metadata_notice, snapshot_erasures,
+                              control_message> auto&) { return std::error_code{}; },
   };
   return std::visit(handlers, m.body);
 }

@@ -32,11 +32,11 @@ CONFMAN_DECL format_number cluster_format::common(const configuration& members, 
 
 CONFMAN_DECL shared_bytes cluster_format::proposal(const raft_core& core, format_number written,
                                                    tick_count now) {
-  if (written >= stored_format(reads_) || now < next_) return {};
+  if (written >= reads_ || raising(written, now)) return {};
   if (!core.committed_in_term() || core.change_under_way()) return {};
-  const format_number all =
-      stored_format(std::min(common(core.members(), core.options().self, now), wanted_));
+  const format_number all = std::min(common(core.members(), core.options().self, now), wanted_);
   if (all <= written) return {};
+  proposed_ = all;
   next_ = now + timeout_;
   command_view raise;
   raise.kind = command_kind::raise_format;

@@ -1,6 +1,7 @@
 #pragma once
 
 #include "confman/detail/group/group.hpp"
+#include "confman/detail/map/system_keys.hpp"
 
 namespace confman::detail {
 
@@ -27,6 +28,7 @@ CONFMAN_DECL group::group(const group_options& options, configuration bootstrap,
       changes_(core_),
       founding_(core_, options.founding_wait),
       disk_(options.raft.election_ticks) {
+  writes_.upgrade_if_new(std::min(options.format_if_new, map.reads()));
   formats_.follow(map_.format(), owner_);
   notify_stamp();
   notify_leases();
@@ -87,6 +89,7 @@ CONFMAN_DECL std::error_code group::receive(message&& m) {
       std::holds_alternative<lease_renewal_response>(m.body))
     return live_.receive(m, now_);
   if (joins) return receive_join(m);
+  if (std::holds_alternative<control_message>(m.body)) return receive_control(std::move(m));
   if (auto* offered = std::get_if<snapshot_erasures>(&m.body)) {
     snapshots_.receive(std::move(*offered));
     return {};
@@ -250,6 +253,12 @@ CONFMAN_DECL void group::submit(lease_call call, tick_count deadline, lease_hand
     lease_writes_.submit(std::move(call), deadline, std::move(done));
 }
 
+CONFMAN_DECL void group::send_control(node_id peer, shared_bytes bytes) {
+  if (!running() || map_.format() < system_keys_format) return;
+  if (peer != options_.raft.self && core_.members().contains(peer))
+    owner_.send(core_.envelope(peer, control_message{std::move(bytes)}));
+}
+
 CONFMAN_DECL void group::end_live_sessions() {
   if (!running()) return;
   live_.give_up_all();
@@ -295,6 +304,7 @@ CONFMAN_DECL void group::tick_once() {
   for (message& vote : founding_.release(now_)) (void)core_.step(std::move(vote));
   core_.tick();
   formats_.raise(core_, map_.format(), now_);
+  writes_.raise_first();
   if (const failure f = gate_.notice()) owner_.on_event(f);
   snapshots_.tick(now_);
   watch_disk();
@@ -479,6 +489,14 @@ CONFMAN_DECL void group::ask_to_join() {
   if (!contact) return;
   owner_.send(core_.envelope(contact, joining_.request()));
   if (const failure alone = joining_.report(core_)) owner_.on_event(alone);
+}
+
+CONFMAN_DECL std::error_code group::receive_control(message&& m) {
+  const member* const sender = core_.members().find_member(m.from);
+  if (!sender) return errc::unknown_peer;
+  if (sender->incarnation && sender->incarnation != m.incarnation) return errc::wrong_incarnation;
+  owner_.on_control(m.from, std::get<control_message>(std::move(m.body)).bytes);
+  return {};
 }
 
 CONFMAN_DECL std::error_code group::receive_join(const message& m) {

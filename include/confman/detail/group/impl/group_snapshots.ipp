@@ -112,7 +112,7 @@ CONFMAN_DECL void group_snapshots::read(const piece_read& what, result<shared_by
   }
   // A follower that restarts may need no first piece, or no last one.
   const bool first_or_last = what.offset == 0 || what.offset + what.bytes == what.file.bytes;
-  if (first_or_last && !what.file.erasures.empty() && map_.reads() >= messages_only_format)
+  if (first_or_last && !what.file.erasures.empty() && map_.reads() >= extended_messages_format)
     send(what.to, snapshot_erasures{what.file.erasures});
   if (auto piece = senders_.read(what, *std::move(bytes))) send(what.to, *std::move(piece));
 }

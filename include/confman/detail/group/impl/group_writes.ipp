@@ -47,7 +47,7 @@ CONFMAN_DECL void group_writes::applied(const entry& e, const apply_result& resu
   });
   // An old leader reports no activity of hosts, so all writes through other members count as theirs.
   const format_number leader_reads = formats_.leader_reads(core_);
-  if (leader_reads != 0 && leader_reads < messages_only_format && e.type == entry_type::command &&
+  if (leader_reads != 0 && leader_reads < extended_messages_format && e.type == entry_type::command &&
       !ours(e.payload))
     if (const auto command = decode(e.payload); command && is_application_write(*command)) hosts_.wrote();
   if (forwarded_.size() == 0) return;
@@ -129,6 +129,14 @@ CONFMAN_DECL void group_writes::pass_on() {
   if (now) offer_unsent();
 }
 
+CONFMAN_DECL bool group_writes::raise_first() {
+  if (gate_.written() >= first_format_ || !gate_.is_unused()) first_format_ = 0;
+  if (first_format_ == 0 || core_.role() != role::leader) return false;
+  // An earlier leader's entries may still have a write.
+  return !gate_.is_current(core_.term()) ||
+         formats_.may_write(core_, first_format_, gate_.written()) == cluster_format::answer::soon;
+}
+
 CONFMAN_DECL void group_writes::abandon() noexcept {
   const taken writes = take([](const write_operation&) { return true; });
   for (write_operation* w : writes.sent) w->abandon();
@@ -143,8 +151,9 @@ CONFMAN_DECL bool group_writes::offer(write_operation& operation) {
   if (operation.after != 0 || operation.max_client_leases != 0) {
     const format_number leader_reads = formats_.leader_reads(core_);
     if (leader_reads == 0) return false;
-    if (leader_reads < messages_only_format) {
-      if (!operation.in_doubt) operation.why = cluster_format::blame(core_.leader(), messages_only_format);
+    if (leader_reads < extended_messages_format) {
+      if (!operation.in_doubt)
+        operation.why = cluster_format::blame(core_.leader(), extended_messages_format);
       return refuse(operation, errc::format_unsupported), true;
     }
   }
@@ -175,7 +184,7 @@ CONFMAN_DECL bool group_writes::offer(write_operation& operation) {
 // offer() has checked that the leader of this term can check the write's conditions.
 CONFMAN_DECL void group_writes::forward(std::uint64_t request, const write_operation& operation) {
   const bool extended = operation.client || operation.after != 0 || operation.max_client_leases != 0;
-  if (!extended || formats_.leader_reads(core_) < messages_only_format)
+  if (!extended || formats_.leader_reads(core_) < extended_messages_format)
     return send(core_.leader(), forward_request{request, operation.command});
   send(core_.leader(), extended_forward_request{request, operation.command, operation.client, operation.after,
                                                 operation.max_client_leases});
@@ -247,6 +256,7 @@ CONFMAN_DECL void group_writes::accept(node_id from, term_t term, extended_forwa
   if (term != core_.term() || core_.role() != role::leader) return;
   if (!filter_.accept(term, from, request.request)) return;
   if (waiting() >= limits_.max_waiting) return respond(from, {request.request, forward_status::busy, {}, {}});
+  if (holds_first_) return held_.push_back({from, term, std::move(request)});
   if (core_.transferring_to()) return held_.push_back({from, term, std::move(request)});
   propose(from, std::move(request));
 }
@@ -262,8 +272,10 @@ CONFMAN_DECL void group_writes::propose(node_id from, extended_forward_request&&
   if (are == conditions::undecided) return held_.push_back({from, core_.term(), std::move(request)});
   if (are == conditions::unmet) return respond(from, {request.request, forward_status::busy, {}, {}});
   if (const auto may_now = may_write(may); may_now != cluster_format::answer::yes) {
-    if (may_now == cluster_format::answer::soon)
+    if (may_now == cluster_format::answer::soon) {
+      holds_first_ = first_format_ != 0;  // Later writes must not overtake this one.
       return held_.push_back({from, core_.term(), std::move(request)});
+    }
     apply_result refused;
     refused.code = make_error_code(errc::format_unsupported);
     const std::string why = formats_.explain(core_, may.needs);
@@ -281,6 +293,7 @@ CONFMAN_DECL void group_writes::propose(node_id from, extended_forward_request&&
 }
 
 CONFMAN_DECL void group_writes::release_held() {
+  holds_first_ = false;
   for (held_write& w : std::exchange(held_, {})) {
     if (core_.role() == role::leader && core_.term() == w.term)
       propose(w.from, std::move(w.request));
@@ -295,8 +308,10 @@ CONFMAN_DECL void group_writes::answered(write_operation& operation, const forwa
     case forward_status::applied:
       if (!decoded) return operation.complete(errc::outcome_unknown, {});
       // A leader of an older build can't say more than the code.
-      if (decoded->code == errc::format_unsupported && operation.why.empty())
-        operation.why = cluster_format::blame(core_.leader(), stored_format(newest_format));
+      if (decoded->code == errc::format_unsupported && operation.why.empty()) {
+        const result<command_view> command = decode(operation.command);
+        operation.why = cluster_format::blame(core_.leader(), command ? format_of(*command) : newest_format);
+      }
       if (!forwarded_.adopt(decoded->at.index, operation)) return;
       // The caller may read here as soon as it is told, and must see its write, or the one that it lost
       // against.

@@ -39,10 +39,10 @@ CONFMAN_DECL std::vector<lease_renewal_request> lease_renewals::next(format_numb
     fail_until(
         now, {errc::timed_out, "no leader has confirmed the lease renewal in time: retry at another member"});
   if (leader_reads == 0) return {};
-  if (leader_reads < messages_only_format) {
+  if (leader_reads < extended_messages_format) {
     fail_all({errc::format_unsupported, "the leader can't renew clients' leases: start " +
-                                            std::string(first_release(messages_only_format)) + " on member " +
-                                            std::to_string(core_.leader().value())});
+                                            std::string(first_release(extended_messages_format)) +
+                                            " on member " + std::to_string(core_.leader().value())});
     return {};
   }
   while (!queued_.empty() && (now >= next_batch_ || queued_leases_ >= max_renewed_together)) make_batch(now);

@@ -75,7 +75,7 @@ inline void lease_writes::open(pending&& p) {
     return refuse(errc::busy, "options.clients.max_leases is 0 on this member; raise it");
   if (const std::vector<member> old = metadata_.too_old_for_leases(); !old.empty())
     return refuse(errc::format_unsupported, std::string("clients' leases need ") +
-                                                first_release(messages_only_format) +
+                                                first_release(extended_messages_format) +
                                                 " on all members; upgrade " + names_of(old));
   const std::string value = pack_numbers(
       {stored_verifier(p.call.leases.front().verifier).value(), core_.options().cluster.value()});

@@ -23,14 +23,14 @@ CONFMAN_DECL metadata_exchange::metadata_exchange(const raft_core& core, group_o
 
 CONFMAN_DECL bool metadata_exchange::knows_timeline(format_number leader_reads) const noexcept {
   if (!enabled() || known_.timeline || core_.role() == role::leader) return true;
-  if (leader_reads != 0 && leader_reads < messages_only_format) return true;
+  if (leader_reads != 0 && leader_reads < extended_messages_format) return true;
   return core_.leader() && told_by_leader_ == std::pair(core_.leader(), core_.term());
 }
 
 CONFMAN_DECL std::vector<member> metadata_exchange::too_old_for_leases() const {
   std::vector<member> old;
   for (const member_format& f : known_.formats)
-    if (const member* const m = core_.members().find_member(f.id); m && f.reads < messages_only_format)
+    if (const member* const m = core_.members().find_member(f.id); m && f.reads < extended_messages_format)
       old.push_back(*m);
   return old;
 }
@@ -92,7 +92,7 @@ CONFMAN_DECL std::error_code metadata_exchange::admit(const message& m, tick_cou
 // data, so it must first show that it has no other timeline.
 inline std::error_code metadata_exchange::admit_unbound_leader(const message& m, tick_count now) {
   peer& p = peer_of(m);
-  if (m.reads != 0) p.is_old = m.reads < messages_only_format;
+  if (m.reads != 0) p.is_old = m.reads < extended_messages_format;
   if (p.is_old || (p.notice && (p.notice->timeline || p.notice->leads))) return {};
   if (now >= p.next_question) {
     p.next_question = now + core_.options().heartbeat_ticks;

@@ -32,7 +32,7 @@ CONFMAN_DECL format_number peer_formats::usual_format(const peer& p) const noexc
 
 CONFMAN_DECL format_number peer_formats::heartbeat_format(peer& p, heartbeat& beat) const {
   beat.round |= std::uint64_t{reads_} << announcement_shift;
-  if (required_ >= stored_format(reads_)) return usual_format(p);
+  if (required_ >= reads_) return usual_format(p);
   // The format may still be raised, and only answers show that a peer has not been downgraded.
   beat.round &= ~no_answer_needed;
   if (++p.unanswered % heartbeats_per_trial != 0) return usual_format(p);

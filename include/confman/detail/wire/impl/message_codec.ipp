@@ -85,6 +85,8 @@ template <>
 inline constexpr std::uint8_t wire_tag<metadata_notice> = 28;
 template <>
 inline constexpr std::uint8_t wire_tag<snapshot_erasures> = 29;
+template <>
+inline constexpr std::uint8_t wire_tag<control_message> = 30;
 
 // The format that brought a type of message; of its fields, those of a later one are named in a.since().
 template <class Body>
@@ -105,6 +107,8 @@ template <>
 inline constexpr format_number wire_format<metadata_notice> = 3;
 template <>
 inline constexpr format_number wire_format<snapshot_erasures> = 3;
+template <>
+inline constexpr format_number wire_format<control_message> = 3;
 
 // The fields of each message, in wire order; `M` is const when writing.
 template <class A>
@@ -234,6 +238,10 @@ void wire_fields(A& a, metadata_notice& m) {
 template <class A>
 void wire_fields(A& a, snapshot_erasures& m) {
   a(m.summary);
+}
+template <class A>
+void wire_fields(A& a, control_message& m) {
+  a(m.bytes);
 }
 
 // A table of (term, type, payload length), then all payloads: so the small bytes stay together and n large
