@@ -3,6 +3,8 @@
 
 #include "confman/detail/service/impl/access.ipp"
 #include "confman/detail/service/impl/connection.ipp"
+#include "confman/detail/service/impl/control_calls.ipp"
+#include "confman/detail/service/impl/control_host.ipp"
 #include "confman/detail/service/impl/leases.ipp"
 #include "confman/detail/service/impl/listings.ipp"
 #include "confman/detail/service/impl/locks.ipp"

@@ -54,3 +54,31 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "the {{ $labels.use }} certificate of {{ $labels.instance }} ends within 14 days"
+
+      # The second metric also works in programs that do not name themselves in options.process.
+      - alert: ConfmanValueRefused
+        expr: max by (job) (confman_refusing_processes > 0 or confman_refused_settings > 0)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "processes of {{ $labels.job }} refuse a value: confman check names the key"
+
+      - alert: ConfmanFleetSplit
+        expr: max by (job) (confman_split_keys) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "processes of {{ $labels.job }} use different values: confman check names the key"
+
+      - alert: ConfmanRolloutHolds
+        expr: max by (job) (confman_rollouts{kind="holding"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "a rollout of {{ $labels.job }} waits for processes that do not answer"
+
+      - alert: ConfmanRolledBack
+        expr: max by (job) (increase(confman_rollbacks_total[15m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "a rollout of {{ $labels.job }} was rolled back: confman rollout says why"

@@ -99,3 +99,44 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: bad, use: member}
             exp_annotations: {summary: the member certificate of bad ends within 14 days}
+
+  - interval: 1m
+    input_series:
+      - {series: 'confman_refusing_processes{job="bad"}', values: 2x30}
+      - {series: 'confman_refused_settings{job="bad"}', values: 0x30}
+      - {series: 'confman_refusing_processes{job="old"}', values: 0x30}
+      - {series: 'confman_refused_settings{job="old"}', values: 1x30}
+      - {series: 'confman_refusing_processes{job="good"}', values: 1 1 0x28}
+      - {series: 'confman_split_keys{job="bad"}', values: 1x30}
+      - {series: 'confman_split_keys{job="good"}', values: 1 1 0x28}
+      - {series: 'confman_rollouts{job="bad",kind="holding"}', values: 1x30}
+      - {series: 'confman_rollouts{job="good",kind="running"}', values: 1x30}
+      - {series: 'confman_rollbacks_total{job="bad"}', values: 0 0 1x28}
+      - {series: 'confman_rollbacks_total{job="good"}', values: 3x30}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: ConfmanValueRefused}
+      - eval_time: 5m
+        alertname: ConfmanValueRefused
+        exp_alerts:
+          - exp_labels: {severity: warning, job: bad}
+            exp_annotations: {summary: "processes of bad refuse a value: confman check names the key"}
+          - exp_labels: {severity: warning, job: old}
+            exp_annotations: {summary: "processes of old refuse a value: confman check names the key"}
+      - {eval_time: 4m, alertname: ConfmanFleetSplit}
+      - eval_time: 5m
+        alertname: ConfmanFleetSplit
+        exp_alerts:
+          - exp_labels: {severity: warning, job: bad}
+            exp_annotations: {summary: "processes of bad use different values: confman check names the key"}
+      - {eval_time: 4m, alertname: ConfmanRolloutHolds}
+      - eval_time: 5m
+        alertname: ConfmanRolloutHolds
+        exp_alerts:
+          - exp_labels: {severity: warning, job: bad}
+            exp_annotations: {summary: a rollout of bad waits for processes that do not answer}
+      - eval_time: 3m
+        alertname: ConfmanRolledBack
+        exp_alerts:
+          - exp_labels: {severity: warning, job: bad}
+            exp_annotations: {summary: "a rollout of bad was rolled back: confman rollout says why"}
+      - {eval_time: 20m, alertname: ConfmanRolledBack}

@@ -168,7 +168,8 @@ class any_config_map : public past_reads<any_config_map>,
   // Begins an orderly shutdown and returns immediately. The member refuses new work, transfers leadership,
   // and takes a snapshot if options.snapshot_on_stop is set. It then fails pending operations (with
   // outcome_unknown for writes that were sent), finishes the disk write in progress, and closes. Apart from
-  // the snapshot, a follower stops at once, and a leader within one election timeout.
+  // the snapshot, a follower stops at once, and a leader within one election timeout. A member that names its
+  // program first waits up to 200 ms for the others to note its departure.
   // This function is not async-signal-safe: use an asio::signal_set, or sigwait() on a thread.
   void stop() { node_->stop(); }
 
@@ -343,7 +344,9 @@ class any_config_map : public past_reads<any_config_map>,
   CONFMAN_DECL commit_result commit(const transaction& t);
   // Validates `t` against the programs' catalogs in the local state, as a member validates a client's write.
   // Call it before you commit a user's input: this map's own writes are not validated. It does not wait for
-  // the cluster, and calls no setting's `check` function. Errors: bad_value, and those of t.problem().
+  // the cluster, and calls no setting's `check` function. Before `confman upgrade` there are no catalogs.
+  // Errors: bad_value, those of t.problem(), process_forked; not_a_member on a reader, which has no catalogs,
+  // and whose writes the members validate.
   [[nodiscard]] CONFMAN_DECL failure check(const transaction& t) const;
 
   // Updates `key` based on its current value. The operation reads the key, calls
@@ -567,6 +570,8 @@ class any_config_map : public past_reads<any_config_map>,
   CONFMAN_DECL ~any_config_map();
   // Sets the node that implements this map. The derived class's constructor calls it once.
   CONFMAN_DECL void live_in(std::shared_ptr<detail::any_node> node);
+  // A member's constructor calls this instead. It also connects the node to the member's control.
+  CONFMAN_DECL void live_as_member(std::shared_ptr<detail::any_node> node);
 
   [[nodiscard]] const options& given_options() const noexcept { return options_; }
   // Creates the client service, and returns the options for a TCP transport that passes client connections to
@@ -638,8 +643,8 @@ class any_config_map : public past_reads<any_config_map>,
   std::function<std::shared_ptr<detail::lock_manager>()> lock_lender_;
   std::once_flag locks_made_;
   std::shared_ptr<detail::part_of_map> locks_;
-  std::shared_ptr<detail::part_of_map> clients_;  // It and connections_ are null with a custom transport.
-  std::shared_ptr<detail::connection_counters> connections_;
+  std::shared_ptr<detail::member_service> clients_;           // It is null in a reader.
+  std::shared_ptr<detail::connection_counters> connections_;  // It is also null with a custom transport.
 };
 
 // A basic_config_map is a replicated configuration map with a choice of transport and storage. any_config_map

@@ -275,6 +275,10 @@ class map_scope {
                               detail::change_answer(std::forward<CompletionToken>(token), committed()));
   }
 
+  // Validates `t`, whose keys are relative to the scope, like any_config_map::check(). Messages have full
+  // keys.
+  [[nodiscard]] failure check(const transaction& t) const { return map_->check(keys_.whole(t)); }
+
   // --- reads, watches and settings ---
 
   // Returns the entry of `key` in the local state, or std::nullopt. It never blocks.

@@ -7,7 +7,9 @@
 #include "confman/config_map.hpp"
 #include "confman/detail/locks/lock_core.hpp"
 #include "confman/detail/locks/lock_errors.hpp"
+#include "confman/detail/map/system_state.hpp"
 #include "confman/detail/service/server.hpp"
+#include "confman/detail/settings/catalog.hpp"
 #include "fleet/replica.hpp"
 #include "fleet/users.hpp"
 
@@ -53,7 +55,10 @@ class lent_lock final : public service::client_lock {
   const lock_grant got_;
 };
 
-class member_process final : public process, private service::served_map, private lock_port {
+class member_process final : public process,
+                             private service::served_map,
+                             private lock_port,
+                             private control_listener {
  public:
   explicit member_process(member_site& at)
       : home_(at),
@@ -68,6 +73,7 @@ class member_process final : public process, private service::served_map, privat
         server_(serving_, *this, at.settings, "", counters_) {
     threads = {&raft_->thread, &serving_, &application_};
     if (at.host.old) server_.newest_version = 1;
+    raft_->bridge().listen(listener_);
     at.host.listener = &serving_;
     at.host.accept = [this](std::unique_ptr<byte_stream> stream) {
       server_.admit([kept = std::make_shared<std::unique_ptr<byte_stream>>(std::move(stream))](bool wanted) {
@@ -90,7 +96,13 @@ class member_process final : public process, private service::served_map, privat
   void add_wanted(tags& all) const override {
     if (user_) user_->add_wanted(all);
   }
-  [[nodiscard]] shortfall lacks() override { return user_ ? user_->lacks() : shortfall(); }
+  [[nodiscard]] shortfall lacks() override {
+    const std::size_t members = raft_->core().members().ids().size();
+    if (raft_->map().format() >= system_keys_format && (shown_.live != members || shown_.catalogs != 1))
+      return {invariant::progress, fmt::format("it knows {} live processes of {}, and {} catalogs",
+                                               shown_.live, members, shown_.catalogs)};
+    return user_ ? user_->lacks() : shortfall();
+  }
   // config_map::stop() ends only the node. The destructor first ends the service, and then the locks.
   void leave(std::function<void()> done) override {
     const bool destroys = w_.random.coin();
@@ -145,6 +157,32 @@ class member_process final : public process, private service::served_map, privat
     raft_->call(std::move(call), on(serving_, [done = std::move(done)](const lease_outcome& got) {
                   done(got.error.code, {got.error.code, got.at, got.id, got.fence_base});
                 }));
+  }
+
+  // --- control_listener
+  void on_change() noexcept override {
+    serving_.post([this] {
+      if (w_.names_program && row_.sequence == 0) publish_row();
+      server_.control().on_change();
+    });
+  }
+  void on_peer(node_id from, shared_bytes bytes) noexcept override {
+    w_.judge.count("control messages");
+    serving_.post([this, from, body = std::move(bytes)] { server_.control().on_peer(from, body.view()); });
+  }
+  void on_leaving() noexcept override {
+    serving_.post([this] {
+      row_.left = true;
+      publish_row();
+      server_.control().when_flushed([this] { raft_->bridge().said_goodbye(); });
+    });
+  }
+  void publish_row() {
+    const auto json = std::make_shared<const std::string>(catalog_json({"shop"}));
+    if (row_.sequence++ == 0) row_.id = serving_.random() | 1;
+    row_.member = home_.settings.self;
+    row_.catalog = hash_of_catalog(*json);
+    server_.control().on_own_row(row_, json);
   }
 
   // --- served_map
@@ -238,6 +276,11 @@ class member_process final : public process, private service::served_map, privat
     submit(lease_call::revoke(id), std::move(done));
   }
 
+  std::int64_t wall_time() const override { return raft_->wall_time(); }
+  bool is_old(node_id peer) const override { return raft_->bridge().is_old(peer); }
+  void send_control(node_id peer, std::string bytes) override { raft_->send_control(peer, bytes); }
+  void show(const control::figures& figures) override { shown_ = figures; }
+
   // No simulated client sends these requests.
   result<std::vector<change>> history(std::string_view) const override { std::abort(); }
   result<std::vector<difference>> diff(std::uint64_t, std::uint64_t, std::string_view) const override {
@@ -247,6 +290,9 @@ class member_process final : public process, private service::served_map, privat
   void change_members(std::vector<member_change>, bool, cluster_done) override { std::abort(); }
   void transfer_leadership(node_id, cluster_done) override { std::abort(); }
   void take_snapshot(std::string, cluster_done) override { std::abort(); }
+
+  // The catalog declares no key, so no write is refused.
+  void is_decided(const once&, std::function<void(bool)>) override { std::abort(); }
 
   // --- lock_port
   void open_lease(std::chrono::milliseconds time_to_live, lease_holder used_by, open_handler done) override {
@@ -289,6 +335,10 @@ class member_process final : public process, private service::served_map, privat
   connection_counters counters_;
   service::server server_;
   std::optional<lock_user> user_;
+  const std::shared_ptr<control_listener> listener_{static_cast<control_listener*>(this),
+                                                    [](control_listener*) {}};
+  detail::fleet::process_row row_;
+  control::figures shown_;
 };
 
 }  // namespace

@@ -160,6 +160,7 @@ void replica::pump() {
     }
   }
   if (group_->stopped()) return;
+  (void)bridge_.publish(*group_, map_, ready());
   if (leaves_by_) continue_leaving();
   if (clock_.plan(leaves_by_ ? 1 : group_->quiet_ticks())) timer_->set(clock_.wake());
 }
@@ -168,11 +169,13 @@ void replica::leave(std::function<void()> done) {
   input(0, [this, done = std::move(done)] {
     left_ = done;
     leaves_by_ = group_->now() + options_.group.raft.election_ticks;
+    bridge_.begin_goodbye(group_->now(), map_);
     group_->end_live_sessions();
   });
 }
 
 void replica::continue_leaving() {
+  if (bridge_.says_goodbye(group_->now())) return;
   if (group_->ending_live_sessions() && group_->now() < *leaves_by_) return;
   if (!std::exchange(hands_over_, true)) {
     group_->hand_over();
@@ -255,6 +258,10 @@ void replica::call(lease_call what, lease_handler done) {
   input(0, [this, what = std::move(what), done = std::move(done)] {
     running() ? group_->submit(what, deadline(), done) : done({failure(errc::stopped)});
   });
+}
+
+void replica::send_control(node_id peer, const std::string& bytes) {
+  input(0, [this, peer, body = shared_bytes::copy(bytes)] { group_->send_control(peer, body); });
 }
 
 void replica::operate(cluster_operation::action what, std::vector<member_change> changes) {

@@ -14,6 +14,7 @@
 #include "confman/api/group/consistency.hpp"
 #include "confman/detail/disk/snapshot_worker.hpp"
 #include "confman/detail/group/group.hpp"
+#include "confman/detail/node/control_bridge.hpp"
 #include "confman/detail/node/large_write.hpp"
 #include "confman/detail/node/node_options.hpp"
 #include "confman/detail/node/readiness.hpp"
@@ -68,11 +69,14 @@ class replica final : private group_owner,
   [[nodiscard]] bool ready() const noexcept { return ready_.ready(); }
   [[nodiscard]] bool running() const noexcept { return !leaves_by_ && !thread.ended(); }
   [[nodiscard]] const lease_view& leases() const noexcept { return leases_; }
+  [[nodiscard]] control_bridge& bridge() noexcept { return bridge_; }
+  [[nodiscard]] std::int64_t wall_time() const override;
 
   // With `lease`, the write opens that lease and needs no command.
   void propose(result<prepared_write> what, write_job::handler done, std::shared_ptr<lease_state> lease = {});
   void read(consistency freshness, std::function<void(std::error_code)> done);
   void call(lease_call what, lease_handler done);
+  void send_control(node_id peer, const std::string& bytes);
   void operate(cluster_operation::action what, std::vector<member_change> changes = {});
   // Runs `work` and then the group, on the Raft thread.
   void input(micros delay, std::function<void()> work);
@@ -114,12 +118,12 @@ class replica final : private group_owner,
   void settle_snapshot(const snapshot_file& file, bool good, std::vector<snapshot_file>&& sent) override;
   void destroy(loaded_map&&) override {}
   [[nodiscard]] detail::boot_time boot_time() const override { return thread.boot_now(); }
-  [[nodiscard]] std::int64_t wall_time() const override;
   void on_role(role now, term_t term, node_id leader) override;
   void on_applied(const entry& e, const apply_result&) override { w_.judge.applied(home_.of, e); }
   void on_failed(const failure& why) override { require(why, "the group"); }
   void on_installed(const snapshot_meta&) override { w_.judge.count("installed snapshots"); }
   void on_metadata(const cluster_metadata& known, bool) override;
+  void on_control(node_id from, const shared_bytes& bytes) override { bridge_.on_peer(from, bytes); }
   void on_leases(const lease_view& all) override { leases_ = all; }
   void on_event(const failure& what) override { w_.net.trace(home_.host, "group: {}", what.what); }
 
@@ -132,6 +136,7 @@ class replica final : private group_owner,
   std::unique_ptr<worker> snapshots_;
   map_state map_;
   readiness ready_;
+  control_bridge bridge_{options_.reports_process, options_.tick};
   cluster_metadata stored_;
   lease_view leases_;
   tick_clock clock_;

@@ -57,6 +57,7 @@ world::world(std::uint64_t seed, bool print) : net(seed, print) {
   settings.watch_buffer_changes = random.pick(4, 1000);
   settings.history_bytes = random.pick(0, 1 << 20);
   settings.clients.max_readers = random.pick(1, 32);
+  if (names_program) settings.process.program = "shop";
   if (tls)
     settings.clients.roles = {{"app", client_role::everything()}, {"monitor", client_role::everything()}};
 

@@ -128,6 +128,8 @@ class world {
   const bool has_bulk = random.chance(gentle ? 500 : 150);
   // The members grant the relay's role the right to feed readers, but the other readers do not.
   const bool has_false_relay = tls && random.chance(300);
+  // The members name a program, so a new cluster raises its format, and they exchange their rows.
+  const bool names_program = !old_members && random.chance(400);
   const micros time_to_live = gentle ? 6 * second : random.pick(3 * second, 4 * second);
   options settings;  // All members share them.
 

@@ -26,6 +26,7 @@ constexpr std::string_view important_events[] = {
     "replaced members",
     "replacements of all members",
     "installed snapshots",
+    "control messages",
     "upgrades",
     "downgrades",
     "restores",

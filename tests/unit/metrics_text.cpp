@@ -144,6 +144,24 @@ TEST_CASE("metrics: what a member can't know is absent, not 0") {
   CHECK(metric_families(m).size() == metric_families({}).size());
 }
 
+TEST_CASE("metrics: the text has the format, refusals, processes and rollouts") {
+  metrics m = of_a_leader();
+  m.format = 3;
+  m.refused_settings = 1;
+  m.refused_writes = 2;
+  m.lost_processes = 4;
+  m.refusing_processes = 5;
+  m.split_keys = 6;
+  m.holding_rollouts = 7;
+  m.rollbacks = 8;
+  const std::string text = to_prometheus(m);
+  for (const char* line :
+       {"confman_format 3", "confman_refused_settings 1", "confman_refused_writes_total 2",
+        R"(confman_processes{kind="lost"} 4)", "confman_refusing_processes 5", "confman_split_keys 6",
+        R"(confman_rollouts{kind="holding"} 7)", "confman_rollbacks_total 8"})
+    CHECK_MESSAGE(has_line(text, line), std::string(line));
+}
+
 TEST_CASE("metrics: no constant label spoils a scrape") {
   const auto running = [](const metric_labels& labels) {
     const std::string text = to_prometheus(of_a_leader(), labels);

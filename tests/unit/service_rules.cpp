@@ -33,7 +33,7 @@ p::answer there_and_back(const p::answer& sent) {
   std::set<std::size_t> older_sizes;
   if (std::holds_alternative<p::watch_answer>(sent.body)) older_sizes = {bytes.size() - 8};
   if (const auto* const status = std::get_if<p::status_answer>(&sent.body))
-    older_sizes = {bytes.size() - 56, bytes.size() - 56 - (status->plain_beyond_loopback ? 2 : 1)};
+    older_sizes = {bytes.size() - 161, bytes.size() - 161 - (status->plain_beyond_loopback ? 2 : 1)};
   for (std::size_t size = frame_header_bytes; size < bytes.size(); ++size)
     REQUIRE(static_cast<bool>(p::decode_answer(frame_of(bytes.substr(0, size)))) ==
             older_sizes.contains(size));
@@ -72,6 +72,7 @@ TEST_CASE("clients' protocol: requests come back as they went, and not when they
       p::await_turn{{1, {2, 3}}, "/a", "/a/b", 4, false},
       p::list_leases{"/a/", "/a/b"},
       p::revoke_lock{"/a", 1},
+      p::control_call{"request"},
       p::backup{}};
   for (const p::request_body& body : all) {
     const std::string bytes = bytes_of(body);

@@ -306,6 +306,14 @@ class fake_member final : public service::served_map {
     request->done({}, std::make_shared<eternal_lock>());
   }
 
+  std::int64_t wall_time() const override { return 1; }
+  bool is_old(node_id) const override { return false; }
+  void send_control(node_id, std::string) override {}
+  void show(const control::figures& figures) override { shown_figures = figures; }
+  void is_decided(const once& token, std::function<void(bool)> done) override {
+    later([this, token, done] { done(!map.sessions().awaits(token.session, token.sequence)); });
+  }
+
   void session(command_kind, std::uint64_t, std::chrono::milliseconds, write_done) override {}
   void change_members(std::vector<member_change>, bool, cluster_done) override {}
   void transfer_leadership(node_id, cluster_done) override {}
@@ -313,6 +321,7 @@ class fake_member final : public service::served_map {
 
   map_state map{history_limits{1000, 1 << 20, 16 << 20}};
   node_status shown;
+  control::figures shown_figures;
   std::vector<event> events;
   std::vector<std::pair<std::string, std::uint64_t>> written;  // Each write has its key and its `after`.
   std::chrono::nanoseconds write_cost = 5us;

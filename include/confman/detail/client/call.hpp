@@ -138,6 +138,7 @@ class client_call : public std::enable_shared_from_this<client_call> {
   bool holds_writes = false;       // It is a watch "from now on" that does not know its revision yet.
   bool prefers_leader = false;     // A member without a leader serves it only if no other does.
   bool urgent = false;             // It concerns a lease, and is sent before the calls of the user.
+  bool changes = false;            // It changes the cluster, although it may be repeated like a read.
   which_member target{};
   client_time deadline{};
   client_time waits_until{};  // Until this time it waits even if all breakers are open.
@@ -177,6 +178,7 @@ class client_call : public std::enable_shared_from_this<client_call> {
  private:
   [[nodiscard]] static std::size_t payload_bytes(const protocol::request_body& body) noexcept {
     if (const auto* const write = std::get_if<protocol::write>(&body)) return write->value.size();
+    if (const auto* const asked = std::get_if<protocol::control_call>(&body)) return asked->bytes.size();
     const auto* const commit = std::get_if<protocol::commit>(&body);
     return commit ? commit->items.size() : 0;
   }

@@ -35,16 +35,26 @@ struct command_line {
   }
 
   // Sends a request of control/messages.hpp, and blocks until it is answered. The client retries it on other
-  // members. Errors: those of the request and of every client call; format_unsupported if no member that the
-  // client reaches runs 0.3 or later.
+  // members. Errors: those of the request and of every client call; format_unsupported if the member runs a
+  // release before 0.3.
   template <class Request>
   static result<typename Request::answer> ask(client& through, Request asked) {
     return control::answer_to<Request>(ask_any(through, control::request(std::move(asked))));
   }
   static result<control::answer> ask_any(client& through, const control::request& asked) {
-    call_outcome<std::string> got = wait_for(through.engine_, plan_control(control::encode(asked)));
+    call_outcome<std::string> got =
+        wait_for(through.engine_, plan_control(control::encode(asked), changes_cluster(asked)));
     if (got.error) return std::move(got.error);
     return control::decode_answer(got.value);
+  }
+
+ private:
+  static bool changes_cluster(const control::request& asked) noexcept {
+    using namespace control;
+    if (const auto* const start = std::get_if<start_rollout>(&asked)) return !start->planned.trial_only;
+    return std::holds_alternative<add_catalog>(asked) || std::holds_alternative<forget_catalogs>(asked) ||
+           std::holds_alternative<end_rollout>(asked) || std::holds_alternative<upgrade>(asked) ||
+           std::holds_alternative<purge_history>(asked);
   }
 };
 

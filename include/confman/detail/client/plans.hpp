@@ -66,8 +66,9 @@ struct full_status : member_status {
 [[nodiscard]] CONFMAN_DECL client_plan<version> plan_change(std::vector<member_change> changes, bool force);
 [[nodiscard]] CONFMAN_DECL client_plan<no_result> plan_transfer(std::uint64_t to);
 [[nodiscard]] CONFMAN_DECL client_plan<version> plan_snapshot(which_member of);
-// Sends an encoded control::request, and returns the encoded answer.
-[[nodiscard]] CONFMAN_DECL client_plan<std::string> plan_control(std::string request);
+// Sends an encoded control::request, and returns the encoded answer. If the request `changes` the cluster and
+// no attempt is answered, the error is outcome_unknown.
+[[nodiscard]] CONFMAN_DECL client_plan<std::string> plan_control(std::string request, bool changes);
 [[nodiscard]] CONFMAN_DECL client_plan<version> plan_backup(std::string path);
 
 [[nodiscard]] inline client_plan<apply_result> plan_edit(std::string_view key, const planned_update& plan) {

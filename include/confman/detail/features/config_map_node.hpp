@@ -74,8 +74,8 @@ template <class Transport>
 template <class Transport, class Storage>
 basic_config_map<Transport, Storage>::basic_config_map(executor_type executor, options o)
     : any_config_map(std::move(o), false) {
-  live_in(detail::make_node_of<Transport, Storage>(std::move(executor), given_options(), false,
-                                                   detail::make_by_options<Transport>(options_of_tcp())));
+  live_as_member(detail::make_node_of<Transport, Storage>(
+      std::move(executor), given_options(), false, detail::make_by_options<Transport>(options_of_tcp())));
 }
 
 template <class Transport, class Storage>
@@ -88,12 +88,12 @@ basic_config_map<Transport, Storage>::basic_config_map(executor_type executor, o
                                                        First& transport_argument, Others&... others)
     : any_config_map(std::move(o), false) {
   if (given_options().tls) {
-    live_in(detail::make_node_of<detail::transport_without_tls, Storage>(
+    live_as_member(detail::make_node_of<detail::transport_without_tls, Storage>(
         std::move(executor), given_options(), false,
         [](const executor_type&) { return std::make_unique<detail::transport_without_tls>(); }));
     return;
   }
-  live_in(detail::make_node_of<Transport, Storage>(
+  live_as_member(detail::make_node_of<Transport, Storage>(
       std::move(executor), given_options(), false,
       [self = node_id(given_options().self), &transport_argument, &others...](executor_type queue) {
         return std::make_unique<Transport>(transport_argument, others..., self, std::move(queue));
@@ -102,8 +102,8 @@ basic_config_map<Transport, Storage>::basic_config_map(executor_type executor, o
 
 template <class Transport, class Storage>
 basic_config_map<Transport, Storage>::basic_config_map(options o) : any_config_map(std::move(o), true) {
-  live_in(detail::make_node_of<Transport, Storage>(own_executor(), given_options(), true,
-                                                   detail::make_by_options<Transport>(options_of_tcp())));
+  live_as_member(detail::make_node_of<Transport, Storage>(
+      own_executor(), given_options(), true, detail::make_by_options<Transport>(options_of_tcp())));
 }
 
 }  // namespace confman

@@ -17,6 +17,7 @@
 #include "confman/detail/async/update.hpp"
 #include "confman/detail/features/commit.hpp"
 #include "confman/detail/node/large_write.hpp"
+#include "confman/metrics.hpp"
 #include "confman/options.hpp"
 #include "confman/transaction.hpp"
 
@@ -91,6 +92,13 @@ class part_of_map {
   virtual void end() = 0;
   // Joins the component's thread. Call it after the map has answered all of its requests.
   virtual void finish() = 0;
+};
+
+// The client service also runs the member's control. Any thread may call this function.
+class member_service : public part_of_map {
+ public:
+  // Adds the figures of validation and of the fleet.
+  virtual void add_to(metrics& m) const = 0;
 };
 
 // Validates and encodes a command that revokes a lease.

@@ -2,21 +2,28 @@
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 
-#include "confman/config_map.hpp"
+#include "confman/config.hpp"
 #include "confman/detail/control/answer_to.hpp"
+#include "confman/transaction.hpp"
+
+namespace confman {
+class any_config_map;
+}  // namespace confman
 
 namespace confman::detail {
 
-// Any thread may call these functions while the map lives.
+// Any thread may call these functions while the map lives. confman/config_map.hpp provides their bodies.
 struct control_access {
   using handler = std::function<void(result<control::answer>)>;
 
   // Sends a request of control/messages.hpp with all permissions. Unless `actor` is empty, it replaces the
   // actor that the request names. `done` is posted to the map's executor once. Errors: those of the request;
-  // stopped, process_forked, no_more_threads().
+  // stopped, process_forked. Precondition: the map is a member.
   CONFMAN_DECL static void ask_any(any_config_map& map, control::request asked, std::string actor,
                                    handler done);
   // Works like ask_any(), but calls done(result<Request::answer>). `done` must be copyable.
@@ -31,9 +38,16 @@ struct control_access {
   // Works like config_map::check(), but skips some of the checks.
   [[nodiscard]] CONFMAN_DECL static failure check(const any_config_map& map, const transaction& t,
                                                   control::skipped_checks skipped);
+  // Checks one put, or an erase if there is no `value`.
+  [[nodiscard]] CONFMAN_DECL static failure check(const any_config_map& map, std::string_view key,
+                                                  std::optional<std::string_view> value,
+                                                  control::skipped_checks skipped);
   // Returns `t` with a note that records that it was forced, as a member does for a client's forced write.
   // Errors: those of transaction::decoded().
   [[nodiscard]] CONFMAN_DECL static result<transaction> forced(const transaction& t);
+
+  // Returns the map's state, for the functions of map/system_state.hpp.
+  [[nodiscard]] CONFMAN_DECL static const map_reader& state(const any_config_map& map) noexcept;
 };
 
 }  // namespace confman::detail

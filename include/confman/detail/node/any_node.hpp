@@ -26,6 +26,7 @@
 
 namespace confman::detail {
 
+class control_bridge;
 class map_state;
 
 // This is a node that has a local copy of one map. Thread safety: any thread may call the public functions.
@@ -62,6 +63,12 @@ class any_node : public node_base {
   [[nodiscard]] virtual lease_view leases() const { return {}; }
   // Returns whether host applications anywhere in the cluster have been writing steadily in the last second.
   [[nodiscard]] virtual bool hosts_write() const noexcept { return false; }
+  // Returns null for a reader.
+  [[nodiscard]] virtual control_bridge* bridge() noexcept { return nullptr; }
+  // Returns whether the session's write can still take effect. Only the node's thread may call it.
+  [[nodiscard]] CONFMAN_DECL bool awaits_write(std::uint64_t session, std::uint64_t sequence) const noexcept;
+  // Queues a control_message to a peer. It may be lost, but also goes out while the member is leaving.
+  CONFMAN_DECL void send_control(node_id peer, shared_bytes bytes);
 
   // Queues a call on clients' leases, which takes at most the request timeout. `done` runs on the node's
   // thread and must not block. It runs before this function returns if the node refuses the call.

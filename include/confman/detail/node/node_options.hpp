@@ -23,6 +23,7 @@ struct node_options {
   log_options log;
   snapshot_options snapshots;
   bool snapshot_on_stop = false;
+  bool reports_process = false;  // options.process names a program.
   std::chrono::milliseconds tick{10};
   std::chrono::milliseconds request_timeout{5000};
   history_limits history;

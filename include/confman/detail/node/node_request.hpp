@@ -65,6 +65,7 @@ class request_receiver {
   virtual void accept(read_operation& operation) = 0;
   virtual void accept(cluster_operation& operation) = 0;
   virtual void accept_cancel(std::uint64_t operation) = 0;
+  virtual void accept_control(node_id /*peer*/, const shared_bytes&) {}
   virtual void accept_lease_call(lease_call&&, lease_handler&& done) {
     done({failure(errc::not_a_member, "only a member serves clients' leases: connect to one")});
   }

@@ -259,13 +259,17 @@ struct lease_page {
 // The answer would delay the connection's other answers: repeat the request on a bulk connection. It is the
 // request's only answer, except that a watch may get it at any time, and resumes after its latest `through`.
 struct use_bulk {};
+// `bytes` is a control::answer.
+struct control_answer {
+  std::string bytes{};
+};
 
 // The index is the kind on the wire: never reordered.
 using answer_body =
     std::variant<nothing, welcome, pong, value_answer, list_page, write_answer, commit_answer, session_answer,
                  watch_answer, history_page, diff_page, revert_answer, lock_answer, lease_answer,
                  status_answer, cluster_answer, backup_piece, carried_answer, lease_opened, leases_renewed,
-                 turn_answer, lease_page, use_bulk>;
+                 turn_answer, lease_page, use_bulk, control_answer>;
 
 struct answer {
   std::uint64_t id = 0;
@@ -286,6 +290,8 @@ struct hello {
   bool bulk = false;          // The connection carries large values, so it never gets use_bulk.
   bool holds_leases = false;  // The client needs the connection to renew leases.
   bool follows = false;       // The client also accepts the declared successor of `cluster`.
+  control::skipped_checks skipped =
+      control::skipped_checks::none;  // The member validates writes without these.
 };
 struct ping {
   using answer_type = pong;
@@ -476,13 +482,18 @@ struct revoke_lock {
   std::string lock{};
   std::uint64_t fence = 0;
 };
+// `bytes` is a control::request, which may be repeated on any member.
+struct control_call {
+  using answer_type = control_answer;
+  std::string bytes{};
+};
 
 // The index is the kind on the wire: never reordered.
 using request_body =
     std::variant<hello, ping, more, cancel, get, list, write, commit, open_session, keep_session,
                  close_session, watch, history, diff, revert, lock, renew_lock, holder, status,
                  change_members, transfer_leadership, take_snapshot, backup, feed, gossip, open_lease,
-                 renew_leases, close_lease, await_turn, list_leases, revoke_lock>;
+                 renew_leases, close_lease, await_turn, list_leases, revoke_lock, control_call>;
 
 struct request {
   std::uint64_t id = 0;

@@ -166,6 +166,10 @@ void fields(auto& a, status_answer& x) {
   if (ends_here(a)) return;
   a(x.timeline, x.client_leases, x.renewed_here, x.certificate_issued, x.authority_issued);
   a(x.authority_id, x.holders_on_other_authority);
+  metrics& m = x.metrics;
+  a(m.format, m.awaits_upgrade, m.refused_settings, m.refused_writes, m.live_processes, m.lost_processes);
+  a(m.unknown_processes, m.unhealthy_processes, m.refusing_processes, m.split_keys, m.catalogs);
+  a(m.running_rollouts, m.holding_rollouts, m.rollbacks);
 }
 void fields(auto& a, cluster_answer& x) {
   a(x.at, x.leader, x.leader_address);
@@ -188,12 +192,17 @@ void fields(auto& a, turn_answer& x) {
 void fields(auto& a, lease_page& x) {
   a(x.entries, x.at, x.truncated);
 }
+void fields(auto& a, control_answer& x) {
+  a(x.bytes);
+}
 
 // --- requests
 
 void fields(auto& a, hello& x) {
   a(x.newest, x.oldest, x.cluster);
-  if (x.newest >= 2 && !ends_here(a)) a(x.bulk, x.holds_leases, x.follows);
+  if (x.newest < 2 || ends_here(a)) return;
+  a(x.bulk, x.holds_leases, x.follows);
+  a.within(x.skipped, control::skipped_checks::none, control::skipped_checks::all);
 }
 void fields(auto& a, more& x) {
   a(x.answers);
@@ -283,6 +292,9 @@ void fields(auto& a, list_leases& x) {
 }
 void fields(auto& a, revoke_lock& x) {
   a(x.lock, x.fence);
+}
+void fields(auto& a, control_call& x) {
+  a(x.bytes);
 }
 
 }  // namespace confman::detail::protocol::codec

@@ -7,6 +7,7 @@
 
 #include "confman/client_access.hpp"
 #include "confman/config.hpp"
+#include "confman/detail/control/member_control.hpp"
 #include "confman/detail/protocol/protocol.hpp"
 #include "confman/transport/security.hpp"
 
@@ -30,6 +31,9 @@ struct caller {
 // Nothing if there is a key that the caller may write. `what` it wants: "have a session". Errors:
 // not_allowed.
 [[nodiscard]] CONFMAN_DECL failure authorize_any_write(const caller& who, const std::string& what);
+
+// The result refers to the caller's role, but not to `who`.
+[[nodiscard]] CONFMAN_DECL control::rights rights_of(const caller& who);
 
 // Whether the caller may know about all keys together, as their hash does.
 [[nodiscard]] CONFMAN_DECL bool sees_everything(const caller& who);

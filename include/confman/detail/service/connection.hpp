@@ -82,6 +82,9 @@ class connection : public std::enable_shared_from_this<connection> {
   loop_time holds_until = loop_time::min();  // The leases that it has renewed last until then.
 
   [[nodiscard]] const caller& who() const noexcept { return who_; }
+  [[nodiscard]] const control::rights& rights() const noexcept { return rights_; }
+  // Returns the checks that the client's writes skip.
+  [[nodiscard]] control::skipped_checks skipped() const noexcept { return skipped_; }
   // Returns the protocol version that the handshake has negotiated.
   [[nodiscard]] std::uint16_t speaks() const noexcept { return version_; }
   [[nodiscard]] bool certificate_replaced() const { return stream_->certificate_replaced(); }
@@ -183,6 +186,8 @@ class connection : public std::enable_shared_from_this<connection> {
   const std::unique_ptr<byte_stream> stream_;
   const host_port peer_;
   caller who_;
+  control::rights rights_;
+  control::skipped_checks skipped_ = control::skipped_checks::none;
   usage used_;
 
   request_reader reader_;

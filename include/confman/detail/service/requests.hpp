@@ -155,6 +155,8 @@ CONFMAN_DECL void handle(const request_context& o, protocol::watch&& r);
 // impl/readers.ipp
 CONFMAN_DECL void handle(const request_context& o, protocol::feed&& r);
 CONFMAN_DECL void handle(const request_context& o, protocol::gossip&& r);
+// impl/control_calls.ipp
+CONFMAN_DECL void handle(const request_context& o, protocol::control_call&& r);
 // impl/locks.ipp
 CONFMAN_DECL void handle(const request_context& o, protocol::lock&& r);
 CONFMAN_DECL void handle(const request_context& o, protocol::renew_lock&& r);

@@ -20,6 +20,7 @@
 #include "confman/api/map/difference.hpp"
 #include "confman/api/monitor/node_status.hpp"
 #include "confman/api/node/client_session.hpp"
+#include "confman/detail/control/member_control.hpp"
 #include "confman/detail/map/map_reader.hpp"
 #include "confman/event.hpp"
 #include "confman/metrics.hpp"
@@ -147,6 +148,16 @@ class served_map : public served_source {
   // The service has checked that the caller may close or revoke the lease.
   virtual void close_lease(std::uint64_t id, write_done done) = 0;
   virtual void revoke_lease(std::uint64_t id, write_done done) = 0;
+
+  // Returns microseconds since 1970.
+  [[nodiscard]] virtual std::int64_t wall_time() const = 0;
+  // Returns whether the peer was last heard with a release before 0.3.
+  [[nodiscard]] virtual bool is_old(node_id peer) const = 0;
+  virtual void send_control(node_id peer, std::string bytes) = 0;
+  // Makes measure() return these figures from now on.
+  virtual void show(const control::figures& fleet) = 0;
+  // Calls done(true) if a linearizable read shows that a write with this token can have no further effect.
+  virtual void is_decided(const once& token, std::function<void(bool)> done) = 0;
 
   virtual void change_members(std::vector<member_change> changes, bool by_force, cluster_done done) = 0;
   virtual void transfer_leadership(node_id to, cluster_done done) = 0;

@@ -20,6 +20,7 @@
 #include "confman/detail/map/lock_queue.hpp"
 #include "confman/detail/map/lock_turns.hpp"
 #include "confman/detail/protocol/protocol.hpp"
+#include "confman/detail/service/control_host.hpp"
 #include "confman/detail/service/quotas.hpp"
 #include "confman/detail/service/renewals.hpp"
 #include "confman/detail/service/scheduler.hpp"
@@ -74,6 +75,11 @@ class server {
   std::string backup_directory;
   usage used;
   scheduler share;
+
+ private:
+  std::unique_ptr<control_host> control_;  // It precedes `readers`, which uses its table. A relay has none.
+
+ public:
   std::shared_ptr<feed_server> readers;  // On a member, it is null until the first reader connects.
   std::optional<renewals> leases;        // A relay has none.
   std::optional<lock_turns> turns;       // A relay has none.
@@ -85,8 +91,9 @@ class server {
   std::uint64_t old_revision = 0;
 
   [[nodiscard]] bool is_relay() const noexcept { return map_ == nullptr; }
-  // Precondition: the server is not a relay's.
+  // These two functions require that the server is not a relay's.
   [[nodiscard]] served_map& map() const noexcept { return *map_; }
+  [[nodiscard]] control_host& control() const noexcept { return *control_; }
   [[nodiscard]] bool ended() const noexcept { return ended_; }
   [[nodiscard]] bool full(resource what) const noexcept {
     return used[what] >= bound_of(settings, what).in_all;

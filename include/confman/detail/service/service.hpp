@@ -8,6 +8,7 @@
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/map/map_state.hpp"  // has the bodies of map_reader
 #include "confman/detail/service/impl/connection.ipp"
+#include "confman/detail/service/impl/control_calls.ipp"
 #include "confman/detail/service/impl/leases.ipp"
 #include "confman/detail/service/impl/listings.ipp"
 #include "confman/detail/service/impl/locks.ipp"

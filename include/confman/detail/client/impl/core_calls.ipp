@@ -143,9 +143,16 @@ CONFMAN_DECL void client_core::avoid_old_member(client_call& call, const known_m
 // Sends the call to this member, unless it has to wait.
 CONFMAN_DECL void client_core::send(client_call& call, client_link& ordinary, turn_state& look) {
   const bool writes = call.record.kind == call_kind::write;
-  const bool changes = call.record.has_effect() || call.record.kind == call_kind::lock;
+  const bool changes = call.record.has_effect() || call.record.kind == call_kind::lock || call.changes;
   if (ordinary.welcome().version < 2 && protocol::concerns_leases(call.request))
     return avoid_old_member(call, ordinary.member, look.now);
+  // Another member could not do more, because this one keeps the cluster's format from being raised.
+  if (ordinary.welcome().version < 2 && std::holds_alternative<protocol::control_call>(call.request))
+    return fail(call,
+                {errc::format_unsupported,
+                 ordinary.member.name() +
+                     " is too old for catalogs, fleet status and rollouts: upgrade all members to confman "
+                     "0.3 or later, and then run `confman upgrade`"});
   if (changes && !one_cluster(call, look)) return;
   if (const auto* const write = std::get_if<protocol::write>(&call.request))
     if (failure wrong = validate_value(write->key, call.bytes,
@@ -288,7 +295,8 @@ CONFMAN_DECL void client_core::accept(client_call& call, protocol::answer&& answ
 
 CONFMAN_DECL void client_core::deliver(client_call& call, protocol::answer&& answer, client_time now) {
   if (answer.error && call.counted) {
-    const bool names_it = call.record.kind == call_kind::change || answer.error.what.starts_with("key ");
+    const bool names_it =
+        call.record.kind == call_kind::change || call.name().empty() || answer.error.what.starts_with("key ");
     answer.error = {answer.error.code, (names_it ? "" : call.name() + ": ") + answer.error.what};
     owner_.on_failure(answer.error);
   }

@@ -98,7 +98,8 @@ CONFMAN_DECL void client_core::dial(known_member& whom, client_time now) {
   roster_.dialing(whom, now);
   const protocol::hello greeting{.cluster = cluster_,
                                  .holds_leases = wants_standby_,
-                                 .follows = whom.from == known_member::origin::given && !cluster_.empty()};
+                                 .follows = whom.from == known_member::origin::given && !cluster_.empty(),
+                                 .skipped = skipped};
   link.dial(options_.tls, greeting, whom.turn ? *whom.turn : whom.why ? ++dials_ : 0);
 }
 
@@ -106,7 +107,8 @@ CONFMAN_DECL void client_core::dial(known_member& whom, client_time now) {
 CONFMAN_DECL void client_core::dial_bulk(client_link& beside, client_time now) {
   client_link& link = add_link(beside.member, now);
   link.bulk = true;
-  link.dial_beside(beside, options_.tls, {.cluster = beside.welcome().cluster, .bulk = true});
+  link.dial_beside(beside, options_.tls,
+                   {.cluster = beside.welcome().cluster, .bulk = true, .skipped = skipped});
 }
 
 // Dials a member if the calls, the leases or the knowledge of the membership need one.

@@ -318,6 +318,37 @@ CONFMAN_DECL client_plan<version> plan_snapshot(which_member of) {
   return plan_cluster({call_kind::snapshot, protocol::take_snapshot{}, "snapshot", wrong, std::move(of)});
 }
 
+class control_request_call final : public client_call {
+ public:
+  control_request_call(std::string encoded, owned_reply<std::string> reply)
+      : client_call(call_kind::read, protocol::control_call{std::move(encoded)}), reply_(std::move(reply)) {}
+
+  void take(client_core& core, protocol::answer&& answer, client_time) override {
+    core.finish(*this);
+    if (answer.error) return reply_(std::move(answer.error));
+    reply_({}, std::move(std::get<protocol::control_answer>(answer.body).bytes));
+  }
+  void fail(client_core&, failure why) override {
+    if (!changes || attempt == 0) return reply_(std::move(why));
+    reply_({errc::outcome_unknown,
+            "the change may or may not have happened, so check before you retry. Cause: " + why.what});
+  }
+
+ private:
+  owned_reply<std::string> reply_;
+};
+
+CONFMAN_DECL client_plan<std::string> plan_control(std::string request, bool changes) {
+  return plan_by<std::string>(
+      [encoded = std::move(request), changes](client_engine& engine, std::uint64_t number,
+                                              owned_reply<std::string> reply) mutable {
+        auto call = std::make_shared<control_request_call>(std::move(encoded), std::move(reply));
+        call->changes = changes;
+        engine.submit(number, std::move(call), {});
+      },
+      changes);
+}
+
 CONFMAN_DECL client_plan<version> plan_backup(std::string path) {
   return plan_by<version>(
       [path = std::move(path)](client_engine& engine, std::uint64_t number, owned_reply<version> owned) {

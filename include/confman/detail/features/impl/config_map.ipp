@@ -7,6 +7,7 @@
 
 #include "confman/config_map.hpp"
 #include "confman/detail/features/config_map_events.hpp"
+#include "confman/detail/map/system_keys.hpp"
 #include "confman/detail/map/watch.hpp"
 #include "confman/detail/node/expected_cluster.hpp"
 #include "confman/detail/node/node_options.hpp"
@@ -68,6 +69,8 @@ CONFMAN_DECL node_options translate(const options& o) {
   n.snapshots.group = r.group;
   n.snapshots.compress = o.compress_snapshots;
   n.snapshot_on_stop = o.snapshot_on_stop;
+  n.reports_process = !o.process.program.empty();
+  if (n.reports_process) n.group.format_if_new = system_keys_format;
   n.group.max_waiting = o.max_pending_requests;
   n.group.max_state_bytes = o.max_state_bytes;
   n.mailbox_capacity = o.max_pending_requests;
@@ -155,7 +158,7 @@ CONFMAN_DECL result<prepared_commit> prepare_commit(const options& o, const tran
   const std::string items = t.encoded();
   transaction_item item;
   for (transaction_reader reader(items); reader.next(item);)
-    if (item.describes())
+    if (item.describes() || is_system_key(item.key))
       continue;
     else if (failure error = validate_value(item.key, item.value.size(), o.max_value_bytes))
       return error;
@@ -165,7 +168,7 @@ CONFMAN_DECL result<prepared_commit> prepare_commit(const options& o, const tran
   commit.write.repeatable = token.session != 0;
   if (items.size() > max_piece_bytes) {
     commit.write.last = command;
-    commit.write.key = transaction_upload_key;
+    commit.write.key = upload_key_of(items);
     commit.items = commit.write.value = shared_bytes::copy(items);
     return commit;
   }
@@ -232,6 +235,8 @@ CONFMAN_DECL confman::metrics any_config_map::metrics() const {
   m.watch_history_bytes = watches.history_bytes;
   events_->counts().add_to(m);
   if (connections_) detail::add_connections(*connections_, m);
+  m.refused_settings = settings_->refused();
+  if (clients_) clients_->add_to(m);
   return m;
 }
 

@@ -1,8 +1,10 @@
-// Serves the clients that connect to a member's port. It adapts the map to the client service.
+// Serves the clients that connect to a member's port. It adapts the map to the client service, whose thread
+// also runs the member's control.
 #pragma once
 
 #include <asio/bind_executor.hpp>
 #include <asio/post.hpp>
+#include <atomic>
 #include <functional>
 #include <future>
 #include <memory>
@@ -13,7 +15,13 @@
 
 #include "confman/config_map.hpp"
 #include "confman/detail/async/caught.hpp"
+#include "confman/detail/control/forced_note.hpp"
 #include "confman/detail/features/config_map_node.hpp"
+#include "confman/detail/features/config_map_settings.hpp"
+#include "confman/detail/features/control_access.hpp"
+#include "confman/detail/features/process_agent.hpp"
+#include "confman/detail/map/system_state.hpp"
+#include "confman/detail/node/control_bridge.hpp"
 #include "confman/detail/platform/this_thread.hpp"
 #include "confman/detail/service/connection_limiter.hpp"
 #include "confman/detail/service/service.hpp"
@@ -29,15 +37,17 @@ namespace confman {
 
 namespace detail {
 
-// Runs the client service of a map. It has no thread or descriptor until the first client connects.
-class client_service final : public part_of_map,
+// Runs the client service and the control of a map. It has no thread or descriptor until the first client
+// connects, or until a member that names its program, or whose cluster writes format 3, is ready.
+class client_service final : public member_service,
+                             public control_listener,
                              private service::served_map,
                              public std::enable_shared_from_this<client_service> {
  public:
-  // The map must outlive finish().
-  client_service(any_config_map& map, std::shared_ptr<connection_counters> counters)
+  // The map must outlive finish(). `directory` is as for service::server.
+  client_service(any_config_map& map, std::string directory, std::shared_ptr<connection_counters> counters)
       : map_(map),
-        directory_(from_here(map.options_.directory)),
+        directory_(std::move(directory)),
         limiter_(map.options_.clients.max_connections, std::move(counters)) {}
 
   // Takes ownership of a client's socket. It runs on the accepting thread.
@@ -67,7 +77,11 @@ class client_service final : public part_of_map,
     ended.get_future().wait();
   }
   void finish() override {
-    if (!started_) return;
+    {
+      const std::lock_guard lock(mutex_);
+      finished_ = true;
+      if (!started_) return;
+    }
     asio::post(context_.get_executor(), [this] {
       if (server_) server_->finish();
     });
@@ -75,7 +89,125 @@ class client_service final : public part_of_map,
     server_.reset();
   }
 
+  // --- the member's control; any thread may call these functions
+
+  void add_to(metrics& m) const override {
+    m.format = written_format(map_.map_->read());
+    m.awaits_upgrade = bridge().awaits_upgrade();
+    m.refused_writes = refused_writes_;
+    const std::lock_guard lock(shown_mutex_);
+    m.live_processes = shown_.live;
+    m.lost_processes = shown_.lost;
+    m.unknown_processes = shown_.unknown;
+    m.unhealthy_processes = shown_.unhealthy;
+    m.refusing_processes = shown_.refusing;
+    m.split_keys = shown_.split_keys;
+    m.catalogs = shown_.catalogs;
+    m.running_rollouts = shown_.running_rollouts;
+    m.holding_rollouts = shown_.holding_rollouts;
+    m.rollbacks = shown_.rollbacks;
+  }
+
+  // The agent stops using the result when the map's settings end, which precedes finish().
+  [[nodiscard]] process_host as_process_host() {
+    return {map_.options_.self,
+            [this](fleet::process_row row, std::shared_ptr<const std::string> catalog) {
+              post_control([own = std::move(row), body = std::move(catalog)](service::control_host& host) {
+                host.on_own_row(own, body);
+              });
+            },
+            [this] { return ready() ? std::optional(bridge().age()) : std::nullopt; },
+            [this] { return status().role == role::leader; }};
+  }
+
+  void ask(control::request asked, std::string actor, control_access::handler done) {
+    const auto reply = std::make_shared<pending_reply>(map_.node_that_calls()->executor(), std::move(done));
+    if (map_.node_->forked()) return (*reply)(failure(errc::process_forked));
+    // The server must not touch a data directory that the member has not locked.
+    if (!status().running) return;
+    post_control([reply, what = std::move(asked), who = std::move(actor)](service::control_host& host) {
+      host.handle(what, {.actor = who}, [reply](result<control::answer> got) { (*reply)(std::move(got)); });
+    });
+  }
+
+  // Returns check(validator, state).
+  template <class Check>
+  [[nodiscard]] static failure validate(const any_config_map& map, Check check) {
+    if (map.node_->forked()) return failure(errc::process_forked);
+    if (!map.clients_)
+      return {errc::not_a_member,
+              "check() needs the catalogs, which a reader does not have: commit the transaction instead, "
+              "because members validate a reader's writes"};
+    auto& self = static_cast<client_service&>(*map.clients_);
+    const std::lock_guard lock(self.validator_mutex_);
+    if (!self.validator_) self.validator_.emplace();
+    return check(*self.validator_, map.map_->snapshot());
+  }
+
+  void on_change() noexcept override {
+    if (change_posted_.exchange(true)) return;
+    if (post_control([this](service::control_host& host) {
+          change_posted_ = false;
+          host.on_change();
+        }))
+      return;
+    change_posted_ = false;
+  }
+  // Messages may be lost, so the Raft thread drops them instead of queueing them without a limit.
+  void on_peer(node_id from, shared_bytes bytes) noexcept override {
+    if (queued_messages_++ < max_queued_messages &&
+        post_control([this, from, body = std::move(bytes)](service::control_host& host) {
+          --queued_messages_;
+          host.on_peer(from, body.view());
+        }))
+      return;
+    --queued_messages_;
+  }
+  void on_leaving() noexcept override {
+    const auto leave = [this](service::control_host& host) {
+      map_.settings_->leave();
+      // This is posted again, so that it follows the last row.
+      loop_.post([this, &host] { host.when_flushed([this] { bridge().said_goodbye(); }); });
+    };
+    if (!post_control(leave)) bridge().said_goodbye();
+  }
+
  private:
+  static constexpr std::size_t max_queued_messages = 256;
+
+  // Posts a request's answer to the application once. Without an answer, the destructor posts `stopped`.
+  class pending_reply {
+   public:
+    pending_reply(asio::any_io_executor application, control_access::handler done)
+        : application_(std::move(application)), done_(std::move(done)) {}
+    pending_reply(pending_reply&&) = delete;
+    ~pending_reply() {
+      try {
+        if (done_) (*this)(failure(errc::stopped, "the member is not running, or has run out of threads"));
+      } catch (const std::exception&) {  // NOLINT(bugprone-empty-catch): there is no memory for any answer
+      }
+    }
+    void operator()(result<control::answer> got) {
+      (void)post_to_application(application_,
+                                [then = std::exchange(done_, nullptr), outcome = std::move(got)]() mutable {
+                                  then(std::move(outcome));
+                                });
+    }
+
+   private:
+    const asio::any_io_executor application_;
+    control_access::handler done_;
+  };
+  // Completes a linearizable read with whether a session's write is decided.
+  struct finish_decided {
+    any_node* node;  // alive, because it completes the operation
+    once token;
+
+    template <class Bound>
+    void operator()(Bound bound, std::error_code code) const {
+      Bound::post(std::move(bound), !code && !node->awaits_write(token.session, token.sequence));
+    }
+  };
   // Runs a function on the Raft thread.
   class posted_task final : public node_request {
    public:
@@ -100,16 +232,42 @@ class client_service final : public part_of_map,
     }
   };
 
+  [[nodiscard]] control_bridge& bridge() const noexcept { return *map_.node_->bridge(); }
+  // The caller holds mutex_.
+  void start_thread() {
+    if (!started_) started_ = context_.start([this](asio::io_context& loop) { serve(loop); });
+  }
+  // Only the service's thread may call this.
+  service::server& server() {
+    if (server_) return *server_;
+    return server_.emplace(loop_, static_cast<service::served_map&>(*this), map_.options_, directory_,
+                           limiter_.counters());
+  }
+
+  // Runs work(control_host&) on the service's thread, unless it returns false. That also works after end(),
+  // because a member says goodbye while it stops.
+  template <class Work>
+  bool post_control(Work work) noexcept {
+    try {
+      const std::lock_guard lock(mutex_);
+      if (finished_ || (ended_ && !started_)) return false;
+      start_thread();
+      asio::post(context_.get_executor(), [this, job = std::move(work), ended = ended_] {
+        if (server_ || !ended) job(server().control());
+      });
+      return true;
+    } catch (const std::exception&) {  // Memory or threads ran out. The next input causes another attempt.
+      return false;
+    }
+  }
+
   [[nodiscard]] bool post_connection(native_socket descriptor, service::connection_ticket& ticket) {
     const std::lock_guard lock(mutex_);
     if (ended_) return false;
-    if (!started_) started_ = context_.start([this](asio::io_context& loop) { serve(loop); });
+    start_thread();
     asio::post(context_.get_executor(), [this, descriptor, given = std::move(ticket)]() mutable {
       try {
-        if (!server_)
-          server_.emplace(loop_, static_cast<service::served_map&>(*this), map_.options_, directory_,
-                          limiter_.counters());
-        server_->admit(
+        server().admit(
             [this, descriptor](bool wanted) -> std::unique_ptr<byte_stream> {
               if (wanted) return loop_.adopt(descriptor, server_->dead_after());
               close_descriptor(descriptor);
@@ -189,7 +347,10 @@ class client_service final : public part_of_map,
   bool hosts_write() const noexcept override { return map_.node_->hosts_write(); }
   metrics measure() const override { return map_.metrics(); }
   void report(event what) override { map_.node_->report(std::move(what)); }
-  void count_refused_write(std::error_code why) override { map_.node_->count_refused_write(why); }
+  void count_refused_write(std::error_code why) override {
+    if (why == errc::bad_value) ++refused_writes_;
+    map_.node_->count_refused_write(why);
+  }
 
   result<std::vector<change>> history(std::string_view key) const override { return map_.history(key); }
   result<std::vector<difference>> diff(std::uint64_t from, std::uint64_t to,
@@ -266,6 +427,23 @@ class client_service final : public part_of_map,
     submit(lease_call::revoke(id), as_write(std::move(done)));
   }
 
+  std::int64_t wall_time() const override {
+    const auto since = std::chrono::system_clock::now().time_since_epoch();
+    return std::chrono::duration_cast<std::chrono::microseconds>(since).count();
+  }
+  bool is_old(node_id peer) const override { return bridge().is_old(peer); }
+  void send_control(node_id peer, std::string bytes) override {
+    map_.node_->send_control(peer, shared_bytes::copy(bytes));
+  }
+  void show(const control::figures& figures) override {
+    const std::lock_guard lock(shown_mutex_);
+    shown_ = figures;
+  }
+  void is_decided(const once& token, std::function<void(bool)> done) override {
+    initiate_read<any_node>(map_.node_that_calls())(on_service_thread(std::move(done)), read_mode::read_index,
+                                                    {}, finish_decided{map_.node_.get(), token});
+  }
+
   void change_members(std::vector<member_change> changes, bool by_force, cluster_done done) override {
     ask_cluster({cluster_operation::action::change_members, std::move(changes), {}, by_force}, {},
                 std::move(done));
@@ -280,22 +458,78 @@ class client_service final : public part_of_map,
   any_config_map& map_;
   const std::string directory_;
   service::connection_limiter limiter_;
-  std::mutex mutex_;      // guards the two flags
+  std::atomic<bool> change_posted_{false};
+  std::atomic<std::size_t> queued_messages_{0};
+  std::atomic<std::uint64_t> refused_writes_{0};
+  mutable std::mutex shown_mutex_;  // guards shown_
+  control::figures shown_;
+  std::mutex validator_mutex_;  // guards validator_, which serves the application's threads
+  std::optional<control::write_validator> validator_;
+  std::mutex mutex_;      // guards the three flags
   bool started_ = false;  // doesn't change after end()
   bool ended_ = false;
+  bool finished_ = false;
   owned_context context_{"confman clients"};
   asio_loop loop_{context_.get_executor()};
   std::optional<service::server> server_;  // used only by the service's thread while that runs
 };
 
+CONFMAN_DECL void control_access::ask_any(any_config_map& map, control::request asked, std::string actor,
+                                          handler done) {
+  CONFMAN_ASSERT(map.clients_, "only a member has a control");
+  static_cast<client_service&>(*map.clients_).ask(std::move(asked), std::move(actor), std::move(done));
+}
+
+CONFMAN_DECL failure control_access::check(const any_config_map& map, const transaction& t,
+                                           control::skipped_checks skipped) {
+  if (failure wrong = t.problem()) return wrong;
+  return client_service::validate(map, [&](control::write_validator& validator, const map_view& now) {
+    return validator.check_items(now, t.encoded(), skipped, {});
+  });
+}
+
+CONFMAN_DECL failure control_access::check(const any_config_map& map, std::string_view key,
+                                           std::optional<std::string_view> value,
+                                           control::skipped_checks skipped) {
+  if (failure wrong = validate_key(key)) return wrong;
+  return client_service::validate(map, [&](control::write_validator& validator, const map_view& now) {
+    return validator.check(now, key, value, skipped, {});
+  });
+}
+
+CONFMAN_DECL result<transaction> control_access::forced(const transaction& t) {
+  return control::with_forced_note(t);
+}
+
+CONFMAN_DECL const map_reader& control_access::state(const any_config_map& map) noexcept {
+  return *map.map_;
+}
+
 }  // namespace detail
+
+CONFMAN_DECL failure any_config_map::check(const transaction& t) const {
+  return detail::control_access::check(*this, t, detail::control::skipped_checks::none);
+}
+
+CONFMAN_DECL void any_config_map::live_as_member(std::shared_ptr<detail::any_node> node) {
+  live_in(std::move(node));
+  // A custom transport accepts no clients, so the service needs no directory for their backups.
+  if (!clients_)
+    clients_ =
+        std::make_shared<detail::client_service>(*this, "", std::make_shared<detail::connection_counters>());
+  const auto own = std::static_pointer_cast<detail::client_service>(clients_);
+  node_->bridge()->listen(own);
+  settings_->report_process(options_.process, own->as_process_host(), node_,
+                            owned_ ? owned_->keep_alive() : nullptr);
+}
 
 CONFMAN_DECL tcp_options any_config_map::options_of_tcp() {
   tcp_options tcp = detail::translate_tcp(options_);
   tcp.tls = options_.tls;
   tcp.warn_without_tls = options_.clients.enabled;
   tcp.counters = connections_ = std::make_shared<detail::connection_counters>();
-  const auto clients = std::make_shared<detail::client_service>(*this, connections_);
+  const auto clients =
+      std::make_shared<detail::client_service>(*this, detail::from_here(options_.directory), connections_);
   clients_ = clients;
   // The raw pointer is safe, because the transport stops before the map releases the service.
   tcp.on_client = [service = clients.get()](detail::native_socket descriptor) { service->take(descriptor); };

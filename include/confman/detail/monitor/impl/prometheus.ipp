@@ -166,6 +166,32 @@ inline void add_connection_families(family_list& f, const metrics& m) {
       .add_if(m.authority_expiry.count() != 0, m.authority_expiry, {{"use", "authority"}});
 }
 
+inline void add_fleet_families(family_list& f, const metrics& m) {
+  f.gauge("confman_format", "The format in which the cluster stores its data.")
+      .add_if(m.format != 0, m.format);
+  f.gauge("confman_awaits_upgrade", "1 while this member names its program, but the cluster is not upgraded.")
+      .add(m.awaits_upgrade);
+  f.gauge("confman_refused_settings", "Settings of this process that refuse their key's value.")
+      .add(m.refused_settings);
+  f.counter("confman_refused_writes_total", "Writes of clients that validation has refused.")
+      .add(m.refused_writes);
+  f.gauge("confman_processes", "Processes in the fleet that name their program.")
+      .add(m.live_processes, {{"kind", "live"}})
+      .add(m.lost_processes, {{"kind", "lost"}})
+      .add(m.unknown_processes, {{"kind", "unknown"}});
+  f.gauge("confman_unhealthy_processes", "Live processes that report that they are unhealthy.")
+      .add(m.unhealthy_processes);
+  f.gauge("confman_refusing_processes", "Live processes that refuse the value of a key.")
+      .add(m.refusing_processes);
+  f.gauge("confman_split_keys", "Keys of which processes use different revisions.").add(m.split_keys);
+  f.gauge("confman_catalogs", "Catalogs that the cluster stores.").add(m.catalogs);
+  f.gauge("confman_rollouts", "Rollouts that have not ended.")
+      .add(m.running_rollouts, {{"kind", "running"}})
+      .add(m.holding_rollouts, {{"kind", "holding"}});
+  f.counter("confman_rollbacks_total", "Rollouts that this member has seen being rolled back.")
+      .add(m.rollbacks);
+}
+
 inline void add_event_families(family_list& f, const metrics& m) {
   f.counter("confman_events_total", "Events of this member, whether or not they were logged.");
   for (std::size_t how = 0; how < severity_count; ++how)
@@ -183,6 +209,7 @@ CONFMAN_DECL std::vector<metric_family> metric_families(const metrics& m) {
   detail::add_request_families(all, m);
   detail::add_state_families(all, m);
   detail::add_connection_families(all, m);
+  detail::add_fleet_families(all, m);
   detail::add_event_families(all, m);
   return all.take();
 }

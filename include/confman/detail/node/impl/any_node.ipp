@@ -19,6 +19,29 @@ CONFMAN_DECL any_node::any_node(node_setup setup, map_reader& map, const watch_l
 
 CONFMAN_DECL any_node::~any_node() = default;
 
+CONFMAN_DECL bool any_node::awaits_write(std::uint64_t session, std::uint64_t sequence) const noexcept {
+  return machine_->sessions().awaits(session, sequence);
+}
+
+struct queued_control_message final : node_request {
+  void deliver(request_receiver& to) override {
+    const std::unique_ptr<queued_control_message> self(this);
+    to.accept_control(peer, bytes);
+  }
+  void discard() noexcept override { delete this; }
+
+  node_id peer;
+  shared_bytes bytes;
+};
+
+CONFMAN_DECL void any_node::send_control(node_id peer, shared_bytes bytes) {
+  if (state_ == state::stopped) return;  // Nothing may drain the queue any more.
+  auto request = std::make_unique<queued_control_message>();
+  request->peer = peer;
+  request->bytes = std::move(bytes);
+  send_always(*request.release());
+}
+
 // The request owns itself while it is queued.
 struct queued_lease_call final : node_request {
   void deliver(request_receiver& to) override {

@@ -228,6 +228,7 @@ CONFMAN_DECL failure validate(const options& o) {
   if (failure error = detail::validate_times(o)) return error;
   if (failure error = detail::validate_clients(o.clients)) return error;
   if (failure error = detail::validate_roles_apply(o)) return error;
+  if (const failure error = detail::validate_process(o.process)) return {error.code, "options." + error.what};
   return detail::validate_sizes(o);
 }
 

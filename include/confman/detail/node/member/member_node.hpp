@@ -31,6 +31,7 @@
 #include "confman/detail/monitor/node_monitor.hpp"
 #include "confman/detail/node/any_node.hpp"
 #include "confman/detail/node/boot_clock.hpp"
+#include "confman/detail/node/control_bridge.hpp"
 #include "confman/detail/node/member/metadata_file.hpp"
 #include "confman/detail/node/member/standby_thread.hpp"
 #include "confman/detail/node/node_options.hpp"
@@ -107,6 +108,7 @@ class member_node final : public any_node, private group_owner, private request_
     return leases_;
   }
   [[nodiscard]] bool hosts_write() const noexcept override { return hosts_write_; }
+  [[nodiscard]] control_bridge* bridge() noexcept override { return &bridge_; }
 
  private:
   using traits = storage_traits<Storage>;
@@ -244,6 +246,9 @@ class member_node final : public any_node, private group_owner, private request_
     if (!running()) return done({failure(errc::stopped)});
     group_->submit(std::move(call), request_deadline(), std::move(done));
   }
+  void accept_control(node_id peer, const shared_bytes& bytes) override {
+    if (active()) group_->send_control(peer, bytes);
+  }
   void accept_cancel(std::uint64_t operation) override {
     numbers_.cancelled(operation);
     if (group_) group_->cancel(operation, asio::error::operation_aborted);
@@ -272,8 +277,10 @@ class member_node final : public any_node, private group_owner, private request_
     const bool may_ask = may_become_ready();
     if (read_operation* const read = ready_.next_read(group_->now(), may_ask)) {
       read->deadline = group_->now() + 2 * options_.group.raft.election_ticks;
+      bridge_.before_first_read();
       group_->submit(*read);
     }
+    if (ready_.ready() && running()) bridge_.confirm_state(*group_);
     monitor_.look_at_queues(*group_);
     follow_answers();
     bool more = group_->pump();
@@ -295,6 +302,8 @@ class member_node final : public any_node, private group_owner, private request_
 
   void publish() {
     update_status();
+    if (const failure old = bridge_.publish(*group_, *machine_, ready_.ready()))
+      report_failure(source::application, old);
     if (ready_.ready() && !std::exchange(members_compared_, true)) report_missing_members();
   }
   void update_status() {
@@ -334,11 +343,15 @@ class member_node final : public any_node, private group_owner, private request_
   // --- stopping
 
   void leave() override {
-    if (runtime_.begin_leaving()) group_->end_live_sessions();
+    if (runtime_.begin_leaving()) {
+      bridge_.begin_goodbye(group_->now(), *machine_);
+      group_->end_live_sessions();
+    }
     runtime_.pump();
   }
   // The member ends its leases, transfers leadership, and takes a snapshot. close() skips the snapshot.
   void continue_leaving() {
+    if (bridge_.says_goodbye(group_->now())) return;
     if (group_->ending_live_sessions() && !runtime_.leaving_timed_out()) return;
     if (!std::exchange(transfer_started_, true)) {
       group_->hand_over();
@@ -500,6 +513,7 @@ class member_node final : public any_node, private group_owner, private request_
       const std::lock_guard lock(status_mutex_);
       metadata_ = known;
     }
+    bridge_.on_metadata(known);
     machine_->set_timeline(known.timeline);
   }
   void on_metadata(const cluster_metadata& known, bool offers) override {
@@ -531,6 +545,7 @@ class member_node final : public any_node, private group_owner, private request_
   void on_event(const failure& what) override { report_failure(source::group, what); }
   // The caller of async_snapshot() must find the snapshot in the status.
   void on_snapshot(const snapshot_meta&) override { update_status(); }
+  void on_control(node_id from, const shared_bytes& bytes) override { bridge_.on_peer(from, bytes); }
   void on_contact(node_id peer, const std::string& address) override { runtime_.add_peer(peer, address); }
   void on_members(const configuration& members) override {
     runtime_.set_members(members);
@@ -560,6 +575,7 @@ class member_node final : public any_node, private group_owner, private request_
   std::unique_ptr<worker> snapshots_;                    // After the start only the snapshot thread uses it.
   std::shared_ptr<typename traits::file_system> files_;  // The same holds for its file system.
   last_snapshot last_snapshot_;  // It precedes the group, whose destructor may abandon it.
+  control_bridge bridge_{options_.reports_process, options_.tick};  // The same holds for this.
   std::optional<group> group_;
   std::vector<message> commit_notices_;
   bool delays_notices_ = false;

@@ -76,6 +76,8 @@ class authorizer {
   }
   // The prefix is inside of its messages: the service asks for it as for that of a list.
   failure operator()(const protocol::feed&) const { return {}; }
+  // member_control checks the permissions for the request inside.
+  failure operator()(const protocol::control_call&) const { return {}; }
 
   // Named one by one: a new kind of request doesn't compile until it has a rule.
   failure operator()(const protocol::hello&) const { return {}; }
@@ -89,9 +91,18 @@ class authorizer {
     return who_.rights->write.empty() ? refusal(what + ": it has no write permission", "write") : failure();
   }
 
+  enum reach { one_key, prefix };
+  [[nodiscard]] static bool covers(const std::vector<std::string>& paths, std::string_view text,
+                                   reach how) noexcept {
+    // A directory's permission includes its layout, so a role that imports files needs no further path.
+    const std::string_view described = directory_of_layout(text);
+    return std::any_of(paths.begin(), paths.end(), [&](const std::string& path) {
+      return grants(path, text, how) || grants(path, described, prefix);
+    });
+  }
+
  private:
   enum right { read, write };
-  enum reach { one_key, prefix };
 
   // The prefix "/billing" has "/billing2", too, so the path "/billing" doesn't grant it.
   [[nodiscard]] static bool grants(std::string_view path, std::string_view text, reach how) noexcept {
@@ -106,10 +117,7 @@ class authorizer {
   [[nodiscard]] failure need(right which, std::string_view text, reach how) const {
     if (failure wrong = validate_key(text)) return wrong;
     const std::vector<std::string>& paths = which == read ? who_.rights->read : who_.rights->write;
-    // A directory's permission includes its layout, so a role that imports files needs no further path.
-    const std::string_view described = directory_of_layout(text);
-    for (const std::string& path : paths)
-      if (grants(path, text, how) || grants(path, described, prefix)) return {};
+    if (covers(paths, text, how)) return {};
     const std::string verb = which == read ? "read" : "write";
     std::string may = paths.empty() ? "nothing" : "only ";
     constexpr std::size_t named = 5;
@@ -196,6 +204,15 @@ CONFMAN_DECL failure authorize(const caller& who, const protocol::request_body& 
 
 CONFMAN_DECL failure authorize_any_write(const caller& who, const std::string& what) {
   return authorizer(who).writes_anywhere(what);
+}
+
+CONFMAN_DECL control::rights rights_of(const caller& who) {
+  const auto within = [](const std::vector<std::string>& paths) -> std::function<bool(std::string_view)> {
+    if (std::find(paths.begin(), paths.end(), "/") != paths.end()) return {};
+    return [&paths](std::string_view key) { return authorizer::covers(paths, key, authorizer::one_key); };
+  };
+  const client_role& role = *who.rights;
+  return {within(role.read), within(role.write), role.administer, role.declare, who.actor};
 }
 
 CONFMAN_DECL bool sees_everything(const caller& who) {

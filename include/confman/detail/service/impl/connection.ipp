@@ -86,6 +86,8 @@ CONFMAN_DECL void connection::greet(const protocol::request& asked) {
   result<protocol::welcome> welcome = make_welcome(home, who_, *hello);
   if (!welcome) return dismiss(welcome.error());
   version_ = welcome->version;
+  rights_ = rights_of(who_);
+  if (version_ >= 2) skipped_ = hello->skipped;
   if (version_ >= 2 && hello->bulk) class_ = work_class::bulk;
   // Nobody can tell a holder from another client before its handshake. So all handshakes are favored while
   // holders keep arriving, or the others' handshakes would delay theirs.

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "confman/detail/fleet/table.hpp"
 #include "confman/detail/reader/member_feed.hpp"
 #include "confman/detail/service/feed_server.hpp"
 #include "confman/detail/service/requests.hpp"
@@ -85,6 +86,7 @@ class member_feed_server final : public feed_server, private readers::member_own
                   readers::cluster_identity{home_.settings.cluster, home_.map().cluster()},
                   source_options_of(home_.settings.clients), static_cast<member_owner&>(*this), changed,
                   home_.loop.random(), feed_time());
+    feed_->collect_rows(home_.control().rows());
   }
 
  private:
@@ -93,14 +95,14 @@ class member_feed_server final : public feed_server, private readers::member_own
     return std::chrono::duration_cast<readers::instant>(home_.loop.boot_now());
   }
 
-  // Returns a handler that runs `work` and then sets the timer, unless the feed server has finished.
+  // Returns a handler that runs `work` and then proceed(), unless the feed server has finished.
   template <class Work>
   [[nodiscard]] std::function<void()> guarded(Work work) {
     return [weak = weak_from_this(), work] {
       const auto self = std::static_pointer_cast<member_feed_server>(weak.lock());
       if (!self || self->finished_) return;
       work(*self);
-      self->set_timer();
+      self->proceed();
     };
   }
   // Works like guarded(), but the handler waits for the share of ordinary work.
@@ -116,11 +118,11 @@ class member_feed_server final : public feed_server, private readers::member_own
     const readers::instant now = feed_time();
     describe(now);
     feed_->on_request(link, std::move(request), now);
-    set_timer();
+    proceed();
   }
   void on_gone(readers::link_id link) override {
     feed_->on_gone(link);
-    set_timer();
+    proceed();
   }
   std::optional<gossip::message> on_gossip(const gossip::message& m) override {
     return feed_->on_gossip(m, feed_time());
@@ -155,6 +157,13 @@ class member_feed_server final : public feed_server, private readers::member_own
     feed_->describe(leads, std::move(others), home_.source.timeline(), home_.source.replaces());
   }
 
+  // This follows every call of the feed, which may have changed the table of rows.
+  void proceed() {
+    set_timer();
+    const fleet::table& rows = home_.control().rows();
+    const std::pair<std::uint64_t, std::uint64_t> now{rows.changes(), rows.stamp()};
+    if (std::exchange(rows_seen_, now) != now) home_.control().on_change();
+  }
   // The timer is only ever brought forward: most deadlines move on before they are reached.
   void set_timer() {
     const readers::instant due = feed_->next_time(), now = feed_time();
@@ -168,6 +177,7 @@ class member_feed_server final : public feed_server, private readers::member_own
   std::unique_ptr<loop_timer> timer_;
   readers::instant timer_due_ = readers::instant::max();
   readers::instant describe_at_ = readers::instant::min();
+  std::pair<std::uint64_t, std::uint64_t> rows_seen_{};
 };
 
 // Errors: stopped.
@@ -191,6 +201,7 @@ CONFMAN_DECL void handle(const request_context& o, protocol::feed&& r) {
     return o.refuse(std::move(refused));
   const result<feed_server*> feeds = feed_server_of(o.client.home);
   if (!feeds) return o.refuse(feeds.error());
+  asked->declares = who.rights->declare;
   (*feeds)->ask(o, *std::move(asked));
 }
 

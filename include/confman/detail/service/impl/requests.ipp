@@ -6,6 +6,7 @@
 #include <utility>
 #include <variant>
 
+#include "confman/detail/map/system_state.hpp"
 #include "confman/detail/service/requests.hpp"
 
 namespace confman::detail::service {
@@ -74,9 +75,13 @@ CONFMAN_DECL result<protocol::welcome> make_welcome(server& home, const caller& 
 }
 
 CONFMAN_DECL failure check_size(const options& o, const caller& who, std::size_t kind, std::size_t bytes) {
-  const bool writes = kind == kind_of<protocol::write>(), commits = kind == kind_of<protocol::commit>();
+  const bool writes = kind == kind_of<protocol::write>(),
+             controls = kind == kind_of<protocol::control_call>();
+  const bool commits = controls || kind == kind_of<protocol::commit>();
   const std::size_t payload = writes ? o.max_value_bytes : commits ? max_transaction_bytes : 0;
   if (bytes <= protocol::request_overhead_bytes) return {};
+  // A role that writes no key may still add a catalog, which has at most 256 KiB unless it is indented.
+  if (controls && bytes <= std::size_t{1} << 20 && (who.rights->declare || who.rights->administer)) return {};
   if (bytes <= payload + protocol::request_overhead_bytes)
     return authorize_any_write(who, "send a write or transaction of " + std::to_string(bytes) + " bytes");
   return {errc::value_too_large,
@@ -165,9 +170,12 @@ inline void handle(const request_context& o, protocol::get&& r) {
   o.when_fresh(r.fresh, [o, key = std::move(r.key), revision = r.revision](const failure& stale) {
     if (stale) return o.refuse(stale);
     const map_reader& state = o.client.home.map().state();
-    const result<map_snapshot> then = revision ? state.at(*revision) : state.snapshot();
-    if (!then) return o.refuse(then.error());
-    o.answer(protocol::value_answer{then->get(key).value_or(map_entry()), then->at()});
+    if (revision) {
+      const result<past_value> then = read_at(state, key, *revision);
+      return then ? o.answer(protocol::value_answer{then->entry, then->at}) : o.refuse(then.error());
+    }
+    const map_snapshot now = state.snapshot();
+    o.answer(protocol::value_answer{now.get(key).value_or(map_entry()), now.at()});
   });
 }
 
@@ -270,7 +278,7 @@ inline void handle(const request_context& o, protocol::take_snapshot&&) {
   if (const auto* const r = std::get_if<protocol::commit>(&asked)) return r->after != 0 || r->lease.id != 0;
   if (const auto* const r = std::get_if<protocol::watch>(&asked)) return static_cast<bool>(r->what.timeline);
   if (const auto* const r = std::get_if<protocol::status>(&asked)) return r->counts_holders;
-  return protocol::concerns_leases(asked);
+  return protocol::concerns_leases(asked) || std::holds_alternative<protocol::control_call>(asked);
 }
 
 CONFMAN_DECL void serve(connection& client, protocol::request&& asked, std::size_t bytes, bool urgent) {

@@ -316,7 +316,8 @@ CONFMAN_DECL void connection::send(protocol::answer what) {
   std::size_t bytes = protocol::answer_bytes(what);
   // Streams make this decision themselves, because they must know where the client can continue.
   if (bytes > protocol::bulk_bytes && redirects() &&
-      is_one_of<protocol::value_answer, protocol::revert_answer, protocol::lease_page>(what.body)) {
+      is_one_of<protocol::value_answer, protocol::revert_answer, protocol::lease_page,
+                protocol::control_answer>(what.body)) {
     what.body = protocol::use_bulk{};
     bytes = 0;
   }

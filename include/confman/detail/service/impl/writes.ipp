@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "confman/detail/control/forced_note.hpp"
 #include "confman/detail/map/lock_queue.hpp"
 #include "confman/detail/map/watch.hpp"
 #include "confman/detail/service/requests.hpp"
@@ -55,6 +56,10 @@ namespace confman::detail::service {
   return {errc::bad_option, "the write with sequence " + std::to_string(t.sequence) +
                                 " can't follow sequence " + std::to_string(after) +
                                 ": an ordered write needs a session, and must name an earlier write of it"};
+}
+
+[[nodiscard]] inline bool forces(const connection& client) noexcept {
+  return client.skipped() == control::skipped_checks::all;
 }
 
 // The key is `waiting->subject`, so that it is not copied.
@@ -154,7 +159,9 @@ inline void write_named(const call_pointer& waiting, const std::shared_ptr<const
   const bool puts = r->kind == command_kind::put || r->kind == command_kind::compare_exchange;
   const bool compares = r->kind == command_kind::compare_exchange || r->kind == command_kind::compare_erase;
   transaction t;
-  t.note(waiting->client->who().actor, {});
+  const std::string_view actor = waiting->client->who().actor;
+  t.note(actor.empty() ? control::unknown_actor : actor,
+         forces(*waiting->client) ? control::forced_mark : std::string_view());
   if (compares) t.expect(r->key, r->expected_revision);
   puts ? t.put(r->key, r->value) : t.erase(r->key);
   if (t.problem())
@@ -188,6 +195,73 @@ inline void write_named(const call_pointer& waiting, const std::shared_ptr<const
       });
 }
 
+// --- validation
+
+// This is a commit whose transaction has the client's note.
+struct decoded_commit : protocol::commit {
+  transaction changes;
+};
+
+[[nodiscard]] inline failure find_refusal(const connection& client, const protocol::write& r) {
+  const bool puts = r.kind == command_kind::put || r.kind == command_kind::compare_exchange;
+  return client.home.control().validator.check(client.home.map().state().read(), r.key,
+                                               puts ? std::optional<std::string_view>(r.value) : std::nullopt,
+                                               client.skipped(), client.rights());
+}
+[[nodiscard]] inline failure find_refusal(const connection& client, const decoded_commit& r) {
+  return client.home.control().validator.check_items(client.home.map().state().snapshot(), r.items,
+                                                     client.skipped(), client.rights());
+}
+
+inline void propose(const call_pointer& waiting, protocol::write&& r) {
+  if (!waiting->client->who().actor.empty() || forces(*waiting->client))
+    return write_named(waiting, std::make_shared<const protocol::write>(std::move(r)));
+  waiting->subject.swap(r.key);
+  write_plainly(waiting, r);
+}
+inline void propose(const call_pointer& waiting, const decoded_commit& r) {
+  waiting->client->home.map().commit(
+      r.changes, token_of(r.once), r.after, [waiting](std::error_code code, const commit_result& done) {
+        waiting->finish([&] {
+          waiting->answer(code ? failure(code, done.what) : failure(), protocol::commit_answer{done});
+        });
+      });
+}
+
+inline void refuse_write(const call& waiting, failure why) {
+  waiting.client->home.map().count_refused_write(why.code);
+  waiting.answer(std::move(why), {});
+}
+
+template <class Write>
+void propose_if_valid(const call_pointer& waiting, Write r) {
+  failure refused = forces(*waiting->client) ? failure() : find_refusal(*waiting->client, r);
+  if (!refused) return propose(waiting, std::move(r));
+  if (r.once.session.id == 0) return refuse_write(*waiting, std::move(refused));
+  // The write may be the retry of one that was applied before a catalog or the key changed. Proposing it
+  // again then only repeats the first answer.
+  const once token = token_of(r.once);
+  waiting->client->home.map().is_decided(
+      token, [waiting, asked = std::move(r), why = std::move(refused)](bool decided) mutable {
+        waiting->finish([&] {
+          if (waiting->client->home.ended()) return refuse_write(*waiting, failure(errc::stopped));
+          decided ? propose(waiting, std::move(asked)) : refuse_write(*waiting, std::move(why));
+        });
+      });
+}
+
+template <class Write>
+void submit_write(const call_pointer& waiting, Write r) {
+  control_host& host = waiting->client->home.control();
+  if (!host.holds_writes()) return propose_if_valid(waiting, std::move(r));
+  host.hold([waiting, asked = std::move(r)]() mutable {
+    waiting->finish([&] {
+      if (waiting->client->home.ended()) return refuse_write(*waiting, failure(errc::stopped));
+      propose_if_valid(waiting, std::move(asked));
+    });
+  });
+}
+
 CONFMAN_DECL void handle(const request_context& o, protocol::write&& r) {
   if (r.kind == command_kind::erase || r.kind == command_kind::compare_erase) r.value.clear();
   if (r.kind == command_kind::put || r.kind == command_kind::erase) r.expected_revision = 0;
@@ -197,14 +271,12 @@ CONFMAN_DECL void handle(const request_context& o, protocol::write&& r) {
   if (failure wrong = check_order(r.once, r.after)) return o.refuse(std::move(wrong));
   const result<call_pointer> waits = begin_write(o, r.once.session);
   if (!waits) return o.refuse(waits.error());
-  if (!o.client.who().actor.empty())
-    return write_named(*waits, std::make_shared<const protocol::write>(std::move(r)));
-  (*waits)->subject.swap(r.key);
-  write_plainly(*waits, r);
+  submit_write(*waits, std::move(r));
 }
 
-inline void start_commit(const request_context& o, const protocol::commit& r) {
-  const result<transaction> t = transaction::decoded(r.items, o.client.who().actor);
+inline void start_commit(const request_context& o, protocol::commit&& r) {
+  if (forces(o.client)) r.items = control::mark_as_forced(r.items);
+  result<transaction> t = transaction::decoded(r.items, o.client.who().actor);
   if (!t) return o.refuse(t.error());
   const result<call_pointer> waits = begin_write(o, r.once.session);
   if (!waits) return o.refuse(waits.error());
@@ -214,12 +286,7 @@ inline void start_commit(const request_context& o, const protocol::commit& r) {
   for (detail::transaction_reader reader(r.items); reader.next(item);)
     changes += item.kind == detail::item_kind::erase_below ? 100 : 1;
   o.client.home.share.charge(std::chrono::microseconds(3) * changes);
-  o.client.home.map().commit(
-      *t, token_of(r.once), r.after, [waiting = *waits](std::error_code code, const commit_result& done) {
-        waiting->finish([&] {
-          waiting->answer(code ? failure(code, done.what) : failure(), protocol::commit_answer{done});
-        });
-      });
+  submit_write(*waits, decoded_commit{std::move(r), *std::move(t)});
 }
 
 [[nodiscard]] inline bool compares_hidden_value(const caller& who, const detail::transaction_item& item) {
@@ -266,18 +333,18 @@ inline void commit_with_lease(const request_context& o, protocol::commit&& r) {
   detail::transaction_item item;
   for (detail::transaction_reader reader(r.items); !hides && reader.next(item);)
     hides = compares_hidden_value(o.client.who(), item);
-  if (!hides) return start_commit(o, r);
+  if (!hides) return start_commit(o, std::move(r));
   o.when_fresh({protocol::freshness::level::linearizable, {}},
                [o, asked = std::move(r)](const failure& stale) mutable {
                  if (stale) return o.refuse({errc::busy, "nothing was done: " + stale.what});
                  hide_values(o.client, asked);
-                 start_commit(o, asked);
+                 start_commit(o, std::move(asked));
                });
 }
 
 CONFMAN_DECL void handle(const request_context& o, protocol::commit&& r) {
   if (failure wrong = check_order(r.once, r.after)) return o.refuse(std::move(wrong));
-  if (r.lease.id == 0) return start_commit(o, r);
+  if (r.lease.id == 0) return start_commit(o, std::move(r));
   // The map itself refuses a lease that has ended, unless the session has the result of an earlier attempt.
   const protocol::lease_name lease = r.lease;
   verify_lease(o, lease, 0, [o, asked = std::move(r)](const failure& refused, bool) mutable {

@@ -1,0 +1,91 @@
+// The control bridge connects a member's Raft thread to the thread of its member_control.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+#include "confman/config.hpp"
+#include "confman/detail/group/group.hpp"
+#include "confman/detail/group/operation.hpp"
+
+namespace confman::detail {
+
+// The Raft thread calls these functions, which must not block.
+class control_listener {
+ public:
+  // The format, the leader, the membership, the readiness or a system key has changed.
+  virtual void on_change() noexcept = 0;
+  virtual void on_peer(node_id from, shared_bytes bytes) noexcept = 0;
+  // The member stops in an orderly way. It waits briefly for control_bridge::said_goodbye().
+  virtual void on_leaving() noexcept = 0;
+
+ protected:
+  ~control_listener() = default;
+};
+
+// A member that names no program, in a cluster of an older format, never calls the listener.
+class control_bridge final : private read_operation {
+ public:
+  // `reports` says that the member names its program. `tick` is the length of the group's ticks.
+  control_bridge(bool reports, std::chrono::milliseconds tick) noexcept : reports_(reports), tick_(tick) {}
+
+  // Call this before the member runs.
+  void listen(std::weak_ptr<control_listener> listener) noexcept { listener_ = std::move(listener); }
+
+  // --- Any thread may call these functions.
+
+  [[nodiscard]] bool awaits_upgrade() const noexcept { return awaits_upgrade_; }
+  // Returns the time since the start of the last linearizable read that has confirmed the member's state.
+  // Precondition: the member names its program, and is ready.
+  [[nodiscard]] CONFMAN_DECL std::chrono::milliseconds age() const noexcept;
+  // Returns whether the peer was last heard with a release before 0.3.
+  [[nodiscard]] CONFMAN_DECL bool is_old(node_id peer) const;
+  void said_goodbye() noexcept { said_goodbye_ = true; }
+
+  // --- Only the Raft thread may call these functions.
+
+  // Call this before each read that may make the member ready.
+  CONFMAN_DECL void before_first_read() noexcept;
+  // Confirms the state once a second. Call it before the group is pumped, if the member is ready.
+  CONFMAN_DECL void confirm_state(group& raft);
+  // Call this after the group is pumped. Once, it returns a warning that the cluster needs an upgrade.
+  [[nodiscard]] CONFMAN_DECL failure publish(const group& raft, const map_state& map, bool ready);
+  CONFMAN_DECL void on_metadata(const cluster_metadata& known);
+  CONFMAN_DECL void on_peer(node_id from, shared_bytes bytes) const;
+  CONFMAN_DECL void begin_goodbye(tick_count now, const map_state& map);
+  [[nodiscard]] bool says_goodbye(tick_count now) const noexcept {
+    return now < goodbye_until_ && !said_goodbye_;
+  }
+
+ private:
+  CONFMAN_DECL void complete(std::error_code code) override;
+  [[nodiscard]] tick_count ticks(std::chrono::milliseconds time) const noexcept {
+    return static_cast<tick_count>(time / tick_) + 1;
+  }
+
+  const bool reports_;
+  const std::chrono::milliseconds tick_;
+  std::weak_ptr<control_listener> listener_;
+  std::tuple<format_number, node_id, term_t, log_index, std::uint64_t, bool, bool> told_{};
+  std::optional<boot_time> asked_at_;  // The pending read began at this time.
+  tick_count ask_at_ = 0;
+  tick_count goodbye_until_ = 0;
+  std::atomic<bool> awaits_upgrade_{false};
+  std::atomic<bool> said_goodbye_{false};
+  std::atomic<boot_time::rep> fresh_at_{0};
+  mutable std::mutex mutex_;  // It guards old_peers_.
+  std::vector<node_id> old_peers_;
+};
+
+}  // namespace confman::detail
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/detail/node/impl/control_bridge.ipp"
+#endif

@@ -1,0 +1,81 @@
+#pragma once
+
+#include <algorithm>
+#include <utility>
+
+#include "confman/detail/map/system_state.hpp"
+#include "confman/detail/node/boot_clock.hpp"
+#include "confman/detail/node/control_bridge.hpp"
+
+namespace confman::detail {
+
+CONFMAN_DECL std::chrono::milliseconds control_bridge::age() const noexcept {
+  const boot_time fresh_at(fresh_at_.load());
+  return std::chrono::duration_cast<std::chrono::milliseconds>(boot_now() - fresh_at);
+}
+
+CONFMAN_DECL bool control_bridge::is_old(node_id peer) const {
+  const std::lock_guard lock(mutex_);
+  return std::find(old_peers_.begin(), old_peers_.end(), peer) != old_peers_.end();
+}
+
+CONFMAN_DECL void control_bridge::before_first_read() noexcept {
+  fresh_at_ = boot_now().count();
+}
+
+// Heartbeats would prove less: they also reach a follower that gets no entries, or has a deposed leader.
+CONFMAN_DECL void control_bridge::confirm_state(group& raft) {
+  if (!reports_ || asked_at_ || raft.now() < ask_at_ || !raft.core().leader()) return;
+  asked_at_ = boot_now();
+  ask_at_ = raft.now() + ticks(std::chrono::seconds(1));
+  deadline = raft.now() + ticks(std::chrono::seconds(5));
+  raft.submit(static_cast<read_operation&>(*this));
+}
+
+CONFMAN_DECL void control_bridge::complete(std::error_code code) {
+  if (!code && asked_at_) fresh_at_ = asked_at_->count();
+  asked_at_.reset();
+}
+
+CONFMAN_DECL failure control_bridge::publish(const group& raft, const map_state& map, bool ready) {
+  const bool upgraded = map.format() >= system_keys_format;
+  if (!reports_ && !upgraded) return {};
+  const raft_core& core = raft.core();
+  const read_guard view = map.read();
+  const bool is_new = !upgraded && !has_had_writes(view);
+  const std::uint64_t stored = system_hash(view, key_tag::catalog) + system_hash(view, key_tag::declared) +
+                               system_hash(view, key_tag::rollout) + system_hash(view, key_tag::candidate);
+  const decltype(told_) now{map.format(), core.leader(), core.term(), core.members_at(),
+                            stored,       ready,         is_new};
+  if (std::exchange(told_, now) == now) return {};
+  const bool awaits = ready && !upgraded && !is_new;
+  const bool awaited = awaits_upgrade_.exchange(awaits);
+  if (const auto listener = listener_.lock(); listener && ready) listener->on_change();
+  if (!awaits || awaited) return {};
+  return {
+      errc::format_unsupported,
+      "options.process.program is set, but this cluster has data in a format that release 0.2.0 can read, "
+      "so it has no catalogs, validation, fleet status, rollouts or durable history yet. Run `confman "
+      "upgrade` when all members run 0.3 or later; they cannot be downgraded afterwards"};
+}
+
+CONFMAN_DECL void control_bridge::on_metadata(const cluster_metadata& known) {
+  const std::lock_guard lock(mutex_);
+  old_peers_.clear();
+  for (const member_format& each : known.formats)
+    if (each.reads < system_keys_format) old_peers_.push_back(each.id);
+}
+
+CONFMAN_DECL void control_bridge::on_peer(node_id from, shared_bytes bytes) const {
+  if (const auto listener = listener_.lock()) listener->on_peer(from, std::move(bytes));
+}
+
+// The wait is short, because a peer that is down never answers.
+CONFMAN_DECL void control_bridge::begin_goodbye(tick_count now, const map_state& map) {
+  const auto listener = listener_.lock();
+  if (!reports_ || !listener) return;
+  if (map.format() >= system_keys_format) goodbye_until_ = now + ticks(std::chrono::milliseconds(200));
+  listener->on_leaving();
+}
+
+}  // namespace confman::detail

@@ -1,0 +1,99 @@
+// The control host runs a member's member_control on the event loop of its client service.
+#pragma once
+
+#include <chrono>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "confman/config.hpp"
+#include "confman/detail/control/member_control.hpp"
+#include "confman/detail/control/validation.hpp"
+#include "confman/detail/service/scheduler.hpp"
+#include "confman/detail/service/served_map.hpp"
+#include "confman/detail/transport/event_loop.hpp"
+
+namespace confman::detail::service {
+
+// Its own work is urgent, so clients' use of the CPU share cannot delay a rollback. It sets no timer while
+// the cluster's format cannot store system keys, except to release held writes. Only the loop's thread may
+// use it, and it must outlive the loop's last handler.
+class control_host final : private control::control_owner {
+ public:
+  // Clients' first writes wait for the member's own catalog for at most this long.
+  static constexpr std::chrono::seconds longest_hold{2};
+
+  // `reports` says that the member names its program.
+  CONFMAN_DECL control_host(event_loop& loop, served_map& map, scheduler& share, node_id self, bool reports);
+  control_host(control_host&&) = delete;
+
+  control::write_validator validator;
+
+  // member_control describes these functions.
+  [[nodiscard]] fleet::table& rows() noexcept { return control_.rows(); }
+  CONFMAN_DECL void on_change();
+  CONFMAN_DECL void on_peer(node_id from, std::string_view bytes);
+  CONFMAN_DECL void on_own_row(fleet::process_row row, std::shared_ptr<const std::string> catalog);
+  CONFMAN_DECL void handle(control::request asked, control::rights who,
+                           control::member_control::handler done);
+
+  // Calls `done` when all peers have acknowledged this member's rows, which may be never.
+  CONFMAN_DECL void when_flushed(std::function<void()> done);
+
+  // Returns whether a client's write must go through hold(). The member could not validate it against its
+  // own catalog yet.
+  [[nodiscard]] CONFMAN_DECL bool holds_writes();
+  // Runs `write` after the writes that were held before it.
+  CONFMAN_DECL void hold(std::function<void()> write);
+
+  // Releases the held writes. Further operations on the map fail with stopped.
+  CONFMAN_DECL void end();
+  // Cancels the timers. Call it after end().
+  CONFMAN_DECL void finish();
+
+ private:
+  [[nodiscard]] CONFMAN_DECL fleet::instant now() const override;
+  [[nodiscard]] std::int64_t wall_time() const override { return map_.wall_time(); }
+  [[nodiscard]] map_snapshot snapshot() const override { return map_.state().snapshot(); }
+  [[nodiscard]] node_status status() const override { return map_.status(); }
+  [[nodiscard]] cluster_id cluster() const override { return map_.cluster(); }
+  [[nodiscard]] timeline_id timeline() const override { return map_.timeline(); }
+  [[nodiscard]] bool sends_rows(node_id peer) const override { return !map_.is_old(peer); }
+  CONFMAN_DECL void commit(const transaction& t, completion done) override;
+  CONFMAN_DECL void barrier(std::uint64_t revision, completion done) override;
+  CONFMAN_DECL void raise_format(completion done) override;
+  void send(node_id peer, std::string bytes) override { map_.send_control(peer, std::move(bytes)); }
+  CONFMAN_DECL void report(event what) override;
+
+  // Returns a handler of the map's answer that calls `done`.
+  [[nodiscard]] CONFMAN_DECL served_map::commit_done completing(completion done);
+  CONFMAN_DECL void fail_as_stopped(completion done);
+  [[nodiscard]] CONFMAN_DECL bool upgraded() const;
+  CONFMAN_DECL void check_catalog();
+  CONFMAN_DECL void on_time();
+  // Sets the timer, and ends the waits that are over. It follows every call of control_.
+  CONFMAN_DECL void proceed();
+  CONFMAN_DECL void release_writes();
+
+  event_loop& loop_;
+  served_map& map_;
+  scheduler& share_;
+  const std::unique_ptr<loop_timer> timer_, hold_timer_;
+  fleet::instant timer_due_ = fleet::instant::max();
+  fleet::instant measure_at_ = fleet::instant::min();
+  std::deque<std::function<void()>> held_;
+  std::function<void()> on_flushed_;
+  bool awaits_catalog_;
+  bool has_own_row_ = false;
+  bool ended_ = false;
+  bool finished_ = false;
+  control::member_control control_;  // It comes last, because it calls this object.
+};
+
+}  // namespace confman::detail::service
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/detail/service/impl/control_host.ipp"
+#endif

@@ -1,0 +1,173 @@
+#pragma once
+
+#include <algorithm>
+#include <utility>
+
+#include "confman/detail/map/system_state.hpp"
+#include "confman/detail/service/control_host.hpp"
+
+namespace confman::detail::service {
+
+CONFMAN_DECL control_host::control_host(event_loop& loop, served_map& map, scheduler& share, node_id self,
+                                        bool reports)
+    : loop_(loop),
+      map_(map),
+      share_(share),
+      timer_(loop.make_timer([this] { on_time(); })),
+      hold_timer_(loop.make_timer([this] {
+        // A member that is not ready has had no chance to store its catalog, so later writes wait again.
+        if (map_.ready()) awaits_catalog_ = false;
+        release_writes();
+      })),
+      awaits_catalog_(reports),
+      control_(*this, self, loop.random()) {}
+
+// --- inputs
+
+CONFMAN_DECL void control_host::on_change() {
+  if (finished_) return;
+  control_.on_change();
+  proceed();
+}
+
+CONFMAN_DECL void control_host::on_peer(node_id from, std::string_view bytes) {
+  if (finished_) return;
+  share_.enter(work_class::urgent);
+  control_.on_peer(from, bytes);
+  proceed();
+}
+
+CONFMAN_DECL void control_host::on_own_row(fleet::process_row row,
+                                           std::shared_ptr<const std::string> catalog) {
+  if (finished_) return;
+  has_own_row_ = true;
+  control_.on_own_row(std::move(row), std::move(catalog));
+  proceed();
+}
+
+CONFMAN_DECL void control_host::handle(control::request asked, control::rights who,
+                                       control::member_control::handler done) {
+  if (ended_) return done(failure(errc::stopped));
+  control_.handle(std::move(asked), std::move(who), std::move(done));
+  proceed();
+}
+
+CONFMAN_DECL void control_host::when_flushed(std::function<void()> done) {
+  on_flushed_ = std::move(done);
+  proceed();
+}
+
+CONFMAN_DECL void control_host::on_time() {
+  share_.enter(work_class::urgent);
+  timer_due_ = upgraded() ? now() + std::chrono::seconds(1) : fleet::instant::max();
+  if (timer_due_ != fleet::instant::max())
+    timer_->set(loop_.now() + std::chrono::seconds(1));  // The work may throw.
+  if (control_.next_time() <= now()) control_.on_time();
+  if (upgraded() && measure_at_ <= now()) {
+    measure_at_ = now() + std::chrono::seconds(1);
+    map_.show(control_.measure());
+  }
+  proceed();
+}
+
+CONFMAN_DECL void control_host::proceed() {
+  if (finished_) return;
+  const fleet::instant due = std::min(control_.next_time(), upgraded() ? measure_at_ : fleet::instant::max());
+  if (due < timer_due_) {
+    timer_due_ = due;
+    const fleet::instant time = now();
+    timer_->set(loop_.now() + (std::max(due, time) - time));
+  }
+  if (on_flushed_ && control_.flushed()) std::exchange(on_flushed_, nullptr)();
+  if (held_.empty()) return;
+  check_catalog();
+  // The writes run in a handler of their own, because a client's request may be the caller.
+  if (!awaits_catalog_) hold_timer_->set(loop_.now());
+}
+
+CONFMAN_DECL bool control_host::upgraded() const {
+  return written_format(map_.state().read()) >= system_keys_format;
+}
+
+// --- clients' first writes
+
+CONFMAN_DECL void control_host::check_catalog() {
+  if (!awaits_catalog_ || !map_.ready()) return;
+  // A cluster that raises its format unasked does so before its first write, so the order of these matters.
+  const bool is_new = !has_had_writes(map_.state().read());
+  awaits_catalog_ = upgraded() ? !(has_own_row_ && control_.own_catalog_settled()) : is_new;
+}
+
+CONFMAN_DECL bool control_host::holds_writes() {
+  check_catalog();
+  return awaits_catalog_ || !held_.empty();
+}
+
+CONFMAN_DECL void control_host::hold(std::function<void()> write) {
+  if (held_.empty()) hold_timer_->set(loop_.now() + longest_hold);
+  held_.push_back(std::move(write));
+  proceed();
+}
+
+CONFMAN_DECL void control_host::release_writes() {
+  hold_timer_->cancel();
+  for (const std::function<void()>& write : std::exchange(held_, {})) write();
+}
+
+CONFMAN_DECL void control_host::end() {
+  ended_ = true;
+  awaits_catalog_ = false;
+  release_writes();
+}
+
+CONFMAN_DECL void control_host::finish() {
+  end();
+  finished_ = true;
+  timer_->cancel();
+}
+
+// --- control_owner
+
+// This time includes suspensions of the machine, as that of the feed does.
+CONFMAN_DECL fleet::instant control_host::now() const {
+  return std::chrono::duration_cast<fleet::instant>(loop_.boot_now());
+}
+
+CONFMAN_DECL served_map::commit_done control_host::completing(completion done) {
+  return [this, then = std::move(done)](std::error_code code, const commit_result& outcome) {
+    if (finished_) return;
+    share_.enter(work_class::urgent);
+    then(code ? failure(code, outcome.what.empty() ? code.message() : outcome.what) : failure(),
+         outcome.revision);
+    proceed();
+  };
+}
+
+CONFMAN_DECL void control_host::fail_as_stopped(completion done) {
+  loop_.post([then = completing(std::move(done))] { then(errc::stopped, {}); });
+}
+
+CONFMAN_DECL void control_host::commit(const transaction& t, completion done) {
+  ended_ ? fail_as_stopped(std::move(done)) : map_.commit(t, {}, 0, completing(std::move(done)));
+}
+
+CONFMAN_DECL void control_host::barrier(std::uint64_t revision, completion done) {
+  if (ended_) return fail_as_stopped(std::move(done));
+  map_.read_barrier(revision == 0 ? linearizable : at_least({term_t(), log_index(revision)}),
+                    [this, then = completing(std::move(done))](std::error_code code) {
+                      commit_result reached;
+                      reached.revision = map_.state().revision();
+                      then(code, reached);
+                    });
+}
+
+CONFMAN_DECL void control_host::raise_format(completion done) {
+  commit(format_raise(), std::move(done));
+}
+
+// Everything fails on a member that has stopped, which is no news.
+CONFMAN_DECL void control_host::report(event what) {
+  if (!ended_ && map_.status().running) map_.report(std::move(what));
+}
+
+}  // namespace confman::detail::service

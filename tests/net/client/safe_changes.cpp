@@ -1,0 +1,197 @@
+// Members that name their program validate clients' writes, share their rows and drive rollouts.
+#include "net/client/harness.hpp"
+
+#include "confman/detail/client/command_line.hpp"
+#include "confman/detail/features/control_access.hpp"
+#include "confman/detail/node/control_bridge.hpp"
+#include "confman/reader.hpp"
+#include "confman/scope.hpp"
+
+namespace confman::testing {
+namespace {
+
+struct billing_settings {
+  settings group;
+  setting<int> workers{group, "/billing/workers", 4, {.min = 1}};
+};
+
+void as_billing(options& o) {
+  o.process = {.program = "billing", .name = "member-" + std::to_string(o.self), .closed = {"/billing/"}};
+}
+
+// The settings precede the maps, which therefore end first.
+struct billing_cluster {
+  explicit billing_cluster(const std::function<void(options&)>& change = as_billing) : files(3, change) {}
+
+  void start(const options& o) {
+    maps[o.self] = std::make_unique<config_map>(o);
+    REQUIRE_GOOD(maps[o.self]->attach(values[o.self].group));
+    REQUIRE_GOOD(maps[o.self]->start());
+  }
+  void start_all() {
+    for (std::uint64_t id = 1; id <= 3; ++id) start(files.options_of(id));
+  }
+  [[nodiscard]] bool all_show(const std::function<bool(const metrics&)>& holds) {
+    return eventually(
+        [&] {
+          return std::all_of(maps.begin(), maps.end(), [&](auto& m) { return holds(m.second->metrics()); });
+        },
+        40s);
+  }
+  [[nodiscard]] client_options at(std::uint64_t id) const {
+    client_options o = patient({files.address(id)});
+    o.learn_members = false;
+    return o;
+  }
+
+  tcp_cluster files;
+  std::map<std::uint64_t, billing_settings> values;
+  std::map<std::uint64_t, std::unique_ptr<config_map>> maps;
+};
+
+failure put_workers(client& through, const std::string& value) {
+  failure why;
+  through.put("/billing/workers", value, why);
+  return why;
+}
+
+TEST_CASE("safe changes: every member refuses a typing error from its first moment, also a reader's") {
+  billing_cluster c;
+  c.start_all();
+  for (std::uint64_t id = 1; id <= 3; ++id) {
+    client through(c.at(id));
+    const failure why = put_workers(through, "5oo");
+    CHECK_ENDS(why, errc::bad_value);
+    CHECK_HAS(why.what, "billing");
+    CHECK(c.maps[id]->metrics().refused_writes == 1);
+    CHECK(through.metrics().value().format == 3);
+    CHECK_FALSE(put_workers(through, "5"));
+  }
+  transaction t, scoped;
+  t.put("/billing/workers", "0");
+  scoped.put("/workers", "0");
+  CHECK_ENDS(c.maps[1]->check(t), errc::bad_value);
+  CHECK_ENDS(c.maps[1]->scope("/billing").check(scoped), errc::bad_value);
+
+  billing_settings of_reader;
+  reader copy({.addresses = {c.files.address(2)}, .process = {.program = "billing"}});
+  REQUIRE_GOOD(copy.attach(of_reader.group));
+  REQUIRE_GOOD(copy.start());
+  REQUIRE_GOOD(copy.wait_until_ready(40s));
+  failure why;
+  copy.put("/billing/workers", "5oo", why);
+  CHECK_ENDS(why, errc::bad_value);
+  CHECK_ENDS(copy.check(t), errc::not_a_member);
+  CHECK(c.all_show([](const metrics& m) { return m.live_processes == 4; }));
+
+  c.maps[1]->commit(t);  // The host's own write is not validated.
+  CHECK(c.all_show([](const metrics& m) { return m.refused_settings == 1 && m.refusing_processes == 4; }));
+  client forcing(c.at(3));
+  command_line::skip_checks(forcing, control::skipped_checks::all);
+  CHECK_FALSE(put_workers(forcing, "5oo"));
+  CHECK(forcing.get("/billing/workers").value().comment() == "(forced)");
+
+  c.maps.erase(3);
+  client asking(c.at(1));
+  CHECK(eventually([&] { return command_line::ask(asking, control::summarize_fleet{}).value().left == 1; }));
+}
+
+TEST_CASE("safe changes: a cluster has none until it opts in, and then waits for its upgrade") {
+  collected<failure> events;
+  billing_cluster c([&](options& o) {
+    o.on_event = [&](const failure& what) {
+      if (what.code == errc::format_unsupported) events.add(what);
+    };
+  });
+  c.start_all();
+  client through(c.at(1));
+  CHECK_FALSE(put_workers(through, "5oo"));
+  CHECK(c.all_show([](const metrics& m) { return m.refused_settings == 1; }));
+  CHECK(c.all_show([](const metrics& m) { return m.format == 1 && !m.awaits_upgrade && m.catalogs == 0; }));
+  CHECK(events.size() == 0);
+
+  c.maps.clear();
+  for (std::uint64_t id = 1; id <= 3; ++id) {
+    options o = c.files.options_of(id);
+    if (id == 2) as_billing(o);
+    o.clients.enabled = id != 2;
+    c.start(o);
+  }
+  REQUIRE(events.reaches(1));
+  CHECK_HAS(events.all()[0].what, "confman upgrade");
+  CHECK(c.maps[2]->metrics().awaits_upgrade);
+  CHECK_FALSE(put_workers(through, "6oo"));
+  REQUIRE_GOOD(command_line::ask(through, control::upgrade{}).error());
+  CHECK(c.all_show([](const metrics& m) {
+    return m.format == 3 && !m.awaits_upgrade && m.catalogs == 1 && m.live_processes == 1;
+  }));
+  CHECK_ENDS(put_workers(through, "7oo"), errc::bad_value);
+  CHECK(events.size() == 1);
+}
+
+TEST_CASE("safe changes: a rollout survives the stop of its leader") {
+  billing_cluster c;
+  c.start_all();
+  REQUIRE(c.all_show([](const metrics& m) { return m.live_processes == 3 && m.catalogs == 1; }));
+  const std::uint64_t leader = c.maps[1]->status().leader.value(), other = leader % 3 + 1;
+  client through(c.at(other));
+  transaction t;
+  t.note("ann", "more workers").put("/billing/workers", "8");
+  const auto started = command_line::ask(
+      through, control::start_rollout{
+                   t.encoded(), {.stages = {{rollout::stage_kind::count, 1}}, .bake_ms = 1500}, 77});
+  REQUIRE_GOOD(started.error());
+  const auto now = [&] {
+    return command_line::ask(through, control::list_rollouts{started->rollouts.at(0).id})
+        .value()
+        .rollouts.at(0);
+  };
+  REQUIRE(eventually([&] { return now().stage_index == 2; }, 40s));
+  CHECK_FALSE(through.get("/billing/workers"));
+  c.maps.erase(leader);
+  REQUIRE(eventually([&] { return rollout::has_ended(now().state); }, 60s));
+  CHECK_MESSAGE(now().state == rollout::phase::promoted, now().reason);
+  CHECK(value_of(through.get("/billing/workers")) == "8");
+}
+
+TEST_CASE("safe changes: members with a custom transport raise the format before the host's first write") {
+  running_context loop;
+  loopback_network network;
+  std::map<std::uint64_t, billing_settings> values;
+  std::vector<std::unique_ptr<memory_map>> maps;
+  const auto ask = [&](any_config_map& map) {
+    std::promise<result<control::catalog_list>> done;
+    control_access::ask(map, control::list_catalogs{}, "",
+                        [&](result<control::catalog_list> got) { done.set_value(std::move(got)); });
+    return done.get_future().get();
+  };
+  for (std::uint64_t id = 1; id <= 3; ++id) {
+    options o = memory_options(id, 3);
+    as_billing(o);
+    maps.push_back(std::make_unique<memory_map>(loop.io().get_executor(), o, network));
+    CHECK_ENDS(ask(*maps.back()).error(), errc::stopped);
+    REQUIRE_GOOD(maps.back()->attach(values[id].group));
+    REQUIRE_GOOD(maps.back()->start());
+  }
+  maps[0]->put("/billing/workers", "5");
+  CHECK(maps[0]->metrics().format == 3);
+  CHECK(
+      eventually([&] { return maps[2]->metrics().live_processes == 3 && maps[2]->metrics().catalogs == 1; }));
+  CHECK(ask(*maps[2]).value().catalogs.at(0).program == "billing");
+
+  // A member without a majority must age, whether it has led or followed.
+  control_bridge& bridge = *reader_access::node_that_calls(*maps[0])->bridge();
+  CHECK(eventually([&] { return bridge.age() < 500ms; }));
+  maps.resize(1);
+  CHECK(eventually([&] { return bridge.age() > 1500ms; }));
+}
+
+TEST_CASE("safe changes: invalid process options keep a member from starting") {
+  options o = memory_options();
+  o.process = {.program = "billing", .closed = {"/billing"}};
+  CHECK_ENDS(validate(o), errc::bad_option);
+  CHECK_HAS(validate(o).what, "options.process.closed");
+}
+
+}  // namespace
+}  // namespace confman::testing
