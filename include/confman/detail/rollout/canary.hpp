@@ -44,8 +44,10 @@ struct process_facts {
 struct candidate {
   std::uint64_t rollout = 0;
   std::uint64_t stage_revision = 0;
-  bool trial = false;                 // The process checks the values, and does not use them.
-  std::vector<key_change> changes{};  // They are sorted by key. Only a trial has shadowed keys.
+  bool trial = false;  // The process checks the values, and does not use them.
+  // They are sorted by key. Undeclared keys are included, for settings that are declared in mid-stage. Only a
+  // trial has shadowed keys.
+  std::vector<key_change> changes{};
 };
 
 // Call update() after each change of a setting's key or of a `candidate` key, after each health call or

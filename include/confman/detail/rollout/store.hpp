@@ -51,8 +51,14 @@ struct start {
                                                                       std::uint64_t id,
                                                                       std::string_view actor);
 
+struct running_rollout;
+// Returns why a rollout must not be promoted whatever its processes say, if there is such a reason.
+[[nodiscard]] CONFMAN_DECL std::optional<std::string> reason_to_abort(const surroundings& at,
+                                                                      const running_rollout& one);
+
 }  // namespace confman::detail::rollout
 
 #if !defined(CONFMAN_COMPILED)
+#include "confman/detail/rollout/impl/start.ipp"
 #include "confman/detail/rollout/impl/store.ipp"
 #endif

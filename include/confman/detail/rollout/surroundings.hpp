@@ -21,7 +21,8 @@ struct cluster_facts {
   std::uint64_t term = 0;
   std::vector<std::uint64_t> voters{};  // During a membership change, it has the old and the new ones.
   std::vector<std::uint64_t>
-      unreachable{};  // The leader does not hear these members. Only it needs the list.
+      unreachable{};     // The leader does not hear these members. Only it needs the list.
+  bool complete = true;  // The table has the rows of all members: see fleet::peer_links::complete().
 };
 
 // Lifetime: build it for one call. Nothing keeps its references.

@@ -1,0 +1,126 @@
+#pragma once
+
+#include <algorithm>
+#include <utility>
+
+#include "confman/detail/fleet/table.hpp"
+#include "confman/detail/rollout/cohorts.hpp"
+
+namespace confman::detail::rollout {
+
+class cohort_counter {
+ public:
+  cohort_counter(const surroundings& at, const running_rollout& one) : at_(at), one_(one) {}
+
+  tally run() && {
+    at_.rows.for_each([this](const fleet::known_process& p) {
+      if (p.row->member != 0 && p.binding && p.state == fleet::presence::live)
+        members_.push_back(p.row.get());
+      if (made_.refusal.empty()) look_for_refusal(p);
+      return true;
+    });
+    for (const cohort_group& group : one_.stored.current.groups) {
+      group_tally& sum = made_.groups.emplace_back();
+      sum.counts.size = static_cast<std::uint32_t>(group.processes.size()) + group.left;
+      sum.counts.left = sum.gone = group.left;
+      for (const fleet::process_id id : group.processes) {
+        const std::uint64_t member = member_of(id);
+        const std::uint32_t open_before = sum.open();
+        count(sum, id, member);
+        if (member != 0 && sum.open() == open_before) made_.member_open = true;
+      }
+    }
+    return std::move(made_);
+  }
+
+ private:
+  using state = fleet::candidate_state;
+
+  [[nodiscard]] static std::string name_of(const fleet::known_process* p, std::uint64_t member) {
+    if (p && !p->row->name.empty()) return p->row->name;
+    return member != 0 ? "member " + std::to_string(member) : "an unknown process";
+  }
+
+  [[nodiscard]] std::uint64_t member_of(fleet::process_id id) const noexcept {
+    for (const cohort_member& one : one_.stored.current.members)
+      if (one.process == id) return one.member;
+    return 0;
+  }
+
+  // A process that was away when the stage began is not in a group, but its refusal counts too.
+  void look_for_refusal(const fleet::known_process& p) {
+    for (const fleet::candidate_report& r : p.row->candidates) {
+      if (r.rollout != one_.stored.shown.id || r.state != state::refused) continue;
+      for (const stored_change& next : one_.payload.candidates)
+        if (p.speaks_for(next.key)) made_.refusal = name_of(&p, p.row->member) + " refused it: " + r.reason;
+    }
+  }
+
+  [[nodiscard]] const fleet::candidate_report* report_of(const fleet::known_process* p) const noexcept {
+    if (!p || !p->binding) return nullptr;
+    for (const fleet::candidate_report& r : p->row->candidates)
+      if (r.rollout == one_.stored.shown.id && r.stage_revision == one_.stage_revision) return &r;
+    return nullptr;
+  }
+
+  // Returns whether the member runs under another process id, although the old process has not left.
+  [[nodiscard]] bool has_restarted(fleet::process_id id, std::uint64_t member, bool heard) const {
+    return std::any_of(members_.begin(), members_.end(), [&](const fleet::process_row* row) {
+      return row->member == member && row->id != id && (!heard || row->first_revision >= one_.stage_revision);
+    });
+  }
+
+  void count(group_tally& sum, fleet::process_id id, std::uint64_t member) {
+    const fleet::known_process* const p = at_.rows.find(id);
+    const fleet::presence seen = p ? p->state : fleet::presence::unknown;
+    const fleet::candidate_report* const r = report_of(p);
+    const auto add = [&](std::uint32_t& number, std::string& first, std::string_view detail) {
+      ++number;
+      if (first.empty()) first = name_of(p, member).append(detail.empty() ? "" : ": ").append(detail);
+    };
+    const bool checked = r && r->state == state::accepted && one_.stored.current.rule.trial;
+    if (checked && seen != fleet::presence::left) return void(++sum.done);
+    const bool restarted =
+        seen != fleet::presence::left && has_restarted(id, member, seen == fleet::presence::live);
+    if (member != 0 && (restarted || seen == fleet::presence::lost))
+      made_.lost_member = name_of(p, member) +
+                          (restarted ? " has restarted without a shutdown" : " is lost") +
+                          ", and it is a member of the cluster";
+    // Harm comes first, so that a process that stops because of it is not replaced by the next victim.
+    if (r && r->state != state::refused && r->healthy_before && !r->reason.empty())
+      return add(sum.counts.unhealthy, sum.first_unhealthy, r->reason);
+    if (restarted || seen == fleet::presence::lost) return add(sum.counts.lost, sum.first_lost, {});
+    if (seen == fleet::presence::unknown) return add(sum.counts.unknown, sum.first_silent, {});
+    if (seen == fleet::presence::left) {
+      made_.departed.push_back(id);
+      ++sum.counts.left;
+      return void(++sum.gone);
+    }
+    if (!r || p->silent || r->state == state::applying) return add(sum.counts.pending, sum.first_silent, {});
+    if (r->state == state::in_use) ++sum.counts.in_use;
+    if (r->state == state::in_use && r->baked) ++sum.done;
+    if (r->state == state::dropped && r->baked) ++sum.gone;
+    if (r->state == state::accepted) ++sum.gone;
+  }
+
+  const surroundings& at_;
+  const running_rollout& one_;
+  std::vector<const fleet::process_row*> members_;
+  tally made_;
+};
+
+CONFMAN_DECL tally count_cohort(const surroundings& at, const running_rollout& one) {
+  return cohort_counter(at, one).run();
+}
+
+CONFMAN_DECL cohort_counts tally::total() const noexcept {
+  cohort_counts all;
+  for (const group_tally& one : groups)
+    for (const auto field :
+         {&cohort_counts::size, &cohort_counts::in_use, &cohort_counts::pending, &cohort_counts::unhealthy,
+          &cohort_counts::lost, &cohort_counts::unknown, &cohort_counts::left})
+      all.*field += one.counts.*field;
+  return all;
+}
+
+}  // namespace confman::detail::rollout

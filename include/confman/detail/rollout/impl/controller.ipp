@@ -1,0 +1,247 @@
+#pragma once
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "confman/detail/fleet/table.hpp"
+#include "confman/detail/map/system_state.hpp"
+#include "confman/detail/rollout/cohorts.hpp"
+#include "confman/detail/rollout/controller.hpp"
+#include "confman/detail/rollout/plan.hpp"
+#include "confman/detail/rollout/records.hpp"
+#include "confman/detail/rollout/store.hpp"
+
+namespace confman::detail::rollout {
+
+// A turn decides the next transaction of one rollout.
+class controller::turn {
+ public:
+  using decision = std::optional<proposal>;
+
+  turn(const surroundings& at, const std::vector<running_rollout>& all, running_rollout one, memory& kept)
+      : at_(at), all_(all), one_(std::move(one)), kept_(kept) {}
+
+  decision run() && {
+    if (auto reason = reason_to_abort(at_, one_)) return end(phase::aborted, std::move(*reason));
+    if (stored_.term > at_.cluster.term) return {};
+    if (kept_.stage_revision != one_.stage_revision) kept_ = {one_.stage_revision, at_.now, {}, 0, {}};
+    if (stored_.current.groups.empty()) return begin(0, false);
+    // This write fails every transaction that an earlier leader has in flight.
+    if (stored_.term != at_.cluster.term) return rewrite();
+    seen_ = count_cohort(at_, one_);
+    shown_.cohort = seen_.total();
+    if (decision over = check_failures()) return over;
+    if (decision next = check_evidence()) return next;
+    return record_departures();
+  }
+
+ private:
+  [[nodiscard]] bool in_trial() const noexcept { return shown_.stage_index == 0; }
+  [[nodiscard]] std::uint32_t tolerated(std::size_t of) const noexcept {
+    return static_cast<std::uint32_t>(std::uint64_t{of} * shown_.planned.tolerance / whole_fleet);
+  }
+  [[nodiscard]] std::uint32_t tolerated(const group_tally& group) const noexcept {
+    return in_trial() ? 0 : tolerated(group.counts.size);
+  }
+
+  [[nodiscard]] static std::string failure_text(const group_tally& group) {
+    const std::string of = " of " + std::to_string(group.counts.size);
+    const std::string lost = " lost (" + group.first_lost + ")";
+    if (group.counts.unhealthy == 0) return std::to_string(group.counts.lost) + of + lost;
+    std::string text =
+        std::to_string(group.counts.unhealthy) + of + " unhealthy (" + group.first_unhealthy + ")";
+    if (group.counts.lost != 0) text += ", " + std::to_string(group.counts.lost) + lost;
+    return text;
+  }
+
+  decision check_failures() {
+    const phase outcome = in_trial() ? phase::unanswered : phase::rolled_back;
+    if (!seen_.refusal.empty()) return end(in_trial() ? phase::refused : outcome, seen_.refusal);
+    for (const group_tally& group : seen_.groups)
+      if (group.failed() > tolerated(group)) return end(outcome, failure_text(group));
+    if (!seen_.lost_member.empty()) return end(outcome, seen_.lost_member);
+    if (exposes_majority())
+      return end(outcome, "after a membership change, the majority needs a canary's vote");
+    return {};
+  }
+
+  [[nodiscard]] bool exposes_majority() const {
+    std::set<std::uint64_t> voters;
+    if (!in_trial()) add_voters(voters, stored_.current, at_.cluster);
+    if (voters.empty()) return false;
+    for (const running_rollout& other : all_)
+      if (!other.stored.current.rule.trial) add_voters(voters, other.stored.current, at_.cluster);
+    return voters.size() > spare_voters(at_.cluster);
+  }
+
+  decision check_evidence() {
+    bool settled = !seen_.member_open;
+    bool witnessed = true;
+    std::uint32_t gone = 0;
+    const group_tally* silent = nullptr;
+    for (const group_tally& group : seen_.groups) {
+      if (group.failed() + group.open() > tolerated(group)) settled = false;
+      if (group.done == 0 && group.open() != 0) settled = false;
+      if (group.done == 0) witnessed = false;
+      if (group.failed() + group.silent() > tolerated(group)) silent = &group;
+      gone += group.gone;
+    }
+    const fleet::duration elapsed = at_.now - kept_.stage_began;
+    const bool baked = in_trial() || elapsed >= std::chrono::milliseconds(shown_.planned.bake_ms);
+    // A repeat takes new canaries, so it waits until the others have shown that they are unharmed.
+    if (settled && (!witnessed || 2 * gone >= shown_.cohort.size)) return repeat();
+    if (settled && baked) return begin(shown_.stage_index + 1, false);
+    if (in_trial() && elapsed < trial_timeout) return {};
+    if (in_trial()) return end(phase::unanswered, silence_text(silent) + " within 5 s");
+    if (silent || baked) return hold(silence_text(silent));
+    kept_.stuck_since.reset();
+    if (shown_.state != phase::holding) return {};
+    shown_.state = phase::running;
+    shown_.reason.clear();
+    return rewrite();
+  }
+
+  [[nodiscard]] std::string silence_text(const group_tally* group) const {
+    for (const group_tally& one : seen_.groups)
+      if (!group && one.silent() != 0) group = &one;
+    if (!group) return "the cohort has not reported the end of its bake";
+    return std::to_string(group->silent()) + " of " + std::to_string(group->counts.size) +
+           " did not answer (" + group->first_silent + ")";
+  }
+
+  decision hold(const std::string& reason) {
+    const fleet::instant since = kept_.stuck_since.value_or(at_.now);
+    kept_.stuck_since = since;
+    if (shown_.planned.trial_only && at_.now - since >= trial_timeout) return end(phase::unanswered, reason);
+    if (at_.now - since >= hold_limit) return end(phase::rolled_back, "it held for 10 minutes: " + reason);
+    if (at_.now - since < hold_delay || shown_.state == phase::holding) return {};
+    shown_.state = phase::holding;
+    shown_.reason = one_line(reason, 1024);
+    return rewrite();
+  }
+
+  decision repeat() {
+    if (stored_.repeats < max_repeats) return begin(shown_.stage_index, true);
+    return end(in_trial() ? phase::unanswered : phase::rolled_back,
+               "too many canaries left or gave up the candidate, in " + std::to_string(max_repeats + 1) +
+                   " attempts at this stage");
+  }
+
+  [[nodiscard]] bool adds_nobody(const cohort& next) const {
+    const std::vector<cohort_group>& before = stored_.current.groups;
+    return std::all_of(next.groups.begin(), next.groups.end(), [&before](const cohort_group& group) {
+      return std::any_of(before.begin(), before.end(), [&group](const cohort_group& old) {
+        return std::includes(old.processes.begin(), old.processes.end(), group.processes.begin(),
+                             group.processes.end());
+      });
+    });
+  }
+
+  // Begins the first stage from `index` on that has something to show, or else promotes.
+  decision begin(std::size_t index, bool repeated) {
+    const plan& planned = shown_.planned;
+    const bool proven = !in_trial() && !repeated;
+    const bool complete = at_.cluster.complete && !at_.rows.summary().exceeded;
+    voters_at_risk risk{{}, absent_voters(at_)};
+    for (const running_rollout& other : all_)
+      if (other.stored.shown.id != shown_.id) add_voters(risk.exposed, other.stored.current, at_.cluster);
+    for (; index < planned.stages.size(); ++index) {
+      choice next = choose_cohort(at_, one_, index, risk);
+      const bool nobody = next.chosen.groups.empty();
+      if (index == 0 && !nobody) return write_stage(index, std::move(next.chosen), repeated);
+      // A cohort that is chosen now would leave out processes that are only reconnecting.
+      if (!complete || next.returning > tolerated(next.available)) return hold("processes are out of reach");
+      if (index == 0 && planned.trial_only) return end(phase::accepted, std::string(unchecked_text));
+      if (index == 0) continue;
+      if (proven && adds_nobody(next.chosen)) continue;
+      if (!nobody) return write_stage(index, std::move(next.chosen), repeated && index == shown_.stage_index);
+      if (next.available == 0) return hold("no running process follows the keys");
+      if (!planned.forced || !in_trial()) return hold("no canary is safe");
+    }
+    return end(planned.trial_only ? phase::accepted : phase::promoted, "");
+  }
+
+  decision write_stage(std::size_t index, cohort next, bool repeated) {
+    stored_.repeats = repeated ? stored_.repeats + 1 : 0;
+    stored_.current = std::move(next);
+    shown_.stage_index = static_cast<std::uint32_t>(index);
+    shown_.state = phase::running;
+    shown_.reason.clear();
+    shown_.changed_at = at_.wall_time;
+    proposal made = rewrite();
+    add_candidates(made.write, stored_, one_.payload);
+    std::set<std::uint64_t> voters;
+    add_voters(voters, stored_.current, at_.cluster);
+    if (voters.empty()) return made;
+    // Otherwise two rollouts could each take the last spare voter.
+    const record* const counter = find_system(at_.view, counter_key);
+    expect_system(made.write, counter_key, counter ? counter->modify_revision() : 0);
+    for (const running_rollout& other : all_)
+      expect_system(made.write, record_key(running_prefix, other.stored.shown.id), other.revision);
+    return made;
+  }
+
+  // A table forgets who has left, for example when its member restarts.
+  decision record_departures() {
+    if (seen_.departed.empty()) return {};
+    // The record lists the cohort, so a large one is written less often.
+    const fleet::duration pause = std::chrono::milliseconds(500 + shown_.cohort.size / 4);
+    if (at_.now - kept_.proposed_at < pause) return {};
+    const std::set<fleet::process_id> departed(seen_.departed.begin(), seen_.departed.end());
+    for (cohort_group& group : stored_.current.groups)
+      group.left += static_cast<std::uint32_t>(std::erase_if(
+          group.processes, [&departed](fleet::process_id id) { return departed.contains(id); }));
+    std::erase_if(stored_.current.members,
+                  [&departed](const cohort_member& one) { return departed.contains(one.process); });
+    return rewrite();
+  }
+
+  proposal rewrite() {
+    stored_.term = at_.cluster.term;
+    proposal made{shown_.id, {}, shown_.state, shown_.reason};
+    const std::string key = record_key(running_prefix, shown_.id);
+    expect_system(made.write, key, one_.revision);
+    put_system(made.write, key, encode_record(stored_));
+    return made;
+  }
+
+  decision end(phase state, const std::string& reason) {
+    return proposal{shown_.id, end_transaction(at_.view, one_, state, reason, at_.wall_time), state,
+                    one_line(reason, 1024)};
+  }
+
+  const surroundings& at_;
+  const std::vector<running_rollout>& all_;
+  running_rollout one_;
+  memory& kept_;
+  rollout_record& stored_ = one_.stored;
+  status& shown_ = one_.stored.shown;
+  tally seen_;
+};
+
+CONFMAN_DECL std::vector<proposal> controller::step(const surroundings& at) {
+  constexpr fleet::duration retry_after = std::chrono::seconds(2);
+  // A new leader has not watched the stage, so it starts the bake again.
+  if (std::exchange(term_, at.cluster.term) != at.cluster.term) memories_.clear();
+  const std::vector<running_rollout> all = load_all_running(at.view);
+  std::map<std::uint64_t, memory> remaining;
+  std::vector<proposal> proposals;
+  for (const running_rollout& one : all) {
+    memory& kept = remaining[one.stored.shown.id] = memories_[one.stored.shown.id];
+    if (kept.proposed_for == one.revision && at.now - kept.proposed_at < retry_after) continue;
+    std::optional<proposal> next = turn(at, all, one, kept).run();
+    if (!next) continue;
+    kept.proposed_for = one.revision;
+    kept.proposed_at = at.now;
+    proposals.push_back(std::move(*next));
+  }
+  memories_ = std::move(remaining);
+  return proposals;
+}
+
+CONFMAN_DECL void controller::failed(std::uint64_t rollout) {
+  if (const auto found = memories_.find(rollout); found != memories_.end()) found->second.proposed_for = 0;
+}
+
+}  // namespace confman::detail::rollout

@@ -1,0 +1,108 @@
+#pragma once
+
+#include <algorithm>
+#include <utility>
+
+#include "confman/detail/fleet/table.hpp"
+#include "confman/detail/map/system_state.hpp"
+#include "confman/detail/rollout/cohorts.hpp"
+#include "confman/detail/rollout/records.hpp"
+#include "confman/detail/rollout/store.hpp"
+
+namespace confman::detail::rollout {
+
+CONFMAN_DECL bool any_running(const map_view& view) {
+  bool found = false;
+  scan_system(view, running_prefix, [&found](const record&) {
+    found = true;
+    return false;
+  });
+  return found;
+}
+
+// Hides what belongs to a key that has become a secret since the start.
+[[nodiscard]] inline status with_secrets_hidden(const surroundings& at, status shown) {
+  for (key_change& one : shown.changes) {
+    if (!one.value || *one.value == secret_text || !at.catalogs.is_secret(one.key)) continue;
+    one.value = secret_text;
+    if (shown.state == phase::refused || shown.state == phase::rolled_back) shown.reason = secret_text;
+  }
+  return shown;
+}
+
+[[nodiscard]] inline status status_of(const surroundings& at, const running_rollout& one) {
+  status shown = one.stored.shown;
+  shown.revision = one.revision;
+  shown.cohort = count_cohort(at, one).total();
+  return with_secrets_hidden(at, std::move(shown));
+}
+
+[[nodiscard]] inline std::optional<status> status_of(const surroundings& at, const record& outcome) {
+  auto stored = decode_record<rollout_record>(outcome.value());
+  if (!stored || stored->shown.stage_index >= stored->shown.planned.stages.size()) return {};
+  stored->shown.revision = outcome.modify_revision();
+  return with_secrets_hidden(at, std::move(stored->shown));
+}
+
+CONFMAN_DECL std::optional<status> read_status(const surroundings& at, std::uint64_t id) {
+  if (const auto one = load_running(at.view, id)) return status_of(at, *one);
+  for (const std::string_view prefix : {outcome_prefix, trial_outcome_prefix})
+    if (const record* const found = find_system(at.view, record_key(prefix, id)))
+      return status_of(at, *found);
+  return {};
+}
+
+CONFMAN_DECL std::vector<status> read_all(const surroundings& at) {
+  std::vector<status> all;
+  for (const running_rollout& one : load_all_running(at.view)) all.push_back(status_of(at, one));
+  scan_system(at.view, outcome_prefix, [&](const record& found) {
+    if (auto one = status_of(at, found)) all.push_back(std::move(*one));
+    return true;
+  });
+  std::sort(all.begin(), all.end(), [](const status& a, const status& b) { return a.id > b.id; });
+  return all;
+}
+
+CONFMAN_DECL std::vector<std::string> keys_of(const map_view& view, std::uint64_t id) {
+  std::vector<std::string> keys;
+  if (const auto one = load_running(view, id))
+    for (const auto* const changes : {&one->payload.candidates, &one->payload.undeclared})
+      for (const stored_change& next : *changes) keys.emplace_back(next.key);
+  return keys;
+}
+
+CONFMAN_DECL std::optional<std::string> reason_to_abort(const surroundings& at, const running_rollout& one) {
+  if (one.damaged) return "its records are damaged";
+  const auto differs = [](std::uint64_t a, std::uint64_t b) { return a != 0 && b != 0 && a != b; };
+  if (differs(one.stored.cluster, at.cluster.cluster) || differs(one.stored.timeline, at.cluster.timeline))
+    return "the cluster has been restored from a backup since the start";
+  if (one.stored.shown.planned.trial_only) return {};
+  if (const auto key = changed_key(at.view, one.payload))
+    return "a later write has changed " + detail::quoted(*key, max_key_bytes);
+  return {};
+}
+
+[[nodiscard]] inline std::optional<transaction> end_by_hand(const surroundings& at, std::uint64_t id,
+                                                            phase state, std::string_view actor) {
+  std::optional<running_rollout> one = load_running(at.view, id);
+  if (!one) return {};
+  one->stored.shown.cohort = count_cohort(at, *one).total();
+  if (auto reason = reason_to_abort(at, *one))
+    return end_transaction(at.view, *one, phase::aborted, std::move(*reason), at.wall_time);
+  if (one->stored.shown.planned.trial_only) state = phase::aborted;
+  std::string reason(actor.empty() ? "an operator" : actor);
+  reason += state == phase::promoted ? " promoted it" : " aborted it";
+  return end_transaction(at.view, *one, state, std::move(reason), at.wall_time);
+}
+
+CONFMAN_DECL std::optional<transaction> abort_rollout(const surroundings& at, std::uint64_t id,
+                                                      std::string_view actor) {
+  return end_by_hand(at, id, phase::aborted, actor);
+}
+
+CONFMAN_DECL std::optional<transaction> promote_rollout(const surroundings& at, std::uint64_t id,
+                                                        std::string_view actor) {
+  return end_by_hand(at, id, phase::promoted, actor);
+}
+
+}  // namespace confman::detail::rollout

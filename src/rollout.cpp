@@ -1,0 +1,16 @@
+// The compiled bodies of the rollout layer.
+#include "confman/detail/rollout/canary.hpp"
+#include "confman/detail/rollout/cohorts.hpp"
+#include "confman/detail/rollout/controller.hpp"
+#include "confman/detail/rollout/plan.hpp"
+#include "confman/detail/rollout/records.hpp"
+#include "confman/detail/rollout/store.hpp"
+
+#include "confman/detail/rollout/impl/canary.ipp"
+#include "confman/detail/rollout/impl/cohort_choice.ipp"
+#include "confman/detail/rollout/impl/cohort_tally.ipp"
+#include "confman/detail/rollout/impl/controller.ipp"
+#include "confman/detail/rollout/impl/plan.ipp"
+#include "confman/detail/rollout/impl/records.ipp"
+#include "confman/detail/rollout/impl/start.ipp"
+#include "confman/detail/rollout/impl/store.ipp"
