@@ -20,7 +20,7 @@ namespace confman::detail::fleet {
 
 // The rows and the piece of a catalog in one report take at most this many bytes.
 inline constexpr std::size_t max_report_bytes = std::size_t{48} << 10;
-inline constexpr std::size_t max_wishes = 8;  // A receipt asks for at most this many catalogs.
+inline constexpr std::size_t max_peer_message_bytes = std::size_t{64} << 10;
 
 // This is a known_process on the wire.
 struct reported_row {
@@ -82,7 +82,7 @@ class sender {
   explicit sender(table& rows) noexcept : rows_(&rows) {}
 
   // Returns whether the receiver lacks rows or a catalog that is here.
-  [[nodiscard]] CONFMAN_DECL bool has_news() const noexcept;
+  [[nodiscard]] bool has_news() const noexcept { return !flushed() || grantable() != nullptr; }
   // Returns whether a batch waits for its receipt. The receipt of any later report settles it too.
   [[nodiscard]] bool in_flight() const noexcept { return awaited_ != 0; }
   // Returns whether the receiver has confirmed all rows.
@@ -92,6 +92,9 @@ class sender {
   CONFMAN_DECL void take(const receipt& got, instant now);
 
  private:
+  // Returns a wish whose catalog is here, or null.
+  [[nodiscard]] CONFMAN_DECL const catalog_wish* grantable() const noexcept;
+
   table* rows_;
   std::uint64_t sent_ = 0, awaited_ = 0, answered_ = 0;  // These are numbers of reports.
   std::uint64_t confirmed_ = 0;
@@ -173,18 +176,18 @@ class peer_links {
 
  private:
   struct peer {
-    peer(table& rows, std::uint64_t drawn, instant now) : out(rows), epoch(drawn), heard(now) {}
+    peer(table& rows, std::uint64_t drawn, instant now) : out(rows), epoch(drawn), heard(now), sent(now) {}
 
     sender out;
     std::uint64_t epoch;                   // It identifies `out`.
     std::map<std::uint64_t, receiver> in;  // A peer that has restarted has had several epochs.
     std::uint64_t latest = 0;              // The last report had this epoch.
-    instant heard, sent = instant::min();
-    bool owes_receipt = false;
-    std::vector<catalog_wish> wished;  // The last receipt had these wishes.
+    instant heard, sent;
+    bool owes_receipt = true;
+    std::uint64_t transfers_begun = 0;  // The table had this count at the last receipt.
   };
 
-  [[nodiscard]] CONFMAN_DECL static instant due(const peer& to) noexcept;
+  [[nodiscard]] CONFMAN_DECL instant due(const peer& to) const noexcept;
 
   table& rows_;
   const send_function send_;
@@ -194,3 +197,7 @@ class peer_links {
 };
 
 }  // namespace confman::detail::fleet
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/detail/fleet/impl/link.ipp"
+#endif

@@ -12,7 +12,6 @@
 #include <string>
 #include <string_view>
 #include <tuple>
-#include <unordered_set>
 #include <utility>
 #include <vector>
 
@@ -25,6 +24,11 @@ inline constexpr duration silent_after = std::chrono::seconds(3);
 inline constexpr duration lost_after = std::chrono::seconds(10);
 inline constexpr duration absent_rows_stay = std::chrono::minutes(10);
 inline constexpr std::size_t max_catalog_bytes = std::size_t{256} << 10;
+inline constexpr std::size_t max_wishes = 8;  // A link asks for at most this many catalogs at a time.
+
+// Truncates the row's texts and lists to their limits, and makes each text one line of UTF-8. It removes the
+// exceptions of keys that do not begin with `prefix`.
+CONFMAN_DECL void fit(process_row& row, std::string_view prefix);
 
 // This is what one path, or a whole table, knows about a process.
 struct known_process {
@@ -124,7 +128,10 @@ class table {
   // Takes the row, truncated to the limits, unless its sequence is not higher than the previous one's.
   // `catalog` is the body of row.catalog, or null.
   CONFMAN_DECL void set_own(process_row row, std::shared_ptr<const std::string> catalog, instant now);
-  [[nodiscard]] process_id own_id() const noexcept { return own_id_; }
+  // Marks the own row as `left`, if there is one.
+  CONFMAN_DECL void set_own_left(instant now);
+  // Returns 0 if there is no own row.
+  [[nodiscard]] process_id own_id() const noexcept { return own_.row ? own_.row->id : 0; }
   // Marks silent and lost processes, and erases the rows that have been absent for 10 minutes.
   CONFMAN_DECL void on_time(instant now);
   [[nodiscard]] CONFMAN_DECL instant next_time() const noexcept;
@@ -132,8 +139,8 @@ class table {
   // --- Catalogs, on a member
 
   // Asks one live process for each catalog for which `lacks(hash, binding, prefix)` is true. If it stays
-  // true, another process is asked after 5 s, then 10 s, and so on. Call this after changes() has grown, and
-  // about once a second. Its cost depends on the number of catalogs, not of rows.
+  // true, another process is asked after 5 s, then 10 s, and so on up to 80 s. Call this after changes() has
+  // grown, and about once a second. Its cost depends on the number of catalogs, not of rows.
   using catalog_filter = std::function<bool(catalog_hash hash, bool binding, std::string_view prefix)>;
   CONFMAN_DECL void fetch_catalogs(const catalog_filter& lacks, instant now);
   // Returns the bodies that have arrived since the last call. That of the own row arrives like any other.
@@ -152,6 +159,8 @@ class table {
   CONFMAN_DECL bool take(origin_id from, known_process seen, bool own);
   CONFMAN_DECL void describe(origin_id from, subtree_summary below);
   [[nodiscard]] CONFMAN_DECL std::vector<catalog_wish> wishes(origin_id from) const;
+  // This number grows whenever wishes() gains an element.
+  [[nodiscard]] std::uint64_t transfers_begun() const noexcept { return transfers_begun_; }
   CONFMAN_DECL void take(origin_id from, const catalog_piece& piece);
 
   // --- The sending end of a link. It sees the subtree, which is everything but the rows of peers.
@@ -161,7 +170,7 @@ class table {
   // Returns the first row whose latest change has a stamp above `after`, with that stamp.
   [[nodiscard]] CONFMAN_DECL std::optional<std::pair<std::uint64_t, known_process>> next_change(
       std::uint64_t after) const;
-  [[nodiscard]] CONFMAN_DECL subtree_summary subtree() const noexcept;
+  [[nodiscard]] subtree_summary subtree() const noexcept { return of_readers_.summary(); }
   // The own process has taken a source, so what earlier sources say about its absence is outdated.
   CONFMAN_DECL void attach();
   // Has the catalog of a process in the subtree fetched, unless it is here.
@@ -188,11 +197,13 @@ class table {
     bool quiet = false;
     instant heard{0};
     subtree_summary below{};
-    std::unordered_set<process_id> rows{};
+    std::set<process_id> rows{};
   };
   // These are the sums of the origins' summaries.
   struct totals {
     std::int64_t unreported = 0, partial = 0, exceeded = 0;
+
+    [[nodiscard]] CONFMAN_DECL subtree_summary summary() const noexcept;
   };
   struct transfer {
     origin_id from = 0;
@@ -203,7 +214,7 @@ class table {
     catalog_body body{};  // Its bytes are null until all have arrived.
   };
   struct catalog_users {
-    std::set<process_id> live;
+    std::multiset<process_id> live;
     process_id asked = 0;
     unsigned attempts = 0;
     instant next_attempt = instant::min();
@@ -216,14 +227,14 @@ class table {
   // Applies `change` to the claims, and updates all that depends on them.
   template <class Change>
   void update(entry_map::iterator at, Change&& change);
-  CONFMAN_DECL void index(const known_process& process, bool add);
+  CONFMAN_DECL void index(const known_process& process, bool enters);
   CONFMAN_DECL bool add(claim made);
   CONFMAN_DECL void set_quiet(origin_id id, origin& of, bool quiet);
-  CONFMAN_DECL void end(origin_id id, const origin& of);
-  CONFMAN_DECL void expire(entry_map::iterator at, instant now);
-  CONFMAN_DECL void set_summary(origin& of, subtree_summary below);
+  CONFMAN_DECL void end(origin_id id, origin& of);
+  CONFMAN_DECL void expire(process_id id, instant now);
+  CONFMAN_DECL void set_summary(origin& of, subtree_summary below, bool quiet);
   CONFMAN_DECL transfer* begin_transfer(process_id process, bool with_peers, instant now);
-  CONFMAN_DECL void hand_over(transfer& done);
+  CONFMAN_DECL void hand_over(transfer& t);
 
   const std::size_t capacity_;
   const std::uint64_t token_;
@@ -237,13 +248,18 @@ class table {
   instant next_check_ = instant::max();
   std::uint64_t changes_ = 0, stamp_ = 1;
 
-  process_id own_id_ = 0;
-  std::uint32_t attachment_ = 0;
+  claim own_;  // Its row is null until set_own().
   catalog_body own_catalog_;
 
   std::map<catalog_key, catalog_users> catalogs_;
   std::map<process_id, transfer> transfers_;
+  std::uint64_t transfers_begun_ = 0;
   std::vector<catalog_body> arrived_;
 };
 
 }  // namespace confman::detail::fleet
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/detail/fleet/impl/catalog_transfers.ipp"
+#include "confman/detail/fleet/impl/table.ipp"
+#endif
