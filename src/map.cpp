@@ -37,6 +37,7 @@
 #include "confman/detail/map/trie_node_pool.hpp"
 #include "confman/detail/map/upload_table.hpp"
 #include "confman/detail/map/watch.hpp"
+#include "confman/transaction.hpp"
 
 #include "confman/detail/map/impl/command.ipp"
 #include "confman/detail/map/impl/difference.ipp"
@@ -62,6 +63,7 @@
 #include "confman/detail/map/impl/system_changes.ipp"
 #include "confman/detail/map/impl/system_state.ipp"
 #include "confman/detail/map/impl/system_table.ipp"
+#include "confman/detail/map/impl/transaction_builder.ipp"
 #include "confman/detail/map/impl/transaction_items.ipp"
 #include "confman/detail/map/impl/transaction_plan.ipp"
 #include "confman/detail/map/impl/trie.ipp"

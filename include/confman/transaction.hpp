@@ -140,11 +140,6 @@ struct commit_result {
 
 namespace detail {
 
-// Builds the transaction of revert(). It gives the key or prefix `what` the values of `then`, and expects the
-// revisions of `now`.
-[[nodiscard]] CONFMAN_DECL result<transaction> make_revert(const map_view& then, const map_view& now,
-                                                           std::string_view what);
-
 // Builds the result of a commit. `items` is transaction::encoded(), and `why` is the cluster's error message,
 // if any. The answer has no room for the key behind key_owned, so it is looked up in `map` unless that is
 // null.
@@ -158,4 +153,5 @@ namespace detail {
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/map/impl/transaction.ipp"
+#include "confman/detail/map/impl/transaction_builder.ipp"
 #endif

@@ -6,6 +6,7 @@
 #include <random>
 #include <string>
 
+#include "confman/detail/map/system_state.hpp"
 #include "confman/transaction.hpp"
 #include "lib/effort.hpp"
 #include "unit/map_replicas.hpp"

@@ -13,6 +13,7 @@
 
 namespace confman::detail {
 
+// It leaves out keys whose value is unchanged, and reports too many keys only once it has counted them all.
 class revert_builder {
  public:
   [[nodiscard]] static failure no_such_key(std::string_view what) {

@@ -118,6 +118,10 @@ struct past_value {
                                                       std::uint64_t revision);
 // Returns the changes of `key` in both histories, oldest first.
 [[nodiscard]] CONFMAN_DECL std::vector<change> whole_history(const map_reader& map, std::string_view key);
+// Builds the transaction of revert(). It gives the key or prefix `what` the values of `then`, and expects the
+// revisions of `now`.
+[[nodiscard]] CONFMAN_DECL result<transaction> make_revert(const map_view& then, const map_view& now,
+                                                           std::string_view what);
 // Builds the transaction of revert() for a revision that map_reader::at() has refused with `compacted`.
 [[nodiscard]] CONFMAN_DECL result<transaction> revert_beyond_memory(const map_reader& map,
                                                                     std::string_view what, std::uint64_t to,

@@ -8,6 +8,7 @@
 #include <string>
 #include <utility>
 
+#include "confman/api/map/difference.hpp"
 #include "confman/detail/map/kept_record.hpp"
 #include "confman/detail/map/map_reader.hpp"
 #include "confman/detail/map/revert_builder.hpp"
@@ -264,6 +265,21 @@ CONFMAN_DECL std::vector<change> whole_history(const map_reader& map, std::strin
   all.clear();
   for (auto& [revision, c] : by_revision) all.push_back(std::move(c));
   return all;
+}
+
+CONFMAN_DECL result<transaction> make_revert(const map_view& then, const map_view& now,
+                                             std::string_view what) {
+  if (failure wrong = validate_key(what)) return wrong;
+  const bool one_key = !is_folder_key(what);
+  if (one_key && !then.find(what) && !now.find(what)) return revert_builder::no_such_key(what);
+  revert_builder all;
+  for_each_difference(then, now, what, [&](const record* was, const record* is) {
+    CONFMAN_ASSERT(was || is, "a difference has at least one side");
+    if (one_key && (was ? was : is)->key() != what) return false;  // it comes before longer ones
+    all.add(was, is);
+    return true;
+  });
+  return all.finish(what, then.revision());
 }
 
 CONFMAN_DECL result<transaction> revert_beyond_memory(const map_reader& map, std::string_view what,
