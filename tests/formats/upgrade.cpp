@@ -46,15 +46,15 @@ TEST_CASE("three members and a learner are upgraded one by one, and one goes bac
   CHECK(c.with_marker > 0);
   // The learner is still of the old build, so nobody writes the new format, and nobody may ask for it.
   for (std::uint64_t at = 1; at <= 3; ++at) {
-    CHECK(c[at].map.format() == stored_format(today));
+    CHECK(c[at].map.format() == today);
     CHECK(c.write(at, counting(1)) == errc::format_unsupported);
   }
   replace(2, today);  // on second thoughts
   replace(4, next);
-  CHECK(c[c.leader()].map.format() == stored_format(today));
+  CHECK(c[c.leader()].map.format() == today);
   c.stop(2);  // away is not upgraded
   c.tick(100);
-  CHECK(c[c.leader()].map.format() == stored_format(today));
+  CHECK(c[c.leader()].map.format() == today);
   c.start(2, next);
   c.tick(100);
   for (std::uint64_t at = 1; at <= 4; ++at) {
