@@ -163,18 +163,18 @@ class member_process final : public process,
   void on_change() noexcept override {
     serving_.post([this] {
       if (w_.names_program && row_.sequence == 0) publish_row();
-      server_.control().on_change();
+      server_.control->on_change();
     });
   }
   void on_peer(node_id from, shared_bytes bytes) noexcept override {
     w_.judge.count("control messages");
-    serving_.post([this, from, body = std::move(bytes)] { server_.control().on_peer(from, body.view()); });
+    serving_.post([this, from, body = std::move(bytes)] { server_.control->on_peer(from, body.view()); });
   }
   void on_leaving() noexcept override {
     serving_.post([this] {
       row_.left = true;
       publish_row();
-      server_.control().when_flushed([this] { raft_->bridge().said_goodbye(); });
+      server_.control->when_flushed([this] { raft_->bridge().said_goodbye(); });
     });
   }
   void publish_row() {
@@ -182,7 +182,7 @@ class member_process final : public process,
     if (row_.sequence++ == 0) row_.id = serving_.random() | 1;
     row_.member = home_.settings.self;
     row_.catalog = hash_of_catalog(*json);
-    server_.control().on_own_row(row_, json);
+    server_.control->on_own_row(row_, json);
   }
 
   // --- served_map

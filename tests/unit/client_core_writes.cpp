@@ -227,6 +227,25 @@ TEST_CASE_FIXTURE(fixture, "client core: a bulk connection that reaches another 
   CHECK((a.dials == 2 && a.asked.empty()));
 }
 
+TEST_CASE_FIXTURE(fixture,
+                  "client core: a large control request is bulk traffic, with the same skipped checks") {
+  core().skipped = control::skipped_checks::all;
+  const started_call& asked = start(call_kind::read, protocol::control_call{std::string(100'000, 'c')});
+  const received sent = a.take();
+  CHECK((sent.on->hello.bulk && sent.on->hello.skipped == control::skipped_checks::all));
+  net.answer(sent, protocol::control_answer{});
+  CHECK(asked.succeeded());
+}
+
+TEST_CASE_FIXTURE(fixture,
+                  "client core: a member of version 1 gets no control request, and must be upgraded") {
+  use_release_0_2();
+  const failure why = start(call_kind::read, protocol::control_call{}).result.value().error;
+  CHECK(why.code == errc::format_unsupported);
+  CHECK(why.what.find("upgrade all members") != std::string::npos);
+  CHECK(a.asked.empty());
+}
+
 TEST_CASE_FIXTURE(fixture, "client core: use_bulk moves a read, and a watch until it has no more need") {
   const started_call& read = get("/k");
   net.answer(a.take(), protocol::use_bulk{});

@@ -30,7 +30,7 @@ void raise_to_system_keys(served_world& w) {
   raise.kind = command_kind::raise_format;
   raise.format = system_keys_format;
   (void)w.backend.apply(raise);
-  w.front->control().on_change();
+  w.front->control->on_change();
 }
 
 template <class Request>
@@ -56,8 +56,8 @@ void name_program(options& o) {
 
 void publish_own_catalog(served_world& w) {
   const auto json = std::make_shared<const std::string>(catalog_of_billing());
-  w.front->control().on_own_row({.id = 1, .sequence = 1, .member = 1, .catalog = hash_of_catalog(*json)},
-                                json);
+  w.front->control->on_own_row({.id = 1, .sequence = 1, .member = 1, .catalog = hash_of_catalog(*json)},
+                               json);
 }
 
 TEST_CASE("service: a bad write or commit is refused in every protocol version, unless it is forced") {

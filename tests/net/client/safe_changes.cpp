@@ -129,6 +129,23 @@ TEST_CASE("safe changes: a cluster has none until it opts in, and then waits for
   CHECK(events.size() == 1);
 }
 
+TEST_CASE("safe changes: a reader's catalog binds only if its role may declare") {
+  for (const bool declares : {false, true}) {
+    served_cluster cluster(1, [&](options& o) {
+      o.process.program = "store";
+      o.clients.plain = client_role{.read = {"/"}, .write = {"/"}, .declare = declares};
+    });
+    billing_settings values;
+    reader copy({.addresses = {cluster.address(1)}, .process = {.program = "billing"}});
+    REQUIRE_GOOD(copy.attach(values.group));
+    REQUIRE_GOOD(copy.start());
+    REQUIRE(eventually([&] { return cluster[1].metrics().catalogs == 2; }, 40s));
+    client through(patient({cluster.address(1)}));
+    CHECK((put_workers(through, "5oo").code == errc::bad_value) == declares);
+    CHECK_ENDS(command_line::ask(through, control::upgrade{}).error(), errc::not_allowed);
+  }
+}
+
 TEST_CASE("safe changes: a rollout survives the stop of its leader") {
   billing_cluster c;
   c.start_all();

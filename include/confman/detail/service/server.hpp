@@ -75,14 +75,10 @@ class server {
   std::string backup_directory;
   usage used;
   scheduler share;
-
- private:
-  std::unique_ptr<control_host> control_;  // It precedes `readers`, which uses its table. A relay has none.
-
- public:
-  std::shared_ptr<feed_server> readers;  // On a member, it is null until the first reader connects.
-  std::optional<renewals> leases;        // A relay has none.
-  std::optional<lock_turns> turns;       // A relay has none.
+  std::unique_ptr<control_host> control;  // It precedes `readers`, which uses its table. A relay has none.
+  std::shared_ptr<feed_server> readers;   // On a member, it is null until the first reader connects.
+  std::optional<renewals> leases;         // A relay has none.
+  std::optional<lock_turns> turns;        // A relay has none.
   detail::lock_holders holders;
   std::weak_ptr<void> backup;  // The running backup. There is at most one.
   // Slow requests are dropped until this time, because a request was refused for lack of buffer space.
@@ -91,9 +87,8 @@ class server {
   std::uint64_t old_revision = 0;
 
   [[nodiscard]] bool is_relay() const noexcept { return map_ == nullptr; }
-  // These two functions require that the server is not a relay's.
+  // Precondition: the server is not a relay's.
   [[nodiscard]] served_map& map() const noexcept { return *map_; }
-  [[nodiscard]] control_host& control() const noexcept { return *control_; }
   [[nodiscard]] bool ended() const noexcept { return ended_; }
   [[nodiscard]] bool full(resource what) const noexcept {
     return used[what] >= bound_of(settings, what).in_all;

@@ -143,7 +143,8 @@ CONFMAN_DECL void client_core::avoid_old_member(client_call& call, const known_m
 // Sends the call to this member, unless it has to wait.
 CONFMAN_DECL void client_core::send(client_call& call, client_link& ordinary, turn_state& look) {
   const bool writes = call.record.kind == call_kind::write;
-  const bool changes = call.record.has_effect() || call.record.kind == call_kind::lock || call.changes;
+  const bool changes =
+      call.record.has_effect() || call.record.kind == call_kind::lock || call.changes_cluster;
   if (ordinary.welcome().version < 2 && protocol::concerns_leases(call.request))
     return avoid_old_member(call, ordinary.member, look.now);
   // Another member could not do more, because this one keeps the cluster's format from being raised.

@@ -329,7 +329,7 @@ class control_request_call final : public client_call {
     reply_({}, std::move(std::get<protocol::control_answer>(answer.body).bytes));
   }
   void fail(client_core&, failure why) override {
-    if (!changes || attempt == 0) return reply_(std::move(why));
+    if (!changes_cluster || attempt == 0) return reply_(std::move(why));
     reply_({errc::outcome_unknown,
             "the change may or may not have happened, so check before you retry. Cause: " + why.what});
   }
@@ -343,7 +343,7 @@ CONFMAN_DECL client_plan<std::string> plan_control(std::string request, bool cha
       [encoded = std::move(request), changes](client_engine& engine, std::uint64_t number,
                                               owned_reply<std::string> reply) mutable {
         auto call = std::make_shared<control_request_call>(std::move(encoded), std::move(reply));
-        call->changes = changes;
+        call->changes_cluster = changes;
         engine.submit(number, std::move(call), {});
       },
       changes);

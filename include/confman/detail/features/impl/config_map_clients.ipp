@@ -253,7 +253,7 @@ class client_service final : public member_service,
       if (finished_ || (ended_ && !started_)) return false;
       start_thread();
       asio::post(context_.get_executor(), [this, job = std::move(work), ended = ended_] {
-        if (server_ || !ended) job(server().control());
+        if (server_ || !ended) job(*server().control);
       });
       return true;
     } catch (const std::exception&) {  // Memory or threads ran out. The next input causes another attempt.

@@ -86,7 +86,7 @@ class member_feed_server final : public feed_server, private readers::member_own
                   readers::cluster_identity{home_.settings.cluster, home_.map().cluster()},
                   source_options_of(home_.settings.clients), static_cast<member_owner&>(*this), changed,
                   home_.loop.random(), feed_time());
-    feed_->collect_rows(home_.control().rows());
+    feed_->collect_rows(home_.control->rows());
   }
 
  private:
@@ -160,9 +160,9 @@ class member_feed_server final : public feed_server, private readers::member_own
   // This follows every call of the feed, which may have changed the table of rows.
   void proceed() {
     set_timer();
-    const fleet::table& rows = home_.control().rows();
+    const fleet::table& rows = home_.control->rows();
     const std::pair<std::uint64_t, std::uint64_t> now{rows.changes(), rows.stamp()};
-    if (std::exchange(rows_seen_, now) != now) home_.control().on_change();
+    if (std::exchange(rows_seen_, now) != now) home_.control->on_change();
   }
   // The timer is only ever brought forward: most deadlines move on before they are reached.
   void set_timer() {

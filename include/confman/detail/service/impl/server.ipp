@@ -34,9 +34,9 @@ CONFMAN_DECL server::server(event_loop& on, served_map& of, const options& given
                             const std::string& directory, connection_counters& counts)
     : server(on, of, &of, given, counts) {
   leases.emplace(on, of, share);
-  control_ =
+  control =
       std::make_unique<control_host>(on, of, share, node_id(given.self), !given.process.program.empty());
-  control_->on_change();
+  control->on_change();
   turns.emplace(of.state(), [&on](std::function<void()> work) { on.post(std::move(work)); });
   if (directory.empty()) return;
   backup_directory = directory + "/client-backup";
@@ -76,14 +76,14 @@ CONFMAN_DECL void server::end() {
   ended_ = true;
   share.lift_limits();
   if (leases) leases->flush();
-  if (control_) control_->end();
+  if (control) control->end();
 }
 
 CONFMAN_DECL void server::finish() {
   ended_ = finished_ = true;
   timer_->cancel();
   if (readers) readers->finish();
-  if (control_) control_->finish();
+  if (control) control->finish();
   drop_arrivals(loop_time::max());
   handshake_queue_.clear();
   while (!connections_.empty()) std::shared_ptr(connections_.begin()->second)->finish();

@@ -204,13 +204,13 @@ struct decoded_commit : protocol::commit {
 
 [[nodiscard]] inline failure find_refusal(const connection& client, const protocol::write& r) {
   const bool puts = r.kind == command_kind::put || r.kind == command_kind::compare_exchange;
-  return client.home.control().validator.check(client.home.map().state().read(), r.key,
-                                               puts ? std::optional<std::string_view>(r.value) : std::nullopt,
-                                               client.skipped(), client.rights());
+  return client.home.control->validator.check(client.home.map().state().read(), r.key,
+                                              puts ? std::optional<std::string_view>(r.value) : std::nullopt,
+                                              client.skipped(), client.rights());
 }
 [[nodiscard]] inline failure find_refusal(const connection& client, const decoded_commit& r) {
-  return client.home.control().validator.check_items(client.home.map().state().snapshot(), r.items,
-                                                     client.skipped(), client.rights());
+  return client.home.control->validator.check_items(client.home.map().state().snapshot(), r.items,
+                                                    client.skipped(), client.rights());
 }
 
 inline void propose(const call_pointer& waiting, protocol::write&& r) {
@@ -252,7 +252,7 @@ void propose_if_valid(const call_pointer& waiting, Write r) {
 
 template <class Write>
 void submit_write(const call_pointer& waiting, Write r) {
-  control_host& host = waiting->client->home.control();
+  control_host& host = *waiting->client->home.control;
   if (!host.holds_writes()) return propose_if_valid(waiting, std::move(r));
   host.hold([waiting, asked = std::move(r)]() mutable {
     waiting->finish([&] {
