@@ -17,8 +17,9 @@ configure_file(completion_scripts.hpp.in completion_scripts.hpp @ONLY)
 
 # What does no I/O, for the tests, too.
 add_library(confman_cli_parts STATIC amounts.cpp arguments.cpp command_text.cpp completion.cpp dump.cpp
-            exit_code.cpp health.cpp invocation.cpp json.cpp key_views.cpp layout_records.cpp layouts.cpp
-            lease_views.cpp member_views.cpp plan.cpp text.cpp txn_text.cpp usage.cpp wording.cpp)
+            entries.cpp exit_code.cpp fleet_health.cpp fleet_views.cpp health.cpp invocation.cpp json.cpp
+            key_views.cpp layout_records.cpp layouts.cpp lease_views.cpp member_views.cpp plan.cpp
+            rollout_views.cpp secrets.cpp settings_views.cpp text.cpp txn_text.cpp usage.cpp wording.cpp)
 target_link_libraries(confman_cli_parts PUBLIC confman::confman confman::files)
 target_include_directories(confman_cli_parts PUBLIC . PRIVATE "${CMAKE_CURRENT_BINARY_DIR}")
 target_include_directories(confman_cli_parts SYSTEM PRIVATE "${CLI11_INCLUDE_DIR}" "${RAPIDJSON_INCLUDE_DIR}")
@@ -28,9 +29,10 @@ if(CONFMAN_SANITIZE MATCHES "undefined")
   target_compile_options(confman_cli_parts PRIVATE -fno-sanitize=pointer-overflow)
 endif()
 
-add_executable(confman_cli backup_command.cpp backup_file.cpp change_commands.cpp cluster.cpp
-               file_commands.cpp key_commands.cpp layout_store.cpp lease_commands.cpp lock_command.cpp
-               main.cpp member_commands.cpp terminal.cpp writer.cpp)
+add_executable(confman_cli backup_command.cpp backup_file.cpp catalogs.cpp change_commands.cpp cluster.cpp
+               file_commands.cpp gate.cpp key_commands.cpp layout_store.cpp lease_commands.cpp
+               lock_command.cpp main.cpp member_commands.cpp rollouts.cpp settings_commands.cpp terminal.cpp
+               writer.cpp)
 if(WIN32)
   target_sources(confman_cli PRIVATE child_windows.cpp system_windows.cpp)
   target_link_libraries(confman_cli PRIVATE shell32)

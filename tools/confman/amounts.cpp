@@ -12,14 +12,18 @@
 
 namespace confman::cli {
 
+std::string with_commas(std::uint64_t count) {
+  return count < 1000 ? std::to_string(count)
+                      : fmt::format("{},{:03}", with_commas(count / 1000), count % 1000);
+}
+
 std::string counted(std::uint64_t count, std::string_view one, std::string_view many) {
   if (count == 1) return fmt::format("1 {}", one);
   const std::string things = many.empty() ? std::string(one) + 's' : std::string(many);
   const auto real = static_cast<double>(count);
   if (count >= 999'950'000) return fmt::format("{:.1f} billion {}", real / 1e9, things);
   if (count >= 1'000'000) return fmt::format("{:.1f} million {}", real / 1e6, things);
-  if (count >= 1000) return fmt::format("{},{:03} {}", count / 1000, count % 1000, things);
-  return fmt::format("{} {}", count, things);
+  return fmt::format("{} {}", with_commas(count), things);
 }
 
 std::string size_in_words(std::uint64_t bytes) {

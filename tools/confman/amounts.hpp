@@ -11,6 +11,8 @@
 
 namespace confman::cli {
 
+// "12,345"
+[[nodiscard]] std::string with_commas(std::uint64_t count);
 // "1 key", "12,345 keys", "1.2 million keys". `many` defaults to `one` with an s.
 [[nodiscard]] std::string counted(std::uint64_t count, std::string_view one, std::string_view many = {});
 // "512 B", "1.5 MiB".

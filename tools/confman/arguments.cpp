@@ -88,6 +88,25 @@ void check_count(const command_usage& command, const std::vector<std::string>& a
                             excerpt(arguments[command.most_arguments()]), usage));
 }
 
+// A command with subcommands may also take arguments, as in `settings /billing/`.
+void check_subcommand(const command_usage& command, command_words& found) {
+  if (found.arguments.empty() || commands_below(command.name).empty()) return;
+  const std::string& first = found.arguments[0];
+  if (!command.name.empty() && first == "list")
+    found.rest.erase(std::find(found.rest.begin(), found.rest.end(), first));
+  else if (command.most_arguments() == 0 || (first[0] != '/' && !meant_command(command.name, first).empty()))
+    refuse_command(command, first);
+}
+
+// In `put KEY --wait 5s`, the last word may be the key's value or the flag's.
+void check_ambiguity(const invocation& asked, const flag_usage* greedy) {
+  if (!greedy || !asked.is("put") || asked.arguments.size() != 1 || asked.has("file")) return;
+  wrong_usage(
+      fmt::format("{0} may be the value of the key or of --{1}: write VALUE before --{1}, or write - to read "
+                  "it from standard input",
+                  excerpt(asked.text(greedy->name)), greedy->name));
+}
+
 }  // namespace
 
 invocation parse_arguments(const std::vector<std::string>& words, const environment& variable) {
@@ -98,10 +117,7 @@ invocation parse_arguments(const std::vector<std::string>& words, const environm
   }
   command_words found = find_command_words(words);
   const command_usage& command = found.command ? *found.command : no_command;
-  if (command.name == "members" && !found.arguments.empty() && found.arguments[0] == "list")
-    found.rest.erase(std::find(found.rest.begin(), found.rest.end(), "list"));
-  else if (!found.arguments.empty() && !commands_below(command.name).empty())
-    refuse_command(command, found.arguments[0]);
+  check_subcommand(command, found);
   if (found.open_flag)
     wrong_usage(fmt::format("--{} needs a value: {}", found.open_flag->name, found.open_flag->value));
 
@@ -109,7 +125,7 @@ invocation parse_arguments(const std::vector<std::string>& words, const environm
   std::vector<std::string> before;
   for (auto w = found.rest.begin(); w != dashes; ++w) {
     // To CLI11 --yes=no is a --yes that was given.
-    const flag_usage* const flag = find_flag(w->substr(0, w->find('=')));
+    const flag_usage* const flag = find_flag(w->substr(0, w->find('=')), &command);
     if (flag && flag->value.empty() && w->find('=') != w->npos)
       wrong_usage(fmt::format("--{} takes no value: give it alone, or leave it out", flag->name));
     // After "--comment=" CLI11 would take the next word for the value.
@@ -128,7 +144,9 @@ invocation parse_arguments(const std::vector<std::string>& words, const environm
     const char* const value = f->variable.empty() ? nullptr : variable(std::string(f->variable).c_str());
     if (value && *value) asked.flags.emplace(f->name, value);  // doesn't replace a flag that was given
   }
-  if (found.command && !asked.has("help")) check_count(command, asked.arguments);
+  if (!found.command || asked.has("help")) return asked;
+  check_count(command, asked.arguments);
+  check_ambiguity(asked, found.greedy_flag);
   return asked;
 }
 

@@ -1,13 +1,16 @@
 // watch, history, diff and rollback.
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <future>
 #include <limits>
 #include <mutex>
 
 #include "amounts.hpp"
+#include "catalogs.hpp"
 #include "commands.hpp"
 #include "exit_code.hpp"
+#include "layout_records.hpp"
 #include "system.hpp"
 #include "terminal.hpp"
 #include "text.hpp"
@@ -35,7 +38,7 @@ class watch_printer {
       if (left_ == 0) return;
       std::string lines;
       for (auto c = changes.begin(); c != changes.end() && left_ != 0; ++c, --left_) {
-        lines += event_view(*c, timeline, values_, json_);
+        lines += event_view(secrets.marked({*c}).front(), timeline, values_, json_);
         last_ = {std::max(last_.revision, c->made.revision), timeline};
       }
       print(lines);
@@ -53,7 +56,8 @@ class watch_printer {
   }
   [[nodiscard]] std::future<void> end() { return ended_.get_future(); }
 
-  std::mutex opening;  // held until the line that says where the watch begins is written
+  std::mutex opening;   // held until the line that says where the watch begins is written
+  secret_keys secrets;  // It is set while `opening` is held.
 
  private:
   std::uint64_t left_;  // 0: it has ended
@@ -67,6 +71,53 @@ void mention_directory(cluster& in, const std::string& key) {
   if (!key.ends_with('/') && in.has_keys_below(key + '/'))
     tell(fmt::format("confman: {} selects only that key; to select the keys below it, write {}", word(key),
                      word(key + '/')));
+}
+
+void purge_history(cluster& in, const invocation& asked, const std::string& key) {
+  if (asked.has("limit")) wrong_usage("--limit can't be combined with --purge, which erases all versions");
+  require_upgrade(in, "--purge");
+  confirm(asked,
+          fmt::format("This will erase the earlier values of {}{} for good, so that no rollback and no "
+                      "restarted process can return to them. Backups keep them. Continue?",
+                      key.ends_with('/') ? "all keys below " : "", word(key)));
+  const std::uint64_t revision = value_of(in.ask(control::purge_history{key})).revision;
+  print(asked.has("json") ? json_line().bytes("key", key).number("revision", revision).finish()
+                          : fmt::format("purged the history of {}: revision {}\n", word(key), revision));
+}
+
+// Returns the plan that gives one key the state which `history` lists for `revision`, if it lists that.
+std::optional<plan> plan_listed_rollback(cluster& in, const std::string& key, std::uint64_t revision) {
+  const std::optional<item> now = in.get(key);
+  if (now && now->written.revision <= revision) return plan();
+  const result<std::vector<key_change>> past = unless(errc::compacted, [&] { return in.history(key); });
+  if (!past) return std::nullopt;
+  const auto then = std::ranges::find(*past, revision, [](const key_change& c) { return c.made.revision; });
+  if (then == past->end()) return std::nullopt;
+  if (then->value_lost)
+    throw command_error(
+        exit_code::no,
+        fmt::format("the value of {} at revision {} was not kept, because it is a secret or too "
+                    "large: write it again with `confman put`, or take it from a backup",
+                    word(key), revision));
+  if (!now) return plan_rollback({{key, then->after}});
+  return plan_rollback({{key, then->after, now->value, 0, now->written, now->owned}});
+}
+
+// The durable history reaches further back than diff() does.
+plan plan_rollback_to(cluster& in, const std::string& key, std::uint64_t revision) {
+  auto since = unless(errc::compacted, [&] { return in.diff(key, revision, in.revision(key)); });
+  if (since) return plan_rollback(*std::move(since));
+  std::vector<item> current;
+  if (key.ends_with('/'))
+    current = in.list({.prefix = key, .values = true}).items;
+  else if (std::optional<plan> listed = plan_listed_rollback(in, key, revision))
+    return *std::move(listed);
+  else if (std::optional<item> now = in.get(key))
+    current.push_back(*std::move(now));
+  if (!in.is_upgraded()) throw command_error(since.error());
+  plan changes = plan_revert(in.revert(key, revision), current);
+  std::erase_if(changes, [&](const key_change& c) { return is_hidden(c.key, key); });
+  return changes;
 }
 
 }  // namespace
@@ -91,6 +142,7 @@ void run_watch(const invocation& asked) {
   const resume_point after = in.watch(
       what, {[printer](const auto& changes, timeline_id line) { printer->on_changes(changes, line); },
              [printer](const failure& why) { printer->on_end(why); }});
+  if (!asked.has("json") && !asked.has("keys-only")) printer->secrets = read_secrets(in, "/");
   for (const std::string& key : what.keys) mention_directory(in, key);
   tell(fmt::format("watching after revision {}{}", after.revision,
                    after.timeline ? " (--after " + resume_text(after) + ")" : ""));
@@ -103,6 +155,7 @@ void run_history(const invocation& asked) {
   const std::string key = checked_key(asked.arguments[0]);
   const std::optional<std::uint64_t> limit = asked.number("limit");
   cluster in(asked);
+  if (asked.has("purge")) return purge_history(in, asked, key);
   std::vector<key_change> changes;
   try {
     changes = in.history(key);
@@ -127,10 +180,11 @@ void run_history(const invocation& asked) {
                           word(directory))
             : fmt::format("the key {} has not existed at any time since revision {}", word(key), oldest));
   }
+  const bool durable = in.is_upgraded();
   if (limit && *limit < changes.size())
     changes.erase(changes.begin(), changes.end() - static_cast<std::ptrdiff_t>(*limit));
-  print(history_view(changes, oldest, asked.has("json")));
-  if (oldest > 1 && !asked.has("json"))
+  print(history_view(read_secrets(in, key).marked(std::move(changes)), oldest, asked.has("json")));
+  if (oldest > 1 && !durable && !asked.has("json"))
     tell(fmt::format("the member's history holds only the changes after revision {}", oldest));
 }
 
@@ -144,7 +198,8 @@ void run_diff(const invocation& asked) {
   cluster in(asked);
   const std::uint64_t to = given_to ? *given_to : in.revision(key);
   const std::uint64_t from = given_from ? *given_from : std::min(in.oldest_revision(), to);
-  const std::vector<key_change> changes = in.diff(key, from, to);
+  std::vector<key_change> changes = in.diff(key, from, to);
+  changes = read_secrets(in, key).marked(std::move(changes));
   print(diff_view(changes, from, to, asked.has("json")));
   if (changes.empty()) mention_directory(in, key);
   if (!asked.has("json") && (changes.empty() || !given_from))
@@ -159,16 +214,19 @@ void run_rollback(const invocation& asked) {
   invocation explained = asked;
   explained.flags.emplace("comment", fmt::format("rollback to revision {}", revision));
   writer out(in, explained);
-  const plan changes = plan_rollback(in.diff(key, revision, in.revision(key)));
+  plan changes = plan_rollback_to(in, key, revision);
   if (changes.empty() && !key.ends_with('/') && !in.get(key))
     throw command_error(
         exit_code::no,
         fmt::format("there is no key {}, either now or at the requested revision; for a directory, write {}",
                     word(key), word(key + '/')));
-  layout_source past = layouts_at(in, key.substr(0, key.rfind('/') + 1), revision);
+  // The durable history cannot list the layouts of a revision, so the current ones then remain.
+  const std::string directory = key.substr(0, key.rfind('/') + 1);
+  auto kept = unless(errc::compacted, [&] { return layouts_at(in, directory, revision); });
+  layout_source past = kept ? *std::move(kept) : layout_source{directory};
   if (!key.ends_with('/')) past.only_key = key;
   layout_update update(in, std::move(past));
-  out.propose(changes, &update);
+  out.propose(std::move(changes), &update);
 }
 
 }  // namespace confman::cli

@@ -11,12 +11,13 @@
 #include <thread>
 
 #include "confman/client.hpp"
-#include "confman/detail/client/client_locks.hpp"
-#include "confman/detail/client/replies.hpp"
+#include "confman/detail/client/command_line.hpp"
+#include "confman/detail/map/system_keys.hpp"
 #include "confman/detail/map/timeline_label.hpp"
 #include "confman/detail/transport/name_lookup.hpp"
 #include "confman/detail/transport/tcp_context.hpp"
 #include "confman/transport/address.hpp"
+#include "entries.hpp"
 #include "exit_code.hpp"
 #include "layout_records.hpp"
 #include "terminal.hpp"
@@ -26,21 +27,6 @@
 #if defined(CONFMAN_CLI_TLS)
 #include "confman/tls.hpp"
 #endif
-
-// What the command line asks of a client beyond its public interface.
-struct confman::detail::command_line {
-  static call_outcome<full_status> status(client& through, const std::string& address,
-                                          std::optional<std::uint64_t> hash_at) {
-    return wait_for(through.engine_, plan_full_status(address, hash_at));
-  }
-  // Call this before the client's first call. on_problem() gets what the library reports about leases.
-  static void follow_announcements(client& through,
-                                   std::function<void(const std::string&, const announcement_news&)> on_news,
-                                   std::function<void(const failure&)> on_problem) {
-    through.engine_->core()->on_announcement = std::move(on_news);
-    through.locks_->also_report_to(std::move(on_problem));
-  }
-};
 
 namespace confman::cli {
 namespace {
@@ -92,10 +78,6 @@ std::set<std::string> each_host(const std::vector<std::string>& given, std::chro
   return all;
 }
 
-bool is_command(const invocation& asked, std::string_view name) {
-  return asked.command && asked.command->name == name;
-}
-
 // The client's thread stores here what becomes of the announced key.
 struct announcement_box {
   void take(const detail::announcement_news& news) {
@@ -127,46 +109,12 @@ client_options options_of(const invocation& asked) {
   o.connect_timeout = std::min(o.connect_timeout, o.request_timeout);
   o.session_time_to_live = std::max(o.session_time_to_live, 2 * o.request_timeout);
   // Without these lines a watch looks the same during an outage as while nothing changes.
-  if (is_command(asked, "watch"))
+  if (asked.is("watch"))
     o.on_log = [](const event& e) {
       if (e.kind == event_kind::lag) tell("confman: " + e.what);
     };
   require_success(validate(o));
   return o;
-}
-
-item item_of(const map_entry& e) {
-  return {std::string(e.key()),
-          std::string(e.value()),
-          e.value().size(),
-          {e.modify_revision(), e.timestamp(), std::string(e.actor()), std::string(e.comment())},
-          e.create_revision(),
-          e.owner() != 0};
-}
-
-std::optional<item> item_of(const std::optional<map_entry>& e) {
-  return e ? std::optional(item_of(*e)) : std::nullopt;
-}
-
-std::vector<key_change> changes_of(const std::vector<change>& changes) {
-  std::vector<key_change> all;
-  for (const change& c : changes) {
-    key_change& one = all.emplace_back(key_change{std::string(c.key())});
-    (c.kind == change_kind::put ? one.after : one.before) = c.entry.value();
-    one.made = {c.revision(), c.timestamp(), std::string(c.actor()), std::string(c.comment())};
-  }
-  return all;
-}
-
-key_change change_of(const difference& d) {
-  key_change one{std::string(d.key())};
-  if (d.before) one.before = d.before.value(), one.before_revision = d.before.modify_revision();
-  if (d.after) one.after = d.after.value();
-  const map_entry& last = d.after ? d.after : d.erasure;
-  one.made = {last ? last.modify_revision() : 0, d.timestamp(), std::string(d.actor()),
-              std::string(d.comment())};
-  one.owned = (d.before && d.before.owner() != 0) || (d.after && d.after.owner() != 0);
-  return one;
 }
 
 std::vector<member_report> ask_each(client& through, const std::set<std::string>& addresses,
@@ -318,7 +266,9 @@ struct cluster::state {
         stale(asked.has("stale")),
         uses_tls(asked.has("ca")),
         freshness(stale ? local : linearizable),
-        through(options) {}
+        through(options) {
+    detail::command_line::skip_checks(through, skipped_checks_of(asked));
+  }
 
   const std::shared_ptr<announcement_box> announced = std::make_shared<announcement_box>();
   const client_options options;
@@ -329,7 +279,16 @@ struct cluster::state {
   client through;
   client_watch watch;
   client_lock lock;
+  std::optional<bool> upgraded;
 };
+
+control::skipped_checks skipped_checks_of(const invocation& asked) {
+  using control::skipped_checks;
+  if (!asked.command || !asked.command->writes) return skipped_checks::none;
+  if (asked.has("force")) return skipped_checks::all;
+  const bool unstaged = asked.has("now") || asked.has("stages") || asked.is("rollback");
+  return unstaged ? skipped_checks::staging : skipped_checks::none;
+}
 
 cluster::cluster(const invocation& asked) : state_(std::make_unique<state>(asked)) {}
 cluster::~cluster() = default;
@@ -405,6 +364,20 @@ std::vector<key_change> cluster::diff(const std::string& what, std::uint64_t fro
   const auto revision_of = [](const map_entry& e) { return e ? e.modify_revision() : 0; };
   if (revision_of(d.before) != revision_of(d.after)) all.push_back(change_of(d));
   return all;
+}
+
+transaction cluster::revert(const std::string& what, std::uint64_t to) {
+  return value_of(state_->through.revert(what, to));
+}
+
+bool cluster::is_upgraded() {
+  if (!state_->upgraded)
+    state_->upgraded = value_of(state_->through.status()).metrics.format >= detail::system_keys_format;
+  return state_->upgraded.value_or(false);
+}
+
+result<control::answer> cluster::ask_any(const control::request& request) {
+  return detail::command_line::ask_any(state_->through, request);
 }
 
 bool cluster::sees_everything() {

@@ -13,12 +13,18 @@
 #include "amounts.hpp"
 #include "confman/api/core/joint_change.hpp"
 #include "confman/api/map/watch_options.hpp"
+#include "confman/detail/control/answer_to.hpp"
 #include "confman/transaction.hpp"
 #include "health.hpp"
 #include "invocation.hpp"
 #include "model.hpp"
 
 namespace confman::cli {
+
+namespace control = detail::control;
+
+// Returns the checks that the command's writes skip.
+[[nodiscard]] control::skipped_checks skipped_checks_of(const invocation& asked);
 
 struct list_request {
   std::string prefix;
@@ -78,9 +84,20 @@ class cluster {
   [[nodiscard]] std::vector<key_change> history(const std::string& key);
   // Of one key, or of the keys below a directory.
   [[nodiscard]] std::vector<key_change> diff(const std::string& what, std::uint64_t from, std::uint64_t to);
+  // Returns the transaction that restores a key or directory. Unlike diff(), it can use the durable history.
+  [[nodiscard]] transaction revert(const std::string& what, std::uint64_t to);
   [[nodiscard]] std::uint64_t oldest_revision();
   // The newest; `key` is any that the client may read.
   [[nodiscard]] std::uint64_t revision(const std::string& key);
+
+  // Returns whether the cluster can store catalogs. It asks only once, in a way that every release
+  // understands.
+  [[nodiscard]] bool is_upgraded();
+  // Sends a request about catalogs, the fleet or rollouts.
+  template <class Request>
+  [[nodiscard]] result<typename Request::answer> ask(Request request) {
+    return control::answer_to<Request>(ask_any(control::request(std::move(request))));
+  }
 
   // Without a transaction. No value: erase.
   [[nodiscard]] written write(const std::string& key, const std::optional<std::string>& value,
@@ -127,6 +144,8 @@ class cluster {
               const std::function<void()>& go_on);
 
  private:
+  [[nodiscard]] result<control::answer> ask_any(const control::request& request);
+
   struct state;
   std::unique_ptr<state> state_;
 };

@@ -1,6 +1,7 @@
 // The commands. Each returns when it is done, and throws command_error or failure_exception otherwise.
 #pragma once
 
+#include "confman/files/file_tree.hpp"
 #include "invocation.hpp"
 
 namespace confman::cli {
@@ -20,6 +21,14 @@ void run_rollback(const invocation& asked);
 // file_commands.cpp
 void run_import(const invocation& asked);
 void run_export(const invocation& asked);
+// Returns the keys that `import` would write, with these arguments and flags. It needs no cluster.
+[[nodiscard]] files::file_tree keys_of_import(const invocation& asked);
+// settings_commands.cpp
+void run_settings(const invocation& asked);  // and the commands below it
+void run_fleet(const invocation& asked);
+void run_upgrade(const invocation& asked);
+// rollouts.cpp
+void run_rollout(const invocation& asked);  // and the commands below it
 // backup_command.cpp
 void run_backup(const invocation& asked);
 // lock_command.cpp; returns the exit status of the user's command

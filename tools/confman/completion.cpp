@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <exception>
+#include <iterator>
 
 #include "completion_scripts.hpp"
 #include "text.hpp"
@@ -27,7 +28,9 @@ std::vector<std::string> connection_flags(const std::vector<std::string>& words)
   return kept;
 }
 
-completions values_of(const flag_usage& flag) {
+completions values_of(const flag_usage& flag, const std::vector<std::string>& words,
+                      const completion_sources& sources) {
+  if (flag.name == "program") return {false, sources.programs(connection_flags(words))};
   if (flag.name == "format") return {false, strings_of(split(format_names, ' '))};
   if (flag.name == "skip") return {false, strings_of(split(check_names, ' '))};
   return {flag.value == "FILE"};
@@ -38,7 +41,7 @@ completions candidates(const std::vector<std::string>& words, const std::string&
   if (std::find(words.begin(), words.end(), "--") != words.end()) return {true};
   const command_words found = find_command_words(words);
   const command_usage command = found.command ? *found.command : command_usage{};
-  if (found.open_flag) return values_of(*found.open_flag);
+  if (found.open_flag) return values_of(*found.open_flag, words, sources);
   completions all;
   if (begun.starts_with('-')) {
     for (const flag_usage* f : command.all_flags()) all.words.push_back("--" + std::string(f->name));
@@ -46,14 +49,25 @@ completions candidates(const std::vector<std::string>& words, const std::string&
     return all;
   }
   if (found.arguments.empty()) all.words = strings_of(commands_below(command.name));
+  // The subcommands are offered even if the cluster doesn't answer.
+  const auto add = [&](const auto& source) {
+    try {
+      std::ranges::move(source(connection_flags(words)), std::back_inserter(all.words));
+    } catch (const std::exception&) {
+      return;
+    }
+  };
   const std::string_view wanted = command.argument(found.arguments.size());
-  all.files = wanted == "FILE";
+  all.files = wanted == "FILE" || wanted == "CATALOG";
   if (wanted == "SHELL") all.words = {"bash", "zsh", "fish"};
-  if (wanted == "ID" && command.name != "members add")
+  if (wanted == "PROGRAM") all.words = sources.programs(connection_flags(words));
+  if (wanted == "ID" && command.name.starts_with("rollout"))
+    add(sources.rollout_ids);
+  else if (wanted == "ID" && command.name != "members add")
     all.words = sources.member_ids(connection_flags(words));
   if (wanted == "ID" && command.name == "leader") all.words.emplace_back("any");
   if ((wanted == "KEY" || wanted == "DIRECTORY" || wanted == "PREFIX") && (begun.empty() || begun[0] == '/'))
-    all.words = sources.keys(connection_flags(words), begun.empty() ? "/" : begun);
+    add([&](const auto& flags) { return sources.keys(flags, begun.empty() ? "/" : begun); });
   if (wanted == "DIRECTORY") std::erase_if(all.words, [](const std::string& w) { return !w.ends_with('/'); });
   return all;
 }

@@ -15,12 +15,13 @@ struct completions {
   std::vector<std::string> words{};
 };
 
-// Both get the flags of the line that say which cluster is meant. They may throw: then nothing is offered.
+// All get the flags of the line that say which cluster is meant. They may throw: then nothing is offered.
 struct completion_sources {
   // The keys and directories that begin with `begun` and have no further slash but at their end.
   std::function<std::vector<std::string>(const std::vector<std::string>& flags, const std::string& begun)>
       keys;
   std::function<std::vector<std::string>(const std::vector<std::string>& flags)> member_ids;
+  std::function<std::vector<std::string>(const std::vector<std::string>&flags)> rollout_ids{}, programs{};
 };
 
 // `words`: the line without the program's name; the last one is being typed, and may be empty.

@@ -48,4 +48,24 @@ template <class T>
   return *std::move(made);
 }
 
+// Returns what call() returns, or the library's error that it throws.
+template <class Call>
+[[nodiscard]] auto attempt(const Call& call) -> result<decltype(call())> {
+  try {
+    return call();
+  } catch (const failure_exception& error) {
+    return failure(error.code(), error.what());
+  } catch (const command_error& error) {
+    if (!error.cause()) throw;
+    return failure(error.cause(), error.what());
+  }
+}
+// The same, but throws every error other than `expected`.
+template <class Call>
+[[nodiscard]] auto unless(errc expected, const Call& call) {
+  auto made = attempt(call);
+  if (made.error().code != expected) require_success(made.error());
+  return made;
+}
+
 }  // namespace confman::cli

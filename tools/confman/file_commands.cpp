@@ -256,6 +256,13 @@ std::string exported_text(const files::file_tree& tree, const layouts& live,
 
 }  // namespace
 
+files::file_tree keys_of_import(const invocation& asked) {
+  imported_file file = read_import(asked);
+  leave_out_records(file.document);
+  tell_some(file.document.notes, file.document.notes.size(), "note: ");
+  return std::move(file.document.tree);
+}
+
 void run_import(const invocation& asked) {
   constexpr std::size_t notes_shown = 5;
   cluster in(asked);

@@ -3,10 +3,12 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <iterator>
 #include <map>
 #include <tuple>
 
 #include "amounts.hpp"
+#include "fleet_health.hpp"
 #include "text.hpp"
 
 namespace confman::cli {
@@ -97,6 +99,7 @@ class examination {
     check("certificates", &examination::certificates);
     check("versions", &examination::versions);
     check("leases", &examination::leases);
+    std::ranges::move(examine_fleet(all_), std::back_inserter(found_));
     if (all_.rotated_to) check("rotation", &examination::rotation);
     return std::move(found_);
   }

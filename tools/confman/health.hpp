@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -37,6 +38,8 @@ struct member_report {
   std::uint64_t holders_on_other_authority = 0;  // These connections renew leases.
 };
 
+struct fleet_report;
+
 // All that was answered. At least one report isn't silent.
 struct survey {
   std::vector<member_report> reports;
@@ -45,6 +48,7 @@ struct survey {
   bool holders_reconnect = false;
   // The caller sets this to the authority_id that everything must use by now, to check a CA rotation.
   std::optional<std::uint64_t> rotated_to{};
+  std::shared_ptr<const fleet_report> fleet{};  // It is null unless the caller has asked for it.
 
   // Null unless a member says of itself that it leads, in the highest term that a leader claims.
   [[nodiscard]] const member_report* leader() const;

@@ -2,12 +2,38 @@
 
 #include <fmt/format.h>
 
+#include <utility>
+
 #include "amounts.hpp"
 #include "confman/api/map/limits.hpp"
 #include "exit_code.hpp"
 #include "text.hpp"
 
 namespace confman::cli {
+namespace {
+
+// Returns whether `next`, which follows a flag whose value is optional, is that value. A mistyped plan or a
+// time without its unit counts too, so that the error is about the flag.
+bool is_optional_value(const flag_usage& flag, std::string_view next, const command_words& found) {
+  if (next.empty() || next[0] == '/' || next[0] == '-' || next[0] == '.' || next[0] == '{' || next[0] == '[')
+    return false;
+  if (found.command && found.arguments.size() >= found.command->most_arguments()) return true;
+  if (flag.name == "wait") return parse_time(next).has_value();
+  return parse_number(next) || next.find_first_of(",%=") != next.npos;
+}
+
+// The command decides what a flag means, and a flag may precede it.
+const command_usage* first_command(const std::vector<std::string>& words) {
+  for (auto w = words.begin(); w != words.end() && *w != "--"; ++w) {
+    const flag_usage* const before = w == words.begin() ? nullptr : find_flag(w[-1]);
+    const bool is_value =
+        before && !before->value.empty() && !before->value_is_optional() && w[-1] != "--wait";
+    if (const command_usage* const command = is_value ? nullptr : find_command(*w)) return command;
+  }
+  return nullptr;
+}
+
+}  // namespace
 
 std::string invocation::text(std::string_view flag) const {
   const auto found = flags.find(flag);
@@ -81,7 +107,15 @@ std::uint64_t checked_number(std::string_view text, std::string_view what) {
 command_words find_command_words(const std::vector<std::string>& words) {
   command_words found;
   bool dashes = false;
+  const command_usage* const expected = first_command(words);
+  const flag_usage* optional = nullptr;
   for (const std::string& w : words) {
+    if (const flag_usage* const flag = std::exchange(optional, nullptr);
+        flag && is_optional_value(*flag, w, found)) {
+      found.rest.back() += w;
+      found.greedy_flag = flag;
+      continue;
+    }
     if (std::exchange(found.open_flag, nullptr) || dashes) {
       found.rest.push_back(w);
       continue;
@@ -91,9 +125,9 @@ command_words find_command_words(const std::vector<std::string>& words) {
       // Of "-ym", the last letter may take a value.
       const bool letters =
           w[1] != '-' && find_flag(w.substr(0, 2)) && find_flag(w.substr(0, 2))->value.empty();
-      const flag_usage* const flag = find_flag(letters ? std::string{'-', w.back()} : w);
-      if (flag && !flag->value.empty()) found.open_flag = flag;
-      found.rest.push_back(w);
+      const flag_usage* const flag = find_flag(letters ? std::string{'-', w.back()} : w, expected);
+      if (flag && !flag->value.empty()) (flag->value_is_optional() ? optional : found.open_flag) = flag;
+      found.rest.push_back(optional ? w + '=' : w);
       continue;
     }
     const std::string name = found.command ? fmt::format("{} {}", found.command->name, w) : w;

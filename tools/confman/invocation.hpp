@@ -25,6 +25,7 @@ struct invocation {
   [[nodiscard]] std::string text(std::string_view flag) const;  // empty if it isn't there
   [[nodiscard]] std::optional<std::uint64_t> number(std::string_view flag) const;
   [[nodiscard]] std::optional<std::chrono::milliseconds> time(std::string_view flag) const;
+  [[nodiscard]] bool is(std::string_view name) const { return command && command->name == name; }
   // Those of --address, each as host:port.
   [[nodiscard]] std::vector<std::string> addresses() const;
   // An argument that names a directory, with its final slash; "/" if it isn't there.
@@ -43,6 +44,8 @@ struct command_words {
   std::vector<std::string> rest;
   std::vector<std::string> arguments;  // those of `rest` before "--" that are neither flags nor their values
   const flag_usage* open_flag = nullptr;  // the last word is a flag that lacks its value
+  // This flag has taken the next word as its optional value. In `rest`, such flags are "--name=value".
+  const flag_usage* greedy_flag = nullptr;
 };
 [[nodiscard]] command_words find_command_words(const std::vector<std::string>& words);
 

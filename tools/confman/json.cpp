@@ -26,6 +26,7 @@ struct json_line::state {
   void string(std::string_view s) {
     writer.String(s.empty() ? "" : s.data(), static_cast<rapidjson::SizeType>(s.size()));
   }
+  void text(std::string_view s) { is_utf8(s) ? string(s) : string(printable(s)); }
 };
 
 json_line::json_line() : state_(std::make_unique<state>()) {
@@ -37,6 +38,11 @@ json_line& json_line::object() {
   state_->writer.StartObject();
   state_->open += '{';
   return *this;
+}
+
+json_line& json_line::object(std::string_view name) {
+  state_->text(name);
+  return object();
 }
 
 json_line& json_line::array(std::string_view name) {
@@ -65,9 +71,19 @@ json_line& json_line::boolean(std::string_view name, bool value) {
 }
 
 json_line& json_line::text(std::string_view name, std::string_view value) {
-  state_->string(name);
-  is_utf8(value) ? state_->string(value) : state_->string(printable(value));
+  state_->text(name);
+  state_->text(value);
   return *this;
+}
+
+json_line& json_line::texts(std::string_view name, const std::vector<std::string>& values) {
+  array(name);
+  for (const std::string& value : values) state_->text(value);
+  return end();
+}
+
+json_line& json_line::time(std::string_view name, std::int64_t microseconds) {
+  return microseconds != 0 ? text(name, utc_time(microseconds)) : number(name, std::nullopt);
 }
 
 json_line& json_line::bytes(std::string_view name, std::optional<std::string_view> value) {
@@ -76,8 +92,7 @@ json_line& json_line::bytes(std::string_view name, std::optional<std::string_vie
 }
 
 json_line& json_line::origin(const cli::origin& made) {
-  number("revision", made.revision);
-  made.time != 0 ? text("time", utc_time(made.time)) : number("time", std::nullopt);
+  number("revision", made.revision).time("time", made.time);
   return text("actor", made.actor).text("comment", made.comment);
 }
 

@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "confman/api/core/ids.hpp"
 #include "model.hpp"
@@ -19,12 +20,15 @@ class json_line {
   ~json_line();
 
   json_line& object();
+  json_line& object(std::string_view name);
   json_line& array(std::string_view name);
   json_line& end();  // of the innermost object or array
 
   json_line& number(std::string_view name, std::optional<std::uint64_t> value);  // nothing: null
   json_line& boolean(std::string_view name, bool value);
   json_line& text(std::string_view name, std::string_view value);
+  json_line& texts(std::string_view name, const std::vector<std::string>& values);
+  json_line& time(std::string_view name, std::int64_t microseconds);  // since 1970; 0: null
   // JSON has no strings that aren't UTF-8: those go into the member NAME_base64 instead. Nothing: null.
   json_line& bytes(std::string_view name, std::optional<std::string_view> value);
   json_line& origin(const cli::origin& made);

@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include "amounts.hpp"
+#include "catalogs.hpp"
 #include "commands.hpp"
 #include "confman/api/map/limits.hpp"
 #include "exit_code.hpp"
@@ -27,7 +28,17 @@ namespace {
 void write_and_print(cluster& to, const invocation& asked, const std::string& key,
                      const std::optional<std::string>& value) {
   const std::optional<std::uint64_t> expected = asked.number("if-revision");
-  const written done = writer(to, asked).write(key, value, expected);
+  writer out(to, asked);
+  transaction t;
+  if (expected) t.expect(key, *expected);
+  value ? t.put(key, *value) : t.erase(key);
+  out.checks().check(t);
+  if (out.checks().rolls_out()) {
+    if (!value && !to.get(key)) no_such_key(to, key, "erase");
+    out.add_note(t);
+    return out.checks().roll_out(t);
+  }
+  const written done = out.write(key, value, expected);
   if (done.error.code == errc::compare_failed) {
     const std::optional<item> now = to.get(key);
     throw command_error(
@@ -40,10 +51,61 @@ void write_and_print(cluster& to, const invocation& asked, const std::string& ke
     throw command_error(
         exit_code::unknown,
         fmt::format("{}. `confman get {} --json` shows who last wrote the key", done.error.what, word(key)));
-  require_success(done.error);
+  if (done.error) throw write_error(done.error);
   if (!value && !done.existed) no_such_key(to, key, "erase");
-  print(asked.has("json") ? json_line().bytes("key", key).number("revision", done.revision).finish()
-                          : fmt::format("revision {}\n", done.revision));
+  out.checks().report(done.revision, fmt::format("revision {}\n", done.revision),
+                      [&](json_line& json) { json.bytes("key", key).number("revision", done.revision); });
+}
+
+// `revision` is 0 if there is no such key.
+void require_expected_revision(const invocation& asked, const std::string& key, std::uint64_t revision) {
+  if (asked.number("if-revision").value_or(revision) == revision) return;
+  throw command_error(
+      exit_code::no,
+      fmt::format("{} {}, so the condition --if-revision would fail", word(key),
+                  revision != 0 ? fmt::format("is at revision {}", revision) : "doesn't exist"));
+}
+
+void propose_put(cluster& to, const invocation& asked, const std::string& key, const std::string& value) {
+  writer out(to, asked);
+  key_change change{key, std::nullopt, value};
+  // A role may be allowed to write a key but not to read it.
+  if (const auto now = unless(errc::not_allowed, [&] { return to.get(key); })) {
+    if (const std::optional<item>& there = *now) {
+      change.before = there->value;
+      change.before_revision = there->written.revision;
+    }
+    require_expected_revision(asked, key, change.before_revision);
+  }
+  out.propose({std::move(change)}, nullptr);
+}
+
+// Checking the syntax needs no cluster, so a script may do that where none can be reached.
+void show_txn(const invocation& asked, const transaction& t) {
+  invocation impatient = asked;
+  impatient.waits_for_cluster = asked.has("stages") || asked.has("wait");
+  cluster in(impatient);
+  secret_keys secrets;
+  if (const result<bool> reached = attempt([&] { return in.is_upgraded(); });
+      reached || impatient.waits_for_cluster) {
+    require_success(reached.error());
+    gate(in, asked).check(t);
+    secrets = read_secrets(in, "/");
+  } else {
+    tell("confman: only the syntax was checked, and not the values: " + reached.error().what);
+  }
+  const std::string lines = secrets.masked(t).describe();
+  print(asked.has("json") ? json_line().text("transaction", lines).finish() : lines);
+}
+
+// The line of a failed expectation may have the value of a secret.
+[[noreturn]] void refuse_txn(cluster& in, const std::string& path, const txn_text::line& failed,
+                             const std::string& key) {
+  const result<secret_keys> secrets = attempt([&] { return read_secrets(in, key); });
+  const std::string condition =
+      secrets && !secrets->covers(key) ? '`' + failed.text + '`' : "on " + word(key);
+  throw command_error(exit_code::no, fmt::format("{}:{}: the condition {} failed. Nothing was changed",
+                                                 input_name(path), failed.number, condition));
 }
 
 // `echo` ends its output with a newline. Text of several lines is a document, which usually should end so.
@@ -56,9 +118,8 @@ void mention_final_newline(const std::string& key, std::string_view value) {
 }
 
 // The root is there even if it is empty; other directories are only where keys are.
-key_list list_directory(const invocation& asked, bool values, bool one_level) {
+key_list list_directory(cluster& in, const invocation& asked, bool values, bool one_level) {
   const std::string directory = asked.directory(0);
-  cluster in(asked);
   key_list all = in.list({directory, values, one_level});
   if (!all.items.empty() || directory == "/") return all;
   const std::string& named = asked.arguments[0];
@@ -105,7 +166,7 @@ void run_put(const invocation& asked) {
     wrong_usage(fmt::format(
         "VALUE is missing, and standard input is empty. For an empty value write `confman put {} ''`",
         word(key)));
-  write_and_print(to, asked, key, value);
+  asked.has("dry-run") ? propose_put(to, asked, key, *value) : write_and_print(to, asked, key, value);
   if (!given && (!asked.has("file") || asked.text("file") == "-")) mention_final_newline(key, *value);
 }
 
@@ -128,57 +189,55 @@ void run_erase(const invocation& asked) {
   // A file that has only nulls and empty maps leaves a layout without keys.
   if (found.empty() && !update.plan_after({}).differs)
     throw command_error(exit_code::no, "there are no keys below " + word(key));
-  if (const auto expected = asked.number("if-revision"); expected && *expected != found[0].written.revision)
-    throw command_error(exit_code::no,
-                        fmt::format("{} is at revision {}, so the condition --if-revision would fail",
-                                    word(key), found[0].written.revision));
-  const plan changes = plan_erase(found);
+  if (!directory) require_expected_revision(asked, key, found[0].written.revision);
+  plan changes = plan_erase(found);
   if (changes.size() != found.size())
     tell(
         fmt::format("confman: leaving out {}: locks and ephemeral keys are erased only when their lease ends",
                     counted(found.size() - changes.size(), "key")));
-  writer(in, asked).propose(changes, directory ? &update : nullptr);
+  writer(in, asked).propose(std::move(changes), directory ? &update : nullptr);
 }
 
 void run_ls(const invocation& asked) {
-  const key_list all = list_directory(asked, false, !asked.has("recursive"));
+  cluster in(asked);
+  const key_list all = list_directory(in, asked, false, !asked.has("recursive"));
   print(asked.has("json") ? listing_json(all, false) : listing_text(all, asked.has("long")));
 }
 
 void run_tree(const invocation& asked) {
   const bool values = !asked.has("keys-only");
-  const key_list all = list_directory(asked, values, false);
-  print(asked.has("json") ? listing_json(all, values) : tree_text(all, asked.directory(0), values));
+  cluster in(asked);
+  key_list all = list_directory(in, asked, values, false);
+  if (asked.has("json")) return print(listing_json(all, values));
+  const secret_keys secrets = values ? read_secrets(in, asked.directory(0)) : secret_keys();
+  for (item& one : all.items)
+    if (secrets.covers(one.key)) one.value = hidden_value;
+  print(tree_text(all, asked.directory(0), values));
 }
 
 void run_txn(const invocation& asked) {
   const std::string path = asked.arguments.empty() ? "-" : asked.arguments[0];
   cluster in(asked);
-  const writer noting(in, asked);
+  writer out(in, asked);
   // An escaped byte takes four.
   txn_text parsed = value_of(parse_txn(read_input(path, 4 * max_transaction_bytes), input_name(path)));
-  if (asked.has("dry-run")) {
-    const std::string lines = parsed.all.describe();
-    return print(asked.has("json") ? json_line().text("transaction", lines).finish() : lines);
-  }
-  noting.add_note(parsed.all);
+  if (asked.has("dry-run")) return show_txn(asked, parsed.all);
+  out.add_note(parsed.all);
+  out.checks().check(parsed.all);
+  if (out.checks().rolls_out()) return out.checks().roll_out(parsed.all);
   failure error;
   const commit_result done = in.commit(parsed.all, error);
   const txn_text::line* const failed =
       done.failed && *done.failed < parsed.expectations.size() ? &parsed.expectations[*done.failed] : nullptr;
-  if (error.code == errc::compare_failed && failed)
-    throw command_error(exit_code::no, fmt::format("{}:{}: the condition `{}` failed. Nothing was changed",
-                                                   input_name(path), failed->number, failed->text));
-  require_success(error);
-  if (asked.has("json")) {
-    json_line json;
-    json.number("revision", done.revision).number("branch", done.branch);
-    return print(json.number("failed_line", failed ? std::optional(failed->number) : std::nullopt).finish());
-  }
-  if (failed)
+  if (error.code == errc::compare_failed && failed) refuse_txn(in, path, *failed, done.failed_key);
+  if (error) throw write_error(error);
+  if (failed && !asked.has("json"))
     tell(fmt::format("the condition on line {} failed, so `otherwise` branch {} was applied", failed->number,
                      done.branch));
-  print(fmt::format("revision {}\n", done.revision));
+  out.checks().report(done.revision, fmt::format("revision {}\n", done.revision), [&](json_line& json) {
+    json.number("revision", done.revision).number("branch", done.branch);
+    json.number("failed_line", failed ? std::optional(failed->number) : std::nullopt);
+  });
 }
 
 }  // namespace confman::cli

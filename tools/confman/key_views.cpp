@@ -5,6 +5,7 @@
 
 #include "amounts.hpp"
 #include "json.hpp"
+#include "secrets.hpp"
 #include "text.hpp"
 #include "views.hpp"
 
@@ -20,26 +21,27 @@ void add_item(json_line& json, const item& one, bool value) {
       .boolean("owned", one.owned);
 }
 
-std::string word_or_nothing(const std::string& text) {
-  return text.empty() ? text : word(text);
-}
-
 std::string_view kind_of(const key_change& c) {
   return !c.after ? "erase" : c.before ? "change" : "add";
 }
 
 void add_event(json_line& json, const key_change& c, bool values) {
   json.text("kind", c.after ? "put" : "erase").bytes("key", c.key);
-  if (values && c.after) json.bytes("value", c.after);
+  if (values && c.after) json.bytes("value", c.secret || c.value_lost ? std::nullopt : c.after);
+  if (c.secret) json.boolean("secret", true);
+  if (c.value_lost) json.boolean("value_kept", false);
   json.origin(c.made);
 }
 
 void add_difference(json_line& json, const key_change& c) {
-  json.text("kind", kind_of(c)).bytes("key", c.key).bytes("before", c.before).bytes("after", c.after);
+  json.text("kind", kind_of(c)).bytes("key", c.key);
+  json.bytes("before", c.secret ? std::nullopt : c.before).bytes("after", c.secret ? std::nullopt : c.after);
+  if (c.secret) json.boolean("secret", true);
 }
 
 // Long values are shown from where they differ: their beginnings may well be the same.
 std::string before_and_after(const key_change& c) {
+  if (c.secret) return std::string(hidden_value);
   if (!c.before || !c.after) return excerpt(c.after ? *c.after : c.before.value_or(""));
   const std::string_view a = *c.before, b = *c.after;
   if (a == b) return excerpt(a) + " (written again)";
@@ -109,7 +111,7 @@ std::string event_view(const key_change& change, timeline_id timeline, bool valu
   }
   table row{{std::to_string(change.made.revision), utc_time(change.made.time),
              word_or_nothing(change.made.actor), change.after ? "put" : "erase", word(change.key)}};
-  if (values && change.after) row[0].push_back(excerpt(*change.after));
+  if (values && change.after) row[0].push_back(excerpt(change.secret ? hidden_value : *change.after));
   return aligned(row);
 }
 
@@ -122,10 +124,12 @@ std::string history_view(const std::vector<key_change>& changes, std::uint64_t o
   }
   table rows{{"REVISION", "TIME", "ACTOR", "KIND", "VALUE", "COMMENT"}};
   for (const key_change& c : changes) {
-    const std::string value = c.after ? excerpt(*c.after) : "";
+    const std::string value = !c.after       ? ""
+                              : c.secret     ? std::string(hidden_value)
+                              : c.value_lost ? "(not-kept)"
+                                             : short_word(*c.after);
     rows.push_back({std::to_string(c.made.revision), utc_time(c.made.time), word_or_nothing(c.made.actor),
-                    c.after ? "put" : "erase", c.after && value == *c.after ? word(value) : value,
-                    c.made.comment.empty() ? "" : phrase(c.made.comment)});
+                    c.after ? "put" : "erase", value, phrase_or_nothing(c.made.comment)});
   }
   return aligned(rows);
 }
@@ -159,13 +163,19 @@ std::string plan_text(const std::vector<key_change>& changes, std::size_t most) 
          (left == 0 ? "" : fmt::format("and {}: --dry-run shows all\n", counted(left, "more", "more")));
 }
 
+void add_plan(json_line& json, const std::vector<key_change>& changes, std::uint64_t revision,
+              const std::vector<std::string>& notes) {
+  json.number("revision", revision != 0 ? std::optional(revision) : std::nullopt).array("changes");
+  for (const key_change& c : changes) add_difference(json.object(), c), json.end();
+  if (!notes.empty()) json.end().array("notes");
+  for (const std::string& note : notes) json.object().text("text", note).end();
+  json.end();
+}
+
 std::string plan_json(const std::vector<key_change>& changes, std::uint64_t revision,
                       const std::vector<std::string>& notes) {
   json_line line;
-  line.number("revision", revision != 0 ? std::optional(revision) : std::nullopt).array("changes");
-  for (const key_change& c : changes) add_difference(line.object(), c), line.end();
-  if (!notes.empty()) line.end().array("notes");
-  for (const std::string& note : notes) line.object().text("text", note).end();
+  add_plan(line, changes, revision, notes);
   return line.finish();
 }
 

@@ -103,17 +103,11 @@ std::string held_by(const leased_key& holder) {
                      holder.fence);
 }
 
-// The command must reach the same cluster, so it repeats the flags that the environment doesn't supply.
 std::string unlock_line(const invocation& asked, const leased_key& holder) {
-  std::string line = fmt::format("confman unlock {} --fence {}", shell_word(holder.lock), holder.fence);
-  for (const flag_usage* flag : asked.command->all_flags()) {
-    if (flag->value.empty() || flag->name == "fence" || !asked.has(flag->name)) continue;
-    const char* const set =
-        flag->variable.empty() ? nullptr : environment_variable(std::string(flag->variable).c_str());
-    if (!set || asked.text(flag->name) != set)
-      line += fmt::format(" --{} {}", flag->name, shell_word(asked.text(flag->name)));
-  }
-  return line;
+  std::vector<const flag_usage*> flags = asked.command->all_flags();
+  std::erase(flags, find_flag("--fence"));
+  return fmt::format("confman unlock {} --fence {}{}", shell_word(holder.lock), holder.fence,
+                     repeated_flags(asked, flags));
 }
 
 // Returns the holder that the user means: the one with the token --fence, or the one that they agree to.

@@ -1,6 +1,9 @@
 // confman, the command line: docs/reference/command-line.md.
 #include <fmt/format.h>
 
+#include <set>
+
+#include "catalogs.hpp"
 #include "child.hpp"
 #include "cluster.hpp"
 #include "commands.hpp"
@@ -42,10 +45,28 @@ void offer_completions(const std::vector<std::string>& words) {
   };
   completion_sources sources;
   sources.keys = [&](const std::vector<std::string>& flags, const std::string& begun) {
-    std::vector<std::string> keys;
+    std::set<std::string> keys;
+    cluster in(asking(flags));
     const list_request level{.prefix = begun, .one_level = true, .limit = 2000};
-    for (item& one : cluster(asking(flags)).list(level).items) keys.push_back(std::move(one.key));
-    return keys;
+    for (item& one : in.list(level).items) keys.insert(std::move(one.key));
+    // A setting has no key until somebody changes it.
+    for (const setting_row& row : setting_rows(read_catalogs(in), begun, {})) {
+      const std::size_t slash = row.declared.key.find('/', begun.size());
+      keys.insert(row.declared.key.substr(0, slash == std::string::npos ? slash : slash + 1));
+    }
+    return std::vector(keys.begin(), keys.end());
+  };
+  sources.rollout_ids = [&](const std::vector<std::string>& flags) {
+    std::vector<std::string> ids;
+    for (const auto& one : value_of(cluster(asking(flags)).ask(control::list_rollouts{})).rollouts)
+      ids.push_back(std::to_string(one.id));
+    return ids;
+  };
+  sources.programs = [&](const std::vector<std::string>& flags) {
+    std::set<std::string> names;
+    cluster in(asking(flags));
+    for (const control::catalog_summary& one : catalog_summaries(in)) names.insert(one.program);
+    return std::vector(names.begin(), names.end());
   };
   sources.member_ids = [&](const std::vector<std::string>& flags) {
     std::vector<std::string> ids;
@@ -67,7 +88,8 @@ int run(const invocation& asked) {
       {"import", run_import},   {"export", run_export},   {"txn", run_txn},
       {"status", run_status},   {"members", run_members}, {"leader", run_leader},
       {"backup", run_backup},   {"check", run_check},     {"completion", run_completion},
-      {"leases", run_leases},   {"unlock", run_unlock}};
+      {"leases", run_leases},   {"unlock", run_unlock},   {"settings", run_settings},
+      {"fleet", run_fleet},     {"rollout", run_rollout}, {"upgrade", run_upgrade}};
   if (asked.has("version"))
     return print(fmt::format("confman {}, {}\n", CONFMAN_VERSION_STRING, tls_support)), 0;
   if (asked.has("help")) return print(help_text(asked.command)), 0;

@@ -7,6 +7,7 @@
 
 #include "amounts.hpp"
 #include "backup_file.hpp"
+#include "catalogs.hpp"
 #include "cluster.hpp"
 #include "commands.hpp"
 #include "confman/detail/platform/path.hpp"
@@ -180,7 +181,10 @@ std::optional<node_status> hand_over(cluster& in, const node_status& before, nod
 }  // namespace
 
 void run_status(const invocation& asked) {
-  print(status_view(cluster(asked).ask_all(), asked.has("json")));
+  const survey all = cluster(asked).ask_all();
+  print(status_view(all, asked.has("json")));
+  if (upgrade_is_due(all) && !asked.has("json"))
+    tell("an upgrade is due: run `confman upgrade` to enable catalogs, rollouts and durable history");
 }
 
 void run_check(const invocation& asked) {
@@ -203,6 +207,7 @@ void run_check(const invocation& asked) {
       cluster in(asked);
       all = in.ask_all();
       if (asked.has("rotation")) all.rotated_to = in.authority_id();
+      if (is_upgraded(all) && all.leader_id()) all.fleet = report_on_fleet(in);
     } catch (const command_error& error) {
       if (last || error.code() != exit_code::not_done) throw;
       holders = {};

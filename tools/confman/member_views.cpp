@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "amounts.hpp"
+#include "fleet_health.hpp"
 #include "json.hpp"
 #include "text.hpp"
 #include "views.hpp"
@@ -103,6 +104,7 @@ std::string status_view(const survey& all, bool json) {
     json_line line;
     line.text("cluster", all.best().cluster).timeline(all.best().timeline);
     line.number("leader", id_or_null(all.leader_id()));
+    line.boolean("upgraded", is_upgraded(all)).boolean("upgrade_due", upgrade_is_due(all));
     add_findings(line, "problems", problems);
     line.array("warnings");
     for (const std::string& text : warned) line.object().text("text", text).end();

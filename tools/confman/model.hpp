@@ -54,6 +54,8 @@ struct key_change {
   std::uint64_t before_revision = 0;
   origin made{};
   bool owned = false;
+  bool secret = false;      // The views hide `before` and `after`.
+  bool value_lost = false;  // The history has not kept the value of this put, so `after` is empty.
 };
 
 }  // namespace confman::cli

@@ -95,6 +95,26 @@ plan plan_rollback(std::vector<key_change> since) {
   return changes;
 }
 
+plan plan_revert(const transaction& revert, const std::vector<item>& current) {
+  plan changes;
+  const std::string items = revert.encoded();
+  detail::transaction_reader reader(items);
+  for (detail::transaction_item one; reader.next(one);) {
+    if (one.kind != detail::item_kind::put && one.kind != detail::item_kind::erase) continue;
+    key_change c{std::string(one.key)};
+    if (one.kind == detail::item_kind::put) c.after = one.value;
+    const auto now = std::ranges::lower_bound(current, c.key, {}, &item::key);
+    if (now != current.end() && now->key == c.key) {
+      c.before = now->value;
+      c.before_revision = now->written.revision;
+      c.owned = now->owned;
+    }
+    if (!c.owned && c.before != c.after) changes.push_back(std::move(c));
+  }
+  std::ranges::sort(changes, {}, &key_change::key);
+  return changes;
+}
+
 plan plan_erase(const std::vector<item>& current) {
   plan changes;
   for (const item& one : current)

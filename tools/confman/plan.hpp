@@ -27,6 +27,8 @@ using plan = std::vector<key_change>;
                                                           const files::file_layout& layout);
 // `since`: what differs between the revision to go back to and now.
 [[nodiscard]] plan plan_rollback(std::vector<key_change> since);
+// `revert` is the library's transaction that restores the keys `current`.
+[[nodiscard]] plan plan_revert(const transaction& revert, const std::vector<item>& current);
 [[nodiscard]] plan plan_erase(const std::vector<item>& current);
 
 // The plan in as few parts as transactions of `most_bytes` allow. A change that is too large for any is a

@@ -23,6 +23,10 @@ namespace confman::cli {
 // Ends the process with exit code 0 after `time`, which is less than a second, whatever it does then.
 void exit_after(std::chrono::milliseconds time);
 
+// If Ctrl-C or SIGTERM ends the process, it first writes `text` to standard error. The text must stay valid
+// until the next call, and null cancels it.
+void write_if_interrupted(const char* text);
+
 enum class standard { input, output, error };
 [[nodiscard]] bool is_terminal(standard stream);
 // A pipe that nobody reads any more ends the process without a message.

@@ -7,11 +7,13 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
 #include <cerrno>
 #include <clocale>
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
+#include <cstring>
 #include <memory>
 
 #include "system.hpp"
@@ -27,6 +29,16 @@ int descriptor_of(standard stream) {
 
 std::error_code last_error() {
   return {errno, std::generic_category()};
+}
+
+std::atomic<const char*> last_words{nullptr};
+
+void write_last_words(int signal) {
+  if (const char* const text = last_words) {
+    [[maybe_unused]] const ssize_t written = ::write(STDERR_FILENO, text, std::strlen(text));
+  }
+  std::signal(signal, SIG_DFL);
+  std::raise(signal);
 }
 
 }  // namespace
@@ -65,6 +77,12 @@ void exit_after(std::chrono::milliseconds time) {
   std::signal(SIGALRM, [](int) { ::_exit(0); });
   const itimerval limit{{}, {0, static_cast<suseconds_t>(time.count() * 1000)}};
   ::setitimer(ITIMER_REAL, &limit, nullptr);
+}
+
+void write_if_interrupted(const char* text) {
+  last_words = text;
+  for (const int signal : {SIGINT, SIGTERM})
+    if (std::signal(signal, text ? write_last_words : SIG_DFL) == SIG_IGN) std::signal(signal, SIG_IGN);
 }
 
 bool is_terminal(standard stream) {

@@ -1,6 +1,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <atomic>
 #include <map>
 #include <thread>
 
@@ -60,7 +61,19 @@ std::string read_console_line() {
   return detail::from_utf16(std::wstring_view(line).substr(0, line.find(L'\x1a')));  // Ctrl-Z
 }
 
+std::atomic<const char*> last_words{nullptr};
+
+BOOL WINAPI write_last_words(DWORD /*event*/) {
+  if (const char* const text = last_words) write_all(standard::error, text);
+  return FALSE;  // The next handler ends the process.
+}
+
 }  // namespace
+
+void write_if_interrupted(const char* text) {
+  last_words = text;
+  ::SetConsoleCtrlHandler(write_last_words, text ? TRUE : FALSE);
+}
 
 // argv has a "?" for each character that the code page lacks.
 std::vector<std::string> prepare_process(int /*argc*/, char** /*argv*/) {

@@ -39,6 +39,26 @@ void tell(std::string_view line) {
   write_all(standard::error, printable(in_terms_of_flags(line)) + '\n');
 }
 
+tell_if_interrupted::tell_if_interrupted(std::string_view line) : text_('\n' + printable(line) + '\n') {
+  write_if_interrupted(text_.c_str());
+}
+
+tell_if_interrupted::~tell_if_interrupted() {
+  write_if_interrupted(nullptr);
+}
+
+std::string repeated_flags(const invocation& asked, const std::vector<const flag_usage*>& flags) {
+  std::string text;
+  for (const flag_usage* flag : flags) {
+    if (flag->value.empty() || !asked.has(flag->name)) continue;
+    const char* const set =
+        flag->variable.empty() ? nullptr : environment_variable(std::string(flag->variable).c_str());
+    if (!set || asked.text(flag->name) != set)
+      text += fmt::format(" --{} {}", flag->name, shell_word(asked.text(flag->name)));
+  }
+  return text;
+}
+
 bool can_ask() {
   return is_terminal(standard::input) && is_terminal(standard::error);
 }

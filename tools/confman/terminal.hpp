@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "invocation.hpp"
 
@@ -16,6 +17,23 @@ void print(std::string_view data);
 // A line for the person, on standard error.
 void tell(std::string_view line);
 [[nodiscard]] bool prints_to_terminal();
+
+// While this object exists, Ctrl-C and SIGTERM tell a line before they end the process.
+class tell_if_interrupted {
+ public:
+  explicit tell_if_interrupted(std::string_view line);
+  tell_if_interrupted(const tell_if_interrupted&) = delete;
+  tell_if_interrupted& operator=(const tell_if_interrupted&) = delete;
+  ~tell_if_interrupted();
+
+ private:
+  const std::string text_;
+};
+
+// A suggested command must reach the same cluster. Returns " --name VALUE" for each of these flags that was
+// given with a value, unless the environment supplies that value.
+[[nodiscard]] std::string repeated_flags(const invocation& asked,
+                                         const std::vector<const flag_usage*>& flags);
 
 // Whether there is a terminal on which confirm() can ask.
 [[nodiscard]] bool can_ask();

@@ -140,6 +140,18 @@ std::string excerpt(std::string_view bytes) {
   return fmt::format("{}... ({})", phrase(bytes.substr(0, end)), size_in_words(bytes.size()));
 }
 
+std::string short_word(std::string_view bytes) {
+  return bytes.size() <= excerpt_bytes ? word(bytes) : excerpt(bytes);
+}
+
+std::string word_or_nothing(std::string_view bytes) {
+  return bytes.empty() ? "" : word(bytes);
+}
+
+std::string phrase_or_nothing(std::string_view bytes) {
+  return bytes.empty() ? "" : phrase(bytes);
+}
+
 std::string aligned(const table& rows, std::string_view indent) {
   std::vector<std::size_t> widths;
   for (const auto& row : rows) {

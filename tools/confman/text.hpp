@@ -27,6 +27,11 @@ using detail::utf8_character;
 [[nodiscard]] std::string shell_word(std::string_view bytes);
 // A phrase of the value's beginning, with its size if there is more.
 [[nodiscard]] std::string excerpt(std::string_view bytes);
+// The same for the middle of a line: a value that is shown whole is one word.
+[[nodiscard]] std::string short_word(std::string_view bytes);
+// These two leave an empty text empty, for the cell of a table.
+[[nodiscard]] std::string word_or_nothing(std::string_view bytes);
+[[nodiscard]] std::string phrase_or_nothing(std::string_view bytes);
 
 // Columns without frames, two spaces apart. An empty cell becomes "-", so that awk counts right.
 using table = std::vector<std::vector<std::string>>;

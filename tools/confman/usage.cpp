@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <iterator>
 #include <limits>
 #include <utility>
 
@@ -64,20 +65,40 @@ constexpr flag_usage flags[] = {
     {"force", 0, "", "", "make the change even if it leaves too few members reachable"},
     {"skip", 0, "CHECK,...", "", "skip these checks"},
     {"rotation", 0, "", "", "also check that members and lease holders use the CA of --cert"},
+    {"purge", 0, "", "", "erase the key's durable history"},
+    {"schema", 0, "", "", "print a JSON Schema of the keys below PREFIX, for editors"},
+    {"catalog", 0, "FILE", "", "read this catalog file instead of the cluster"},
+    {"program", 0, "NAME", "", "use only the catalogs of this program"},
+    {"all", 0, "", "", "list each process"},
+    {"watch", 0, "", "", "follow the rollout until it ends; exit code 1 unless it is promoted"},
+};
+
+constexpr flag_usage write_flags[] = {
+    {"force", 0, "", "", "skip all validation; the change's comment records that"},
+    {"now", 0, "", "", "change a staged setting at once, without a rollout"},
+    {"wait", 0, "[TIME]", "",
+     "wait until all processes have handled the change, at most for TIME or else for --timeout"},
+    {"stages", 0, "[PLAN]", "",
+     "roll the change out to growing cohorts, each a count, LABEL=VALUE or a percentage; "
+     "default 1,1%,10%,100%"},
+    {"bake", 0, "TIME", "", "how long each stage must stay healthy; default 5m"},
+    {"tolerate", 0, "PERCENT", "", "share of a cohort that may be lost or unhealthy; default 1%"},
+    {"detach", 0, "", "", "start the rollout, and exit without watching it"},
 };
 
 const std::vector<command_usage> commands = {
     {"get", "KEY", "revision stale", "print a key's value",
      "Writes the exact bytes. On a terminal it escapes control characters and\nadds a newline.",
      "get /billing/timeout\nget /billing/logo > logo.png\nget /billing/timeout --revision 1200 --json"},
-    {"put", "KEY [VALUE]", "file if-revision comment actor no-note", "write a key",
+    {"put", "KEY [VALUE]", "file if-revision dry-run comment actor no-note", "write a key",
      "Without a VALUE, or with -, it reads standard input. A value that begins with -\ngoes after --.",
      "put /billing/timeout 400ms -m 'ticket 4711'\nput /billing/logo --file logo.png\n"
-     "put /billing/timeout 1s --if-revision 1200"},
+     "put /billing/timeout 1s --if-revision 1200\nput /billing/timeout 5s --wait\n"
+     "put /billing/timeout 5s --stages 1,zone=eu,10%,100% --bake 5m", true},
     {"erase", "KEY", "if-revision exact yes dry-run comment actor no-note", "erase a key, or a directory/",
      "If KEY ends with /, all keys below it are erased. The command first shows their\n"
      "number and asks for confirmation.",
-     "erase /billing/old\nerase /staging/ --dry-run\nerase /staging/ --yes"},
+     "erase /billing/old\nerase /staging/ --dry-run\nerase /staging/ --yes", true},
     {"ls", "[DIRECTORY]", "long recursive revision stale", "list a directory", "",
      "ls\nls /billing/ --long\nls /billing/ --recursive --json"},
     {"tree", "[DIRECTORY]", "keys-only revision stale", "show keys and values as a tree", "",
@@ -87,17 +108,19 @@ const std::vector<command_usage> commands = {
      "fails, the watch resumes on another member. It reports on standard error when\n"
      "no member serves it, and when it has resumed.",
      "watch /billing/\nwatch /billing/timeout --count 1\nwatch / --after 1200 --json"},
-    {"history", "KEY", "limit", "show who changed a key, when and why",
-     "Lists changes oldest first, as far back as the member's history reaches.\nFor a directory, see diff.",
-     "history /billing/timeout\nhistory /billing/timeout --limit 5 --json"},
+    {"history", "KEY", "limit purge yes", "show who changed a key, when and why",
+     "Lists changes oldest first, as far back as the history reaches. After `upgrade`\n"
+     "the history survives restarts. The values of secret settings are hidden.\nFor a directory, see diff.",
+     "history /billing/timeout\nhistory /billing/timeout --limit 5 --json\n"
+     "history /billing/old-password --purge"},
     {"diff", "KEY [FROM] [TO]", "", "show what differs between two revisions",
      "Compares a key, or a directory if KEY ends with /. FROM defaults to the oldest\n"
      "revision in the member's history, and TO to the current revision.",
      "diff /billing/ 1200\ndiff / 1200 1300 --json"},
     {"rollback", "KEY REVISION", "yes dry-run comment actor", "restore a key or a directory/ to a revision",
      "Shows what would change, and asks for confirmation. Keys that didn't exist\n"
-     "at that revision are erased.",
-     "rollback /billing/timeout 1200 --dry-run\nrollback /billing/ 1200 -m 'undo ticket 4711' --yes"},
+     "at that revision are erased. Without --stages it implies --now.",
+     "rollback /billing/timeout 1200 --dry-run\nrollback /billing/ 1200 -m 'undo ticket 4711' --yes", true},
     {"import", "FILE [DIRECTORY]",
      "format dialect document root encoding prune allow-empty no-layout yes dry-run comment actor",
      "import keys from a file",
@@ -107,7 +130,8 @@ const std::vector<command_usage> commands = {
      "below /. A null in the file erases that key. The file's types and names are\n"
      "stored for `export --typed`.",
      "import app.yaml /prod/ --dry-run\nimport app.yaml /prod/ --prune --yes\n"
-     "export /prod/ --typed | confman import - /staging/ --yes\nimport profiles.yaml /prod/ --document 2"},
+     "export /prod/ --typed | confman import - /staging/ --yes\nimport profiles.yaml /prod/ --document 2\n"
+     "import app.yaml /prod/ --stages --bake 2m", true},
     {"export", "[DIRECTORY]", "output format typed revision stale", "write a directory's keys to a file",
      "The default format, dump, can represent any key and value. With another format,\n"
      "the export fails if that format can't represent a key or value. Without --typed,\n"
@@ -123,7 +147,36 @@ const std::vector<command_usage> commands = {
      "Quote words that contain spaces. Double quotes allow these escapes:\n"
      "\\n, \\r, \\t, \\\", \\\\ and \\xNN.\n"
      "The lines after `otherwise` are tried if an `expect` before it fails.\n# begins a comment.",
-     "txn change.txn -m 'new rates'\ntxn --dry-run < change.txn"},
+     "txn change.txn -m 'new rates'\ntxn --dry-run < change.txn\ntxn change.txn --stages --detach", true},
+    {"settings", "[PREFIX]", "schema catalog program", "list the settings that programs declare",
+     "Shows each setting's type, default, limits, stored value, programs and\n"
+     "description. The values of secret settings are hidden.",
+     "settings /billing/\nsettings /billing/ --schema > billing.schema.json\n"
+     "settings --catalog new-build.json --schema"},
+    {"settings catalogs", "", "", "list the stored catalogs", "", "settings catalogs"},
+    {"settings check", "CATALOG [FILE] [DIRECTORY]", "format dialect document root encoding",
+     "check values against a catalog",
+     "Without FILE, checks whether the build that printed CATALOG would refuse a value\n"
+     "that the cluster stores. With FILE, checks the keys that `import FILE DIRECTORY`\n"
+     "would write, and needs no cluster. The exit code is 1 if a value is refused.",
+     "settings check new-build.json\nsettings check new-build.json app.yaml /billing/"},
+    {"settings add", "FILE", "", "store a catalog before its program runs",
+     "Members validate writes against the catalog from now on. It stays until\n`settings forget` erases it.",
+     "settings add new-build.json"},
+    {"settings forget", "PROGRAM [VERSION]", "", "erase a program's catalogs",
+     "It fails while a process of that program or version is running. The keys remain.",
+     "settings forget billing 2.4.0\nsettings forget billing"},
+    {"fleet", "[PREFIX]", "all", "show which processes use which values",
+     "Groups the processes of each setting by the value that they use. PREFIX may be\n"
+     "the key of one setting. Only processes that name their program report.",
+     "fleet\nfleet /billing/timeout\nfleet /billing/timeout --all --json"},
+    {"rollout", "[ID]", "watch", "show running and recent rollouts",
+     "With an ID, shows the details of that rollout. To start one, add --stages to\n"
+     "put, erase, import, rollback or txn.",
+     "rollout\nrollout 1207\nrollout 1207 --watch"},
+    {"rollout abort", "ID", "actor", "end a rollout, and keep the old values", "", "rollout abort 1207"},
+    {"rollout promote", "ID", "actor", "write a rollout's values now",
+     "All processes get the new values at once, without the remaining stages.", "rollout promote 1207"},
     {"lock", "KEY [COMMAND...]", "wait ttl actor", "run a command while holding a lock",
      "Put COMMAND after --. It receives the fencing token in CONFMAN_FENCE. confman\n"
      "forwards signals to the command and exits with its exit status. If the lock\n"
@@ -172,10 +225,14 @@ const std::vector<command_usage> commands = {
      "backup billing-$(date +%F).backup"},
     {"check", "[FILE]", "skip wait rotation", "check the cluster or a backup; exit code 1 on a problem",
      "The checks: leader, answers, spare, members, lag, states, disk, bounds,\n"
-     "certificates, versions, leases.\n"
+     "certificates, versions, leases, values, splits, strays, rollouts, limits.\n"
      "With --wait it repeats the checks until they all pass. Run that between the\n"
      "restarts of a rolling restart. Add --rotation before you remove an old CA.",
      "check\ncheck --wait 2m\ncheck --skip spare,versions --json\ncheck billing.backup"},
+    {"upgrade", "", "yes", "enable catalogs, rollouts and durable history",
+     "Raises the format of the cluster's data, after confirmation. All members must\n"
+     "run confman 0.3 or later, and cannot be downgraded to 0.2.0 afterwards.",
+     "upgrade\nupgrade --yes"},
     {"completion", "SHELL", "", "print a completion script for bash, zsh or fish", "",
      "completion bash > ~/.local/share/bash-completion/completions/confman\n"
      "completion zsh > \"${fpath[1]}/_confman\"\ncompletion fish > ~/.config/fish/completions/confman.fish"},
@@ -188,12 +245,21 @@ constexpr std::pair<std::string_view, std::string_view> other_names[] = {
     {"revert", "rollback"}, {"undo", "rollback"}, {"snapshot", "backup"}, {"health", "check"},
     {"dump", "export"}, {"load", "import"}, {"transaction", "txn"}, {"info", "status"}, {"rm", "remove"},
     {"delete", "remove"}, {"del", "remove"}, {"update", "address"}, {"revoke", "unlock"},
-    {"release", "unlock"}, {"locks", "leases"}, {"register", "announce"}};
+    {"release", "unlock"}, {"locks", "leases"}, {"register", "announce"},
+    {"catalog", "settings"}, {"schema", "settings"}, {"processes", "fleet"}, {"cancel", "abort"},
+    {"stop", "abort"}, {"rollback", "abort"}, {"undo", "abort"}, {"validate", "check"}, {"rm", "forget"},
+    {"remove", "forget"}, {"erase", "forget"}};
 // clang-format on
 
 std::vector<const flag_usage*> flags_named(std::string_view names) {
   std::vector<const flag_usage*> found;
   for (const std::string_view name : split(names, ' ')) found.push_back(find_flag("--" + std::string(name)));
+  return found;
+}
+
+std::vector<const flag_usage*> flags_for_writes() {
+  std::vector<const flag_usage*> found;
+  for (const flag_usage& f : write_flags) found.push_back(&f);
   return found;
 }
 
@@ -215,9 +281,9 @@ std::string help_columns(const table& rows) {
   return text;
 }
 
-std::string flags_help(std::string_view names) {
+std::string flags_help(const std::vector<const flag_usage*>& shown) {
   table rows;
-  for (const flag_usage* f : flags_named(names))
+  for (const flag_usage* f : shown)
     rows.push_back(
         {fmt::format("{}--{} {}", f->letter ? fmt::format("-{}, ", f->letter) : "    ", f->name, f->value),
          std::string(f->help) + (f->variable.empty() ? "" : fmt::format(" [{}]", f->variable))});
@@ -255,7 +321,10 @@ std::string_view command_usage::argument(std::size_t index) const {
 }
 
 std::vector<const flag_usage*> command_usage::all_flags() const {
-  return flags_named(fmt::format("{} {}", flags, common_flags));
+  std::vector<const flag_usage*> all = flags_named(flags);
+  if (writes) std::ranges::copy(flags_for_writes(), std::back_inserter(all));
+  std::ranges::copy(flags_named(common_flags), std::back_inserter(all));
+  return all;
 }
 
 const std::vector<command_usage>& all_commands() {
@@ -268,12 +337,16 @@ const command_usage* find_command(std::string_view name) {
   return nullptr;
 }
 
-const flag_usage* find_flag(std::string_view spelled) {
+const flag_usage* find_flag(std::string_view spelled, const command_usage* command) {
+  const auto* const for_writes =
+      std::ranges::find(write_flags, spelled.starts_with("--") ? spelled.substr(2) : "", &flag_usage::name);
+  const flag_usage* const found = for_writes == std::end(write_flags) ? nullptr : for_writes;
+  if (found && command && command->writes) return found;
   for (const flag_usage& f : flags) {
     if (spelled.starts_with("--") && spelled.substr(2) == f.name) return &f;
     if (spelled.size() == 2 && spelled[0] == '-' && spelled[1] == f.letter) return &f;
   }
-  return nullptr;
+  return found;
 }
 
 std::vector<std::string_view> commands_below(std::string_view parent) {
@@ -304,14 +377,15 @@ std::string help_text(const command_usage* command) {
         "            3 not done, safe to retry; 4 outcome unknown; 5 not allowed\n\n"
         "Examples:\n  export CONFMAN_ADDRESS=10.0.0.1:7401,10.0.0.2:7401\n  confman status\n"
         "  confman put /billing/timeout 400ms -m 'ticket 4711'\n  confman history --help\n",
-        commands_help(""), flags_help(std::string(common_flags) + " version"));
+        commands_help(""), flags_help(flags_named(std::string(common_flags) + " version")));
   std::string text =
       fmt::format("confman {}: {}\n\nUsage: confman {} {}{}[FLAGS]\n", command->name, command->summary,
                   command->name, command->arguments, command->arguments.empty() ? "" : " ");
   if (!command->details.empty()) text += fmt::format("\n{}\n", command->details);
   if (!commands_below(command->name).empty()) text += "\nCommands:\n" + commands_help(command->name);
-  if (!command->flags.empty()) text += "\nFlags:\n" + flags_help(command->flags);
-  text += "\nFlags of all commands:\n" + flags_help(common_flags) + "\nExamples:\n";
+  if (!command->flags.empty()) text += "\nFlags:\n" + flags_help(flags_named(command->flags));
+  if (command->writes) text += "\nFlags for declared settings:\n" + flags_help(flags_for_writes());
+  text += "\nFlags of all commands:\n" + flags_help(flags_named(common_flags)) + "\nExamples:\n";
   for (const std::string_view example : split(command->examples, '\n'))
     text += fmt::format("  confman {}\n", example);
   return text;

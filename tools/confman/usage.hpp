@@ -14,6 +14,8 @@ struct flag_usage {
   std::string_view value;     // what --help calls it; empty: the flag takes none
   std::string_view variable;  // of the environment, used where the flag isn't given
   std::string_view help;
+
+  [[nodiscard]] bool value_is_optional() const { return value.starts_with('['); }
 };
 
 struct command_usage {
@@ -23,6 +25,7 @@ struct command_usage {
   std::string_view summary;
   std::string_view details;
   std::string_view examples;
+  bool writes = false;  // It changes keys, so it also takes the flags for validation and rollouts.
 
   [[nodiscard]] std::size_t least_arguments() const;
   [[nodiscard]] std::size_t most_arguments() const;
@@ -35,8 +38,8 @@ struct command_usage {
 [[nodiscard]] const std::vector<command_usage>& all_commands();
 // Null if there is none.
 [[nodiscard]] const command_usage* find_command(std::string_view name);
-// By "--name" or "-n".
-[[nodiscard]] const flag_usage* find_flag(std::string_view spelled);
+// By "--name" or "-n". Some names have another meaning for a command that writes.
+[[nodiscard]] const flag_usage* find_flag(std::string_view spelled, const command_usage* command = nullptr);
 // The commands below `parent`, by their last word; below "" are those of one word.
 [[nodiscard]] std::vector<std::string_view> commands_below(std::string_view parent);
 // The command that other tools call so, or that `typed` is near to; empty if there is none.
@@ -49,6 +52,7 @@ inline constexpr std::string_view default_address = "127.0.0.1:7401";
 inline constexpr std::string_view format_names =
     "dump json yaml toml env properties ini gflags directory etcd consul";
 inline constexpr std::string_view check_names =
-    "leader answers spare members lag states disk bounds certificates versions leases";
+    "leader answers spare members lag states disk bounds certificates versions leases values splits strays "
+    "rollouts limits";
 
 }  // namespace confman::cli

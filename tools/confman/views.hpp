@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "health.hpp"
+#include "json.hpp"
 #include "model.hpp"
 
 namespace confman::cli {
@@ -24,6 +25,8 @@ namespace confman::cli {
 // Of changes that are still to be made. The text has `most` of them.
 [[nodiscard]] std::string plan_text(const std::vector<key_change>& changes, std::size_t most);
 // `revision`: of the last write; 0: nothing was written.
+void add_plan(json_line& json, const std::vector<key_change>& changes, std::uint64_t revision,
+              const std::vector<std::string>& notes = {});
 [[nodiscard]] std::string plan_json(const std::vector<key_change>& changes, std::uint64_t revision,
                                     const std::vector<std::string>& notes = {});
 // "add 2 keys and erase 1 key", or in the past tense.

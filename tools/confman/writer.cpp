@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "amounts.hpp"
+#include "catalogs.hpp"
 #include "exit_code.hpp"
 #include "system.hpp"
 #include "terminal.hpp"
@@ -23,7 +24,7 @@ constexpr int most_layout_attempts = 100;
   std::string text = why.what;
   if (why.code == errc::compare_failed) text = "a concurrent write conflicts with this command: " + text;
   if (done == 0 && exit_code_of(why.code) != exit_code::unknown)
-    throw command_error(failure(why.code, text + ". Nothing was changed by this command"));
+    throw write_error(failure(why.code, text + ". Nothing was changed by this command"));
   throw command_error(
       exit_code::unknown,
       fmt::format("{0}. The cluster confirmed {2} of {1}; run the same command again to apply the rest", text,
@@ -39,6 +40,7 @@ std::string actor_of(const invocation& asked) {
 writer::writer(cluster& to, const invocation& asked)
     : to_(to),
       asked_(asked),
+      gate_(to, asked),
       actor_(actor_of(asked)),
       comment_(asked.text("comment")),
       plain_(asked.has("no-note")) {
@@ -204,8 +206,28 @@ void writer::propose_only_layouts(layout_update& update) {
   if (store_layouts(update)) tell("updated the types and names");
 }
 
-void writer::propose(const plan& changes, layout_update* update, const std::vector<std::string>& notes) {
+void writer::roll_out(const plan& changes, layout_update* update) {
+  transaction t = transaction_of(changes);
+  add_note(t);
+  // The layouts describe the new values, so they must wait for the promotion.
+  if (update && asked_.has("detach") && update->plan_after(changes).differs)
+    tell(
+        "confman: with --detach the types and names for `confman export --typed` are not updated: after the "
+        "promotion, run this command again without --stages");
+  gate_.roll_out(t, [&] {
+    if (update) store_layouts(*update);
+  });
+}
+
+void writer::propose(plan changes, layout_update* update, const std::vector<std::string>& notes) {
   const bool json = asked_.has("json");
+  gate_.check(changes);
+  if (!changes.empty()) {
+    // The plan is sorted, so all of its keys begin with what the first and the last have in common.
+    std::string common = changes.front().key;
+    common.erase(std::ranges::mismatch(common, changes.back().key).in1, common.end());
+    changes = read_secrets(to_, common).marked(std::move(changes));
+  }
   if (changes.empty() || asked_.has("dry-run")) {
     print(json ? plan_json(changes, 0, notes) : plan_text(changes, changes.size()));
     if (changes.empty() && update) return propose_only_layouts(*update);
@@ -219,14 +241,16 @@ void writer::propose(const plan& changes, layout_update* update, const std::vect
     shown.pop_back();
     tell(shown);
   }
-  confirm(asked_, fmt::format("This will {}{}. Continue?", plan_summary(changes, false), in_steps));
+  confirm(asked_, fmt::format("This will {}{}. Continue?", plan_summary(changes, false),
+                              gate_.rolls_out() ? ", by a rollout" : in_steps));
+  if (gate_.rolls_out()) return roll_out(changes, update);
   const std::optional<std::uint64_t> together =
       update && steps == 1 ? carry_out_together(changes, *update) : std::nullopt;
   std::uint64_t revision = together ? *together : carry_out(changes);
   // A rollback to the printed revision must find the layouts, too.
   if (update && !together) revision = std::max(revision, store_layouts(*update).value_or(0));
-  print(json ? plan_json(changes, revision, notes)
-             : fmt::format("{}{}: revision {}\n", plan_summary(changes, true), in_steps, revision));
+  gate_.report(revision, fmt::format("{}{}: revision {}\n", plan_summary(changes, true), in_steps, revision),
+               [&](json_line& line) { add_plan(line, changes, revision, notes); });
 }
 
 }  // namespace confman::cli

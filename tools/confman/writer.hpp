@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "cluster.hpp"
+#include "gate.hpp"
 #include "invocation.hpp"
 #include "layout_store.hpp"
 #include "plan.hpp"
@@ -22,12 +23,14 @@ class writer {
   writer(cluster& to, const invocation& asked);
 
   void add_note(transaction& t) const;
+  // A command that calls write(), or commits by itself, must pass its change through this gate.
+  [[nodiscard]] gate& checks() noexcept { return gate_; }
   // No value: erase; then `existed` tells whether there was such a key.
   [[nodiscard]] written write(const std::string& key, const std::optional<std::string>& value,
                               std::optional<std::uint64_t> if_revision);
-  // Shows the plan, asks, carries it out and prints what was done; obeys --dry-run, --yes and --json.
-  // `update`, unless it is null, is written along with the plan. `notes` go into the JSON.
-  void propose(const plan& changes, layout_update* update, const std::vector<std::string>& notes = {});
+  // Checks and shows the plan, asks, carries it out and prints what was done; obeys --dry-run, --yes and
+  // --json. `update`, unless it is null, is written along with the plan. `notes` go into the JSON.
+  void propose(plan changes, layout_update* update, const std::vector<std::string>& notes = {});
 
  private:
   // Nothing: the cluster takes no transactions yet.
@@ -40,9 +43,11 @@ class writer {
   std::optional<std::uint64_t> store_layouts(layout_update& update);
   void clean_up(layout_update& update);
   void propose_only_layouts(layout_update& update);
+  void roll_out(const plan& changes, layout_update* update);
 
   cluster& to_;
   const invocation& asked_;
+  gate gate_;
   std::string actor_, comment_;
   bool plain_;  // no transaction is tried
 };

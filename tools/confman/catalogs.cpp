@@ -1,0 +1,123 @@
+#include "catalogs.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <iterator>
+#include <map>
+
+#include "exit_code.hpp"
+
+namespace confman::cli {
+namespace {
+
+void add_listed(catalog::value_map& to, cluster& in, const list_request& what) {
+  for (item& one : in.list(what).items)
+    if (!one.owned && !one.directory) to.insert_or_assign(std::move(one.key), std::move(one.value));
+}
+
+// One listing saves many round trips, but a directory with few settings may have many other keys.
+void add_siblings(catalog::value_map& to, cluster& in, const std::string& directory,
+                  const std::vector<std::string>& keys) {
+  constexpr std::size_t few = 8;
+  const auto list = [&] {
+    add_listed(to, in, {.prefix = directory, .values = true, .one_level = true});
+    return true;
+  };
+  if (keys.size() > few && unless(errc::not_allowed, list)) return;
+  for (const std::string& key : keys)
+    if (std::optional<item> one = in.get(key); one && !one->owned) to[key] = std::move(one->value);
+}
+
+}  // namespace
+
+void require_upgrade(cluster& in, std::string_view what) {
+  if (in.is_upgraded()) return;
+  throw command_error(
+      exit_code::not_done,
+      fmt::format(
+          "{} needs an upgraded cluster, so nothing was done: run confman 0.3 or later on all members, "
+          "and then run `confman upgrade`",
+          what));
+}
+
+std::vector<control::catalog_summary> catalog_summaries(cluster& in) {
+  if (!in.is_upgraded()) return {};
+  return value_of(in.ask(control::list_catalogs{})).catalogs;
+}
+
+std::vector<catalog::entry> read_catalogs(cluster& in, std::string_view program) {
+  std::vector<catalog::entry> all;
+  for (const control::catalog_summary& listed : catalog_summaries(in)) {
+    if (!program.empty() && listed.program != program) continue;
+    const result<control::catalog_text> text = in.ask(control::get_catalog{listed.hash});
+    if (text.error().code == errc::bad_option) continue;  // It has been erased meanwhile.
+    catalog::entry& one = all.emplace_back(value_of(catalog::parse_entry(value_of(text).json)));
+    one.hash = listed.hash;  // The text lacks the settings that the role may not read.
+    one.binding = listed.binding;
+  }
+  return all;
+}
+
+secret_keys read_secrets(cluster& in, const std::string& prefix) {
+  if (!in.is_upgraded()) return {};
+  return secret_keys(value_of(in.ask(control::list_secrets{prefix})).keys);
+}
+
+catalog::value_map read_stored(cluster& in, const std::vector<setting_row>& settings,
+                               std::vector<std::string> whole) {
+  const auto in_whole = [&, given = whole](const std::string& key) {
+    return std::ranges::any_of(given,
+                               [&](const std::string& directory) { return key.starts_with(directory); });
+  };
+  std::map<std::string, std::vector<std::string>> by_directory;
+  for (const setting_row& row : settings) {
+    const std::string& key = row.declared.key;
+    if (in_whole(key)) continue;
+    by_directory[key.substr(0, key.rfind('/') + 1)].push_back(key);
+    if (row.declared.type.takes_keys() && key.size() < max_key_bytes) whole.push_back(key + '/');
+  }
+  catalog::value_map stored;
+  for (const auto& [directory, keys] : by_directory) add_siblings(stored, in, directory, keys);
+  std::ranges::sort(whole);
+  std::string_view last;
+  for (const std::string& directory : whole) {
+    if (!last.empty() && directory.starts_with(last)) continue;
+    add_listed(stored, in, {.prefix = directory, .values = true});
+    last = directory;
+  }
+  return stored;
+}
+
+catalog::verdict check_stored_values(cluster& in, std::vector<catalog::entry> catalogs) {
+  std::erase_if(catalogs, [](const catalog::entry& one) { return !one.binding; });
+  std::vector<std::string> closed;
+  for (const catalog::entry& one : catalogs)
+    std::ranges::copy(one.content->closed, std::back_inserter(closed));
+  const catalog::value_map stored = read_stored(in, setting_rows(catalogs, "/", {}), std::move(closed));
+  return catalog::check_stored(catalog::catalog_set(std::move(catalogs)), stored);
+}
+
+result<control::fleet_summary> summarize(cluster& in, control::summarize_fleet request) {
+  result<control::fleet_summary> all = in.ask(request);
+  while (all && all->truncated && !all->keys.empty() && all->keys.back().key != request.start_after) {
+    request.start_after = all->keys.back().key;
+    result<control::fleet_summary> page = in.ask(request);
+    if (!page) return page;
+    std::ranges::move(page->keys, std::back_inserter(all->keys));
+    all->truncated = page->truncated;
+  }
+  return all;
+}
+
+std::shared_ptr<const fleet_report> report_on_fleet(cluster& in) {
+  result<control::fleet_summary> fleet = summarize(in, {.only_problems = true});
+  // Each further request would wait for the same timeout.
+  if (const failure& why = fleet.error(); why && exit_code_of(why.code) == exit_code::not_done)
+    return std::make_shared<const fleet_report>(fleet_report{why, why, why});
+  return std::make_shared<const fleet_report>(
+      fleet_report{std::move(fleet), in.ask(control::list_rollouts{}),
+                   attempt([&] { return check_stored_values(in, read_catalogs(in)); })});
+}
+
+}  // namespace confman::cli

@@ -1,0 +1,269 @@
+#include "gate.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <iterator>
+#include <map>
+#include <thread>
+
+#include "catalogs.hpp"
+#include "confman/detail/rollout/plan.hpp"
+#include "fleet_views.hpp"
+#include "rollouts.hpp"
+#include "terminal.hpp"
+#include "text.hpp"
+#include "writer.hpp"
+
+namespace confman::cli {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr std::string_view force_remedy = "--force skips validation";
+
+std::chrono::milliseconds wait_limit_of(const invocation& asked) {
+  return asked.time(asked.text("wait").empty() ? "timeout" : "wait").value_or(10s);
+}
+
+// A branch has the new value of each key that it changes; an erased key has none.
+using branch_values = std::map<std::string, std::optional<std::string>>;
+
+// keys_below(directory) returns the keys that an erase of that directory would erase.
+template <class KeysBelow>
+std::vector<branch_values> branches_of(const transaction& t, const KeysBelow& keys_below) {
+  using detail::item_kind;
+  std::vector<branch_values> branches(1);
+  const std::string items = t.encoded();
+  detail::transaction_reader reader(items);
+  for (detail::transaction_item one; reader.next(one);) {
+    if (one.kind == item_kind::otherwise) branches.emplace_back();
+    branch_values& values = branches.back();
+    if (one.kind == item_kind::put) values[std::string(one.key)] = one.value;
+    if (one.kind == item_kind::erase) values[std::string(one.key)].reset();
+    if (one.kind != item_kind::erase_below) continue;
+    std::erase_if(values, [&](const auto& earlier) { return earlier.first.starts_with(one.key); });
+    for (const item& erased : keys_below(std::string(one.key))) values[erased.key].reset();
+  }
+  return branches;
+}
+
+// Returns the changes of these settings, in transactions that a trial accepts. One setting's keys stay
+// together, because the program checks them together.
+std::vector<transaction> trials_of(const branch_values& values, const std::vector<std::string>& settings) {
+  std::vector<transaction> trials;
+  for (const std::string& setting : settings) {
+    std::vector<const branch_values::value_type*> own;
+    std::size_t bytes = 0;
+    for (auto at = values.lower_bound(setting); at != values.end() && at->first.starts_with(setting); ++at) {
+      if (!belongs_to(at->first, setting)) continue;
+      own.push_back(&*at);
+      bytes += at->first.size() + at->second.value_or("").size();
+    }
+    if (own.empty()) continue;
+    if (trials.empty() || trials.back().size() + own.size() > rollout::trial_limit.keys ||
+        trials.back().bytes() + bytes > rollout::trial_limit.bytes)
+      trials.emplace_back();
+    for (const auto* one : own) {
+      const std::optional<std::string>& value = one->second;
+      value ? trials.back().put(one->first, *value) : trials.back().erase(one->first);
+    }
+  }
+  return trials;
+}
+
+// The members' messages may or may not end with a period.
+std::string without_period(std::string text) {
+  if (text.ends_with('.')) text.pop_back();
+  return text;
+}
+
+}  // namespace
+
+command_error write_error(const failure& why) {
+  if (why.code != errc::bad_value) return command_error(why);
+  return {exit_code::no, fmt::format("refused: {}. {}", without_period(why.what), force_remedy)};
+}
+
+gate::gate(cluster& to, const invocation& asked)
+    : to_(to), asked_(asked), planned_(rollout_plan_of(asked)), wait_limit_(wait_limit_of(asked)) {}
+
+bool gate::has_catalogs() {
+  const std::string_view flag = planned_ ? "--stages" : asked_.has("wait") ? "--wait" : "";
+  if (!flag.empty()) require_upgrade(to_, flag);
+  if (!catalog_summaries(to_).empty()) return true;
+  if (flag.empty()) return false;
+  throw command_error(
+      exit_code::not_done,
+      fmt::format(
+          "{0} needs processes that report their settings, but no program has published a catalog, so "
+          "nothing was changed: set `process.program` in the options of your program, or leave out {0}",
+          flag));
+}
+
+void gate::check(const transaction& t) {
+  if (has_catalogs()) check_parts({t});
+}
+
+void gate::check(const plan& changes) {
+  if (!has_catalogs()) return;
+  std::vector<transaction> parts;
+  for (const std::span<const key_change> part : parts_of(changes, max_transaction_bytes))
+    parts.push_back(transaction_of(part));
+  if (planned_ && parts.size() > 1)
+    wrong_usage(fmt::format("{} are too large for one rollout: split the change, or leave out --stages",
+                            counted(changes.size(), "change")));
+  check_parts(parts);
+}
+
+void gate::check_parts(const std::vector<transaction>& parts) {
+  std::vector<control::finding> refusals;
+  std::uint64_t unlisted = 0;
+  std::vector<std::pair<const transaction*, std::vector<std::string>>> to_try;
+  for (const transaction& t : parts) {
+    // A value may be too large for a transaction. The member still validates it when it is written.
+    if (planned_) require_success(t.problem());
+    if (t.problem()) continue;
+    control::verdict found = value_of(to_.ask(control::check_change{t.encoded(), skipped_checks_of(asked_)}));
+    for (const control::finding& f : found.warnings) tell("confman: warning: " + without_period(f.message));
+    unlisted += found.unlisted;
+    std::ranges::move(found.refusals, std::back_inserter(refusals));
+    awaited_.insert(found.declared.begin(), found.declared.end());
+    if (found.needs_trial) to_try.emplace_back(&t, std::move(found.declared));
+  }
+  for (const control::finding& f : refusals) tell("confman: refused: " + without_period(f.message));
+  if (unlisted != 0) tell("confman: and " + counted(unlisted, "more finding"));
+  if (!refusals.empty()) refuse(parts, refusals.size());
+  // A rollout begins with a trial of its own.
+  if (!asked_.has("force") && (!planned_ || asked_.has("dry-run")))
+    for (const auto& [t, settings] : to_try) try_values(*t, settings);
+  if (!asked_.has("wait")) return;
+  // A verdict leaves out a setting that gets the value which it has already.
+  constexpr std::size_t most_awaited = 4096;
+  for (const transaction& t : parts)
+    for (const branch_values& values : branches_of(t, [](const auto&) { return std::vector<item>(); }))
+      for (auto at = values.begin(); at != values.end() && awaited_.size() < most_awaited; ++at)
+        awaited_.insert(at->first);
+}
+
+void gate::refuse(const std::vector<transaction>& parts, std::size_t refusals) {
+  std::size_t others = refusals;  // These refusals are not about staging.
+  if (skipped_checks_of(asked_) == control::skipped_checks::none) {
+    others = 0;
+    for (const transaction& t : parts)
+      if (!t.problem())
+        others += value_of(to_.ask(control::check_change{t.encoded(), control::skipped_checks::staging}))
+                      .refusals.size();
+  }
+  std::string text = "nothing was changed";
+  if (others < refusals)
+    text += ". For a staged setting, add --stages to roll the change out, or --now to change it at once";
+  if (others != 0) text += fmt::format(". {}", force_remedy);
+  throw command_error(exit_code::no, text);
+}
+
+void gate::try_values(const transaction& t, const std::vector<std::string>& settings) {
+  const auto keys_below = [&](const std::string& directory) { return to_.list({directory}).items; };
+  for (const branch_values& values : branches_of(t, keys_below)) {
+    for (transaction& trial : trials_of(values, settings)) {
+      const rollout::status ended = run_trial(to_, asked_, trial.note(actor_of(asked_), ""));
+      const std::string reason = without_period(ended.reason);
+      if (ended.state == rollout::phase::accepted) {
+        if (!reason.empty()) tell("confman: warning: " + reason);
+        continue;
+      }
+      if (ended.state == rollout::phase::unanswered || ended.state == rollout::phase::aborted)
+        throw command_error(exit_code::not_done,
+                            fmt::format("only a running process can check this change, and the trial has no "
+                                        "result: {}. Nothing was changed; retry, or add --force to skip it",
+                                        reason));
+      tell("confman: refused: " + reason);
+      throw command_error(exit_code::no, fmt::format("nothing was changed. {}", force_remedy));
+    }
+  }
+}
+
+void gate::roll_out(const transaction& t, const std::function<void()>& promoted) {
+  const std::vector<std::string> some(awaited_.begin(),
+                                      std::next(awaited_.begin(), awaited_.empty() ? 0 : 1));
+  if (const std::uint32_t silent = value_of(to_.ask(control::summarize_fleet{.keys = some})).unreported)
+    tell(fmt::format(
+        "confman: {} part in the rollout, and will get the change untested at its end: members and readers "
+        "must run confman 0.3 or later, and name their program",
+        counted(silent, "process cannot take", "processes cannot take")));
+  result<rollout::status> started = start_rollout(to_, t, planned_.value_or(rollout::plan()));
+  if (const failure& why = started.error()) {
+    const bool unknown = exit_code_of(why.code) == exit_code::unknown;
+    // The plan has been checked, so bad_option is about the state of the cluster.
+    throw command_error(why.code == errc::bad_option ? exit_code::no : write_error(why).code(),
+                        unknown ? why.what + ". `confman rollout` shows whether the rollout has started"
+                                : "the rollout was not started: " + without_period(why.what));
+  }
+  rollout::status one = *std::move(started);
+  const auto add_json = [&](json_line& json) { add_rollout(json, one); };
+  if (!rollout::has_ended(one.state)) {
+    const std::string commands = rollout_commands(asked_, one);
+    if (asked_.has("detach"))
+      return report(0, fmt::format("rollout {} started\n", one.id), add_json), tell(commands);
+    tell(fmt::format("rollout {} started, and continues if this command ends. {}", one.id, commands));
+    one = watch_rollout(to_, asked_, std::move(one));
+  }
+  if (const exit_code code = rollout_exit_code(one); code != exit_code::done) {
+    if (asked_.has("json")) print(rollout_view(one, true));
+    throw command_error(code, rollout_outcome(one));
+  }
+  if (promoted) promoted();
+  report(one.revision, rollout_outcome(one) + '\n', add_json);
+}
+
+result<control::fleet_summary> gate::wait_for_processes(std::uint64_t revision) {
+  if (awaited_.empty()) return control::fleet_summary();
+  const auto began = std::chrono::steady_clock::now();
+  control::summarize_fleet request{.keys = {awaited_.begin(), awaited_.end()}, .revision = revision};
+  std::optional<control::fleet_summary> known;
+  for (auto pause = 10ms;; pause = std::min(2 * pause, 100ms)) {
+    const auto waited =
+        std::chrono::ceil<std::chrono::milliseconds>(std::chrono::steady_clock::now() - began);
+    request.absent_ms = static_cast<std::uint64_t>(waited.count());
+    result<control::fleet_summary> now = summarize(to_, request);
+    if (now && uptake_of(*now) != uptake::pending) return now;
+    if (!now && exit_code_of(now.error().code) != exit_code::not_done) return now;
+    if (now) known = *std::move(now);
+    if (std::chrono::steady_clock::now() - began >= wait_limit_) {
+      if (known) return *std::move(known);
+      return now.error();
+    }
+    std::this_thread::sleep_for(pause);
+  }
+}
+
+void gate::report(std::uint64_t revision, const std::string& text,
+                  const std::function<void(json_line&)>& add_json) {
+  const bool json = asked_.has("json");
+  json_line line;
+  json ? add_json(line) : print(text);
+  if (!asked_.has("wait")) return json ? print(line.finish()) : void();
+  const result<control::fleet_summary> fleet = wait_for_processes(revision);
+  if (json && fleet) add_usage(line.object("fleet"), *fleet);
+  if (json) print(line.finish());
+  const std::string written = fmt::format("the change was written at revision {}, but", revision);
+  if (!fleet)
+    throw command_error(exit_code::unknown,
+                        fmt::format("{} it is unknown who uses it: {}", written, fleet.error().what));
+  if (fleet->keys.empty())
+    return tell(
+        "confman: no program declares these keys, or you may not read them: there is nothing to wait for");
+  if (!json) print(uptake_text(*fleet, revision));
+  const uptake reached = uptake_of(*fleet);
+  if (reached == uptake::refused)
+    throw command_error(exit_code::no,
+                        written +
+                            " not every process can use it: see `confman fleet`, and correct the value "
+                            "or use `confman rollback`");
+  if (reached == uptake::pending)
+    throw command_error(exit_code::unknown,
+                        fmt::format("{} not every process has handled it within {}: see `confman fleet`",
+                                    written, time_in_words(wait_limit_)));
+}
+
+}  // namespace confman::cli

@@ -1,0 +1,57 @@
+// Every command that changes keys passes its change through a gate: check() before the write, and report()
+// after it, or roll_out() in place of both the write and the report.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "cluster.hpp"
+#include "plan.hpp"
+#include "rollout_views.hpp"
+
+namespace confman::cli {
+
+class gate {
+ public:
+  // Throws command_error if the flags contradict each other. Both must outlive the gate.
+  gate(cluster& to, const invocation& asked);
+
+  // Each validates the changes and prints the warnings. It runs a trial if only a process can check a value,
+  // and throws at a refusal. It also throws if the cluster cannot obey --wait or --stages.
+  void check(const transaction& t);
+  void check(const plan& changes);
+
+  [[nodiscard]] bool rolls_out() const noexcept { return planned_.has_value(); }
+  // Starts the rollout of --stages, watches it unless --detach is given, and prints its result. Calls
+  // promoted() once the keys have changed. Throws if the rollout has ended otherwise.
+  void roll_out(const transaction& t, const std::function<void()>& promoted = {});
+
+  // Prints `text`, or for --json the members that add_json() adds. With --wait it also prints who uses the
+  // values of `revision`, and throws at a refusal or at the time limit.
+  void report(std::uint64_t revision, const std::string& text,
+              const std::function<void(json_line&)>& add_json);
+
+ private:
+  // Returns whether there are catalogs to check against.
+  [[nodiscard]] bool has_catalogs();
+  void check_parts(const std::vector<transaction>& parts);
+  [[noreturn]] void refuse(const std::vector<transaction>& parts, std::size_t refusals);
+  void try_values(const transaction& t, const std::vector<std::string>& settings);
+  [[nodiscard]] result<control::fleet_summary> wait_for_processes(std::uint64_t revision);
+
+  cluster& to_;
+  const invocation& asked_;
+  const std::optional<rollout::plan> planned_;
+  const std::chrono::milliseconds wait_limit_;
+  std::set<std::string> awaited_;  // --wait asks about these keys.
+};
+
+// Returns the error of a write. A member's own validation gives exit code 1, as check() does.
+[[nodiscard]] command_error write_error(const failure& why);
+
+}  // namespace confman::cli

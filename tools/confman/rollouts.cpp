@@ -1,0 +1,144 @@
+// Starting and watching rollouts, and the command `rollout`.
+#include "rollouts.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <random>
+#include <thread>
+
+#include "catalogs.hpp"
+#include "commands.hpp"
+#include "system.hpp"
+#include "terminal.hpp"
+#include "writer.hpp"
+
+namespace confman::cli {
+namespace {
+
+using namespace std::chrono_literals;
+
+result<rollout::status> only_rollout(result<control::rollout_list> answer) {
+  if (!answer) return answer.error();
+  if (answer->rollouts.empty()) return failure(errc::bad_option, "the member does not know that rollout");
+  return std::move(answer->rollouts.front());
+}
+
+// A member that has just replaced another may not know the rollout yet.
+bool may_pass(const failure& why) {
+  return why.code == errc::bad_option || exit_code_of(why.code) == exit_code::not_done;
+}
+
+void end_rollout(cluster& in, const invocation& asked, std::uint64_t id) {
+  const bool promote = asked.is("rollout promote");
+  const std::string actor = actor_of(asked);
+  if (const char* const wrong = detail::wrong_note(actor, "")) wrong_usage(wrong);
+  const rollout::status one = value_of(only_rollout(in.ask(control::end_rollout{id, promote, actor})));
+  const bool as_asked = (one.state == rollout::phase::promoted) == promote;
+  if (asked.has("json"))
+    print(rollout_view(one, true));
+  else if (as_asked)
+    print(rollout_outcome(one) + '\n');
+  if (as_asked) return;
+  throw command_error(exit_code::no,
+                      promote ? "the rollout can't be promoted: " + rollout_outcome(one)
+                              : fmt::format("it is too late to abort: {}. To undo the change, use `confman "
+                                            "history` and `confman rollback`",
+                                            rollout_outcome(one)));
+}
+
+}  // namespace
+
+result<rollout::status> start_rollout(cluster& in, const transaction& t, const rollout::plan& planned) {
+  std::random_device random;
+  const std::uint64_t token = (std::uint64_t{random()} << 32 | random()) | 1;
+  return only_rollout(in.ask(control::start_rollout{t.encoded(), planned, token}));
+}
+
+rollout::status run_trial(cluster& in, const invocation& asked, const transaction& t) {
+  result<rollout::status> started = start_rollout(in, t, {.trial_only = true});
+  if (!started) {
+    // Whatever has become of the trial, it changes no key.
+    const exit_code code = exit_code_of(started.error().code);
+    throw command_error(code == exit_code::unknown ? exit_code::not_done : code,
+                        fmt::format("the processes can't check the change: {}. Nothing was changed; --force "
+                                    "skips that check",
+                                    started.error().what));
+  }
+  rollout::status one = *std::move(started);
+  // The leader ends a trial after 5 s, unless the cluster loses its leader.
+  const auto deadline = std::chrono::steady_clock::now() + 5s + asked.time("timeout").value_or(10s);
+  for (auto pause = 5ms; !rollout::has_ended(one.state); pause = std::min(2 * pause, 50ms)) {
+    std::this_thread::sleep_for(pause);
+    result<rollout::status> now = only_rollout(in.ask(control::list_rollouts{one.id}));
+    if (!now && !may_pass(now.error())) throw command_error(now.error());
+    if (now) one = *std::move(now);
+    if (rollout::has_ended(one.state) || std::chrono::steady_clock::now() < deadline) continue;
+    one.state = rollout::phase::unanswered;
+    one.reason = "the cluster has not ended the trial in time";
+  }
+  return one;
+}
+
+std::string rollout_commands(const invocation& asked, const rollout::status& one) {
+  return fmt::format(
+      "Watch it with `confman rollout {0} --watch{1}`, or end it with `confman rollout abort {0}{1}`", one.id,
+      repeated_flags(asked, command_usage{}.all_flags()));
+}
+
+rollout::status watch_rollout(cluster& in, const invocation& asked, rollout::status one) {
+  constexpr auto longest_outage = 10min;
+  const std::string commands = rollout_commands(asked, one);
+  const tell_if_interrupted farewell(fmt::format("rollout {} continues. {}", one.id, commands));
+  auto answered = std::chrono::steady_clock::now(), told = answered;
+  std::string shown;
+  bool new_stage = true, in_outage = false;
+  while (!rollout::has_ended(one.state)) {
+    // The counts of a large cohort change all the time.
+    if (std::string line = rollout_progress(one); line != shown && (new_stage || answered - told >= 2s)) {
+      tell(shown = std::move(line));
+      told = answered;
+    }
+    std::this_thread::sleep_for(one.stage_index == 0 ? 25ms : 200ms);
+    result<rollout::status> next = only_rollout(in.ask(control::list_rollouts{one.id}));
+    const auto now = std::chrono::steady_clock::now();
+    if (!next && (!may_pass(next.error()) || now - answered > longest_outage))
+      throw command_error(exit_code::unknown, fmt::format("can't watch rollout {} any longer: {}. {}", one.id,
+                                                          next.error().what, commands));
+    if (!next && !in_outage) tell("confman: waiting for the cluster: " + next.error().what);
+    in_outage = !next;
+    if (!next) continue;
+    answered = now;
+    new_stage = next->stage_index != one.stage_index || next->state != one.state;
+    one = *std::move(next);
+  }
+  return one;
+}
+
+void run_rollout(const invocation& asked) {
+  const bool json = asked.has("json"), all = asked.arguments.empty();
+  const std::uint64_t id = all ? 0 : checked_number(asked.arguments[0], "a rollout's ID");
+  if (all && asked.has("watch")) wrong_usage("--watch needs the ID of a rollout: see `confman rollout`");
+  cluster in(asked);
+  require_upgrade(in, "`confman rollout`");
+  if (all) {
+    const control::rollout_list list = value_of(in.ask(control::list_rollouts{}));
+    print(rollouts_view(list.rollouts, json));
+    if (list.truncated) tell("older rollouts are left out");
+    return;
+  }
+  result<rollout::status> found =
+      id == 0 ? failure(errc::bad_option) : only_rollout(in.ask(control::list_rollouts{id}));
+  if (found.error().code == errc::bad_option)
+    throw command_error(exit_code::no,
+                        fmt::format("there is no rollout {}: `confman rollout` lists the recent ones", id));
+  rollout::status one = value_of(std::move(found));
+  if (!asked.is("rollout")) return end_rollout(in, asked, id);
+  if (!asked.has("watch")) return print(rollout_view(one, json));
+  one = watch_rollout(in, asked, std::move(one));
+  const exit_code code = rollout_exit_code(one);
+  if (json || code == exit_code::done) print(json ? rollout_view(one, true) : rollout_outcome(one) + '\n');
+  if (code != exit_code::done) throw command_error(code, rollout_outcome(one));
+}
+
+}  // namespace confman::cli
