@@ -3,11 +3,12 @@ import {bytesOfArray, bytesOfText, pathOf, percentEncoded} from './text.js';
 
 export const largestValue = 1 << 20; // the page reads no further
 
-// `code` is that of the server's problem, or 'no_answer'.
+// `code` is that of the server's problem, or 'no_answer'. A change that fails validation has `refusals`.
 class Problem extends Error {
-  constructor(code, message) {
+  constructor(code, message, refusals) {
     super(message);
     this.code = code;
+    this.refusals = refusals;
   }
 }
 
@@ -36,13 +37,25 @@ async function ask(url, {seconds = 8, read = response => response.json(), ...opt
       problem.code
         ? `${problem.title}: ${problem.detail}`
         : `The server or a proxy returned HTTP ${response.status}.`,
+      problem.refusals,
     );
   } catch (error) {
     throw error instanceof Problem ? error : new Problem('no_answer', "The server doesn't answer.");
   }
 }
 
-const keyIn = json => ('key' in json ? bytesOfText(json.key) : atob(json.key_base64));
+function bytesIn(json, name) {
+  if (name in json) return bytesOfText(json[name]);
+  return `${name}_base64` in json ? atob(json[`${name}_base64`]) : undefined;
+}
+const keyIn = json => bytesIn(json, 'key');
+
+// Returns {bytes, size}, where `bytes` may be only the beginning, or undefined if there is no value.
+function valueIn(json) {
+  const bytes = bytesIn(json, 'value');
+  return bytes === undefined ? undefined : {bytes, size: json.value_bytes ?? bytes.length};
+}
+
 export const revisionIn = json => Number(json.version.split(':')[1]);
 
 const changeIn = json => ({
@@ -62,16 +75,25 @@ export async function level(prefix, after, limit) {
   return {more: page.more, entries: page.entries.map(e => ({path: keyIn(e), directory: e.directory}))};
 }
 
-// Newest first. `until` is the last revision at which the key had that version, and so the last by which
-// the history can reach it.
+export async function keysContaining(contains, limit) {
+  return (await ask(address('kv', {contains, limit, keys_only: 1}))).entries.map(keyIn);
+}
+
+// Newest first. A version can be read at the revision `readAt`. The history in memory keeps it longest at the
+// last revision at which the key had it. The durable history may have gaps, so it needs the exact revision.
 export async function history(key, limit) {
-  const page = await ask(addressOfKey('history', key, {limit, keys_only: 1}));
-  const versions = page.changes.map((change, i) => ({
-    ...changeIn(change),
-    until: i ? page.changes[i - 1].revision - 1 : revisionIn(page),
-    newest: !i,
-  }));
-  return {versions, more: page.more, oldest: page.oldest_revision};
+  const page = await ask(addressOfKey('history', key, {limit, truncate: 160}));
+  const versions = page.changes.map((change, i) => {
+    const until = i ? page.changes[i - 1].revision - 1 : revisionIn(page);
+    return {
+      ...changeIn(change),
+      start: valueIn(change),
+      kept: change.kept ?? true,
+      readAt: until >= page.oldest_revision ? until : change.revision,
+      newest: !i,
+    };
+  });
+  return {versions, more: page.more, oldest: page.oldest_revision, secret: page.secret};
 }
 
 async function beginningOf(response) {
@@ -95,20 +117,82 @@ export async function value(key, version) {
   const get = revision => ask(addressOfValue(key, revision), {read: beginningOf});
   // The present value is there without a history, too.
   let got = version.newest ? await get().catch(() => null) : null;
-  if (got?.tag !== `"${version.revision}"`) got = await get(version.until);
+  if (got?.tag !== `"${version.revision}"`) got = await get(version.readAt);
   return {bytes: got.bytes, cut: got.cut, size: version.size};
 }
+
+const expecting = revision => (revision ? {'If-Match': `"${revision}"`} : {'If-None-Match': '*'});
 
 // Fails with 'compare_failed' unless `seen` is still the key's newest version.
 export const rollBack = (key, target, seen, actor, comment) =>
   ask(
-    address('rollback', {key, to: target.until, actor: bytesOfText(actor), comment: bytesOfText(comment)}),
-    {
-      method: 'POST',
-      headers: seen.erased ? {'If-None-Match': '*'} : {'If-Match': `"${seen.revision}"`},
-      seconds: 20,
-    },
+    address('rollback', {key, to: target.readAt, actor: bytesOfText(actor), comment: bytesOfText(comment)}),
+    {method: 'POST', headers: expecting(seen.erased ? 0 : seen.revision), seconds: 30},
   );
+
+// A change is {key, value, revision}. The key must have that revision. The value is text, or null to erase.
+const send = ({key, value}, parameters, headers) =>
+  ask(addressOfKey('kv', key, {...parameters, now: 1}), {
+    method: value === null ? 'DELETE' : 'PUT',
+    body: value,
+    headers,
+    seconds: 30,
+  });
+export const check = change => send(change, {dry_run: 1, skip_trial: 1});
+export const write = (change, parameters) => send(change, parameters, expecting(change.revision));
+
+export function startRollout({key, value, revision}, parameters) {
+  const what = value === null ? {erase: true} : {value: value.toWellFormed?.() ?? value};
+  const body = JSON.stringify({changes: [{key_base64: btoa(key), revision, ...what}]});
+  return ask(address('rollouts', parameters), {method: 'POST', body, seconds: 30});
+}
+
+export const abort = (id, actor) =>
+  ask(address(`rollouts/${id}/abort`, {actor: bytesOfText(actor)}), {method: 'POST', seconds: 30});
+
+// `now` and `changed` are the server's times in milliseconds.
+export async function rollouts() {
+  const page = await ask(address('rollouts'));
+  const listed = page.rollouts.map(rollout => ({
+    ...rollout,
+    changes: rollout.changes.map(change => ({key: keyIn(change), value: valueIn(change)})),
+    started: new Date(rollout.started_us / 1000),
+    changed: rollout.changed_us / 1000,
+  }));
+  return {rollouts: listed, now: page.time_us / 1000};
+}
+
+// Returns the last page, with the items of all pages in `list`.
+async function allPages(route, list) {
+  const items = [];
+  for (let after; ;) {
+    const page = await ask(address(route, {start_after: after}));
+    items.push(...page[list]);
+    after = bytesIn(page, 'next_start_after');
+    if (!after) return {...page, [list]: items};
+  }
+}
+
+export async function settings() {
+  const page = await allPages('settings', 'settings');
+  const settingIn = json => ({
+    ...json,
+    key: keyIn(json),
+    value: valueIn(json),
+    takesKeys: 'field_keys' in json,
+    fieldKeys: json.field_keys,
+  });
+  return {upgraded: page.upgraded, settings: page.settings.map(settingIn)};
+}
+
+export async function fleet() {
+  const page = await allPages('fleet', 'keys');
+  const usageIn = ({split, groups}) => ({
+    split,
+    groups: groups.map(group => ({...group, value: valueIn(group)})),
+  });
+  return {...page, keys: new Map(page.keys.map(usage => [keyIn(usage), usageIn(usage)]))};
+}
 
 export const watch = after => new EventSource(address('watch', {prefix: '/', keys_only: 1, after}));
 

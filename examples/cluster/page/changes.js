@@ -1,12 +1,14 @@
 // Changes as they come. However fast that is, the page keeps the newest few, draws them a few times a
 // second, and hangs up for a while if it is sent more than anybody could read.
 import * as api from './api.js';
+import {isSecret} from './settings.js';
 import {
   arrange,
   byId,
   counted,
   element,
   fragmentOf,
+  oneTabStop,
   say,
   shown,
   shownKey,
@@ -19,6 +21,7 @@ const kept = 100,
   mostPerSecond = 2000;
 const tooFast = 'Changes arrived too fast: some are not shown.';
 const list = byId('changes');
+const settle = oneTabStop(list);
 
 const newest = []; // oldest first: changes, and {gap: why}
 let source = null,
@@ -37,7 +40,9 @@ let second = 0,
 
 function rowOf(change) {
   if (change.gap) return element('li', {class: 'gap'}, change.gap);
-  const what = change.erased ? 'erased' : `put, ${sizeInWords(change.size)}`;
+  const what = change.erased
+    ? 'erased'
+    : `put, ${isSecret(change.key) ? 'secret' : sizeInWords(change.size)}`;
   const facts = element(
     'p',
     {class: 'quiet'},
@@ -51,13 +56,6 @@ function rowOf(change) {
     element('a', {href: fragmentOf(change.key), tabindex: -1}, shownKey(change.key)),
     facts,
   );
-}
-
-const links = () => [...list.querySelectorAll('a')];
-
-// The list is one stop for Tab.
-function makeCurrent(link) {
-  for (const other of links()) other.tabIndex = other === link ? 0 : -1;
 }
 
 function stateInWords(inside) {
@@ -75,7 +73,7 @@ function draw() {
   if (!paused && !inside) {
     unseen = 0;
     arrange(list, newest.map(change => (change.row ??= rowOf(change))).reverse());
-    makeCurrent(links()[0]);
+    settle();
   }
   say(byId('feed-state'), stateInWords(inside));
 }
@@ -157,15 +155,6 @@ export function connect(status) {
   source.addEventListener('error', onError);
 }
 
-function onKey(event) {
-  const all = links(),
-    at = all.indexOf(event.target);
-  const to = {ArrowDown: at + 1, ArrowUp: at - 1, Home: 0, End: all.length - 1}[event.key];
-  if (to === undefined || event.altKey || event.ctrlKey || event.metaKey) return;
-  event.preventDefault();
-  all[to]?.focus();
-}
-
 // `changed(key)` hears of each change, also during a pause; without a key, any key may have changed.
 export function start(changed, onChoice) {
   onChange = changed;
@@ -174,11 +163,7 @@ export function start(changed, onChoice) {
     say(byId('pause'), paused ? 'Resume' : 'Pause');
     draw();
   });
-  list.addEventListener('keydown', onKey);
-  list.addEventListener('focusin', event => {
-    makeCurrent(event.target);
-    drawSoon();
-  });
+  list.addEventListener('focusin', drawSoon);
   list.addEventListener('focusout', drawSoon);
   list.addEventListener('click', event => event.target.closest('a') && onChoice());
 }

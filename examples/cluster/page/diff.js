@@ -117,8 +117,10 @@ function rowsOf(a, b, script) {
   return rows;
 }
 
-// The elements that show it. A value is {bytes, size, cut}, or null where the key didn't exist.
+// The elements that show it. A value is {bytes, size, cut}, or null where the key didn't exist. A value
+// that the page can't show is {hidden: why}.
 export function shownDifference(from, to) {
+  if (from?.hidden || to?.hidden) return [remark(from?.hidden ?? to.hidden)];
   if (!from && !to) return [remark('The key exists in neither version.')];
   const sizes = [from, to].map(value => (value ? sizeInWords(value.size) : 'no key')).join(' → ');
   if (from?.cut || to?.cut) return [remark(`Too large to compare here: ${sizes}.`)];

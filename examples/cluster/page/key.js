@@ -1,7 +1,9 @@
 // The chosen key: its value, its history, and the difference of two of its versions.
 import * as api from './api.js';
 import {shownDifference} from './diff.js';
+import * as edit from './edit.js';
 import * as rollBack from './roll_back.js';
+import {settingOf} from './settings.js';
 import {
   arrange,
   byId,
@@ -13,6 +15,7 @@ import {
   say,
   shown,
   shownKey,
+  shownShort,
   shownTime,
   sizeInWords,
 } from './text.js';
@@ -24,12 +27,14 @@ const firstVersions = 50,
 
 // Made anew for each key, so that a late answer about the one before can tell that it is late.
 let view = null;
-let readOnly = false;
+let readOnly = false,
+  onEdited;
 
 const newView = key => ({
   key,
   stale: true,
   loading: false,
+  secret: false,
   limit: firstVersions,
   versions: [], // newest first
   rows: new Map(), // revision -> <tr>
@@ -44,6 +49,8 @@ const newView = key => ({
 const versionAt = (v, revision) => v.versions.find(version => version.revision === revision);
 
 async function valueOf(v, version) {
+  if (v.secret && !version.erased) return {hidden: 'This is a secret, so the page does not show its values.'};
+  if (!version.kept) return {hidden: `The history has not kept the value of revision ${version.revision}.`};
   for (const revision of v.values.keys())
     if (![v.from, v.to, v.versions[0]?.revision].includes(revision)) v.values.delete(revision);
   const value = v.values.get(version.revision) ?? (await api.value(v.key, version));
@@ -56,10 +63,10 @@ function showValue(v, version, value) {
     ? 'There is no such key, either now or in the history of this member.'
     : version.erased
       ? `Erased at revision ${version.revision}`
-      : `Revision ${version.revision} · ${sizeInWords(version.size)}`;
+      : `Revision ${version.revision} · ${value.hidden ? 'secret' : sizeInWords(version.size)}`;
   say(byId('key-facts'), facts);
-  byId('value-part').hidden = !value;
-  if (!value || v.drawnValue === version.revision) return;
+  byId('value-part').hidden = !value || Boolean(value.hidden);
+  if (!value || value.hidden || v.drawnValue === version.revision) return;
   v.drawnValue = version.revision;
   const binary = isBinary(value.bytes, value.cut),
     most = binary ? shownBinary : shownText;
@@ -80,7 +87,7 @@ function showValue(v, version, value) {
   byId('download').download = decoded(v.key).split('/').at(-1) || 'value';
 }
 
-function rowOf(version) {
+function rowOf(v, version) {
   const radio = (name, label) =>
     element(
       'td',
@@ -93,6 +100,7 @@ function rowOf(version) {
       }),
     );
 
+  const absent = version.erased ? 'erased' : v.secret ? '(secret)' : '(not kept)';
   const who = version.actor
     ? element('strong', {}, shown(version.actor))
     : element('span', {class: 'quiet'}, 'no name given');
@@ -102,7 +110,11 @@ function rowOf(version) {
     radio('from', 'From'),
     radio('to', 'To'),
     element('th', {scope: 'row'}, version.revision),
-    element('td', {}, version.erased ? 'erased' : sizeInWords(version.size)),
+    element(
+      'td',
+      {},
+      version.start && !v.secret ? shownShort(version.start) : element('span', {class: 'quiet'}, absent),
+    ),
     element('td', {}, version.time ? shownTime(version.time) : 'not known'),
     element('td', {}, who, ' ', shown(version.comment, {lines: true})),
   );
@@ -119,7 +131,7 @@ function showHistory(v, {versions, more, oldest}) {
   if (!held.length || !versionAt(v, v.from) || !versionAt(v, v.to))
     [v.to, v.from] = [versions[0]?.revision, (versions[1] ?? versions[0])?.revision];
   v.rows = new Map(
-    v.versions.map(version => [version.revision, v.rows.get(version.revision) ?? rowOf(version)]),
+    v.versions.map(version => [version.revision, v.rows.get(version.revision) ?? rowOf(v, version)]),
   );
   arrange(byId('history'), [...v.rows.values()]);
   for (const radio of byId('history').querySelectorAll('input'))
@@ -130,7 +142,7 @@ function showHistory(v, {versions, more, oldest}) {
     more
       ? `The newest ${counted(versions.length, 'change')}${older.length ? ', and those you picked' : ''}.`
       : oldest
-        ? `This member's history begins at revision ${oldest}.`
+        ? `This member's complete history begins at revision ${oldest}.`
         : '',
   );
 }
@@ -167,11 +179,15 @@ export async function refresh() {
   try {
     const history = await api.history(v.key, v.limit),
       [newest] = history.versions;
+    if (v.secret !== history.secret)
+      Object.assign(v, {secret: history.secret, rows: new Map(), drawnDifference: null});
     const value = newest && (await valueOf(v, newest));
     if (v !== view) return;
     const focused = byId('key').contains(document.activeElement) && document.activeElement;
     say(byId('key-problem'), '');
     byId('key-parts').hidden = !newest;
+    byId('change').hidden = readOnly;
+    say(byId('change'), newest && !newest.erased ? 'Edit…' : 'Set a value…');
     showValue(v, newest, value);
     showHistory(v, history);
     const drawn = showDifference(v);
@@ -194,7 +210,7 @@ export function show(key) {
     key ? 'Loading…' : 'Choose a key in the tree or in the list of changes to see its value and history.',
   );
   for (const id of ['key-problem', 'key-done', 'history', 'diff']) byId(id).replaceChildren();
-  byId('key-parts').hidden = true;
+  for (const id of ['key-parts', 'value-part', 'change']) byId(id).hidden = true;
   refresh();
 }
 
@@ -213,6 +229,19 @@ async function onRollBack() {
   if (byId('roll-back').getAttribute('aria-disabled') === 'true') return;
   say(byId('key-done'), '');
   const done = await rollBack.ask(v.key, versionAt(v, v.from), v.versions[0], version => valueOf(v, version));
+  finished(v, done);
+}
+
+async function onEdit() {
+  const v = view,
+    [seen] = v.versions;
+  say(byId('key-done'), '');
+  const value = seen && v.values.get(seen.revision);
+  finished(v, await edit.ask({key: v.key, seen, value, setting: settingOf(v.key), secret: v.secret}));
+  onEdited();
+}
+
+function finished(v, done) {
   if (v !== view) return;
   if (done) {
     say(byId('key-done'), done);
@@ -222,7 +251,9 @@ async function onRollBack() {
   refresh();
 }
 
-export function start() {
+export function start(edited) {
+  onEdited = edited;
+  byId('change').addEventListener('click', onEdit);
   byId('history').addEventListener('change', ({target}) => {
     view[target.name] = Number(target.value);
     view.picked = true;

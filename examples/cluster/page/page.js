@@ -2,6 +2,9 @@
 import * as changes from './changes.js';
 import * as key from './key.js';
 import * as members from './members.js';
+import * as rollouts from './rollouts.js';
+import * as search from './search.js';
+import * as settings from './settings.js';
 import {byId, decoded, fragmentOf, keyOfFragment} from './text.js';
 import * as tree from './tree.js';
 
@@ -20,6 +23,7 @@ function showChosen() {
   document.title = chosen ? `${decoded(chosen)} – confman` : 'confman';
   const hadFocus = byId('key').contains(document.activeElement);
   key.show(chosen);
+  settings.show(chosen);
   if (hadFocus) byId('key-title').focus();
   tree.select(chosen);
 }
@@ -28,13 +32,17 @@ function showChosen() {
 function changed(which) {
   tree.changed(which);
   key.changed(which);
+  settings.changed(which);
 }
 
 tree.start(chosen => {
   location.hash = fragmentOf(chosen);
 });
-key.start();
-changes.start(changed, () => byId('key-title').focus());
+const focusKey = () => byId('key-title').focus();
+key.start(rollouts.refresh);
+changes.start(changed, focusKey);
+settings.start(focusKey);
+search.start(focusKey);
 addEventListener('hashchange', showChosen);
 // A browser has six connections to a server for all its tabs, and a stream takes one.
 document.addEventListener('visibilitychange', () => document.hidden && changes.hangUp());
@@ -50,10 +58,12 @@ showChosen();
 repeat(1000, async () => {
   const status = await members.refresh();
   if (!status) return changes.hangUp();
-  key.setReadOnly(Boolean(status.read_only));
+  for (const part of [key, rollouts]) part.setReadOnly(Boolean(status.read_only));
   if (!document.hidden) changes.connect(status);
   // Without a stream nothing tells of changes.
   if (!changes.isLive()) changed();
 });
 repeat(300, tree.refresh);
 repeat(300, key.refresh);
+repeat(1000, settings.refresh);
+repeat(1000, rollouts.refresh);

@@ -18,7 +18,7 @@ function wordsFor(error) {
     return 'The key has changed since you opened it, so this request was not applied. Cancel and review it.';
   if (error.code === 'outcome_unknown' || error.code === 'no_answer')
     return 'No clear answer: the key may or may not have been rolled back. It is safe to try again.';
-  return `Nothing was rolled back. ${error.message}`;
+  return `Nothing was rolled back. ${error.refusals?.map(one => one.message).join('; ') ?? error.message}`;
 }
 
 async function onSubmit(event) {
@@ -42,7 +42,7 @@ async function onSubmit(event) {
       : 'The key already matches that revision: nothing was written.';
     dialog.close();
   } catch (error) {
-    say(byId('confirm-problem'), wordsFor(error));
+    byId('confirm-problem').replaceChildren(shown(wordsFor(error)));
     setReady(error.code !== 'compare_failed');
   }
   q.sending = false;

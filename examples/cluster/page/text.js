@@ -29,6 +29,33 @@ export function arrange(parent, wanted) {
   }
 }
 
+// Replaces the children of `target` with make(), but only if `facts` differ from those of the last call.
+const drawn = new WeakMap();
+export function redraw(target, facts, make) {
+  const text = JSON.stringify([facts]);
+  if (drawn.get(target) !== text) target.replaceChildren(...make());
+  drawn.set(target, text);
+}
+
+// Makes the links in `list` one stop for Tab, with arrow keys between them. Call the result after a change.
+export function oneTabStop(list) {
+  const links = () => [...list.querySelectorAll('a')];
+  const settle = () => {
+    const current = list.contains(document.activeElement) ? document.activeElement : links()[0];
+    for (const link of links()) link.tabIndex = link === current ? 0 : -1;
+  };
+  list.addEventListener('focusin', settle);
+  list.addEventListener('keydown', event => {
+    const all = links(),
+      at = all.indexOf(event.target);
+    const to = {ArrowDown: at + 1, ArrowUp: at - 1, Home: 0, End: all.length - 1}[event.key];
+    if (to === undefined || event.altKey || event.ctrlKey || event.metaKey) return;
+    event.preventDefault();
+    all[to]?.focus();
+  });
+  return settle;
+}
+
 export function bytesOfArray(array) {
   let bytes = '';
   for (let i = 0; i < array.length; i += 8192) bytes += String.fromCharCode(...array.subarray(i, i + 8192));
@@ -106,6 +133,17 @@ export function sizeInWords(bytes) {
   if (bytes < 1024) return counted(bytes, 'byte');
   const power = Math.min(3, Math.floor(Math.log2(bytes) / 10));
   return `${Number((bytes / 1024 ** power).toFixed(1))} ${' KMG'[power]}iB`;
+}
+
+// Shows a short form of a value. It takes {text}, or {bytes, size} where `bytes` may be only the beginning.
+export function shownShort({bytes = '', size = bytes.length, text = decoded(bytes)}) {
+  const quiet = words => element('span', {class: 'quiet'}, words);
+  if (isBinary(bytes)) return quiet(`binary, ${sizeInWords(size)}`);
+  if (!text) return quiet('(empty)');
+  const line = [...text.split('\n')[0]].slice(0, 40).join('');
+  if (line === text && size === bytes.length) return shown(text, {style: 'name'});
+  const rest = size ? [' ', quiet(sizeInWords(size))] : [];
+  return element('span', {}, shown(line + '…', {style: 'name'}), ...rest);
 }
 
 export function spanInWords(ms) {

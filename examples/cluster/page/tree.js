@@ -1,6 +1,7 @@
 // The tree of keys, after the WAI-ARIA pattern "Tree View". An open directory shows one page of its entries,
 // so the size of the map doesn't matter.
 import * as api from './api.js';
+import * as search from './search.js';
 import {arrange, byId, bytesOfText, decoded, element, say, shownKey} from './text.js';
 
 const pageSize = 100;
@@ -227,10 +228,8 @@ async function onFind(event) {
   const path = bytesOfText(text.startsWith('/') ? text : '/' + text);
   const item = await reveal(path);
   if (document.activeElement !== field) return;
-  if (!item) {
-    if (!openDirectories().some(d => d.stale)) say(byId('find-note'), 'No key begins with that text.');
-    return;
-  }
+  if (!item) return search.search({enter: true});
+  search.clear();
   focus(item);
   if (entryOf.get(item).key === path) choose(path);
 }
@@ -268,5 +267,4 @@ export function start(onChoice) {
     if (item) activate(item);
   });
   byId('find').addEventListener('submit', onFind);
-  byId('find').addEventListener('input', () => say(byId('find-note'), ''));
 }
