@@ -13,10 +13,11 @@ add_custom_command(OUTPUT page_files.cpp DEPENDS ${page} embed_page.cmake VERBAT
           -P "${CMAKE_CURRENT_SOURCE_DIR}/embed_page.cmake")
 
 # Most of the time of each of these would go into the headers of Asio and the map: they are compiled together.
-set(handlers http_admin.cpp http_api.cpp http_past.cpp http_read.cpp http_write.cpp repeated_write.cpp)
+set(handlers http_admin.cpp http_api.cpp http_past.cpp http_read.cpp http_rollouts.cpp http_settings.cpp
+             http_write.cpp repeated_write.cpp write_checks.cpp)
 set(others ask_leader.cpp confmand.cpp http_server.cpp watch_stream.cpp)
-set(small http_request.cpp json.cpp log.cpp percent.cpp precondition.cpp problem.cpp settings.cpp
-          surroundings.cpp wording.cpp)
+set(small change_list.cpp http_request.cpp json.cpp log.cpp percent.cpp precondition.cpp problem.cpp
+          settings.cpp surroundings.cpp wording.cpp)
 add_executable(confmand ${handlers} ${others} ${small} config_file.cpp http_wire.cpp page_files.cpp)
 set_target_properties(confmand PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
 foreach(group handlers others small)
@@ -37,6 +38,12 @@ if(TARGET PkgConfig::TOML_LIBRARY)
   target_link_libraries(confmand PRIVATE PkgConfig::TOML_LIBRARY)
 endif()
 confman_own_target(confmand)
+
+if(CONFMAN_BUILD_TESTS)
+  add_executable(confmand_test_shop "${PROJECT_SOURCE_DIR}/tests/net/http/shop.cpp")
+  target_link_libraries(confmand_test_shop PRIVATE confman::confman)
+  confman_own_target(confmand_test_shop)
+endif()
 
 include("${PROJECT_SOURCE_DIR}/cmake/confman-httplib.cmake")
 if(NOT TARGET httplib::httplib)

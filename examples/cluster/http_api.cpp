@@ -37,6 +37,9 @@ constexpr methods_of methods_there_are[] = {
     {resource::snapshot, "POST, OPTIONS"},
     {resource::backup, "POST, OPTIONS"},
     {resource::rollback, "POST, OPTIONS"},
+    {resource::rollouts, "GET, HEAD, POST, OPTIONS"},
+    {resource::abort_rollout, "POST, OPTIONS"},
+    {resource::promote_rollout, "POST, OPTIONS"},
     {resource::sessions, "POST, OPTIONS"},
     {resource::session, "POST, DELETE, OPTIONS"},
 };
@@ -94,6 +97,7 @@ http_api::http_api(asio::io_context& io, confman::config_map& map, const setting
       settings_(s),
       answers_{answer_bytes_at_once},
       repeated_(map),
+      checks_(io, map),
       leader_(io),
       watches_(io, map),
       server_(io, {s.max_connections, s.map.max_value_bytes, s.idle_timeout, s.pause_timeout}, *this),
@@ -126,7 +130,8 @@ void http_api::handle(const call& c) {
   if (r.what == resource::none && !file)
     throw problem_of_status(404,
                             "unknown path; see /, /v1/kv, /v1/tree, /v1/watch, /v1/history, /v1/diff, "
-                            "/v1/rollback, /v1/status, /v1/lag, /v1/members, /v1/leader, /v1/snapshot, "
+                            "/v1/rollback, /v1/settings, /v1/schema, /v1/fleet, /v1/processes, "
+                            "/v1/rollouts, /v1/status, /v1/lag, /v1/members, /v1/leader, /v1/snapshot, "
                             "/v1/backup, /v1/sessions, /healthz, /readyz, /metrics");
   const std::string methods = methods_for(r.what);
   if (req.method == "OPTIONS" || !contains_word(methods, req.method)) {
@@ -161,6 +166,20 @@ void http_api::dispatch(const route& r, const call& c) {
       return diff(c);
     case resource::rollback:
       return rollback(c);
+    case resource::settings:
+      return list_settings(c);
+    case resource::schema:
+      return schema(c);
+    case resource::fleet:
+      return summarize_fleet(c);
+    case resource::processes:
+      return list_processes(c);
+    case resource::rollouts:
+      return c->req.reads() ? list_rollouts(c) : start_rollout(c);
+    case resource::rollout:
+    case resource::abort_rollout:
+    case resource::promote_rollout:
+      return use_rollout(r, c);
     case resource::status:
       return status(c);
     case resource::lag:
@@ -211,6 +230,31 @@ void http_api::require_ready() const {
   if (!map_.ready())
     throw not_ready(
         "this member hasn't caught up with the cluster since it started: retry, or use another member");
+}
+
+void http_api::validate(const call& c, const check_wishes& wishes, std::function<confman::transaction()> make,
+                        std::function<void(const shared_transaction&)> next) {
+  struct checked {
+    confman::transaction t;
+    catalog::verdict found;
+  };
+  const auto made = std::make_shared<checked>();
+  const auto check = [this, made, wishes, make = std::move(make)] {
+    made->t = make();
+    if (made->t.size() != 0) made->found = checks_.check(made->t, wishes);
+  };
+  const auto passed = [c, made, wishes, next = std::move(next)](const catalog::verdict& found) {
+    wishes.dry_run ? send_dry_run(c, found) : next(shared_transaction(made, &made->t));
+  };
+  const auto try_out = [this, c, made, wishes, passed] {
+    if (!made->found.needs_trial || wishes.skip_trial) return passed(made->found);
+    checks_.trial(c, made->t, made->found, passed);
+  };
+  // A member that lags may lack catalogs, and a rollback would find nothing to undo or miss new keys.
+  when_fresh(c, {true, std::nullopt}, [this, c, check, try_out] {
+    workers_.require_room();
+    workers_.run(c, check, try_out);
+  });
 }
 
 void http_api::answer_by_worker(const call& c, std::function<void()> fill) {

@@ -8,6 +8,7 @@
 
 #include "ask_leader.hpp"
 #include "confman/config_map.hpp"
+#include "confman/detail/features/control_access.hpp"
 #include "http_request.hpp"
 #include "http_server.hpp"
 #include "json.hpp"
@@ -16,8 +17,12 @@
 #include "settings.hpp"
 #include "watch_stream.hpp"
 #include "workers.hpp"
+#include "write_checks.hpp"
 
 namespace demo {
+
+namespace control = confman::detail::control;
+namespace rollout = confman::detail::rollout;
 
 inline constexpr char version_header[] = "X-Confman-Version";
 inline constexpr std::size_t page_bytes = 8 << 20;  // a page of a list ends early behind this
@@ -55,6 +60,20 @@ class http_api final : private http_handler {
   [[nodiscard]] bool leader_known() const { return static_cast<bool>(map_.status().leader); }
   // Throws on a node that hasn't caught up since it was started.
   void require_ready() const;
+  // Makes a transaction on a worker, and validates it. Calls `next` if it passes, unless this is a dry run.
+  using shared_transaction = std::shared_ptr<const confman::transaction>;
+  void validate(const call& c, const check_wishes& wishes, std::function<confman::transaction()> make,
+                std::function<void(const shared_transaction&)> next);
+  // Asks this member about the fleet or its rollouts, and calls `next` with the answer.
+  template <class Request, class Next>
+  void ask(const call& c, Request asked, Next next) {
+    using answer = confman::result<typename Request::answer>;
+    confman::detail::control_access::ask(map_, std::move(asked), {},
+                                         guarded<const answer&>(c, [next](const answer& got) {
+                                           if (!got) throw problem_of_control(got.error());
+                                           next(*got);
+                                         }));
+  }
 
   // --- http_read.cpp ---
   void get_key(const route& r, const call& c);
@@ -67,6 +86,8 @@ class http_api final : private http_handler {
 
   // --- http_write.cpp ---
   void write(const route& r, const call& c);
+  void validate_write(const job& w);
+  void write_validated(const job& w);
   void write_at_current(const job& w);
   void attempt(const job& w, std::optional<std::uint64_t> expected);
   void submit(const job& w, std::optional<std::uint64_t> expected);
@@ -81,6 +102,17 @@ class http_api final : private http_handler {
   void history(const route& r, const call& c);
   void diff(const call& c);
   void rollback(const call& c);
+
+  // --- http_settings.cpp ---
+  void list_settings(const call& c);
+  void schema(const call& c);
+  void summarize_fleet(const call& c);
+  void list_processes(const call& c);
+
+  // --- http_rollouts.cpp ---
+  void list_rollouts(const call& c);
+  void start_rollout(const call& c);
+  void use_rollout(const route& r, const call& c);
 
   // --- http_admin.cpp ---
   void status(const call& c) const;
@@ -106,6 +138,7 @@ class http_api final : private http_handler {
   std::map<const confman::record*, std::weak_ptr<const confman::map_entry>>
       lent_;  // values that are being sent
   repeated_writes repeated_;
+  write_checks checks_;
   leader_asker leader_;
   watch_streams watches_;
   http_server server_;

@@ -1,6 +1,7 @@
 // The past: a key's history, what differs between two revisions, and going back to one.
 #include <utility>
 
+#include "confman/detail/map/system_state.hpp"
 #include "http_api.hpp"
 
 namespace demo {
@@ -69,7 +70,8 @@ struct way_back {
 };
 
 way_back wanted_way_back(const request& req) {
-  allow_parameters(req, {"key", "prefix", "to", "seen", "actor", "comment"});
+  allow_parameters(req,
+                   {"key", "prefix", "to", "seen", "actor", "comment", "force", "dry_run", "skip_trial"});
   if (!parameter(req, "key") && parameter(req, "prefix").value_or("").empty())
     throw bad_request("specify what to roll back: key=KEY, or prefix=DIRECTORY/ (prefix=/ for all keys)");
   const std::optional<note> noted = wanted_note(req);
@@ -95,7 +97,9 @@ problem changed_meanwhile(std::string_view key) {
 // Not by revert(), which takes a key that ends in '/' for a directory.
 confman::transaction revert_key(const confman::config_map& map, const way_back& way) {
   const std::string& key = way.which.path;
-  const auto was = required(map.at(way.to)).get(key), is = map.get(key);
+  const confman::map_entry was =
+      required(confman::detail::read_at(confman::detail::control_access::state(map), key, way.to)).entry;
+  const auto is = map.get(key);
   const std::uint64_t revision = is ? is->modify_revision() : 0;
   if (!way.expected.allows(revision)) {
     problem p = changed_meanwhile(key);
@@ -103,7 +107,7 @@ confman::transaction revert_key(const confman::config_map& map, const way_back& 
     throw p;
   }
   confman::transaction t;
-  if (was && !(is && is->value() == was->value())) t.expect(key, revision).put(key, was->value());
+  if (was && !(is && is->value() == was.value())) t.expect(key, revision).put(key, was.value());
   if (!was && is) t.expect(key, revision).erase(key);
   return t;
 }
@@ -131,13 +135,14 @@ void send_rolled_back(const call& c, std::uint64_t keys, confman::version at) {
 }  // namespace
 
 void http_api::history(const route& r, const call& c) {
-  allow_parameters(c->req, {"limit", "before", "keys_only"});
+  allow_parameters(c->req, {"limit", "before", "keys_only", "truncate"});
   check_key(r.key);
   require_ready();
   answer_by_worker(c, [this, c, key = r.key] {
     const std::size_t limit = limit_parameter(c->req, default_history);
     const bool keys_only = flag_parameter(c->req, "keys_only");
     const std::optional<std::uint64_t> before = number_parameter(c->req, "before");
+    const std::optional<std::uint64_t> truncate = number_parameter(c->req, "truncate");
     const confman::version at = map_.snapshot().at();
     std::vector<confman::change> all = required(map_.history(key));
     std::erase_if(all, [&](const confman::change& one) {
@@ -151,13 +156,19 @@ void http_api::history(const route& r, const call& c) {
       last = one.revision();
       json_writer json;
       origin_in_json(json.number("revision", last).string("kind", put ? "put" : "erase"), one);
-      if (put) sized_value(json, one.entry.value(), keys_only);
+      if (put && !confman::detail::value_is_kept(one))
+        json.boolean("kept", false);
+      else if (put && truncate && !keys_only)
+        truncated_in_json(json, one.entry.value(), std::min<std::uint64_t>(*truncate, largest_value_in_json));
+      else if (put)
+        sized_value(json, one.entry.value(), keys_only);
       changes.raw({}, json.finish());
       all.pop_back();
     }
     json_writer json;
     json.bytes("key", key).string("version", to_string(at)).number("oldest_revision", map_.oldest_revision());
-    json.boolean("more", !all.empty());
+    json.boolean("secret", confman::detail::is_declared_secret(map_.read(), key))
+        .boolean("more", !all.empty());
     if (!all.empty()) json.number("next_before", last);
     set_version(c->res, at);
     set_json(c->res, json.raw("changes", changes.finish()));
@@ -193,21 +204,21 @@ void http_api::diff(const call& c) {
 }
 
 void http_api::rollback(const call& c) {
-  const auto commit = [this, c, way = wanted_way_back(c->req)] {
-    const confman::transaction t = plan(map_, way);
-    if (t.size() == 0)
-      return asio::post(io_, guarded<>(c, [this, c] { send_rolled_back(c, 0, map_.read().at()); }));
-    const auto committed = [c, keys = t.size() / 2](std::error_code error,
-                                                    const confman::commit_result& done) {
+  const auto make = [this, way = wanted_way_back(c->req)] { return plan(map_, way); };
+  check_wishes wishes = wanted_checks(c->req);
+  wishes.now = true;
+  validate(c, wishes, make, [this, c, wishes](const shared_transaction& t) {
+    if (t->size() == 0) return send_rolled_back(c, 0, map_.read().at());
+    const auto committed = [c, keys = t->size() / 2](std::error_code error,
+                                                     const confman::commit_result& done) {
       if (error == errc::compare_failed) throw changed_meanwhile(done.failed_key);
       if (error) throw problem_with_text({error, done.what});
       send_rolled_back(c, keys, done.at);
     };
-    map_.async_commit(t, guarded<std::error_code, confman::commit_result>(c, committed));
-  };
-  // A member that lags would find nothing to undo, or miss keys that are new.
-  when_fresh(c, {true, std::nullopt}, [this, c, commit] {
-    workers_.require_room();
+    const auto commit = [this, c, t, wishes, committed] {
+      map_.async_commit(wishes.force ? marked_as_forced(*t) : *t,
+                        guarded<std::error_code, confman::commit_result>(c, committed));
+    };
     workers_.run(c, commit, [] {});
   });
 }

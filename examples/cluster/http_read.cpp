@@ -1,6 +1,7 @@
 // Reading keys: values, lists, the tree, watches.
 #include <utility>
 
+#include "confman/detail/map/system_state.hpp"
 #include "http_api.hpp"
 
 namespace demo {
@@ -77,23 +78,24 @@ void http_api::get_key(const route& r, const call& c) {
   const std::optional<std::uint64_t> revision = number_parameter(c->req, "revision");
   when_fresh(c, wanted, [this, c, key = r.key, wanted, revision] {
     const auto entry = std::make_shared<std::optional<confman::map_entry>>();
-    const auto look = [c, key, entry](const confman::map_view& state) {
-      *entry = state.get(key);
-      set_version(c->res, state.at());
-    };
     if (revision) {
       workers_.require_room();
-      const auto look_back = [this, look, revision] {
-        const auto then = map_.at(*revision);
+      const auto look_back = [this, c, key, entry, at = *revision] {
+        const auto then = confman::detail::read_at(confman::detail::control_access::state(map_), key, at);
         if (!then) throw problem_with_text(then.error());
-        look(*then);
+        if (then->entry) *entry = then->entry;
+        set_version(c->res, then->at);
       };
       return workers_.run(c, look_back, [this, c, key, entry] { send_value(c, key, *entry); });
     }
     // A node that has just started may not have what the cluster has, and its reader would fall back to a
     // default. An old value is another matter: local reads may lag behind.
     if (!wanted.linearizable && !map_.ready() && !map_.get(key)) require_ready();
-    look(map_.read());
+    {
+      const confman::read_guard now = map_.read();
+      *entry = now.get(key);
+      set_version(c->res, now.at());
+    }
     send_value(c, key, *entry);
   });
 }
@@ -134,13 +136,16 @@ piece http_api::lend(const confman::map_entry& entry) {
 // --- many keys ---
 
 void http_api::list_keys(const call& c) {
-  allow_parameters(c->req, {"prefix", "limit", "start_after", "keys_only", "consistency", "at_least"});
+  allow_parameters(c->req,
+                   {"prefix", "contains", "limit", "start_after", "keys_only", "consistency", "at_least"});
   const auto fill = [this, c, prefix = prefix_parameter(c->req),
                      limit = limit_parameter(c->req, default_page),
                      keys_only = flag_parameter(c->req, "keys_only")] {
     const confman::map_snapshot now = map_.snapshot();
+    const std::string part = lower_case(parameter(c->req, "contains").value_or(""));
     key_page page(limit);
     now.for_each_prefix(prefix, parameter(c->req, "start_after").value_or(""), [&](const confman::record& r) {
+      if (!part.empty() && lower_case(r.key()).find(part) == std::string::npos) return true;
       if (!page.has_room()) return false;
       json_writer entry;
       entry.bytes("key", r.key());

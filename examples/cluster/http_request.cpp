@@ -48,7 +48,9 @@ constexpr named_path paths[] = {
     {"/v1/tree", resource::tree},         {"/v1/diff", resource::diff},
     {"/v1/rollback", resource::rollback}, {"/v1/lag", resource::lag},
     {"/metrics", resource::metrics},      {"/healthz", resource::healthz},
-    {"/readyz", resource::readyz},
+    {"/readyz", resource::readyz},        {"/v1/settings", resource::settings},
+    {"/v1/schema", resource::schema},     {"/v1/fleet", resource::fleet},
+    {"/v1/rollouts", resource::rollouts}, {"/v1/processes", resource::processes},
 };
 
 bool take_prefix(std::string_view& path, std::string_view prefix) {
@@ -58,14 +60,11 @@ bool take_prefix(std::string_view& path, std::string_view prefix) {
 }
 
 // "4" or "4/promote", behind the name of the collection.
-route find_numbered(std::string_view rest, bool member) {
-  const std::size_t slash = rest.find('/');
-  const auto id = to_number(rest.substr(0, slash));
-  if (!id) return {};
-  if (slash == std::string_view::npos) return {member ? resource::member : resource::session, {}, *id};
-  const std::string_view action = rest.substr(slash + 1);
-  if (member && action == "promote") return {resource::promote, {}, *id};
-  if (member && action == "demote") return {resource::demote, {}, *id};
+route find_numbered(std::string_view rest, std::initializer_list<named_path> endings) {
+  const std::size_t slash = std::min(rest.find('/'), rest.size());
+  if (const auto id = to_number(rest.substr(0, slash)))
+    for (const named_path& ending : endings)
+      if (rest.substr(slash) == ending.path) return {ending.what, {}, *id};
   return {};
 }
 
@@ -76,8 +75,14 @@ route find_route(std::string_view target) {
   for (const named_path& p : paths)
     if (path == p.path) return {p.what, {}};
   std::string_view rest = path;
-  if (take_prefix(rest, "/v1/members/")) return find_numbered(rest, true);
-  if (take_prefix(rest, "/v1/sessions/")) return find_numbered(rest, false);
+  if (take_prefix(rest, "/v1/members/"))
+    return find_numbered(
+        rest, {{"", resource::member}, {"/promote", resource::promote}, {"/demote", resource::demote}});
+  if (take_prefix(rest, "/v1/sessions/")) return find_numbered(rest, {{"", resource::session}});
+  if (take_prefix(rest, "/v1/rollouts/"))
+    return find_numbered(rest, {{"", resource::rollout},
+                                {"/abort", resource::abort_rollout},
+                                {"/promote", resource::promote_rollout}});
   const bool history = take_prefix(rest, "/v1/history");
   if (!history && !take_prefix(rest, "/v1/kv")) return {};
   // With the first slash encoded, a browser can name the key "/..", too.
@@ -158,6 +163,17 @@ std::optional<note> wanted_note(const request& req) {
   if (actor) return note{*actor, comment.value_or("")};
   if (comment) throw bad_request("a comment requires an actor: add actor=NAME");
   return std::nullopt;
+}
+
+check_wishes wanted_checks(const request& req) {
+  const check_wishes wishes{flag_parameter(req, "force"), flag_parameter(req, "now"),
+                            flag_parameter(req, "dry_run"), flag_parameter(req, "skip_trial")};
+  if (wishes.force && !parameter(req, "actor"))
+    throw bad_request("force=1 requires actor=NAME, so that the history records who skipped the checks");
+  if (wishes.skip_trial && !wishes.dry_run)
+    throw bad_request(
+        "skip_trial=1 is valid only with dry_run=1: add that, or use force=1 to skip all checks");
+  return wishes;
 }
 
 void check_name(const request& req, const std::vector<std::string>& names) {

@@ -36,6 +36,14 @@ enum class resource {
   history,
   diff,
   rollback,
+  settings,
+  schema,
+  fleet,
+  processes,
+  rollouts,
+  rollout,
+  abort_rollout,
+  promote_rollout,
   lag,
   metrics,
   healthz,
@@ -46,7 +54,7 @@ enum class resource {
 struct route {
   resource what = resource::none;
   std::string key;       // of key and history; "/v1/kv/a/b" names the key "/a/b"
-  std::uint64_t id = 0;  // of a member or session: "/v1/members/4", "/v1/sessions/17"
+  std::uint64_t id = 0;  // of a member, session or rollout: "/v1/members/4", "/v1/sessions/17"
 };
 
 [[nodiscard]] route find_route(std::string_view target);
@@ -73,6 +81,15 @@ struct note {
   std::string actor, comment;
 };
 [[nodiscard]] std::optional<note> wanted_note(const request& req);
+
+// These parameters say how a write is validated.
+struct check_wishes {
+  bool force = false;       // It skips all checks.
+  bool now = false;         // It may change a staged setting.
+  bool dry_run = false;     // It is checked, but not made.
+  bool skip_trial = false;  // No running process checks it.
+};
+[[nodiscard]] check_wishes wanted_checks(const request& req);
 
 // Throws if a browser calls this server by a name that is not its own. `names` are its own, in lower case,
 // beside numeric addresses and localhost.

@@ -28,9 +28,15 @@ struct http_api::write_job {
   condition wanted;
   std::optional<confman::once> token;
   std::optional<note> noted;
+  check_wishes wishes;
+  catalog::verdict found{};
   int attempts = 0;
 
   [[nodiscard]] bool puts() const { return c->req.method == "PUT"; }
+  confman::transaction& add_to(confman::transaction& t) const {
+    if (noted) t.note(noted->actor, noted->comment);
+    return puts() ? t.put(key, c->req.body) : t.erase(key);
+  }
   // The write expects the key's revision of the moment, and is tried again if that has passed. A transaction
   // doesn't tell the revision that it replaced, so a write with a note needs that, too.
   [[nodiscard]] bool follows_key() const { return !wanted.only_revision() && (noted || !wanted.empty()); }
@@ -38,11 +44,11 @@ struct http_api::write_job {
 
 void http_api::write(const route& r, const call& c) {
   const request& req = c->req;
-  allow_parameters(req, {"redirect", "actor", "comment"});
+  allow_parameters(req, {"redirect", "actor", "comment", "force", "now", "dry_run", "skip_trial"});
   check_key(r.key);
   if (flag_parameter(req, "redirect") && redirected(c, map_.status())) return;
   const job w = std::make_shared<write_job>(
-      write_job{c, r.key, wanted_condition(req), wanted_once(req), wanted_note(req)});
+      write_job{c, r.key, wanted_condition(req), wanted_once(req), wanted_note(req), wanted_checks(req)});
   if (w->noted && w->token)
     throw bad_request(
         "actor= can't be combined with an Idempotency-Key: omit one of them. With actor=, use If-Match to "
@@ -51,7 +57,40 @@ void http_api::write(const route& r, const call& c) {
     throw bad_request(
         "this condition can't be combined with an Idempotency-Key, because a retry might compare against a "
         "different revision. Send If-Match with one revision, or send If-None-Match: *");
-  w->follows_key() ? write_at_current(w) : attempt(w, w->wanted.only_revision());
+  // A member that has just started may not have the catalogs yet.
+  if (map_.ready() && !w->wishes.dry_run) return validate_write(w);
+  when_fresh(c, {true, std::nullopt}, [this, w] { validate_write(w); });
+}
+
+void http_api::validate_write(const job& w) {
+  const auto check = [this, w] {
+    catalog::change one{w->key};
+    if (w->puts()) one.value = w->c->req.body;
+    w->found = checks_.check(one, w->wishes);
+  };
+  const auto try_out = [this, w] {
+    if (!w->found.needs_trial || w->wishes.skip_trial) return write_validated(w);
+    confman::transaction t;
+    checks_.trial(w->c, w->add_to(t), w->found, [this, w](const catalog::verdict& found) {
+      w->found = found;
+      write_validated(w);
+    });
+  };
+  if (w->c->req.body.size() > quick_bytes) return workers_.run(w->c, check, try_out);
+  check();
+  try_out();
+}
+
+void http_api::write_validated(const job& w) {
+  if (!w->wishes.dry_run)
+    return w->follows_key() ? write_at_current(w) : attempt(w, w->wanted.only_revision());
+  if (confman::transaction t; w->noted && t.note(w->noted->actor, w->noted->comment).erase(w->key).problem())
+    throw problem_with_text(t.problem());
+  const auto entry = map_.get(w->key);
+  write_result now;
+  now.previous_revision = entry ? entry->modify_revision() : 0;
+  if (!w->wanted.allows(now.previous_revision)) return answer_write(w, errc::compare_failed, now);
+  send_dry_run(w->c, w->found);
 }
 
 // Goes on as if an attempt had failed and told the key's revision.
@@ -91,8 +130,8 @@ void http_api::submit(const job& w, std::optional<std::uint64_t> expected) {
 
 void http_api::submit_noted(const job& w, std::uint64_t expected) {
   confman::transaction t;
-  t.note(w->noted->actor, w->noted->comment).expect(w->key, expected);
-  w->puts() ? t.put(w->key, w->c->req.body) : t.erase(w->key);
+  w->add_to(t.expect(w->key, expected));
+  if (w->wishes.force) t = marked_as_forced(t);
   const auto committed = [this, w, expected](std::error_code error, const confman::commit_result& done) {
     if (error == errc::compare_failed) return write_at_current(w);
     if (error) throw problem_with_text({error, done.what});
@@ -148,8 +187,8 @@ void http_api::answer_write(const job& w, std::error_code error, const write_res
   if (w->puts() && !result.existed) res.status = 201;
   json_writer json;
   json.bytes("key", w->key).number("revision", result.revision).string("version", to_string(result.at));
-  send_json(w->c,
-            json.number("previous_revision", result.previous_revision).boolean("existed", result.existed));
+  json.number("previous_revision", result.previous_revision).boolean("existed", result.existed);
+  send_json(w->c, warnings_in_json(json, w->found));
 }
 
 // --- sessions ---

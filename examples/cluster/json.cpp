@@ -118,4 +118,11 @@ json_writer& value_in_json(json_writer& json, std::string_view value) {
   return json.number("value_bytes", static_cast<std::uint64_t>(value.size()));
 }
 
+json_writer& truncated_in_json(json_writer& json, std::string_view value, std::size_t most) {
+  std::string_view front = value.substr(0, most);
+  if (const std::size_t whole = utf8_length(front); front.size() < value.size() && front.size() - whole < 4)
+    front = front.substr(0, whole);
+  return json.bytes("value", front).number("value_bytes", static_cast<std::uint64_t>(value.size()));
+}
+
 }  // namespace demo

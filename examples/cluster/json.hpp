@@ -43,6 +43,9 @@ class json_writer {
 // `value` as the member "value", or "value_bytes" alone if it is too large for JSON.
 json_writer& value_in_json(json_writer& json, std::string_view value);
 
+// Writes "value" with at most `most` bytes, which does not end inside a character, and the whole size.
+json_writer& truncated_in_json(json_writer& json, std::string_view value, std::size_t most);
+
 // When, by whom and why: of a record, a change or a difference.
 template <class Change>
 json_writer& origin_in_json(json_writer& json, const Change& change) {

@@ -31,6 +31,7 @@ constexpr row rows[] = {
     {errc::key_too_long, 400, 0, "key_too_long", "The key is too long"},
     {errc::value_too_large, 413, 0, "value_too_large", "The value is too large"},
     {errc::compare_failed, 412, 0, "compare_failed", "The key is not at the expected revision"},
+    {errc::bad_value, 422, 0, "bad_value", "The change is refused"},
     {errc::key_owned, 409, 0, "key_owned", "The key belongs to a lease"},
     {errc::compacted, 410, 0, "compacted", "The history does not reach back that far"},
     {errc::watch_lagged, 503, 0, "watch_lagged", "The watch was too slow"},
@@ -111,6 +112,11 @@ problem problem_with_text(const confman::failure& error) {
   return p;
 }
 
+problem problem_of_control(const confman::failure& error) {
+  if (error.code != errc::format_unsupported) return problem_with_text(error);
+  return own_problem(409, "upgrade_required", "The cluster has not been upgraded", error.what);
+}
+
 problem own_problem(int status, std::string code, std::string title, std::string detail) {
   problem p;
   p.status = status;
@@ -172,6 +178,7 @@ std::string to_json(const problem& p, std::string_view instance) {
   if (!instance.empty()) json.string("instance", instance);
   if (p.leader) json.number("leader", p.leader);
   if (p.current_revision) json.number("current_revision", *p.current_revision);
+  if (!p.refusals.empty()) json.raw("refusals", p.refusals);
   return json.finish() + "\n";
 }
 

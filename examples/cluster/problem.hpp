@@ -20,12 +20,16 @@ struct problem {
   int retry_after_seconds = 0;
   std::uint64_t leader = 0;                       // who could do it; 0: nobody else is known to
   std::optional<std::uint64_t> current_revision;  // of a failed comparison; 0: there is no such key
+  std::string refusals;                           // This JSON array says why validation has failed.
 };
 
 // The library's error as an HTTP answer. `detail` is added to what the code says.
 [[nodiscard]] problem problem_of(std::error_code error, std::string_view detail = {});
 // The same with the library's own sentence, where it has one.
 [[nodiscard]] problem problem_with_text(const confman::failure& error);
+
+// The same for a request about rollouts or the fleet, where format_unsupported is no fault of the member.
+[[nodiscard]] problem problem_of_control(const confman::failure& error);
 
 // Ones that this program finds itself.
 [[nodiscard]] problem not_ready(std::string detail);

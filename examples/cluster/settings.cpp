@@ -108,8 +108,10 @@ failure parse_rights(std::string_view flag, std::string_view text, confman::clie
       role.write.emplace_back(right.substr(6));
     else if (right == "administer")
       role.administer = true;
+    else if (right == "declare")
+      role.declare = true;
     else if (right != "none")
-      return bad(flag, right, "read:/PATH, write:/PATH, administer or none");
+      return bad(flag, right, "read:/PATH, write:/PATH, administer, declare or none");
   }
   return {};
 }
@@ -150,6 +152,7 @@ bool* find_switch(settings& s, std::string_view flag) {
   if (flag == "--acknowledged-writes-may-be-lost") return &s.may_lose_writes;
   if (flag == "--keep-revisions") return &s.successor.keep_revisions;
   if (flag == "--read-only") return &s.read_only;
+  if (flag == "--keep-format") return &s.keep_format;
   if (flag == "--no-clients") return &s.no_clients;
   if (flag == "--check") return &s.check;
   return nullptr;
@@ -288,6 +291,11 @@ failure check_and_complete(settings& s) {
   }
   s.http_names.push_back(lower_case(s.http_host));
   s.map.clients.enabled = !s.no_clients;
+  // Naming the program gives a new cluster the format that catalogs, rollouts and durable history need.
+  if (!s.keep_format)
+    s.map.process = {.program = "confmand",
+                     .version = CONFMAN_VERSION_STRING,
+                     .name = "confmand-" + std::to_string(s.map.self)};
   if (failure error = check_security(s)) return error;
   if (failure error = check_start(s)) return error;
   return s.tls_certificate.empty() ? validate(s.map) : failure{};  // else when the certificates are loaded
@@ -340,6 +348,9 @@ Defaults are in parentheses.
   --first-election-by-majority
                           bootstrap a new cluster with a majority of its members
                           instead of all
+  --keep-format           bootstrap a cluster that can be downgraded to 0.2.0.
+                          It has no catalogs, rollouts or durable history until
+                          `confman upgrade`. Give this flag to all members
 
   --snapshot-entries N    take a snapshot after N log entries (1000000)
   --snapshot-bytes N      take a snapshot after N log bytes (268435456)
@@ -369,8 +380,8 @@ Defaults are in parentheses.
   --max-value-bytes N     largest value; the same on all members (134217728)
   --max-state-bytes N     memory limit of the map; puts beyond it are refused
                           (0: no limit)
-  --history-bytes N       memory for earlier values, for history and rollback
-                          (16777216; 0: none)
+  --history-bytes N       memory for earlier values of all keys, in addition to
+                          the durable history (16777216; 0: none)
 
   --read-only             refuse every HTTP request that changes something
   --http-names LIST       additional host names that a browser may use for this
@@ -391,8 +402,8 @@ Defaults are in parentheses.
                           without downtime (only)
   --role NAME=RIGHTS      rights of clients on the member port whose certificate
                           names this role; repeat for each role. RIGHTS is a
-                          list of read:/PATH, write:/PATH and administer, or
-                          none
+                          list of read:/PATH, write:/PATH, administer and
+                          declare (publish settings), or none
   --plain-clients RIGHTS  rights of clients without a certificate (all, while
                           plain text is accepted)
   --max-clients N         limit on clients connected to the member port (16384)

@@ -29,6 +29,7 @@ struct settings {
   std::chrono::milliseconds idle_timeout{600'000};
   std::chrono::milliseconds pause_timeout{30'000};
   bool read_only = false;
+  bool keep_format = false;  // A new cluster stays in a format that release 0.2.0 can read.
 
   std::string tls_certificate, tls_key, tls_authority, tls_stage;
   bool no_clients = false;

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # confmand's page in Chromium, by keyboard alone, against three processes. Arguments name the cases to run.
-# BUILD_DIR: a build of this project with the targets confmand and confman_load.
+# BUILD_DIR: a build of this project with the targets confmand, confman_load and confmand_test_shop.
 # PAGE_KEYS: how many keys the large directory has (350). PAGE_SCREENSHOTS: a folder for pictures.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -9,6 +9,7 @@ programs=${BUILD_DIR:-build/release}/examples/cluster
 source tests/net/programs.sh
 require_program "$programs/confmand" confmand
 require_program "$programs/confman_load" confman_load
+require_program "$programs/confmand_test_shop" confmand_test_shop
 # shellcheck source=tests/lib/packages.sh
 source tests/lib/packages.sh
 install_missing chromium=chromium chromium-driver=chromedriver \

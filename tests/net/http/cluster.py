@@ -199,6 +199,24 @@ class Cluster:
         finally:
             self.kill(i)
 
+    @contextlib.contextmanager
+    def shops(self):
+        """Three readers with settings (shop.cpp), of which the last takes one from its environment."""
+        program = os.path.join(os.path.dirname(self.confmand), "confmand_test_shop")
+        with contextlib.ExitStack() as running:
+            for i in NODES:
+                shop = subprocess.Popen(
+                    ["setpriv", "--pdeathsig", "KILL", program, f"127.0.0.1:{self.peers[i]}", f"host-{i}"],
+                    stdin=subprocess.PIPE, env=os.environ | ({"SHOP_BANNER": "Hello"} if i == 3 else {}))
+                running.callback(shop.kill)
+                running.callback(shop.communicate, timeout=20)
+
+            def known(i):
+                keys = self.ask(i, "GET", "/v1/fleet?key=/shop/timeout").json()["keys"]
+                return [(g["source"], g["processes"]) for key in keys for g in key["groups"]] == [("key", 3)]
+            eventually(lambda: all(map(known, NODES)), "all members know the shops")
+            yield
+
     def connect(self, i, sent=b""):
         connection = socket.create_connection(("127.0.0.1", self.http[i]), timeout=20)
         connection.sendall(sent)

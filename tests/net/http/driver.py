@@ -18,6 +18,7 @@ import cluster_cases
 import connection_cases
 import guard_cases
 import page_cases
+import setting_cases
 import start_cases
 import stream_cases
 from cluster import (MAX_VALUE_BYTES, MAX_WATCHES, NODES, Cluster, Wrong, equal, eventually, in_parallel,
@@ -429,7 +430,7 @@ def main():
         print(__doc__, file=sys.stderr)
         return 2
     cases = (CASES + page_cases.CASES + cluster_cases.CASES + stream_cases.CASES + connection_cases.CASES +
-             guard_cases.CASES + start_cases.CASES)
+             guard_cases.CASES + start_cases.CASES + setting_cases.CASES)
     cases = [case for case in cases if case.__name__ in sys.argv[2:] or len(sys.argv) == 2]
     directory = tempfile.mkdtemp(prefix="confman-http-")
     passed, failed = run(sys.argv[1], directory, cases)

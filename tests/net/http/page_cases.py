@@ -63,6 +63,7 @@ def a_page_of_another_origin_changes_nothing(c):
         equal(c.ask(5, "GET", "/v1/kv/a").expect(200).body, b"x", "a read with --read-only")
         equal(c.ask(5, "GET", "/v1/status").json()["read_only"], True, "read_only")
         for method, target in (("PUT", "/v1/kv/a"), ("DELETE", "/v1/kv/a"), ("POST", "/v1/sessions"),
+                               ("POST", "/v1/rollouts"), ("POST", "/v1/rollouts/1/abort"),
                                ("POST", "/v1/rollback"), ("DELETE", "/v1/members/5")):
             c.ask(5, method, target).expect_problem(403, "read_only")
 

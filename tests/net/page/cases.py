@@ -379,3 +379,150 @@ def trouble_is_told_in_words(c, b):
     b.lists("#changes a", [f"/trouble/{name}" for name in ("over", 2, 1, 0)])  # no gap, nothing twice
     b.sees("#verdict", "all members keep up")
     return "Failed to load resource"
+
+
+@case
+def search_finds_a_part_of_a_key(c, b):
+    for key in ("/hay/a/Needle", "/hay/b", "/hay/c/needles/x"):
+        put(c, key, "of " + key)
+    b.open(c.http[1])
+    b.press("/", "eedle")
+    b.lists("#found a", ["/hay/a/Needle", "/hay/c/needles/x"])
+    b.sees("#find-note", "2 keys contain it")
+    b.press(Keys.ENTER)
+    b.stands_on("/hay/a/Needle")
+    b.press(DOWN, Keys.ENTER)
+    b.lists("#value", ["of /hay/c/needles/x"])
+
+    b.press("/", "/hay/new")
+    b.lists("#found a", ["New key /hay/new"])
+    b.press(DOWN, Keys.ENTER)
+    edit(b, "two\nlines")
+    b.tab_to("#edit-yes")
+    b.press(Keys.ENTER)
+    b.sees("#edit-problem", "Enter your name")
+    put(c, "/hay/new", "written meanwhile")
+    b.press("ann", Keys.ENTER)
+    b.sees("#edit-problem", "has changed since you opened it")
+    b.lists("#value", ["written meanwhile"])
+    b.press(Keys.ESCAPE)
+    edit(b, "two\nlines")
+    save(b, "")
+    b.lists("#history td:nth-child(4)", ["two… 9 bytes", "written meanwhile"])
+    equal(stored(c, "/hay/new").body, b"two\nlines", "the new value")
+    return "status of 412"
+
+
+def edit(b, value):
+    b.sees("#change", "…")
+    b.tab_to("#change")
+    b.press(Keys.ENTER)
+    b.until(lambda: b.focus_is("#edit-value"), bool, "the dialog should open")
+    b.press(value)
+
+
+def save(b, comment, name="ann"):
+    b.tab_to("#edit-actor")  # Tab selects the field's text.
+    b.press(name, Keys.TAB, comment, Keys.ENTER)
+
+
+def setting_row(b, key):
+    b.sees("#settings-rows th", key)
+    place = b.texts("#settings-rows th").index(key) + 1
+    return f"#settings-rows tr:nth-child({place}) td"
+
+
+@case
+def a_setting_is_shown_and_edited_with_validation(c, b):
+    with c.shops():
+        b.open(c.http[1])
+        b.lists(setting_row(b, "/shop/timeout"),
+                ["How long to wait for the bank", "duration, 1ms to 1min", "250ms default", "3 up to date"])
+        b.sees(setting_row(b, "/shop/banner"), "The text in <h1> & <title>")
+        b.sees(setting_row(b, "/shop/banner"), "2 up to date, 1 from the environment")
+        b.tab_to("#settings-filter")
+        b.press("BANK")
+        b.lists("#settings-rows th", ["/shop/timeout"])
+        b.press(*[Keys.BACKSPACE] * 4, Keys.TAB, Keys.END, Keys.ENTER)
+        b.lists("#key-title", ["/shop/timeout"])
+        b.lists("#key-setting dd", ["duration", "250ms", "1ms to 1min", "shop 2.4.1"])
+
+        edit(b, "5oo")
+        b.sees("#edit-verdict", "shop 2.4.1")
+        looks_right(b, "edit")
+        save(b, "")
+        b.sees("#edit-problem", "Nothing was written")
+        stored(c, "/shop/timeout").expect(404)
+        b.tab_to("#edit-value", backwards=True)
+        b.press(Keys.END, Keys.BACKSPACE, Keys.BACKSPACE, "s")
+        b.lists("#edit-verdict p", ["Valid."])
+        save(b, "the bank is slow")
+        b.sees("#key-done", "Saved at revision")
+        b.lists("#history td:nth-child(4), #history td:last-child", ["5s", "ann the bank is slow"])
+        b.sees("#fleet-rows td", "5s revision")
+
+        edit(b, "5oo")
+        b.sees("#edit-verdict", "shop 2.4.1")
+        b.press(Keys.TAB, " ")
+        save(b, "")
+        b.sees(setting_row(b, "/shop/timeout"), "3 refused")
+        b.sees("#fleet-rows td", "Has refused the value")
+        b.sees("#fleet-rows td", "5s revision")
+        looks_right(b, "refused")
+        edit(b, "")
+        b.tab_to("#edit-erase")
+        b.press(" ")
+        save(b, "")
+        b.sees(setting_row(b, "/shop/timeout"), "250ms default")
+
+        put(c, "/shop/password", "first-secret", actor="ann")
+        b.open(c.http[1], "#/shop/password")
+        b.sees("#key-facts", "secret")
+        edit(b, "second-secret")
+        save(b, "")
+        b.lists("#history td:nth-child(4)", ["(secret)", "(secret)"])
+        b.sees("#diff", "does not show its values")
+        b.sees("#changes p", "put, secret")
+        b.sees(setting_row(b, "/shop/password"), "(secret)")
+        require("-secret" not in b.driver.page_source, "the page has a secret")
+        equal(stored(c, "/shop/password").body, b"second-secret", "the secret")
+    return "status of 422"
+
+
+@case
+def a_rollout_shows_its_progress_and_can_be_aborted(c, b):
+    newest = "#rollout-list > li:first-child "
+
+    def roll_out(value, comment, bake):
+        b.open(c.http[1], "#/shop/quota")
+        b.sees("#key-setting", "changes by a staged rollout")
+        edit(b, value)
+        b.sees("#edit-verdict", "A running process checks it when you save")
+        b.tab_to("#edit-bake")
+        b.press(bake, Keys.TAB, "1, 100%")
+        b.screenshot("plan")
+        b.tab_to("#edit-value", backwards=True)
+        save(b, comment)
+        b.sees("#key-done", "Started rollout")
+        b.sees(newest, comment)
+
+    with c.shops():
+        roll_out('{"rate": 150}', "more for <b>all</b>", "100ms")
+        b.sees(newest + ".outcome", "Completed")
+        b.lists("#value", ['{"rate": 150}'])
+        roll_out('{"rate": 13}', "fewer at night", "1m")
+        b.sees(newest + ".outcome", "Rolled back in stage 1 of 2")
+        b.sees(newest + ".outcome", "over 5% errors")
+        roll_out('{"rate": 120}', "back a little", "1m")
+        b.sees(newest + ".cohort", "In use in 1 of 1 process")
+        b.lists(newest + "[aria-current]", ["1"])
+        b.sees("#fleet-rows td", "Uses the value of a rollout")
+        b.until(lambda: b.look("return document.querySelector('progress').value"), bool, "time should pass")
+        looks_right(b, "rollout")
+        b.tab_to(newest + "button", backwards=True)
+        b.press(Keys.ENTER)
+        b.sees(newest + ".outcome", "Aborted")
+        require(b.focus_is(newest + "h3"), "the focus has left with the button")
+        b.sees(setting_row(b, "/shop/quota"), "3 up to date")
+        equal(stored(c, "/shop/quota").body, b'{"rate": 150}', "the key after an abort")
+        equal(b.look("return document.querySelectorAll('main b, main h1').length"), 0, "elements")

@@ -1,0 +1,212 @@
+// The settings that programs declare, and the values that their processes use.
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "confman/detail/catalog/json_schema.hpp"
+#include "confman/detail/map/system_state.hpp"
+#include "http_api.hpp"
+
+namespace demo {
+
+namespace {
+
+namespace fleet = confman::detail::fleet;
+
+constexpr std::size_t default_settings = 1000, listed_value_bytes = 256;
+constexpr std::uint64_t most_counted_fields = 1000;
+
+json_writer& declaration_in_json(json_writer& json, const confman::detail::setting_declaration& one,
+                                 bool secret) {
+  json.string("type", type_name(one.type)).string("description", one.description);
+  if (one.initial && !secret) json.string("default", *one.initial);
+  if (one.min) json.string("min", *one.min);
+  if (one.max) json.string("max", *one.max);
+  if (!one.environment.empty()) json.string("environment", one.environment);
+  return json.boolean("has_check", one.has_check);
+}
+
+// Programs that declare a setting alike share one entry.
+std::string declarations_json(const catalog::declared_key& declared, bool secret) {
+  struct alike {
+    std::string text;
+    const confman::detail::setting_declaration* setting;
+    std::vector<std::string> programs;
+  };
+  std::vector<alike> groups;
+  for (const catalog::declarer& by : declared.by) {
+    json_writer json;
+    std::string text = declaration_in_json(json, *by.setting, secret).finish();
+    auto group = std::find_if(groups.begin(), groups.end(), [&](const alike& g) { return g.text == text; });
+    if (group == groups.end()) group = groups.insert(group, {std::move(text), by.setting, {}});
+    if (std::string title = by.program->title();
+        !std::count(group->programs.begin(), group->programs.end(), title))
+      group->programs.push_back(std::move(title));
+  }
+  json_writer list('[');
+  for (const alike& group : groups) {
+    json_writer json, programs('[');
+    for (const std::string& title : group.programs) programs.string({}, title);
+    list.raw({},
+             declaration_in_json(json, *group.setting, secret).raw("programs", programs.finish()).finish());
+  }
+  return list.finish();
+}
+
+std::string setting_json(const catalog::catalog_set& catalogs, std::string_view key,
+                         const catalog::declared_key& declared, const confman::map_snapshot& now) {
+  const bool secret = catalogs.is_secret(key) || confman::detail::is_declared_secret(now, key);
+  json_writer json;
+  json.bytes("key", key).boolean("secret", secret).boolean("staged", declared.staged);
+  const confman::record* const stored = now.find(key);
+  json.number("revision", stored ? stored->modify_revision() : std::uint64_t{0});
+  if (stored && !secret) truncated_in_json(json, stored->value(), listed_value_bytes);
+  if (declared.takes_keys) {
+    std::uint64_t fields = 0;
+    now.for_each_prefix(std::string(key) + "/",
+                        [&](const confman::record&) { return ++fields < most_counted_fields; });
+    json.number("field_keys", fields);
+  }
+  return json.raw("declarations", declarations_json(declared, secret)).finish();
+}
+
+const char* name_of(control::value_source source) {
+  constexpr const char* names[] = {"key",        "pending", "candidate", "refused",    "environment",
+                                   "overridden", "failed",  "unlisted",  "unreachable"};
+  static_assert(std::size(names) == confman::detail::last_enumerator<control::value_source> + 1);
+  return names[static_cast<std::size_t>(source)];
+}
+
+const char* name_of(fleet::presence state) {
+  constexpr const char* names[] = {"live", "left", "lost", "unknown"};
+  static_assert(std::size(names) == confman::detail::last_enumerator<fleet::presence> + 1);
+  return names[static_cast<std::size_t>(state)];
+}
+
+json_writer& group_in_json(json_writer& json, const control::process_group& group) {
+  json.string("source", name_of(group.source)).number("revision", group.revision);
+  if (group.value) json.bytes("value", *group.value);
+  return json.string("reason", group.reason);
+}
+
+std::string strings_json(const std::vector<std::string>& all) {
+  json_writer list('[');
+  for (const std::string& one : all) list.string({}, one);
+  return list.finish();
+}
+
+std::string usage_json(const control::key_usage& usage) {
+  json_writer groups('['), json;
+  for (const control::process_group& group : usage.groups) {
+    json_writer item;
+    group_in_json(item, group).number("processes", std::uint64_t{group.processes});
+    groups.raw({}, item.raw("names", strings_json(group.names)).finish());
+  }
+  return json.bytes("key", usage.key).boolean("split", usage.split).raw("groups", groups.finish()).finish();
+}
+
+void set_fleet(response& res, const control::fleet_summary& summary) {
+  json_writer keys('['), counts, json;
+  for (const control::key_usage& usage : summary.keys) keys.raw({}, usage_json(usage));
+  for (const auto& [name, count] :
+       {std::pair("live", summary.live), std::pair("unhealthy", summary.unhealthy),
+        std::pair("left", summary.left), std::pair("lost", summary.lost),
+        std::pair("unknown", summary.unknown), std::pair("unreported", summary.unreported)})
+    counts.number(name, std::uint64_t{count});
+  json.boolean("upgraded", summary.upgraded).raw("processes", counts.finish());
+  json.raw("problems", strings_json(summary.problems)).boolean("more", summary.truncated);
+  if (summary.truncated && !summary.keys.empty()) json.bytes("next_start_after", summary.keys.back().key);
+  set_json(res, json.raw("keys", keys.finish()));
+}
+
+std::string process_json(const control::listed_process& one) {
+  const fleet::process_row& row = one.status.row;
+  json_writer labels, json;
+  for (const fleet::label& label : row.labels) labels.string(label.name, label.value);
+  json.string("id", std::to_string(row.id))
+      .string("name", row.name)
+      .string("program", one.program)
+      .string("program_version", one.version)
+      .number("member", row.member)
+      .raw("labels", labels.finish())
+      .string("state", name_of(one.status.state))
+      .number("absent_ms", one.status.absent_ms)
+      .string("unhealthy", row.unhealthy);
+  if (json_writer usage; one.usage) json.raw("usage", group_in_json(usage, *one.usage).finish());
+  return json.finish();
+}
+
+// Returns ?key=, or "" if it is absent.
+std::string optional_key(const request& req) {
+  const std::optional<std::string> key = parameter(req, "key");
+  if (key && parameter(req, "prefix")) throw bad_request("key= and prefix= can't be combined: choose one");
+  if (key) check_key(*key);
+  return key.value_or("");
+}
+
+}  // namespace
+
+void http_api::list_settings(const call& c) {
+  allow_parameters(c->req, {"prefix", "limit", "start_after"});
+  require_ready();
+  answer_by_worker(c, [this, c] {
+    const std::size_t limit = limit_parameter(c->req, default_settings);
+    const std::string prefix = prefix_parameter(c->req),
+                      after = parameter(c->req, "start_after").value_or("");
+    const auto catalogs = checks_.catalogs();
+    const confman::map_snapshot now = map_.snapshot();
+    const catalog::catalog_set::key_index& keys = catalogs->keys();
+    const auto matches = [&](auto at) { return at != keys.end() && at->first.starts_with(prefix); };
+    auto next = after < prefix ? keys.lower_bound(prefix) : keys.upper_bound(after);
+    json_writer list('['), json;
+    for (std::size_t count = 0; matches(next) && count < limit && list.size() <= page_bytes; ++count, ++next)
+      list.raw({}, setting_json(*catalogs, next->first, next->second, now));
+    json.string("version", to_string(now.at()))
+        .boolean("upgraded", confman::detail::written_format(now) >= confman::detail::system_keys_format)
+        .boolean("more", matches(next));
+    if (matches(next)) json.bytes("next_start_after", std::prev(next)->first);
+    set_version(c->res, now.at());
+    set_json(c->res, json.raw("settings", list.finish()));
+  });
+}
+
+void http_api::schema(const call& c) {
+  allow_parameters(c->req, {"prefix"});
+  require_ready();
+  answer_by_worker(c, [this, c] {
+    c->res.set_content(
+        piece_of(catalog::json_schema(*checks_.catalogs(), directory_parameter(c->req)) + "\n"),
+        "application/schema+json");
+  });
+}
+
+void http_api::summarize_fleet(const call& c) {
+  allow_parameters(c->req, {"prefix", "key", "start_after"});
+  control::summarize_fleet asked{.start_after = parameter(c->req, "start_after").value_or("")};
+  if (std::string key = optional_key(c->req); key.empty())
+    asked.prefix = prefix_parameter(c->req);
+  else
+    asked.keys.push_back(std::move(key));
+  require_ready();
+  ask(c, std::move(asked), [this, c](const control::fleet_summary& summary) {
+    answer_by_worker(c, [c, summary] { set_fleet(c->res, summary); });
+  });
+}
+
+void http_api::list_processes(const call& c) {
+  allow_parameters(c->req, {"key", "start_after"});
+  control::list_processes asked{optional_key(c->req), number_parameter(c->req, "start_after").value_or(0)};
+  require_ready();
+  ask(c, std::move(asked), [this, c](const control::process_page& page) {
+    answer_by_worker(c, [c, page] {
+      json_writer list('['), json;
+      for (const control::listed_process& one : page.processes) list.raw({}, process_json(one));
+      json.boolean("more", page.truncated);
+      if (page.truncated && !page.processes.empty())
+        json.string("next_start_after", std::to_string(page.processes.back().status.row.id));
+      set_json(c->res, json.raw("processes", list.finish()));
+    });
+  });
+}
+
+}  // namespace demo

@@ -1,0 +1,183 @@
+"""Cases about declared settings: validation, the fleet, rollouts and durable history."""
+import json
+
+from cluster import GUESTS, equal, eventually, require
+
+CASES = []
+LONE = GUESTS[1]
+
+
+def case(function):
+    CASES.append(function)
+    return function
+
+
+def refusal(answer):
+    """The kind and the message of the first refusal."""
+    first = answer.expect_problem(422, "bad_value")["refusals"][0]
+    return first["kind"], first["message"]
+
+
+def stored(c, key):
+    answer = c.ask(1, "GET", f"/v1/kv{key}?consistency=linearizable")
+    return answer.body.decode() if answer.status == 200 else None
+
+
+def start(c, query, *changes, i=1):
+    return c.ask(i, "POST", "/v1/rollouts?" + query, json.dumps({"changes": changes}))
+
+
+def reaches(c, started, state):
+    target = started.expect(201).headers["Location"]
+
+    def ended():
+        now = c.ask(1, "GET", target).expect(200).json()
+        return now["ended"] and now
+    outcome = eventually(ended, f"{target} ends", seconds=40)
+    equal(outcome["state"], state, f"the outcome ({outcome['reason']})")
+    return outcome
+
+
+@case
+def settings_are_listed_and_writes_are_validated(c):
+    with c.shops():
+        listed = c.ask(1, "GET", "/v1/settings?prefix=/shop/t").expect(200).json()
+        equal([s["declarations"] for s in listed["settings"]],
+              [[{"type": "duration", "description": "How long to wait for the bank", "default": "250ms",
+                 "min": "1ms", "max": "1min", "has_check": False, "programs": ["shop 2.4.1"]}]], "timeout")
+        page = c.ask(1, "GET", "/v1/settings?limit=2&start_after=/shop/banner").json()
+        equal(([s["key"] for s in page["settings"]], page["more"], page["next_start_after"]),
+              (["/shop/password", "/shop/quota"], True, "/shop/quota"), "a page of settings")
+        schema = c.ask(1, "GET", "/v1/schema?prefix=/shop/")
+        schema.expect(200, Content_Type="application/schema+json")
+        require("timeout" in json.loads(schema.body)["properties"], "the schema is", schema.body)
+
+        good = c.ask(1, "PUT", "/v1/kv/shop/timeout", b"5s").json()["revision"]
+        session = c.ask(1, "POST", "/v1/sessions").json()["session"]
+        for query, headers in (("", {}), ("?actor=ann", {}), ("?dry_run=1", {}), ("", {"If_Match": "*"}),
+                               ("", {"Idempotency_Key": f"{session}-1"})):
+            kind, message = refusal(c.ask(2, "PUT", "/v1/kv/shop/timeout" + query, b"5oo", **headers))
+            require(kind == "bad_value" and "shop 2.4.1" in message, kind, message)
+        refusal(c.ask(2, "PUT", "/v1/kv/shop/timeout", b"9" * (1 << 20)))
+        kind, message = refusal(c.ask(1, "PUT", "/v1/kv/shop/timeuot", b"5s"))
+        require(kind == "unknown_key" and "/shop/timeout" in message, kind, message)
+        equal(c.ask(1, "PUT", "/v1/kv/shop/timeout?dry_run=1", b"6s").expect(200).json(),
+              {"dry_run": True, "settings": ["/shop/timeout"], "needs_trial": False}, "a dry run")
+        c.ask(1, "PUT", "/v1/kv/shop/timeout?dry_run=1", b"6s", If_Match='"1"').expect(412)
+        c.ask(1, "DELETE", "/v1/kv/shop/timeout?dry_run=1").expect(200)
+        for query in ("force=1", "skip_trial=1", "now=yes", "dry_run=1&actor="):
+            c.ask(1, "PUT", "/v1/kv/shop/timeout?" + query, b"6s").expect_problem(400, "bad_request")
+        equal(stored(c, "/shop/timeout"), "5s", "after refusals and dry runs")
+
+        bad = c.ask(1, "PUT", "/v1/kv/shop/timeout?force=1&actor=ann&comment=why", b"5oo").expect(200).json()
+        newest = c.ask(1, "GET", "/v1/history/shop/timeout").json()["changes"][0]
+        require("force" in newest["comment"] and "why" in newest["comment"], "the note is", newest)
+
+        def groups():
+            usage = c.ask(1, "GET", "/v1/fleet?key=/shop/timeout").expect(200).json()["keys"][0]
+            return [(g["source"], g["processes"], g["revision"], g.get("value")) for g in usage["groups"]]
+        eventually(lambda: groups() == [("refused", 3, good, "5s")], "all processes refuse the value")
+        processes = c.ask(1, "GET", "/v1/processes?key=/shop/timeout").expect(200).json()["processes"]
+        equal(sorted((p["name"], p["usage"]["source"]) for p in processes if p["state"] == "live"),
+              [(f"host-{n}", "refused") for n in (1, 2, 3)], "the processes")
+        back = "/v1/rollback?key=/shop/timeout&actor=ann&to="
+        c.ask(1, "POST", f"{back}{good}&dry_run=1", If_Match=f'"{bad["revision"]}"').expect(200)
+        done = c.ask(1, "POST", f"{back}{good}", If_Match=f'"{bad["revision"]}"').expect(200).json()
+        refusal(c.ask(1, "POST", f"{back}{bad['revision']}&seen={done['revision']}"))
+        equal(stored(c, "/shop/timeout"), "5s", "after the rollback")
+
+        quota = "/v1/kv/shop/quota"
+        equal(refusal(c.ask(1, "PUT", quota, b'{"rate": 9}'))[0], "staged", "a staged setting")
+        equal(refusal(c.ask(1, "PUT", quota + "?now=1", b'{"rtae": 9}'))[0], "unknown_field", "a field")
+        quick = c.ask(1, "PUT", quota + "?now=1&dry_run=1&skip_trial=1", b'{"burst": 1}').expect(200)
+        equal(quick.json()["needs_trial"], True, "without a trial")
+        for query in ("?now=1", "?now=1&dry_run=1"):
+            require("below rate" in refusal(c.ask(3, "PUT", quota + query, b'{"burst": 1}'))[1], "the trial")
+        c.ask(3, "PUT", quota + "?now=1", b'{"rate": 9}').expect(201)
+        c.ask(3, "DELETE", quota + "?now=1").expect(200)
+
+        for value in (b"first-secret", b"second-secret"):
+            c.ask(1, "PUT", "/v1/kv/shop/password?actor=ann", value)
+        started = start(c, "actor=ann&bake=1h", {"key": "/shop/password", "value": "third-secret"})
+        started.expect(201)
+        for target in ("settings", "schema", "fleet", "processes?key=/shop/password", "rollouts",
+                       "history/shop/password", "history/shop/password?truncate=100"):
+            body = c.ask(1, "GET", "/v1/" + target).expect(200).body
+            require(b"-secret" not in body + started.body, target, "shows a secret:", body)
+        c.ask(1, "POST", started.headers["Location"] + "/abort").expect(200)
+        equal(stored(c, "/shop/password"), "second-secret", "a read of the key")
+
+
+@case
+def rollouts_end_by_themselves_or_by_request(c):
+    with c.shops():
+        quota = {"key": "/shop/quota", "value": '{"rate": 13}'}
+        outcome = reaches(c, start(c, "actor=ann&stages=1&bake=1m", quota), "rolled_back")
+        require("over 5% errors" in outcome["reason"] and outcome["stage"] == 1, outcome)
+        equal(stored(c, "/shop/quota"), None, "after a rollback")
+        refusal(start(c, "actor=ann", {"key": "/shop/quota", "value": "{"}))
+        refusal(start(c, "actor=ann&dry_run=1", {"key": "/shop/quota", "value": '{"burst": 1}'}))
+        start(c, "actor=ann", {**quota, "revision": 1}).expect_problem(412, "compare_failed")
+
+        both = ({"key": "/shop/quota", "value": '{"rate": 7}', "revision": 0},
+                {"key": "/shop/timeout", "value_base64": "N3M="})
+        outcome = reaches(c, start(c, "actor=ann&comment=more&stages=1&bake=100ms", *both), "promoted")
+        equal(outcome["stages"], ["trial", "1", "100%"], "the stages")
+        equal((stored(c, "/shop/quota"), stored(c, "/shop/timeout")), ('{"rate": 7}', "7s"), "both keys")
+
+        erase = {"key": "/shop/quota", "erase": True}
+        for action, other, value in (("abort", "promote", '{"rate": 7}'), ("promote", "abort", None)):
+            started = start(c, "actor=ann&bake=1h", erase, i=2).expect(201)
+            target = started.headers["Location"]
+            c.ask(3, "POST", f"{target}/{action}", Origin="http://example.org").expect(403)
+            for _ in range(2):
+                c.ask(3, "POST", f"{target}/{action}?actor=bob").expect(200)
+            c.ask(3, "POST", f"{target}/{other}").expect_problem(409, "rollout_ended")
+            equal(stored(c, "/shop/quota"), value, "after " + action)
+            listed = c.ask(3, "GET", "/v1/rollouts").json()["rollouts"]
+            equal(listed[0]["id"], started.json()["id"], "the newest rollout")
+    for method, target in (("GET", "/0"), ("GET", "/999999999"), ("POST", "/999999999/abort"), ("GET", "/x")):
+        c.ask(1, method, "/v1/rollouts" + target).expect_problem(404, "not_found")
+    for query in ("", "actor=a&stages=x%25", "actor=a&bake=5", "actor=a&bake=-1s", "actor=a&tolerate=200%25"):
+        start(c, query, quota).expect_problem(400, "bad_request")
+    for changes in ((), (quota, quota), ({"key": "/a"},), ({"key": "/a", "value": 1},), (1,),
+                    ({**quota, "rev": 1},), ({**quota, "erase": True},),
+                    ({"key": "/a", "value_base64": "!"},)):
+        start(c, "actor=a", *changes).expect_problem(400, "bad_request")
+    for body in (b"", b"[" * 1000000, b'{"changes": "\xff"}'):
+        c.ask(1, "POST", "/v1/rollouts?actor=a", body).expect_problem(400, "bad_request")
+
+
+@case
+def a_new_cluster_has_durable_history_unless_it_keeps_the_format(c):
+    for flags, durable in (((), True), (("--keep-format",), False)):
+        with c.alone("--snapshot-on-stop", *flags) as restart:
+            first = c.ask(LONE, "PUT", "/v1/kv/a?actor=ann", "é1".encode()).json()["revision"]
+            last = c.ask(LONE, "PUT", "/v1/kv/a?actor=bob", b"2").json()["revision"]
+            c.stop(LONE)
+            restart()
+            equal(c.ask(LONE, "GET", "/v1/settings").json()["upgraded"], durable, "upgraded")
+            then = c.ask(LONE, "GET", f"/v1/kv/a?revision={first}")
+            if not durable:
+                then.expect_problem(410, "compacted")
+                refused = start(c, "actor=a", {"key": "/a", "value": "3"}, i=LONE)
+                refused.expect_problem(409, "upgrade_required")
+                continue
+            equal(then.expect(200).body.decode(), "é1", "the earlier value")
+            for most, value in ((1, ""), (2, "é"), (9, "é1")):
+                oldest = c.ask(LONE, "GET", f"/v1/history/a?truncate={most}").json()["changes"][-1]
+                equal((oldest["value"], oldest["value_bytes"], oldest["actor"]), (value, 3, "ann"), most)
+            c.ask(LONE, "POST", f"/v1/rollback?key=/a&to={first}&actor=ann", If_Match=f'"{last}"').expect(200)
+            equal(c.ask(LONE, "GET", "/v1/kv/a").body.decode(), "é1", "after the rollback")
+
+
+@case
+def keys_are_found_by_a_part(c):
+    for key in ("a/Needle", "b", "c/needles/x", "d/needle"):
+        c.ask(1, "PUT", "/v1/kv/hay/" + key, b"needle")
+    target = "/v1/kv?prefix=/hay/&contains=nEEdle&limit=2&consistency=linearizable"
+    page = c.ask(1, "GET", target).expect(200).json()
+    equal(([e["key"] for e in page["entries"]], page["more"]),
+          (["/hay/a/Needle", "/hay/c/needles/x"], True), "found")
+    rest = c.ask(1, "GET", f"{target}&start_after={page['next_start_after']}").json()
+    equal(([e["key"] for e in rest["entries"]], rest["more"]), (["/hay/d/needle"], False), "the rest")
