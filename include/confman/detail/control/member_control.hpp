@@ -2,70 +2,24 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
+#include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
-#include <vector>
 
-#include "confman/api/core/ids.hpp"
-#include "confman/api/map/map_view.hpp"
-#include "confman/api/monitor/node_status.hpp"
 #include "confman/config.hpp"
+#include "confman/detail/catalog/store.hpp"
+#include "confman/detail/control/control_owner.hpp"
 #include "confman/detail/control/messages.hpp"
-#include "confman/detail/fleet/process_row.hpp"
-#include "confman/event.hpp"
-#include "confman/transaction.hpp"
-
-namespace confman::detail::fleet {
-class table;
-}
+#include "confman/detail/control/rights.hpp"
+#include "confman/detail/fleet/link.hpp"
+#include "confman/detail/fleet/table.hpp"
+#include "confman/detail/rollout/controller.hpp"
 
 namespace confman::detail::control {
-
-using fleet::instant;
-
-// The sender of a request has these permissions. The default is a caller without any limit.
-struct rights {
-  // An empty function allows every key.
-  std::function<bool(std::string_view key)> reads{}, writes{};
-  bool administer = true;
-  bool declare = true;
-  std::string actor{};  // If it is set, it replaces the actor that a request names.
-
-  [[nodiscard]] bool may_read(std::string_view key) const { return !reads || reads(key); }
-  [[nodiscard]] bool may_write(std::string_view key) const { return !writes || writes(key); }
-};
-
-// These are the inputs and outputs of a member_control. Each `done` runs once, on the member_control's thread
-// and never inside the call. It may be dropped if the member_control has been destroyed.
-class control_owner {
- public:
-  using completion = std::function<void(const failure&, std::uint64_t revision)>;
-
-  [[nodiscard]] virtual instant now() const = 0;
-  // Returns microseconds since 1970. Rollouts show this time, and decide nothing by it.
-  [[nodiscard]] virtual std::int64_t wall_time() const = 0;
-  [[nodiscard]] virtual map_snapshot snapshot() const = 0;
-  [[nodiscard]] virtual node_status status() const = 0;
-  [[nodiscard]] virtual cluster_id cluster() const = 0;
-  [[nodiscard]] virtual timeline_id timeline() const = 0;
-  // Returns false if the peer is known to run a release that cannot send rows.
-  [[nodiscard]] virtual bool sends_rows(node_id peer) const = 0;
-
-  // After a success, and after compare_failed, snapshot() has reached the entry's revision.
-  virtual void commit(const transaction& t, completion done) = 0;
-  // Waits until snapshot() has `revision`, or for a linearizable read if that is 0.
-  virtual void barrier(std::uint64_t revision, completion done) = 0;
-  // Raises the cluster's format to system_keys_format.
-  virtual void raise_format(completion done) = 0;
-  // The message may be lost. It has at most 64 KiB.
-  virtual void send(node_id peer, std::string bytes) = 0;
-  virtual void report(event what) = 0;
-
- protected:
-  ~control_owner() = default;
-};
 
 // The metrics show these figures. All but the last describe the whole cluster.
 struct figures {
@@ -84,12 +38,11 @@ class member_control {
 
   // `owner` must outlive this object. `seed` differs between processes.
   CONFMAN_DECL member_control(control_owner& owner, node_id self, std::uint64_t seed);
-  CONFMAN_DECL ~member_control();
   member_control(const member_control&) = delete;
   member_control& operator=(const member_control&) = delete;
 
   // The member's feed puts its readers' rows into this table. Call on_change() afterwards.
-  [[nodiscard]] CONFMAN_DECL fleet::table& rows() noexcept;
+  [[nodiscard]] fleet::table& rows() noexcept { return rows_; }
 
   // Takes the member's own row, with the JSON of its catalog. A row with `left` goes to the peers at once.
   CONFMAN_DECL void on_own_row(fleet::process_row row, std::shared_ptr<const std::string> catalog);
@@ -112,8 +65,62 @@ class member_control {
   [[nodiscard]] CONFMAN_DECL figures measure();
 
  private:
-  class parts;
-  std::unique_ptr<parts> parts_;
+  class call;
+
+  // A moment has all that one decision reads.
+  struct moment {
+    CONFMAN_DECL explicit moment(member_control& of);
+    moment(const moment&) = delete;
+    moment& operator=(const moment&) = delete;
+
+    const map_snapshot map;
+    const std::shared_ptr<const catalog::catalog_set> catalogs;
+    const bool upgraded;
+    rollout::cluster_facts cluster;
+    const rollout::surroundings at;
+  };
+  // A catalog could not be stored.
+  struct rejection {
+    std::string why;
+    instant at{0};
+  };
+
+  // Returns a completion that does nothing once this object is gone.
+  [[nodiscard]] CONFMAN_DECL control_owner::completion guarded(control_owner::completion done);
+  CONFMAN_DECL void follow_members(instant now);
+  CONFMAN_DECL void collect_catalogs(const moment& m);
+  CONFMAN_DECL void queue_catalog(const fleet::catalog_body& body);
+  CONFMAN_DECL void reject_catalog(fleet::catalog_hash hash, const failure& why);
+  CONFMAN_DECL void write_catalogs(const moment& m);
+  CONFMAN_DECL void drive_rollouts(const moment& m);
+  CONFMAN_DECL void count_rollouts(const moment& m);
+
+  control_owner& owner_;
+  const node_id self_;
+  fleet::table rows_;
+  fleet::peer_links links_;
+  std::map<node_id, instant> heard_;  // It has each peer, with the time of its last message.
+  std::uint64_t led_term_ = 0;
+
+  catalog::store store_;
+  fleet::catalog_hash own_catalog_ = 0;
+  std::deque<catalog::entry> unstored_;
+  std::map<fleet::catalog_hash, rejection> rejected_;
+  bool writing_catalog_ = false;
+  instant next_catalog_write_ = instant::min(), next_expiry_ = instant::min();
+
+  rollout::controller controller_;
+  figures figures_;
+  std::optional<std::uint64_t> measured_rows_;  // figures_ describes the table after this many changes.
+  std::optional<std::uint64_t> counted_until_;  // figures_ counts the rollbacks up to this revision.
+
+  instant last_work_ = instant::min(), next_work_ = instant::max();
+  const std::shared_ptr<const bool> alive_ = std::make_shared<const bool>();
 };
 
 }  // namespace confman::detail::control
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/detail/control/impl/member_control.ipp"
+#include "confman/detail/control/impl/requests.ipp"
+#endif

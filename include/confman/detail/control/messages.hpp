@@ -69,7 +69,7 @@ struct catalog_text {
 
 struct finding {
   std::string key;
-  std::string message;  // It is a full sentence that names the key.
+  std::string message;  // It is one line without a final period, and names the key.
 
   template <class Archive>
   void serialize(Archive& archive) {
@@ -81,10 +81,11 @@ struct verdict {
   std::vector<finding> refusals{}, warnings{};
   std::vector<std::string> declared{};  // These keys of settings would change.
   bool needs_trial = false;             // Only a running process can check some of the values.
+  std::uint32_t unlisted = 0;           // This many more findings are not listed.
 
   template <class Archive>
   void serialize(Archive& archive) {
-    archive(refusals, warnings, declared, needs_trial);
+    archive(refusals, warnings, declared, needs_trial, unlisted);
   }
 };
 
@@ -355,3 +356,7 @@ inline constexpr std::uint64_t last_enumerator<control::skipped_checks> = 2;
 template <>
 inline constexpr std::uint64_t last_enumerator<control::value_source> = 8;
 }  // namespace confman::detail
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/detail/control/impl/messages.ipp"
+#endif

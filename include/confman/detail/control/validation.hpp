@@ -1,24 +1,27 @@
 // A write_validator checks writes against the stored catalogs before they are proposed.
 #pragma once
 
-#include <memory>
+#include <optional>
 #include <string_view>
 
 #include "confman/api/map/map_view.hpp"
 #include "confman/config.hpp"
-#include "confman/detail/control/member_control.hpp"
+#include "confman/detail/catalog/checks.hpp"
+#include "confman/detail/catalog/store.hpp"
+#include "confman/detail/control/messages.hpp"
+#include "confman/detail/control/rights.hpp"
 
 namespace confman::detail::control {
+
+// Checks transaction::encoded() for a caller. The verdict depends on no value that the caller may not read.
+[[nodiscard]] CONFMAN_DECL catalog::verdict check_for(const rights& who, const catalog::catalog_set& catalogs,
+                                                      std::string_view items, const map_view& map,
+                                                      catalog::check_options options);
 
 // It caches the parsed catalogs, and runs no code of the host. Only one thread may use it at a time. Both
 // check functions fail with bad_value, and cost almost nothing for keys that no catalog covers.
 class write_validator {
  public:
-  CONFMAN_DECL write_validator();
-  CONFMAN_DECL ~write_validator();
-  write_validator(const write_validator&) = delete;
-  write_validator& operator=(const write_validator&) = delete;
-
   // Checks a put, or an erase if `value` is empty.
   [[nodiscard]] CONFMAN_DECL failure check(const map_view& map, std::string_view key,
                                            std::optional<std::string_view> value, skipped_checks skipped,
@@ -28,8 +31,11 @@ class write_validator {
                                                  skipped_checks skipped, const rights& who);
 
  private:
-  class parts;
-  std::unique_ptr<parts> parts_;
+  catalog::store catalogs_;
 };
 
 }  // namespace confman::detail::control
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/detail/control/impl/validation.ipp"
+#endif

@@ -1,0 +1,36 @@
+// These functions say which value each process uses, from the rows, the catalogs and the map.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+
+#include "confman/api/map/map_view.hpp"
+#include "confman/config.hpp"
+#include "confman/detail/catalog/catalog_set.hpp"
+#include "confman/detail/control/messages.hpp"
+#include "confman/detail/control/rights.hpp"
+#include "confman/detail/fleet/table.hpp"
+#include "confman/detail/rollout/surroundings.hpp"
+
+namespace confman::detail::control {
+
+// A list in an answer ends once it has this size.
+inline constexpr std::size_t page_bytes = std::size_t{40} << 10;
+inline constexpr std::size_t max_groups = 32;  // Beyond this many, a key's groups lose their reasons.
+inline constexpr std::size_t max_names = 5;
+inline constexpr std::size_t max_shown_value = 120;
+
+// Fills the counts of processes, and `unreported` as far as the table knows it.
+CONFMAN_DECL void count_processes(const fleet::table& rows, const catalog::catalog_set& catalogs,
+                                  fleet_summary& into);
+// Fills `keys` and `truncated`. `limit` is the size of the page.
+CONFMAN_DECL void describe_keys(const rollout::surroundings& at, const summarize_fleet& asked,
+                                const rights& who, fleet_summary& into, std::size_t limit = page_bytes);
+[[nodiscard]] CONFMAN_DECL process_page describe_processes(const rollout::surroundings& at,
+                                                           const list_processes& asked, const rights& who);
+
+}  // namespace confman::detail::control
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/detail/control/impl/fleet_report.ipp"
+#endif

@@ -1,0 +1,308 @@
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+#include "confman/detail/base/error_text.hpp"
+#include "confman/detail/control/fleet_report.hpp"
+#include "confman/detail/map/system_state.hpp"
+#include "confman/detail/rollout/store.hpp"
+#include "confman/detail/wire/archive.hpp"
+
+namespace confman::detail::control {
+
+// A key_state has what the map says about one setting, and classifies processes by it.
+class key_state {
+ public:
+  using rollout_map = std::map<std::uint64_t, rollout::status>;
+
+  // `erased_at` is a revision at which the caller has changed the key, or 0.
+  key_state(const map_view& map, const catalog::catalog_set::key_index::value_type& declared,
+            const rollout_map& running, std::uint64_t erased_at)
+      : map_(map), key_(declared.first), declared_(declared.second), running_(running) {
+    if (const record* const own = map.find(key_)) {
+      current_ = own->modify_revision();
+    } else if (declared_.takes_keys) {
+      map.for_each_prefix(std::string(key_) + "/", [this](const record& field) {
+        current_ = std::max(current_, field.modify_revision());
+        return true;
+      });
+    }
+    changed_ = std::max(current_, erased_at);
+  }
+
+  [[nodiscard]] std::string_view key() const noexcept { return key_; }
+  [[nodiscard]] std::uint64_t changed() const noexcept { return changed_; }
+
+  // Returns the process's group without its value and its names. Precondition: it declares the key.
+  [[nodiscard]] process_group group_of(const fleet::known_process& process) const {
+    if (process.state != fleet::presence::live) return {.source = value_source::unreachable};
+    const fleet::process_row& row = *process.row;
+    const fleet::setting_exception* const local = exception(row, fleet::exception_kind::overridden);
+    if (local) return {.source = value_source::overridden};
+    if (const auto* const variable = exception(row, fleet::exception_kind::environment))
+      return {.source = value_source::environment, .reason = variable->reason};
+    const auto* const failed = exception(row, fleet::exception_kind::callback_failed);
+    // A callback that hangs keeps `handled` back, but an earlier failure says nothing about this change.
+    if (failed && (row.handled >= changed_ || failed->revision >= changed_))
+      return {.source = value_source::failed, .revision = failed->revision, .reason = failed->reason};
+    if (row.handled < changed_) return {.source = value_source::pending};
+    if (std::optional<process_group> trying = candidate(row)) return std::move(*trying);
+    if (const auto* const refused = exception(row, fleet::exception_kind::refused))
+      return {.source = value_source::refused, .revision = refused->revision, .reason = refused->reason};
+    if (may_be_unlisted(row)) return {.source = value_source::unlisted};
+    return {.source = value_source::key, .revision = current_};
+  }
+
+  void add_value(process_group& group) const {
+    if (group.revision == 0 || group.value) return;
+    const record* const now = map_.find(key_);
+    if (declared_.secret) {
+      group.value = "(secret)";
+    } else if (now != nullptr && now->modify_revision() == group.revision) {
+      group.value = shortened(now->value());
+    } else {
+      for (const kept_version& old : kept_versions(map_, key_))
+        if (old.has_value && old.entry.modify_revision() == group.revision)
+          group.value = shortened(old.entry.value());
+    }
+  }
+
+ private:
+  [[nodiscard]] static std::string shortened(std::string_view value) {
+    if (value.size() <= max_shown_value) return std::string(value);
+    std::size_t size = max_shown_value;
+    while (size > 0 && (static_cast<unsigned char>(value[size]) & 0xc0) == 0x80) --size;
+    return std::string(value.substr(0, size)) + "...";
+  }
+
+  [[nodiscard]] const fleet::setting_exception* exception(const fleet::process_row& row,
+                                                          fleet::exception_kind kind) const {
+    for (const fleet::setting_exception& one : row.exceptions)
+      if (one.kind == kind && one.key == key_) return &one;
+    return nullptr;
+  }
+
+  // A row lists the variables last, so a list that reaches them omits only variables.
+  [[nodiscard]] bool may_be_unlisted(const fleet::process_row& row) const {
+    if (row.more_exceptions == 0) return false;
+    if (row.exceptions.empty() || row.exceptions.back().kind != fleet::exception_kind::environment)
+      return true;
+    return std::any_of(declared_.by.begin(), declared_.by.end(),
+                       [](const catalog::declarer& d) { return !d.setting->environment.empty(); });
+  }
+
+  [[nodiscard]] std::optional<process_group> candidate(const fleet::process_row& row) const {
+    for (const fleet::candidate_report& report : row.candidates) {
+      const auto found = running_.find(report.rollout);
+      if (report.state != fleet::candidate_state::in_use || found == running_.end()) continue;
+      for (const rollout::key_change& change : found->second.changes) {
+        const bool below = declared_.takes_keys && change.key.starts_with(std::string(key_) + "/");
+        if (change.key != key_ && !below) continue;
+        return process_group{.source = value_source::candidate,
+                             .value = below ? std::nullopt : change.value,
+                             .reason = "rollout " + std::to_string(report.rollout)};
+      }
+    }
+    return std::nullopt;
+  }
+
+  const map_view& map_;
+  std::string_view key_;
+  const catalog::declared_key& declared_;
+  const rollout_map& running_;
+  std::uint64_t current_ = 0, changed_ = 0;
+};
+
+[[nodiscard]] inline key_state::rollout_map running_rollouts(const rollout::surroundings& at) {
+  key_state::rollout_map running;
+  if (!rollout::any_running(at.view)) return running;
+  for (rollout::status& one : rollout::read_all(at)) {
+    const std::uint64_t id = one.id;
+    if (!rollout::has_ended(one.state)) running.emplace(id, std::move(one));
+  }
+  return running;
+}
+
+// These processes are in the same group for every key, so the work per key does not grow with the fleet.
+struct process_class {
+  const fleet::known_process* example = nullptr;
+  std::uint32_t size = 0;
+  std::vector<std::string> names{};
+};
+
+[[nodiscard]] inline std::vector<process_class> classify(const rollout::surroundings& at,
+                                                         const std::vector<key_state>& keys,
+                                                         std::optional<std::uint64_t> absent_ms) {
+  std::vector<std::uint64_t> changes;
+  changes.reserve(keys.size());
+  for (const key_state& key : keys) changes.push_back(key.changed());
+  std::sort(changes.begin(), changes.end());
+  std::vector<process_class> classes;
+  std::map<std::string, std::size_t> positions;
+  std::string signature;
+  at.rows.for_each([&](const fleet::known_process& process) {
+    const fleet::process_row& row = *process.row;
+    const bool live = process.state == fleet::presence::live;
+    if (!process.binding || process.state == fleet::presence::left) return true;
+    if (!live && absent_ms && process.status(at.now).absent_ms > *absent_ms) return true;
+    const auto taken = std::upper_bound(changes.begin(), changes.end(), row.handled) - changes.begin();
+    signature.clear();
+    bounded_writer out(signature);
+    out(row.catalog, process.prefix, live, static_cast<std::uint64_t>(taken), row.exceptions,
+        row.more_exceptions != 0);
+    for (const fleet::candidate_report& report : row.candidates)
+      if (report.state == fleet::candidate_state::in_use) out(report.rollout);
+    const auto [position, added] = positions.try_emplace(signature, classes.size());
+    if (added) classes.push_back({&process});
+    process_class& own = classes[position->second];
+    if (++own.size <= max_names) own.names.push_back(row.name);
+    return true;
+  });
+  return classes;
+}
+
+[[nodiscard]] inline bool counts_for(const fleet::known_process& process,
+                                     const catalog::catalog_set& catalogs, std::string_view key) {
+  return process.speaks_for(key) && catalogs.declares(process.row->catalog, key);
+}
+
+[[nodiscard]] inline key_usage usage_of(const key_state& key, const std::vector<process_class>& classes,
+                                        const catalog::catalog_set& catalogs) {
+  key_usage usage{std::string(key.key())};
+  std::set<std::uint64_t> in_force;
+  for (const process_class& some : classes) {
+    if (!counts_for(*some.example, catalogs, key.key())) continue;
+    process_group fresh = key.group_of(*some.example);
+    if (fresh.source == value_source::key || fresh.source == value_source::refused)
+      in_force.insert(fresh.revision);
+    const auto find_group = [&] {
+      return std::find_if(usage.groups.begin(), usage.groups.end(), [&fresh](const process_group& g) {
+        return std::tie(g.source, g.revision, g.reason) ==
+               std::tie(fresh.source, fresh.revision, fresh.reason);
+      });
+    };
+    if (usage.groups.size() >= max_groups && find_group() == usage.groups.end())
+      fresh = {.source = fresh.source};
+    auto group = find_group();
+    if (group == usage.groups.end()) group = usage.groups.insert(group, std::move(fresh));
+    group->processes += some.size;
+    for (const std::string& name : some.names)
+      if (group->names.size() < max_names) group->names.push_back(name);
+  }
+  usage.split = in_force.size() > 1;
+  for (process_group& group : usage.groups) key.add_value(group);
+  std::stable_sort(usage.groups.begin(), usage.groups.end(),
+                   [](const process_group& a, const process_group& b) { return a.processes > b.processes; });
+  return usage;
+}
+
+[[nodiscard]] inline bool is_problem(const process_group& group) noexcept {
+  return group.source == value_source::refused || group.source == value_source::failed;
+}
+
+// Returns the keys of the settings that a request may concern.
+[[nodiscard]] inline std::set<std::string_view> asked_keys(const fleet::table& rows,
+                                                           const catalog::catalog_set& catalogs,
+                                                           const summarize_fleet& asked) {
+  std::set<std::string_view> keys;
+  for (const std::string& key : asked.keys)
+    for (const auto* const setting : catalogs.settings_over(key)) keys.insert(setting->first);
+  for (auto at = catalogs.keys().lower_bound(asked.prefix);
+       asked.keys.empty() && at != catalogs.keys().end() && at->first.starts_with(asked.prefix); ++at)
+    keys.insert(at->first);
+  if (!asked.only_problems) return keys;
+  std::set<std::string_view> named;
+  rows.for_each([&](const fleet::known_process& process) {
+    for (const fleet::setting_exception& one : process.row->exceptions)
+      if (keys.contains(one.key)) named.insert(one.key);
+    return true;
+  });
+  return named;
+}
+
+CONFMAN_DECL void describe_keys(const rollout::surroundings& at, const summarize_fleet& asked,
+                                const rights& who, fleet_summary& into, std::size_t limit) {
+  const catalog::catalog_set& catalogs = at.catalogs;
+  const key_state::rollout_map running = running_rollouts(at);
+  std::vector<key_state> keys;
+  for (const std::string_view key : asked_keys(at.rows, catalogs, asked))
+    if (key > asked.start_after && who.may_read(key))
+      keys.emplace_back(at.view, *catalogs.keys().find(key), running,
+                        asked.keys.empty() ? 0 : asked.revision);
+  if (keys.empty()) return;
+  const std::vector<process_class> classes = classify(at, keys, asked.absent_ms);
+  std::size_t bytes = 0;
+  for (const key_state& key : keys) {
+    into.truncated = bytes >= limit;
+    if (into.truncated) break;
+    key_usage usage = usage_of(key, classes, catalogs);
+    if (asked.only_problems && std::none_of(usage.groups.begin(), usage.groups.end(), is_problem)) continue;
+    bytes += encoded_size(usage);
+    into.keys.push_back(std::move(usage));
+  }
+}
+
+CONFMAN_DECL void count_processes(const fleet::table& rows, const catalog::catalog_set& catalogs,
+                                  fleet_summary& into) {
+  into.unreported = rows.summary().unreported;
+  rows.for_each([&](const fleet::known_process& process) {
+    const bool live = process.state == fleet::presence::live;
+    into.live += live ? 1u : 0u;
+    into.left += process.state == fleet::presence::left ? 1u : 0u;
+    into.lost += process.state == fleet::presence::lost ? 1u : 0u;
+    into.unknown += process.state == fleet::presence::unknown ? 1u : 0u;
+    if (!live) return true;
+    into.unhealthy += process.binding && !process.row->unhealthy.empty() ? 1u : 0u;
+    // Such a process is in no group, so it cannot say which value it uses.
+    const fleet::catalog_hash catalog = process.row->catalog;
+    into.unreported += !process.binding || (catalog != 0 && catalogs.find(catalog) == nullptr) ? 1u : 0u;
+    return true;
+  });
+}
+
+CONFMAN_DECL process_page describe_processes(const rollout::surroundings& at, const list_processes& asked,
+                                             const rights& who) {
+  const catalog::catalog_set& catalogs = at.catalogs;
+  const key_state::rollout_map running = running_rollouts(at);
+  std::optional<key_state> key;
+  if (const auto over = catalogs.settings_over(asked.key); !over.empty() && who.may_read(over.front()->first))
+    key.emplace(at.view, *over.front(), running, 0);
+  process_page page;
+  std::size_t bytes = 0;
+  const auto visit = [&](const fleet::known_process& process) {
+    if (!asked.key.empty() && !catalogs.declares(process.row->catalog, asked.key)) return true;
+    page.truncated = bytes >= page_bytes;
+    if (page.truncated) return false;
+    listed_process listed{process.status(at.now)};
+    std::erase_if(listed.status.row.exceptions, [&who](const auto& one) { return !who.may_read(one.key); });
+    // A reason may quote a candidate. list_rollouts has it for those who may read it.
+    if (who.reads)
+      for (fleet::candidate_report& report : listed.status.row.candidates) report.reason.clear();
+    if (const catalog::entry* const stored = catalogs.find(process.row->catalog)) {
+      listed.program = stored->content->program;
+      listed.version = stored->content->version;
+    }
+    if (key && process.state != fleet::presence::left) {
+      process_group group = key->group_of(process);
+      group.processes = 1;
+      key->add_value(group);
+      listed.usage = std::move(group);
+    }
+    bytes += encoded_size(listed);
+    page.processes.push_back(std::move(listed));
+    return true;
+  };
+  at.rows.for_each(visit, asked.start_after);
+  return page;
+}
+
+}  // namespace confman::detail::control

@@ -1,0 +1,340 @@
+// These handlers authorize and answer the requests of messages.hpp. A client may repeat any of them.
+#pragma once
+
+#include <algorithm>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "confman/detail/base/error_text.hpp"
+#include "confman/detail/control/fleet_report.hpp"
+#include "confman/detail/control/forced_note.hpp"
+#include "confman/detail/control/member_control.hpp"
+#include "confman/detail/control/validation.hpp"
+#include "confman/detail/map/system_state.hpp"
+#include "confman/detail/map/transaction_items.hpp"
+#include "confman/detail/rollout/store.hpp"
+
+namespace confman::detail::control {
+
+// A call runs its handler on a fresh moment until that returns an answer. A handler that returns a
+// transaction runs again after the commit, so it decides from the map alone whether its work is done.
+class member_control::call : public std::enable_shared_from_this<call> {
+ public:
+  call(member_control& home, request asked, rights who, handler done)
+      : home_(home), asked_(std::move(asked)), who_(std::move(who)), done_(std::move(done)) {}
+
+  void start() {
+    // These work without a leader, because they are needed most when the cluster is in trouble.
+    const auto* const summary = std::get_if<summarize_fleet>(&asked_);
+    if (is<list_catalogs>() || is<get_catalog>() || is<list_secrets>() || is<list_processes>() ||
+        (summary != nullptr && summary->revision == 0))
+      return run();
+    home_.owner_.barrier(summary != nullptr ? summary->revision : 0,
+                         home_.guarded([self = shared_from_this()](const failure& failed, std::uint64_t) {
+                           failed ? self->done_(failed) : self->run();
+                         }));
+  }
+
+ private:
+  struct format_raise {};
+  using outcome = std::variant<failure, answer, transaction, format_raise>;
+  static constexpr int max_conflicts = 16;
+
+  template <class Request>
+  [[nodiscard]] bool is() const noexcept {
+    return std::holds_alternative<Request>(asked_);
+  }
+
+  void run() {
+    outcome next = std::visit([this](const auto& r) { return handle(r, moment(home_)); }, asked_);
+    if (auto* const failed = std::get_if<failure>(&next)) return done_(std::move(*failed));
+    if (auto* const whole = std::get_if<answer>(&next)) return done_(std::move(*whole));
+    auto then = home_.guarded([self = shared_from_this()](const failure& failed, std::uint64_t revision) {
+      self->home_.on_change();
+      if (!failed) self->written_ = revision;
+      if (failed && failed.code != errc::compare_failed) return self->done_(failed);
+      if (failed && ++self->conflicts_ > max_conflicts)
+        return self->done_(failure(errc::busy, "other changes kept interfering with the request: try again"));
+      self->run();
+    });
+    if (const auto* const write = std::get_if<transaction>(&next))
+      return home_.owner_.commit(*write, std::move(then));
+    home_.owner_.raise_format(std::move(then));
+  }
+
+  [[nodiscard]] static failure denied(const std::string& what) {
+    return {errc::not_allowed, "the caller's role may not " + what + ": ask an administrator to extend it"};
+  }
+  [[nodiscard]] static failure not_upgraded() {
+    return {
+        errc::format_unsupported,
+        "the cluster's format cannot store catalogs, rollouts or durable history yet: run `confman upgrade`"};
+  }
+  [[nodiscard]] static failure incomplete() {
+    return {errc::busy, "this member has not heard from all processes yet: try again in a few seconds"};
+  }
+
+  // --- Catalogs
+
+  [[nodiscard]] std::map<fleet::catalog_hash, std::uint32_t> live_processes() const {
+    std::map<fleet::catalog_hash, std::uint32_t> counts;
+    home_.rows_.for_each([&counts](const fleet::known_process& process) {
+      if (process.state == fleet::presence::live) ++counts[process.row->catalog];
+      return true;
+    });
+    return counts;
+  }
+
+  [[nodiscard]] failure may_declare(const program_catalog& content) const {
+    if (who_.administer) return {};
+    if (!who_.declare) return denied("add or forget catalogs, which needs `declare`");
+    for (const setting_declaration& one : content.settings)
+      if (!who_.may_read(one.key))
+        return denied("declare " + detail::quoted(one.key) + ", which it may not read");
+    for (const std::string& directory : content.closed)
+      if (!who_.may_read(directory))
+        return denied("close " + detail::quoted(directory) + ", which it may not read");
+    return {};
+  }
+
+  outcome handle(const list_catalogs&, const moment& m) const {
+    catalog_list list{m.upgraded};
+    std::map<fleet::catalog_hash, std::uint32_t> counts = live_processes();
+    for (const catalog::entry& one : m.catalogs->entries())
+      list.catalogs.push_back(
+          {one.hash, one.content->program, one.content->version, one.pinned, one.binding, counts[one.hash]});
+    return answer(std::move(list));
+  }
+
+  outcome handle(const get_catalog& r, const moment& m) const {
+    const catalog::entry* const stored = m.catalogs->find(r.hash);
+    if (stored == nullptr)
+      return failure(errc::bad_option, "the catalog is no longer stored: list them again");
+    program_catalog shown = *stored->content;
+    std::erase_if(shown.settings, [this](const setting_declaration& one) { return !who_.may_read(one.key); });
+    std::erase_if(shown.closed, [this](const std::string& directory) { return !who_.may_read(directory); });
+    // Another version of the program may have declared the key as a secret.
+    for (setting_declaration& one : shown.settings) one.secret = one.secret || m.catalogs->is_secret(one.key);
+    return answer(catalog_text{catalog_json(shown)});
+  }
+
+  outcome handle(const list_secrets& r, const moment& m) const {
+    key_names names;
+    for (const auto& [key, declared] : m.catalogs->keys()) {
+      const bool above = r.prefix.starts_with(key) && r.prefix[key.size()] == '/';
+      if (declared.secret && (above || (key.starts_with(r.prefix) && who_.may_read(key))))
+        names.keys.emplace_back(key);
+    }
+    return answer(std::move(names));
+  }
+
+  outcome handle(const add_catalog& r, const moment& m) const {
+    result<catalog::entry> parsed = catalog::parse_entry(r.json);
+    if (!parsed) return parsed.error();
+    if (failure refused = may_declare(*parsed->content)) return refused;
+    if (!m.upgraded) return not_upgraded();
+    // The pin may end at once, if a process has this catalog.
+    if (written_ != 0) return answer(control::done{written_});
+    parsed->pinned = true;
+    result<std::optional<transaction>> step = home_.store_.publish(m.map, *parsed);
+    if (!step) return step.error();
+    std::optional<transaction>& write = *step;
+    if (write) return std::move(*write);
+    return answer(control::done{m.map.revision()});
+  }
+
+  outcome handle(const forget_catalogs& r, const moment& m) const {
+    if (!m.upgraded) return not_upgraded();
+    const std::map<fleet::catalog_hash, std::uint32_t> counts = live_processes();
+    fleet::catalog_hash next = 0;
+    for (const catalog::entry& one : m.catalogs->entries()) {
+      if (one.content->program != r.program || (!r.version.empty() && one.content->version != r.version))
+        continue;
+      if (failure refused = may_declare(*one.content)) return refused;
+      if (counts.contains(one.hash))
+        return failure(errc::bad_option,
+                       one.content->title() +
+                           " is still running, and would publish its catalog again: stop its "
+                           "processes first, or name another version");
+      next = one.hash;
+    }
+    if (std::optional<transaction> write = home_.store_.erase(m.map, next)) return std::move(*write);
+    return answer(control::done{written_});
+  }
+
+  // --- Validation
+
+  // Returns the transaction with the caller as its actor, if the caller may commit it.
+  [[nodiscard]] result<transaction> authorized(std::string_view items) const {
+    result<transaction> decoded = transaction::decoded(items, who_.actor);
+    transaction_item item;
+    for (transaction_reader reader(items); decoded && reader.next(item);) {
+      if (item.describes() || item.kind == item_kind::otherwise) continue;
+      if (item.expects() ? !who_.may_read(item.key) : !who_.may_write(item.key))
+        return denied((item.expects() ? "read " : "write ") + detail::quoted(item.key));
+    }
+    return decoded;
+  }
+
+  outcome handle(const check_change& r, const moment& m) const {
+    if (const result<transaction> t = authorized(r.items); !t) return t.error();
+    catalog::verdict found = check_for(who_, *m.catalogs, r.items, m.map,
+                                       {.allow_staged = r.skipped != skipped_checks::none, .warnings = true});
+    verdict whole{.declared = std::move(found.declared)};
+    if (r.skipped == skipped_checks::all) return answer(std::move(whole));
+    whole.needs_trial = found.needs_trial;
+    whole.unlisted = static_cast<std::uint32_t>(found.unlisted);
+    for (catalog::finding& one : found.refusals)
+      whole.refusals.push_back({std::move(one.key), std::move(one.message)});
+    for (catalog::finding& one : found.warnings)
+      whole.warnings.push_back({std::move(one.key), std::move(one.message)});
+    return answer(std::move(whole));
+  }
+
+  // --- The fleet
+
+  outcome handle(const summarize_fleet& r, const moment& m) const {
+    // The caller waits for every process, so a missing row would pass for a success.
+    if (r.revision != 0 && m.upgraded && !m.cluster.complete) return incomplete();
+    fleet_summary summary{m.upgraded};
+    count_processes(home_.rows_, *m.catalogs, summary);
+    std::set<std::uint64_t> reporting;
+    home_.rows_.for_each([&reporting](const fleet::known_process& process) {
+      if (process.row->member != 0) reporting.insert(process.row->member);
+      return true;
+    });
+    for (const node_id id : home_.owner_.status().members.ids())
+      summary.unreported += reporting.contains(id.value()) ? 0u : 1u;
+    describe_keys(m.at, r, who_, summary);
+    if (home_.rows_.summary().exceeded)
+      summary.problems.push_back("the fleet has more than " + std::to_string(fleet::max_rows) +
+                                 " processes that report, so some are not counted");
+    add_catalog_problems(m, summary.problems);
+    return answer(std::move(summary));
+  }
+
+  // Only the leader tries to store the catalogs of other processes, so only it knows why that fails.
+  void add_catalog_problems(const moment& m, std::vector<std::string>& problems) const {
+    std::set<fleet::catalog_hash> missing;
+    home_.rows_.for_each([&](const fleet::known_process& process) {
+      const fleet::catalog_hash hash = process.row->catalog;
+      if (process.state == fleet::presence::live && home_.rejected_.contains(hash) && !m.catalogs->find(hash))
+        missing.insert(hash);
+      return missing.size() < max_names;
+    });
+    for (const fleet::catalog_hash hash : missing) problems.push_back(home_.rejected_.at(hash).why);
+  }
+
+  outcome handle(const list_processes& r, const moment& m) const {
+    if (!r.key.empty() && !who_.may_read(r.key)) return denied("read " + detail::quoted(r.key));
+    return answer(describe_processes(m.at, r, who_));
+  }
+
+  // --- Rollouts
+
+  // Removes what the caller may not read. Returns false if the rollout does not concern the caller.
+  [[nodiscard]] bool redact(rollout::status& one) const {
+    bool reads_all = true;
+    for (rollout::key_change& change : one.changes) {
+      if (who_.may_read(change.key)) continue;
+      if (!who_.may_write(change.key)) return false;
+      reads_all = false;
+      if (change.value) change.value = "(hidden)";
+    }
+    // The reason may quote a value, which its starter knows.
+    if (!reads_all && !one.reason.empty() && (who_.actor.empty() || who_.actor != one.actor))
+      one.reason = "(hidden)";
+    return true;
+  }
+
+  [[nodiscard]] outcome one_rollout(const moment& m, std::uint64_t id) const {
+    std::optional<rollout::status> found = rollout::read_status(m.at, id);
+    if (!found)
+      return failure(errc::bad_option, "there is no rollout " + std::to_string(id) +
+                                           ": `confman rollout` lists the recent ones");
+    if (!redact(*found)) return denied("read the keys of rollout " + std::to_string(id));
+    return answer(rollout_list{{std::move(*found)}});
+  }
+
+  outcome handle(const list_rollouts& r, const moment& m) const {
+    if (r.id != 0) return one_rollout(m, r.id);
+    rollout_list list;
+    std::size_t bytes = 0;
+    for (rollout::status& one : rollout::read_all(m.at)) {
+      if (!redact(one)) continue;
+      const bool omitted = bytes >= page_bytes && rollout::has_ended(one.state);
+      list.truncated = list.truncated || omitted;
+      if (omitted) continue;
+      bytes += encoded_size(one);
+      list.rollouts.push_back(std::move(one));
+    }
+    return answer(std::move(list));
+  }
+
+  outcome handle(const start_rollout& r, const moment& m) {
+    if (written_ != 0) return one_rollout(m, started_);
+    result<transaction> change = authorized(r.items);
+    if (change && r.planned.forced) change = with_forced_note(*change);
+    if (!change) return change.error();
+    if (!m.upgraded) return not_upgraded();
+    const std::string items = change->encoded();
+    result<rollout::start> start = rollout::start_rollout(m.at, items, r.planned, r.token);
+    if (start && !start->write) return one_rollout(m, start->id);
+    if (!r.planned.forced)
+      if (failure refused = check_for(who_, *m.catalogs, items, m.map, {.allow_staged = true}).as_failure())
+        return refused;
+    if (!m.cluster.complete) return incomplete();
+    if (!start) return start.error();
+    started_ = start->id;
+    return std::move(start->write).value_or(transaction());
+  }
+
+  outcome handle(const end_rollout& r, const moment& m) const {
+    for (const std::string& key : rollout::keys_of(m.map, r.id))
+      if (!who_.may_write(key)) return denied("write " + detail::quoted(key) + ", which the rollout changes");
+    const std::string& actor = who_.actor.empty() ? r.actor : who_.actor;
+    std::optional<transaction> write =
+        r.promote ? rollout::promote_rollout(m.at, r.id, actor) : rollout::abort_rollout(m.at, r.id, actor);
+    if (write) return std::move(*write);
+    return one_rollout(m, r.id);
+  }
+
+  // --- Administration
+
+  outcome handle(const upgrade&, const moment& m) const {
+    if (!who_.administer) return denied("upgrade the cluster, which needs `administer`");
+    if (m.upgraded || written_ != 0) return answer(control::done{written_});
+    return format_raise();
+  }
+
+  outcome handle(const control::purge_history& r, const moment& m) const {
+    if (!who_.administer) return denied("purge the history, which needs `administer`");
+    if (!m.upgraded) return not_upgraded();
+    if (written_ != 0) return answer(control::done{written_});
+    transaction t;
+    detail::purge_history(t, r.key);
+    if (failure wrong = t.problem()) return wrong;
+    return t;
+  }
+
+  member_control& home_;
+  const request asked_;
+  const rights who_;
+  const handler done_;
+  std::uint64_t written_ = 0;  // The last commit that succeeded has this revision.
+  std::uint64_t started_ = 0;  // The last transaction would start this rollout.
+  int conflicts_ = 0;
+};
+
+CONFMAN_DECL void member_control::handle(request asked, rights who, handler done) {
+  std::make_shared<call>(*this, std::move(asked), std::move(who), std::move(done))->start();
+}
+
+}  // namespace confman::detail::control

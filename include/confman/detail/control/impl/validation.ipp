@@ -1,0 +1,77 @@
+#pragma once
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+#include <vector>
+
+#include "confman/detail/control/validation.hpp"
+#include "confman/detail/map/transaction_items.hpp"
+
+namespace confman::detail::control {
+
+// A field is checked together with the other fields, so the caller must be allowed to read all of them.
+[[nodiscard]] inline bool sees_all_of(const rights& who, const catalog::catalog_set& catalogs,
+                                      std::string_view key) {
+  if (!who.reads) return true;
+  const auto over = catalogs.settings_over(key);
+  return std::all_of(over.begin(), over.end(), [&who](const auto* one) { return who.reads(one->first); });
+}
+
+// Checks each branch as if the map were empty. Otherwise a message could quote a stored field, and the
+// exemption of unchanged values would confirm a guess.
+[[nodiscard]] inline catalog::verdict check_without_values(const catalog::catalog_set& catalogs,
+                                                           std::string_view items,
+                                                           const catalog::check_options& options) {
+  std::vector<std::vector<catalog::change>> branches(1);
+  bool owned = false;
+  transaction_item item;
+  for (transaction_reader reader(items); reader.next(item);) {
+    if (item.kind == item_kind::otherwise) branches.emplace_back();
+    owned = item.kind == item_kind::owner || (owned && item.kind != item_kind::otherwise);
+    if (item.kind == item_kind::put) branches.back().push_back({item.key, item.value, owned});
+  }
+  catalog::verdict all;
+  for (const auto& changes : branches) {
+    all = catalog::check_changes(catalogs, changes, catalog::value_map(), options);
+    if (!all.refusals.empty()) break;
+  }
+  return all;
+}
+
+CONFMAN_DECL catalog::verdict check_for(const rights& who, const catalog::catalog_set& catalogs,
+                                        std::string_view items, const map_view& map,
+                                        catalog::check_options options) {
+  if (!who.reads) return catalog::check_transaction(catalogs, items, map, options);
+  options.may_read = std::cref(who.reads);
+  transaction_item item;
+  for (transaction_reader reader(items); reader.next(item);) {
+    const bool writes_one = item.kind == item_kind::put || item.kind == item_kind::erase;
+    if (writes_one && !sees_all_of(who, catalogs, item.key))
+      return check_without_values(catalogs, items, options);
+  }
+  return catalog::check_transaction(catalogs, items, map, options);
+}
+
+CONFMAN_DECL failure write_validator::check(const map_view& map, std::string_view key,
+                                            std::optional<std::string_view> value, skipped_checks skipped,
+                                            const rights& who) {
+  const catalog::catalog_set& catalogs = *catalogs_.refresh(map);
+  if (skipped == skipped_checks::all || catalogs.entries().empty()) return {};
+  catalog::check_options options{.allow_staged = skipped == skipped_checks::staging};
+  if (who.reads) options.may_read = std::cref(who.reads);
+  const catalog::change one[] = {{key, value}};
+  if (sees_all_of(who, catalogs, key))
+    return catalog::check_changes(catalogs, one, map, options).as_failure();
+  return catalog::check_changes(catalogs, one, catalog::value_map(), options).as_failure();
+}
+
+CONFMAN_DECL failure write_validator::check_items(const map_view& map, std::string_view items,
+                                                  skipped_checks skipped, const rights& who) {
+  const catalog::catalog_set& catalogs = *catalogs_.refresh(map);
+  if (skipped == skipped_checks::all || catalogs.entries().empty()) return {};
+  return check_for(who, catalogs, items, map, {.allow_staged = skipped == skipped_checks::staging})
+      .as_failure();
+}
+
+}  // namespace confman::detail::control
