@@ -44,8 +44,9 @@ tools/write_data.cpp
 # A file belongs to the layer that its folder names: map/, api/map/ and detail/map/ are all the layer `map`.
 # An include goes to the same layer or to one in an earlier group of this list.
 ORDER = ['core clock platform', 'wire', 'storage', 'transport', 'gossip', 'map', 'group settings fleet',
-         'catalog', 'rollout', 'control', 'async conformance', 'monitor', 'disk', 'node', 'node/member watch reader partition',
-         'protocol locks', 'client service', 'features', 'node/reader node/host']
+         'catalog', 'rollout', 'async conformance', 'monitor', 'control', 'disk', 'node',
+         'node/member watch reader partition', 'protocol locks',
+         'client service', 'features', 'node/reader node/host']
 RANKS = {layer: rank for rank, layers in enumerate(ORDER) for layer in layers.split()}
 # The top-level headers have no folder, so this table states their layers. Every layer may include `base`.
 FRONTS = {
