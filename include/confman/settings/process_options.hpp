@@ -4,6 +4,7 @@
 #include <functional>
 #include <map>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "confman/config.hpp"
@@ -20,19 +21,21 @@ struct process_options {
   std::string name{};  // Reports show the process by this name, by default the host name. At most 64 bytes.
   // A rollout's stage can select processes by these labels. There may be 8, each with 64 bytes in all.
   std::map<std::string, std::string> labels{};
-  // Members refuse a client's new key in these directories unless a program declares it. Each ends with '/'.
+  // Members refuse a client's new key in these directories unless a program declares it. Each ends with '/',
+  // and includes the directory of attach(). A reader's directories must be within its prefix.
   std::vector<std::string> closed{};
-  // This function returns why the process is unhealthy, or "" if it is healthy. It is called once a second on
-  // a thread of the library, never concurrently, and never after the map's destructor has returned. A call
-  // that throws or lasts longer than 2 s counts as unhealthy.
+  // This function returns why the process is unhealthy, or "" if it is healthy. Once the map is ready, a
+  // thread of the library calls it once a second, never concurrently. The map's destructor waits for a
+  // running call. A call that throws or lasts longer than 2 s counts as unhealthy.
   std::function<std::string()> health{};
 };
 
 namespace detail {
 
 // The message of a failure begins with the option's path, such as "process.program".
-// Errors: bad_option.
-[[nodiscard]] CONFMAN_DECL failure validate_process(const process_options& options);
+// `prefix` is that of a reader. Errors: bad_option.
+[[nodiscard]] CONFMAN_DECL failure validate_process(const process_options& options,
+                                                    std::string_view prefix = "/");
 
 }  // namespace detail
 

@@ -10,6 +10,7 @@
 
 #include "confman/detail/settings/shared.hpp"
 #include "confman/error.hpp"
+#include "confman/settings/process_options.hpp"
 
 namespace confman {
 
@@ -23,12 +24,14 @@ class settings_binding;
 // A layer is the origin of a setting's value. A later layer takes precedence over the earlier ones.
 enum class setting_layer : std::uint8_t {
   initial,      // The value is the default in the declaration.
-  replicated,   // The value comes from the map, or from settings::set().
+  replicated,   // The value comes from the map or from one of its rollouts, or from settings::set().
   environment,  // The value comes from the environment variable that setting_rules names.
   overridden,   // The value comes from a setting_override in this process.
 };
 
-// An explanation describes a setting's current value and its origin.
+// An explanation describes a setting's current value and its origin. While the setting uses a rollout's
+// candidate, the layer is `replicated`, the revision is 0, and the text ends with " (candidate of rollout
+// N)".
 struct explanation {
   std::string value;  // The value appears as text, or as "(secret)" if the setting is secret.
   setting_layer layer = setting_layer::initial;
@@ -71,6 +74,14 @@ class settings {
   // a rejected value, a setting that can never receive a value, a misspelt field, an ignored key below a
   // setting's key, a hung callback, and conflicting declarations. The result is empty in a healthy program.
   [[nodiscard]] CONFMAN_DECL std::vector<std::string> problems() const;
+
+  // Returns the catalog of the current settings as JSON, for `confman settings check` in a build pipeline. It
+  // omits dynamic keys. If a map reports the process, it also has the settings that have existed since
+  // attach(). `below` is the directory of attach(), such as "/prod/". By default it is the directory to which
+  // the group is attached, or else "/". Throws failure_exception with bad_option if `process` names no
+  // program or an argument is invalid, and with value_too_large beyond 4,000 settings or 256 KiB.
+  [[nodiscard]] CONFMAN_DECL std::string catalog(const process_options& process,
+                                                 std::string_view below = {}) const;
 
  private:
   friend class detail::settings_binding;

@@ -5,28 +5,30 @@
 #include <asio/any_io_executor.hpp>
 #include <asio/bind_executor.hpp>
 #include <asio/steady_timer.hpp>
+#include <atomic>
 #include <chrono>
 #include <condition_variable>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <new>
 #include <string>
 #include <string_view>
 #include <system_error>
 #include <utility>
-#include <vector>
 
 #include "confman/api/map/limits.hpp"
 #include "confman/api/watch/watch_handle.hpp"
 #include "confman/detail/async/application_post.hpp"
 #include "confman/detail/features/config_map_settings.hpp"
+#include "confman/detail/features/process_agent.hpp"
 #include "confman/detail/features/setting_threads.hpp"
-#include "confman/detail/map/map_reader.hpp"
 #include "confman/detail/node/any_node.hpp"
+#include "confman/detail/settings/map_source.hpp"
 #include "confman/detail/settings/setting_value.hpp"
 #include "confman/detail/settings/settings_source.hpp"
-#include "confman/detail/settings/snapshot_moment.hpp"
 
 namespace confman::detail {
 
@@ -61,26 +63,32 @@ class steady_callback_clock final : public callback_clock {
 };
 
 // Binds one `settings` object to a prefix. Thread safety: Any thread may call it.
-class attached_settings final : public settings_source,
-                                public std::enable_shared_from_this<attached_settings> {
+class attached_settings final : public map_source, public std::enable_shared_from_this<attached_settings> {
  public:
-  // `below` ends with a slash. After `limit`, the settings fall back to the member's last snapshot.
+  // `below` ends with a slash. After `limit`, the settings fall back to the member's last snapshot. `refused`
+  // counts the keys whose values are refused.
   attached_settings(std::shared_ptr<any_node> node, std::shared_ptr<setting_threads> threads,
                     std::shared_ptr<void> context, settings_of_map::key_check check_key,
-                    std::string_view below, std::chrono::milliseconds limit)
-      : context_(std::move(context)),
+                    std::string_view below, std::chrono::milliseconds limit,
+                    std::shared_ptr<std::atomic<std::size_t>> refused)
+      : map_source(node->map(), below),
+        context_(std::move(context)),
         node_(std::move(node)),
         threads_(std::move(threads)),
         check_key_(std::move(check_key)),
-        below_(below.substr(0, below.size() - 1)),
         limit_(limit),
+        refused_(std::move(refused)),
         fallback_timer_(node_->executor()) {}
 
   [[nodiscard]] failure attach(const settings& to) { return binding_.attach(to, *this); }
 
   [[nodiscard]] bool leads_to(const setting_value& value) const noexcept { return binding_.leads_to(value); }
-  [[nodiscard]] std::string whole_key(std::string_view key) const override {
-    return below_ + std::string(key);
+
+  // Includes these settings in the process's reports. Call it at most once, after attach().
+  void report_to(const std::shared_ptr<process_agent>& agent) {
+    agent_ = agent;
+    binding_.begin_reports();
+    agent->add({shared_from_this(), &binding_});
   }
 
   // Starts to wait for the member to catch up. Call it once the map runs.
@@ -105,8 +113,9 @@ class attached_settings final : public settings_source,
     if (ended_) return;
     const std::uint64_t revision = node_->map().revision();
     if (follows_ && revision == taken_) return;
+    const bool after_gap = !follows_;
     lock.unlock();  // The update may wait for a callback.
-    threads_->call(binding_.take_all());
+    threads_->call(binding_.take_all(after_gap));
     lock.lock();
     taken_ = revision;
     if (ended_ || std::exchange(follows_, true)) return;
@@ -119,7 +128,7 @@ class attached_settings final : public settings_source,
                               if (const auto self = weak.lock()) self->take(batch);
                             });
     watch_ =
-        start_watch(node_, below_ + "/", revision,
+        start_watch(node_, whole_key("/"), revision,
                     watch_target::of<change_batch>(*node_, std::move(on_change), loop ? loop : context_));
   }
 
@@ -130,22 +139,15 @@ class attached_settings final : public settings_source,
       fallback_timer_.cancel();
       watch_.cancel();
     }
-    binding_.end();
+    try {
+      threads_->call(binding_.end());
+    } catch (const std::bad_alloc&) {  // NOLINT(bugprone-empty-catch): the next map runs these callbacks
+    }
   }
 
   // Releases the settings in a forked child, so that they can be attached to another map.
   void detach_after_fork() noexcept { binding_.end(); }
 
-  [[nodiscard]] std::unique_ptr<moment> now() const override {
-    return std::make_unique<snapshot_moment>(node_->map().snapshot(), below_);
-  }
-  [[nodiscard]] std::unique_ptr<moment> at(std::uint64_t revision) const override {
-    result<map_snapshot> then = node_->map().at(revision);
-    return then ? std::make_unique<snapshot_moment>(*std::move(then), below_) : nullptr;
-  }
-  [[nodiscard]] std::vector<change> history(std::string_view key) const override {
-    return node_->map().history(whole_key(key));
-  }
   [[nodiscard]] failure validate(std::string_view key) const override {
     const std::string whole = whole_key(key);
     const failure invalid = validate_key(whole);
@@ -157,6 +159,10 @@ class attached_settings final : public settings_source,
   [[nodiscard]] callback_clock* clock() const noexcept override {
     return node_->forked() ? nullptr : &clock_;
   }
+  void count_refusal(bool begins) const noexcept override { begins ? ++*refused_ : --*refused_; }
+  void changed() const noexcept override {
+    if (const auto agent = node_->forked() ? nullptr : agent_.lock()) agent->on_settings_change();
+  }
 
  private:
   void cancel_fallback() {
@@ -165,10 +171,7 @@ class attached_settings final : public settings_source,
   }
 
   void take(const change_batch& batch) {
-    std::vector<std::string_view> keys;
-    keys.reserve(batch.changes.size());
-    for (const change& c : batch.changes) keys.push_back(c.key().substr(below_.size()));
-    threads_->call(binding_.take(keys, batch.through));
+    threads_->call(binding_.take(keys_of(batch), batch.through));
     // After a gap, reload all values. After any other error, no more changes will come.
     if (batch.error.code != errc::compacted && batch.error.code != errc::watch_lagged) return;
     {
@@ -182,8 +185,9 @@ class attached_settings final : public settings_source,
   const std::shared_ptr<any_node> node_;
   const std::shared_ptr<setting_threads> threads_;
   const settings_of_map::key_check check_key_;
-  const std::string below_;  // the prefix without its last slash, which begins each setting's key
   const std::chrono::milliseconds limit_;
+  const std::shared_ptr<std::atomic<std::size_t>> refused_;
+  std::weak_ptr<process_agent> agent_;  // It is set before the registry first calls changed().
   mutable steady_callback_clock clock_;
   settings_binding binding_;
   std::mutex mutex_;  // guards everything below

@@ -40,7 +40,7 @@ class settings_of_map : public std::enable_shared_from_this<settings_of_map> {
   using key_check = std::function<failure(std::string_view key)>;
 
   // `events` receives the warning about settings that were never attached.
-  explicit settings_of_map(std::shared_ptr<event_gate> events) noexcept : events_(std::move(events)) {}
+  explicit settings_of_map(std::shared_ptr<event_gate> events) : events_(std::move(events)) {}
 
   // A reader calls this in its constructor.
   void restrict_keys(key_check check) noexcept { check_key_ = std::move(check); }
@@ -55,7 +55,7 @@ class settings_of_map : public std::enable_shared_from_this<settings_of_map> {
   CONFMAN_DECL void leave() noexcept;
   // Returns how many keys have a value that an attached setting refuses now. It needs no report_process(),
   // and never blocks.
-  [[nodiscard]] CONFMAN_DECL std::size_t refused() const noexcept;
+  [[nodiscard]] std::size_t refused() const noexcept { return refused_->load(); }
   // Attaches `which` to the keys below `below`. `context` is the map's own callback thread, or null. After
   // `limit`, the settings fall back to the member's last snapshot.
   [[nodiscard]] CONFMAN_DECL failure add(const settings& which, std::string_view below,
@@ -74,6 +74,10 @@ class settings_of_map : public std::enable_shared_from_this<settings_of_map> {
   CONFMAN_DECL void detach_after_fork() noexcept;
   // Returns whether any settings are attached. It never blocks.
   [[nodiscard]] bool any() const noexcept { return any_.load(std::memory_order_acquire); }
+  // Returns whether follow() has anything to do. It never blocks.
+  [[nodiscard]] bool must_follow() const noexcept {
+    return any() || reports_.load(std::memory_order_acquire);
+  }
 
  private:
   // Warns about settings that are still not attached when `node` has caught up.
@@ -84,10 +88,13 @@ class settings_of_map : public std::enable_shared_from_this<settings_of_map> {
   std::atomic<bool> checking_{false};  // A check for unattached settings is waiting to run.
   std::atomic<bool> warned_{false};
   std::atomic<bool> any_{false};
-  mutable std::mutex mutex_;  // guards everything below
+  const std::shared_ptr<std::atomic<std::size_t>> refused_ = std::make_shared<std::atomic<std::size_t>>(0);
+  std::atomic<bool> reports_{false};
+  std::shared_ptr<process_agent> agent_;  // It is written once, before reports_ is set.
+  mutable std::mutex mutex_;              // guards everything below
   bool begun_ = false;
   bool ended_ = false;
-  std::shared_ptr<setting_threads> threads_;  // The first add() creates it.
+  std::shared_ptr<setting_threads> threads_;  // The first add() or report_process() creates it.
   std::vector<std::shared_ptr<attached_settings>> all_;
 };
 
@@ -99,7 +106,7 @@ struct finish_ready {
   template <class Bound>
   void operator()(Bound bound, std::error_code code) const {
     const auto all = attached.lock();
-    if (code || !all || !all->any()) return Bound::post(std::move(bound), code);
+    if (code || !all || !all->must_follow()) return Bound::post(std::move(bound), code);
     (void)post_to_application(application, [bound = std::move(bound), weak = attached]() mutable {
       if (const auto still = weak.lock()) still->follow();
       Bound::post(std::move(bound), std::error_code());

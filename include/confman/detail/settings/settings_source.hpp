@@ -15,6 +15,8 @@
 
 #include "confman/api/map/change.hpp"
 #include "confman/detail/settings/callback_queue.hpp"
+#include "confman/detail/settings/candidate.hpp"
+#include "confman/detail/settings/settings_report.hpp"
 #include "confman/error.hpp"
 
 namespace confman {
@@ -28,6 +30,15 @@ class setting_value;
 class followed_call;
 class pinnable;
 struct field_key;
+struct setting_declaration;
+
+// A key has this record until a write replaces or erases it.
+struct key_version {
+  static constexpr std::uint64_t current = std::numeric_limits<std::uint64_t>::max();
+
+  map_entry entry;                // It has the whole key.
+  std::uint64_t until = current;  // This is the revision of that write.
+};
 
 // An update of the settings waits for running callbacks through this interface, which tests replace. The
 // registry calls all functions under its lock.
@@ -65,6 +76,11 @@ class settings_source {
     // that follows `key`. The views are valid as long as this object.
     virtual void for_each_below(std::string_view key, const key_visitor& visit) const = 0;
     [[nodiscard]] virtual std::uint64_t revision() const = 0;
+    // Returns the current records and the durable last known good records of `key`, and with `fields` also
+    // of the keys below it, in any order.
+    [[nodiscard]] virtual std::vector<key_version> versions(std::string_view /*key*/, bool /*fields*/) const {
+      return {};
+    }
   };
 
   settings_source() = default;
@@ -85,6 +101,13 @@ class settings_source {
   virtual void tell(const std::string& problem) const = 0;
   // Without a clock, updates do not wait for callbacks, and no callback counts as hung.
   [[nodiscard]] virtual callback_clock* clock() const noexcept { return nullptr; }
+
+  // The registry calls these under its lock, so they must not call the settings.
+
+  // One more key, or one fewer, has a value that a setting refuses.
+  virtual void count_refusal(bool /*begins*/) const noexcept {}
+  // settings_binding::report() may have changed. It is called only after begin_reports().
+  virtual void changed() const noexcept {}
 };
 
 // Calls of followers that are due.
@@ -97,8 +120,8 @@ class settings_binding {
   // Errors: bad_option, they follow another source.
   [[nodiscard]] CONFMAN_DECL failure attach(const settings& to, const settings_source& source);
   // Gives all settings the values of now, in one go. From then on they belong to the source. call() what it
-  // returns.
-  [[nodiscard]] CONFMAN_DECL setting_calls take_all();
+  // returns. `after_gap` is false if take() will still be given all changes.
+  [[nodiscard]] CONFMAN_DECL setting_calls take_all(bool after_gap = true);
   // For a source that may lag behind what the settings know already: gives them only the values that are
   // newer than their own, until take_all().
   [[nodiscard]] CONFMAN_DECL setting_calls take_newer();
@@ -110,11 +133,27 @@ class settings_binding {
   CONFMAN_DECL static void call(const setting_calls& due);
   // Reports the callback as hung, if it is still running.
   CONFMAN_DECL static void report_hung(const followed_call& call);
-  // The settings keep their last values. The source isn't asked any more when this returns.
-  CONFMAN_DECL void end() noexcept;
+  // The settings keep their last values, but give up candidates, which makes the returned calls due. The
+  // source isn't asked any more when this returns.
+  CONFMAN_DECL setting_calls end() noexcept;
   // Whether it was attached to the settings of that value.
   [[nodiscard]] CONFMAN_DECL bool leads_to(const setting_value& value) const noexcept;
   ~settings_binding() { end(); }
+
+  // --- These functions serve a process that names its program. They need a successful attach().
+
+  // From now on the settings remember each declaration with a literal key, also after its setting is gone.
+  CONFMAN_DECL void begin_reports();
+  [[nodiscard]] CONFMAN_DECL settings_report report() const;
+  // Returns the declarations whose keys the source can have. Their keys are whole.
+  [[nodiscard]] CONFMAN_DECL std::vector<setting_declaration> declarations() const;
+  [[nodiscard]] CONFMAN_DECL key_reading reading_of(std::string_view whole_key) const;
+  // Returns why a setting would refuse `candidate`, or "" if none would. The text has no secret. A trial is
+  // checked without the candidates in use, and also fails at a misspelt field.
+  [[nodiscard]] CONFMAN_DECL std::string check(const setting_candidate& candidate, bool is_trial) const;
+  // Replaces the candidates in use, and takes the source's newest values in the same step. A candidate ends
+  // by itself in the step that takes a change of one of its keys. It blocks like the take functions.
+  [[nodiscard]] CONFMAN_DECL setting_calls use(const std::vector<setting_candidate>& candidates);
 
   settings_binding() = default;
   settings_binding(const settings_binding&) = delete;

@@ -5,8 +5,10 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "confman/api/map/map_view.hpp"
+#include "confman/detail/map/system_state.hpp"
 #include "confman/detail/settings/settings_source.hpp"
 
 namespace confman::detail {
@@ -30,6 +32,23 @@ class snapshot_moment final : public settings_source::moment {
     });
   }
   [[nodiscard]] std::uint64_t revision() const override { return map_.revision(); }
+  [[nodiscard]] std::vector<key_version> versions(std::string_view key, bool fields) const override {
+    const std::string whole = std::string(below_).append(key);
+    std::vector<key_version> all;
+    const auto add = [&](const std::vector<kept_version>& kept) {
+      for (const kept_version& one : kept) all.push_back({one.entry, one.replaced.index.value()});
+    };
+    if (const record* const own = map_.find(whole)) all.push_back({map_entry(*own)});
+    add(last_good(map_, whole));
+    if (!fields) return all;
+    const std::string prefix = whole + '/';
+    map_.for_each_prefix(prefix, [&](const record& next) {
+      all.push_back({map_entry(next)});
+      return true;
+    });
+    add(last_good_below(map_, prefix));
+    return all;
+  }
 
  private:
   const map_snapshot map_;

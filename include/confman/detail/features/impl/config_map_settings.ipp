@@ -8,8 +8,30 @@
 
 #include "confman/detail/features/config_map_attached.hpp"
 #include "confman/detail/features/config_map_settings.hpp"
+#include "confman/detail/features/process_agent.hpp"
 
 namespace confman::detail {
+
+CONFMAN_DECL void settings_of_map::report_process(const process_options& options, process_host host,
+                                                  const std::shared_ptr<any_node>& node,
+                                                  std::shared_ptr<void> context) {
+  if (options.program.empty()) return;
+  const std::lock_guard lock(mutex_);
+  if (!threads_) threads_ = std::make_shared<setting_threads>(node->executor(), context != nullptr, events_);
+  // The executor's context must outlive setting_threads, so the functions hold it too.
+  const auto both = std::make_shared<std::pair<std::shared_ptr<void>, std::shared_ptr<setting_threads>>>(
+      std::move(context), threads_);
+  process_agent::outlets out{[both](const setting_calls& due) { both->second->call(due); },
+                             [both](std::string problem) { both->second->report(std::move(problem)); }};
+  agent_ = std::make_shared<process_agent>(options, std::move(host), std::move(out),
+                                           std::shared_ptr<const map_reader>(node, &node->map()));
+  reports_.store(true, std::memory_order_release);
+  for (const auto& one : all_) one->report_to(agent_);
+}
+
+CONFMAN_DECL void settings_of_map::leave() noexcept {
+  if (reports_.load(std::memory_order_acquire)) agent_->leave();
+}
 
 CONFMAN_DECL failure settings_of_map::add(const settings& which, std::string_view below,
                                           const std::shared_ptr<any_node>& node,
@@ -17,11 +39,12 @@ CONFMAN_DECL failure settings_of_map::add(const settings& which, std::string_vie
   const std::lock_guard lock(mutex_);
   if (ended_) return {errc::stopped, "attach(): the map is being destroyed"};
   if (!threads_) threads_ = std::make_shared<setting_threads>(node->executor(), context != nullptr, events_);
-  const auto fresh =
-      std::make_shared<attached_settings>(node, threads_, std::move(context), check_key_, below, limit);
+  const auto fresh = std::make_shared<attached_settings>(node, threads_, std::move(context), check_key_,
+                                                         below, limit, refused_);
   if (failure refused = fresh->attach(which)) return refused;
   all_.push_back(fresh);
   any_.store(true, std::memory_order_release);
+  if (agent_) fresh->report_to(agent_);
   if (begun_) fresh->begin();
   return {};
 }
@@ -30,7 +53,13 @@ CONFMAN_DECL void settings_of_map::begin(any_node& node) {
   const std::lock_guard lock(mutex_);
   if (ended_ || std::exchange(begun_, true)) return;
   for (const auto& one : all_) one->begin();
-  if (!node.forked()) settings_binding::map_started(this, [this, &node] { check_unattached(node); });
+  if (node.forked()) return;
+  settings_binding::map_started(this, [this, &node] { check_unattached(node); });
+  if (!agent_) return;
+  agent_->begin();
+  node.when_ready(*new ready_callback(node.executor(), [weak = weak_from_this()](std::error_code code) {
+    if (const auto self = code ? nullptr : weak.lock()) self->follow();
+  }));
 }
 
 CONFMAN_DECL void settings_of_map::check_unattached(any_node& node) {
@@ -51,17 +80,20 @@ CONFMAN_DECL void settings_of_map::follow() {
   const std::vector<std::shared_ptr<attached_settings>> all = all_;
   lock.unlock();  // The settings may wait for a callback that uses the map.
   for (const auto& one : all) one->follow();
+  if (reports_.load(std::memory_order_acquire)) agent_->on_ready();
 }
 
 CONFMAN_DECL void settings_of_map::end() noexcept {
   const std::lock_guard lock(mutex_);
   ended_ = true;
+  if (agent_) agent_->end();
   if (begun_) settings_binding::map_ended(this);
   for (const auto& one : all_) one->end();
   if (threads_) threads_->end();
 }
 
 CONFMAN_DECL void settings_of_map::finish() {
+  if (agent_) agent_->finish();
   if (threads_) threads_->finish();
 }
 

@@ -34,7 +34,7 @@ inline constexpr std::size_t max_process_labels = 8;
   return fault_of_process_text(name + value);
 }
 
-CONFMAN_DECL failure validate_process(const process_options& options) {
+CONFMAN_DECL failure validate_process(const process_options& options, std::string_view prefix) {
   const auto wrong = [](const std::string& what) { return failure(errc::bad_option, "process." + what); };
   if (options.program.empty() && (!options.version.empty() || !options.name.empty() ||
                                   !options.labels.empty() || !options.closed.empty() || options.health))
@@ -50,10 +50,14 @@ CONFMAN_DECL failure validate_process(const process_options& options) {
   for (const auto& [name, value] : options.labels)
     if (const std::string fault = fault_of_process_label(name, value); !fault.empty())
       return wrong("labels: the label " + detail::quoted(name) + " = " + detail::quoted(value) + " " + fault);
-  for (const std::string& directory : options.closed)
+  for (const std::string& directory : options.closed) {
     if (!directory.ends_with('/') || !is_valid_key(directory))
       return wrong("closed: " + detail::quoted(directory) +
                    " is not a directory: it must begin and end with '/', such as /billing/");
+    if (!directory.starts_with(prefix))
+      return wrong("closed: " + detail::quoted(directory) + " is outside the reader's prefix " +
+                   detail::quoted(prefix) + ": close only directories that the reader reads");
+  }
   return {};
 }
 

@@ -43,6 +43,12 @@ struct setting_input {
     return nullptr;
   }
 
+  // Returns the parts that `value` ignored when it parsed them into `read`.
+  [[nodiscard]] std::vector<unknown_field> unknown_fields(const setting_value& value,
+                                                          const pinnable& read) const {
+    return text ? value.unknown_fields(read, *text) : value.unknown_fields(read, keys);
+  }
+
   // Includes a key in `revision` and `stamp`.
   void count(std::string_view path, std::string_view key_text, std::uint64_t key_revision) noexcept {
     const std::hash<std::string_view> hash;

@@ -12,9 +12,11 @@
 #include "confman/detail/platform/fork_mark.hpp"
 #include "confman/detail/platform/lost_threads.hpp"
 #include "confman/detail/settings/impl/settings_callbacks.ipp"
+#include "confman/detail/settings/impl/settings_candidates.ipp"
 #include "confman/detail/settings/impl/settings_problems.ipp"
 #include "confman/detail/settings/impl/settings_queries.ipp"
 #include "confman/detail/settings/impl/settings_registry.ipp"
+#include "confman/detail/settings/impl/settings_reports.ipp"
 #include "confman/detail/settings/impl/settings_updates.ipp"
 #include "confman/detail/settings/setting_value.hpp"
 #include "confman/detail/settings/settings_source.hpp"
@@ -81,6 +83,7 @@ CONFMAN_DECL void settings_registry::end_idle(key_record& record) noexcept {
 CONFMAN_DECL void settings_registry::keep_idle(key_record& record) noexcept {
   const auto forget = [this](key_record& old) {
     end_idle(old);
+    count_refusal(old, false);
     const auto known = records_.find(old.key);
     if (known != records_.end() && known->second.get() == &old) records_.erase(known);
   };
@@ -110,14 +113,18 @@ CONFMAN_DECL setting_value& settings_registry::declare(const setting_key& key, c
     if (there->type != what.type || there->variable != variable || !what.is_like(*there->value, what.details))
       continue;
     there->lasting = there->lasting || lasting;
+    there->literal = there->literal || key.is_literal();
+    (void)there->value->annotate(what);
     if (there->users++ == 0) {
       read_environment(*there);
       if (std::exchange(there->outdated, false)) {
         refresh(*there, nobody);
         if (source_ != nullptr) report_ignored(*current(), *record);
       }
+      join_candidates(*there);
       if (record->values.size() > 1 || !variable.empty()) report_faults(*there);
     }
+    if (reports_) note_declaration(*there, what);
     return *there->value;
   }
   const auto fresh = std::make_shared<kept_value>();
@@ -131,11 +138,15 @@ CONFMAN_DECL setting_value& settings_registry::declare(const setting_key& key, c
   fresh->users = 1;
   fresh->lasting = lasting;
   fresh->dynamic = !key.is_literal();
+  fresh->literal = key.is_literal();
+  (void)fresh->value->annotate(what);
   record->takes_keys = record->takes_keys || fresh->value->takes_keys();
   fresh->shown = fresh->value->initial().get();
   read_environment(*fresh);
   refresh(*fresh, nobody);
   record->values.push_back(fresh);
+  join_candidates(*fresh);
+  if (reports_) note_declaration(*fresh, what);
   report_faults(*fresh);
   if (source_ != nullptr) report_ignored(*current(), *record);
   return *fresh->value;
@@ -159,6 +170,8 @@ CONFMAN_DECL void settings_registry::release(const std::shared_ptr<kept_value>& 
   const std::shared_ptr<key_record> record = value->key;
   const lock guard(registry->mutex_);
   if (--value->users != 0) return;
+  calls nobody;
+  if (value->candidate.rollout != 0) registry->put_candidate(*value, {}, nobody);
   std::shared_ptr<kept_value> unused = value;
   if (value->lasting) {  // a default that differs from call to call must not fill the memory
     const auto is_unused = [](const std::shared_ptr<kept_value>& one) { return one->users == 0; };
@@ -176,8 +189,11 @@ CONFMAN_DECL void settings_registry::show(kept_value& value, calls& to_call) {
   const pinnable* const before = std::exchange(value.shown, best.get());
   if (before == value.shown) return;
   value.value->show(*best);
-  if (!value.value->same(*before, *best))
-    to_call.insert(to_call.end(), value.followers.begin(), value.followers.end());
+  if (value.value->same(*before, *best)) return;
+  to_call.insert(to_call.end(), value.followers.begin(), value.followers.end());
+  if (!reports_) return;
+  for (const std::shared_ptr<followed_call>& call : value.followers)
+    if (!call->due_after) call->due_after = taken_at_;
 }
 
 CONFMAN_DECL void settings_registry::put(kept_value& value, content& layer, content with, calls& to_call) {
@@ -193,9 +209,10 @@ CONFMAN_DECL void settings_registry::put(kept_value& value, content& layer, cont
 
 CONFMAN_DECL explanation settings_registry::explain(const kept_value& value) const {
   const lock guard(mutex_);
-  const setting_layer layer = value.layer();
-  return {value.key->masked(value.value->text(*value.best())), layer,
-          layer == setting_layer::replicated ? value.revision : 0,
+  std::string text = value.key->masked(value.value->text(*value.best()));
+  if (const std::uint64_t rollout = value.shown_rollout())
+    text += " (candidate of rollout " + std::to_string(rollout) + ")";
+  return {std::move(text), value.layer(), value.shown_revision(),
           value.refused ? value.key->describe(*value.refused, audience::caller) : ""};
 }
 
@@ -204,6 +221,7 @@ CONFMAN_DECL void settings_registry::begin_override(kept_value& value, const voi
     const lock guard(mutex_);
     value.overrides.emplace_back(id, std::move(with));
     ++value.users;
+    notify();
   }
   try {
     calls to_call;
@@ -226,6 +244,7 @@ CONFMAN_DECL void settings_registry::end_override(kept_value& value, const void*
                                   [&](const auto& one) { return one.first == id; });
     content old = std::move(own->second);
     value.overrides.erase(own);
+    notify();
     try {
       show(value, to_call);
     } catch (const std::bad_alloc&) {  // NOLINT(bugprone-empty-catch): readers have the value, followers wait
@@ -244,8 +263,8 @@ CONFMAN_DECL failure settings_binding::attach(const settings& to, const settings
   return {};
 }
 
-CONFMAN_DECL setting_calls settings_binding::take_all() {
-  return registry_ ? registry_->take_all(source_) : setting_calls();
+CONFMAN_DECL setting_calls settings_binding::take_all(bool after_gap) {
+  return registry_ ? registry_->take_all(source_, after_gap) : setting_calls();
 }
 CONFMAN_DECL setting_calls settings_binding::take_newer() {
   return registry_ ? registry_->take_newer(source_) : setting_calls();
@@ -260,8 +279,27 @@ CONFMAN_DECL void settings_binding::call(const setting_calls& due) {
 CONFMAN_DECL void settings_binding::report_hung(const followed_call& call) {
   call.of()->registry->report_hung(call);
 }
-CONFMAN_DECL void settings_binding::end() noexcept {
-  if (registry_) registry_->detach(source_);
+CONFMAN_DECL setting_calls settings_binding::end() noexcept {
+  return registry_ ? registry_->detach(source_) : setting_calls();
+}
+
+CONFMAN_DECL void settings_binding::begin_reports() {
+  registry_->begin_reports(source_);
+}
+CONFMAN_DECL settings_report settings_binding::report() const {
+  return registry_->report(source_);
+}
+CONFMAN_DECL std::vector<setting_declaration> settings_binding::declarations() const {
+  return registry_->declarations({});
+}
+CONFMAN_DECL key_reading settings_binding::reading_of(std::string_view whole_key) const {
+  return registry_->reading_of(source_, whole_key);
+}
+CONFMAN_DECL std::string settings_binding::check(const setting_candidate& candidate, bool is_trial) const {
+  return registry_->check_candidate(source_, candidate, is_trial);
+}
+CONFMAN_DECL setting_calls settings_binding::use(const std::vector<setting_candidate>& candidates) {
+  return registry_->use_candidates(source_, candidates);
 }
 
 CONFMAN_DECL bool settings_binding::leads_to(const setting_value& value) const noexcept {

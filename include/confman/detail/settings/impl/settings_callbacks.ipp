@@ -29,7 +29,7 @@ CONFMAN_DECL void followed_call::run_as(std::thread::id now) {
     } catch (...) {
       thrown = std::current_exception();
     }
-    of_->registry->leave(*this);
+    of_->registry->leave(*this, thrown != nullptr);
     guard.lock();
   }
   caller_ = {};
@@ -55,8 +55,11 @@ CONFMAN_DECL void settings_registry::run(const calls& to_call) {
       fault = one_line(what_was_thrown(), max_refusal_bytes);
     }
     const lock guard(mutex_);
+    if (!fault) continue;
     call->fault = std::move(fault);
-    if (call->fault) report_faults(value);
+    call->running_after.reset();
+    notify();
+    report_faults(value);
   }
 }
 
@@ -74,19 +77,31 @@ CONFMAN_DECL void settings_registry::unfollow(const std::shared_ptr<followed_cal
   {
     const lock guard(mutex_);
     value->followers.erase(std::find(value->followers.begin(), value->followers.end(), call));
+    notify();
   }
   call->end();  // without the lock: the function may need it to return
   release(value);
 }
 
-CONFMAN_DECL void settings_registry::enter(const followed_call& call) {
+CONFMAN_DECL void settings_registry::enter(followed_call& call) {
   const lock guard(mutex_);
+  const std::optional<std::uint64_t> due = std::exchange(call.due_after, std::nullopt);
+  if (!call.running_after) call.running_after = due;
+  call.rollout = call.of()->shown_rollout();
+  call.revision = call.of()->shown_revision();
+  notify();
   if (const callback_clock* const time = clock())
     running_.push_back({&call, std::this_thread::get_id(), time->now() + hung_callback_limit});
 }
 
-CONFMAN_DECL void settings_registry::leave(const followed_call& call) noexcept {
+CONFMAN_DECL void settings_registry::leave(followed_call& call, bool threw) noexcept {
   const lock guard(mutex_);
+  // A report must not show a change as handled before run() has recorded the exception.
+  if (!threw) {
+    call.running_after.reset();
+    call.fault.reset();
+  }
+  notify();
   std::erase_if(running_, [&](const running_callback& running) { return running.call == &call; });
   callback_clock* const time = waiting_.empty() ? nullptr : clock();
   if (time == nullptr) return;
@@ -130,6 +145,7 @@ CONFMAN_DECL setting_calls settings_registry::update(const settings_source* sour
       if (running.hangs_at <= time->now()) report_hung(running);
   }
   if (!own->done) own->apply(own->due);
+  notify();
   return std::move(own->due);
 }
 

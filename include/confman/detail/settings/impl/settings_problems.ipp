@@ -21,6 +21,15 @@ CONFMAN_DECL std::string settings_registry::whole_key(std::string_view key) cons
 
 // --- declarations and values ---
 
+CONFMAN_DECL failure settings_registry::refuse_key(const std::string& key, bool takes_keys) const {
+  failure impossible = validate_key(key);
+  if (impossible || source_ == nullptr) return impossible;
+  impossible = source_->validate(key);
+  // A reader with the prefix /quota/ lacks the key /quota, but has its fields.
+  if (impossible.code == errc::bad_option && takes_keys && !source_->validate(key + '/')) return {};
+  return impossible;
+}
+
 CONFMAN_DECL std::string settings_registry::difference(const kept_value& one, const kept_value& other,
                                                        audience to) {
   const content first = one.value->initial(), second = other.value->initial();
@@ -38,13 +47,8 @@ CONFMAN_DECL std::vector<std::string> settings_registry::faults_of(const kept_va
                                                                    audience to) const {
   std::vector<std::string> all;
   const key_record& record = *value.key;
-  failure impossible = validate_key(record.key);
-  if (!impossible && source_ != nullptr) impossible = source_->validate(record.key);
-  // A reader with the prefix /quota/ lacks the key /quota, but has its fields.
-  if (impossible.code == errc::bad_option && source_ != nullptr && value.value->takes_keys() &&
-      !source_->validate(record.key + '/'))
-    impossible = {};
-  if (impossible) all.push_back(value.place + ": " + impossible.what);
+  if (const failure impossible = refuse_key(record.key, value.value->takes_keys()))
+    all.push_back(value.place + ": " + impossible.what);
   const content initial = value.value->initial();
   if (const std::string why = value.value->refuse(*initial); !why.empty())
     all.push_back(value.place + ": the default of " + detail::quoted(record.key) +

@@ -180,9 +180,12 @@ CONFMAN_DECL void settings_registry::read_together(std::span<const setting_value
     const kept_value& value = *values[i]->kept;
     read[i] = value.best();
     const auto now = newest.find(value.registry.get());
-    if (now == newest.end() || value.layer() > setting_layer::replicated || !is_valid_key(value.key->key))
-      continue;
-    const setting_input input = read_input(*now->second, value.key->key, value.value->takes_keys());
+    if (now == newest.end() || value.is_shadowed() || !is_valid_key(value.key->key)) continue;
+    candidate_moment changed(*now->second);
+    value.registry->add_candidates(*now->second, changed);
+    const setting_input input = read_input(changed, value.key->key, value.value->takes_keys());
+    if (input.stamp == value.candidate.stamp) continue;
+    read[i] = value.replicated ? value.replicated : value.value->initial();
     if (input.stamp == value.stamp) continue;
     std::string why;
     if (content newer = input.empty() ? value.value->initial() : input.parse(*value.value, why))

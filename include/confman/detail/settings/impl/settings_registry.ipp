@@ -21,6 +21,7 @@
 #include <vector>
 
 #include "confman/detail/platform/fork_mark.hpp"
+#include "confman/detail/settings/impl/candidate_moment.ipp"
 #include "confman/detail/settings/impl/setting_input.ipp"
 #include "confman/detail/settings/setting_value.hpp"
 #include "confman/detail/settings/settings_source.hpp"
@@ -55,6 +56,13 @@ struct refused_text {
 // Says who reads a message. Events go to the log of every process, so they quote no value of any setting.
 enum class audience : unsigned char { log, caller };
 
+// A setting has this layer while it uses a rollout's candidate.
+struct candidate_layer {
+  std::uint64_t rollout = 0;       // It is 0 if there is no candidate.
+  std::uint64_t stamp = 0;         // the stamp of the input with the candidate's keys
+  setting_value::content value{};  // It is null if the candidate restores the default.
+};
+
 // Holds a setting's value and the layers that it comes from. registry_mutex() guards all fields.
 struct kept_value : std::enable_shared_from_this<kept_value> {
   using content = setting_value::content;
@@ -66,6 +74,7 @@ struct kept_value : std::enable_shared_from_this<kept_value> {
   ~kept_value() {
     if (!value) return;
     value->give_up(std::move(environment));
+    value->give_up(std::move(candidate.value));
     value->give_up(std::move(replicated));
   }
 
@@ -80,7 +89,9 @@ struct kept_value : std::enable_shared_from_this<kept_value> {
   bool lasting = false;                 // The value stays readable after its last user is gone.
   bool outdated = false;                // The key changed while the value had no user.
   bool dynamic = false;                 // The first declaration used setting_key::dynamic().
+  bool literal = false;                 // A declaration has had a literal key.
   content environment, replicated;
+  candidate_layer candidate;
   std::vector<std::pair<const void*, content>> overrides;  // The last one wins.
   const pinnable* shown = nullptr;
   std::uint64_t revision = 0;           // the revision of `replicated`, or one at which the key was absent
@@ -95,12 +106,20 @@ struct kept_value : std::enable_shared_from_this<kept_value> {
   [[nodiscard]] setting_layer layer() const noexcept {
     if (!overrides.empty()) return setting_layer::overridden;
     if (environment) return setting_layer::environment;
-    return replicated ? setting_layer::replicated : setting_layer::initial;
+    return replicated || candidate.rollout != 0 ? setting_layer::replicated : setting_layer::initial;
   }
   [[nodiscard]] content best() const noexcept {
     if (!overrides.empty()) return overrides.back().second;
     if (environment) return environment;
+    if (candidate.rollout != 0) return candidate.value ? candidate.value : value->initial();
     return replicated ? replicated : value->initial();
+  }
+  [[nodiscard]] bool is_shadowed() const noexcept { return layer() > setting_layer::replicated; }
+  // Returns the rollout whose candidate readers get, or 0.
+  [[nodiscard]] std::uint64_t shown_rollout() const noexcept { return is_shadowed() ? 0 : candidate.rollout; }
+  // Returns the revision of the key's value that readers get, or 0 if they get another value.
+  [[nodiscard]] std::uint64_t shown_revision() const noexcept {
+    return replicated && !is_shadowed() && candidate.rollout == 0 ? revision : 0;
   }
 };
 
@@ -115,6 +134,9 @@ struct key_record {
   input_memory inputs;
 
   std::uint64_t refused_stamp = 0;          // the stamp of the input that was refused last
+  std::uint64_t refused_at = 0;             // the revision of that input
+  std::uint64_t kept_revision = 0;          // the revision that stayed in force instead, or 0
+  bool refusing = false;                    // The source still has that input, and counts it.
   std::vector<refused_text> told_refusals;  // the events about that input
   std::string refusal;                      // what problems() says about it while the record has no value
   std::set<std::size_t> told_ignored;       // the ids of the ignored parts that have had their event
@@ -159,7 +181,11 @@ class followed_call {
   CONFMAN_DECL void end() noexcept;
   [[nodiscard]] const std::shared_ptr<kept_value>& of() const noexcept { return of_; }
 
-  std::optional<std::string> fault;  // what the last call threw; registry_mutex() guards it
+  // registry_mutex() guards these fields.
+  std::optional<std::string> fault;         // what the last call threw
+  std::uint64_t rollout = 0, revision = 0;  // The last call began with this candidate or value of the key.
+  // A call is due, or has not returned, for a change after this revision.
+  std::optional<std::uint64_t> due_after, running_after;
 
  private:
   // Calls the callback if caller_ equals `now`. Otherwise the thread in caller_ repeats its call.
@@ -177,6 +203,14 @@ class followed_call {
   fork_mark process_;                                    // the process of that thread
   bool changed_ = false;
   bool ended_ = false;
+};
+
+// A process that names its program keeps this for each declaration. Like a key_record, it has only text.
+struct declared_setting {
+  const void* type = nullptr;
+  std::string place;
+  setting_declaration text;
+  bool from_environment = false;
 };
 
 // All registries share this mutex, so that fork() can take it and the child finds them consistent.
@@ -222,11 +256,24 @@ class settings_registry : public std::enable_shared_from_this<settings_registry>
 
   [[nodiscard]] CONFMAN_DECL failure attach(const settings_source& source);
   // The take functions and detach() do nothing unless `source` is the attached one.
-  [[nodiscard]] CONFMAN_DECL calls take_all(const settings_source* source);
+  [[nodiscard]] CONFMAN_DECL calls take_all(const settings_source* source, bool after_gap);
   [[nodiscard]] CONFMAN_DECL calls take_newer(const settings_source* source);
   [[nodiscard]] CONFMAN_DECL calls take(const settings_source* source,
                                         const std::vector<std::string_view>& keys, std::uint64_t through);
-  CONFMAN_DECL void detach(const settings_source* source) noexcept;
+  CONFMAN_DECL calls detach(const settings_source* source) noexcept;
+
+  // settings_binding describes these functions. They too do nothing unless `source` is the attached one.
+  CONFMAN_DECL void begin_reports(const settings_source* source);
+  [[nodiscard]] CONFMAN_DECL settings_report report(const settings_source* source) const;
+  [[nodiscard]] CONFMAN_DECL key_reading reading_of(const settings_source* source,
+                                                    std::string_view whole) const;
+  [[nodiscard]] CONFMAN_DECL std::string check_candidate(const settings_source* source,
+                                                         const setting_candidate& whole, bool is_trial) const;
+  [[nodiscard]] CONFMAN_DECL calls use_candidates(const settings_source* source,
+                                                  const std::vector<setting_candidate>& all);
+  // Returns the declarations below the directory `below`, or below that of the source if it is empty.
+  [[nodiscard]] CONFMAN_DECL std::vector<setting_declaration> declarations(std::string_view below) const;
+
   // See settings_binding::unattached_warning().
   [[nodiscard]] CONFMAN_DECL static std::string unattached_warning(bool of_any_object);
 
@@ -236,8 +283,8 @@ class settings_registry : public std::enable_shared_from_this<settings_registry>
   // Runs the callbacks. The caller must not hold the lock.
   CONFMAN_DECL void run(const calls& to_call);
   // These enclose each call of a callback. Between them, updates from the source wait.
-  CONFMAN_DECL void enter(const followed_call& call);
-  CONFMAN_DECL void leave(const followed_call& call) noexcept;
+  CONFMAN_DECL void enter(followed_call& call);
+  CONFMAN_DECL void leave(followed_call& call, bool threw) noexcept;
   CONFMAN_DECL void report_hung(const followed_call& call);
 
  private:
@@ -245,6 +292,7 @@ class settings_registry : public std::enable_shared_from_this<settings_registry>
   using moment = settings_source::moment;
   using time_point = callback_clock::time_point;
   using records = std::vector<std::shared_ptr<key_record>>;
+  using candidate_layers = std::map<std::shared_ptr<kept_value>, candidate_layer>;
   static constexpr std::size_t max_told = 1000;
   static constexpr std::size_t max_unused = 8;                          // the limit for each key
   static constexpr std::size_t max_idle_bytes = std::size_t{16} << 20;  // the limit for all idle records
@@ -260,6 +308,11 @@ class settings_registry : public std::enable_shared_from_this<settings_registry>
     std::thread::id thread = std::this_thread::get_id();
     calls due{};
     bool done = false;
+  };
+  struct failed_call {
+    const followed_call* call;
+    bool hangs;
+    std::string reason;
   };
   // This is a key or a field that a setting ignores. The id is the same for as long as the mistake lasts.
   struct ignored_part {
@@ -290,14 +343,21 @@ class settings_registry : public std::enable_shared_from_this<settings_registry>
   [[nodiscard]] CONFMAN_DECL std::shared_ptr<const moment> current() const;
   // Loads the key's current text from settings::set() or from the source.
   CONFMAN_DECL void refresh(kept_value& value, calls& to_call);
-  CONFMAN_DECL void replicate(kept_value& value, const setting_input& input, calls& to_call);
+  CONFMAN_DECL void replicate(const moment& now, kept_value& value, const setting_input& input,
+                              calls& to_call);
+  CONFMAN_DECL void count_refusal(key_record& record, bool refusing) noexcept;
+  // Returns whether a setting of `record` has refused the key's current input.
+  [[nodiscard]] CONFMAN_DECL static bool still_refuses(const moment& now, const key_record& record);
   // Returns false, and the reason in `why`, if the value refuses the input.
   CONFMAN_DECL bool accept(kept_value& value, const setting_input& input, std::string& why, calls& to_call);
   CONFMAN_DECL void report_refusal(const kept_value& value, const refused_text& refused);
   // Finds the last valid value before `refused`. The registry misses that value if the setting is new, if its
   // member has just started, or if several changes arrived at once.
-  CONFMAN_DECL void look_back(kept_value& value, const setting_input& refused, calls& to_call);
-  // These search the history, and return whether it has the answer.
+  CONFMAN_DECL void look_back(const moment& now, kept_value& value, const setting_input& refused,
+                              calls& to_call);
+  // These search the durable records or the history in memory, and return whether they have the answer.
+  CONFMAN_DECL bool look_back_durably(const moment& now, kept_value& value, const setting_input& refused,
+                                      calls& to_call);
   CONFMAN_DECL bool look_back_at_text(kept_value& value, std::uint64_t from, calls& to_call);
   CONFMAN_DECL bool look_back_at_keys(kept_value& value, const setting_input& refused, calls& to_call);
   CONFMAN_DECL void take_from(const moment& now, kept_value& value, bool if_changed, calls& to_call);
@@ -312,6 +372,41 @@ class settings_registry : public std::enable_shared_from_this<settings_registry>
   CONFMAN_DECL void take_changes(const std::vector<std::string_view>& keys, std::uint64_t through,
                                  calls& to_call);
 
+  // --- settings_candidates.ipp ---
+  // These parse `candidate` into `read`, for one value or for all. `changed` is `now` with the candidate.
+  // They return why a value refuses it, or "".
+  [[nodiscard]] CONFMAN_DECL std::string read_candidate(const moment& now, const moment& changed,
+                                                        const local_candidate& candidate, kept_value& value,
+                                                        bool is_trial, candidate_layers& read) const;
+  [[nodiscard]] CONFMAN_DECL std::string read_candidate(const moment& now, const moment& changed,
+                                                        const local_candidate& candidate, bool is_trial,
+                                                        candidate_layers& read) const;
+  // Adds the candidates that apply at `now` to `changed`.
+  CONFMAN_DECL void add_candidates(const moment& now, candidate_moment& changed) const;
+  CONFMAN_DECL void put_candidate(kept_value& value, candidate_layer with, calls& to_call);
+  // Updates the candidate layers of all values, after they have taken their keys from `now`.
+  CONFMAN_DECL void take_candidates(const moment& now, calls& to_call);
+  // Gives a value its candidate when it gets its first user.
+  CONFMAN_DECL void join_candidates(kept_value& value);
+  CONFMAN_DECL calls drop_candidates() noexcept;
+
+  // --- settings_reports.ipp ---
+  void notify() const noexcept {
+    if (reports_) source_->changed();
+  }
+  // Remembers a declaration of `value` for the catalog.
+  CONFMAN_DECL void note_declaration(const kept_value& value, const declaration& what);
+  // Raises changed_at_ if a declaration reads one of `keys`.
+  CONFMAN_DECL void note_changes(const std::vector<std::string_view>& keys);
+  // Calls `visit` with the key and the declarations of each setting that reads `key`.
+  template <class Visitor>
+  void for_each_declared(std::string_view key, Visitor visit) const;
+  // Returns nothing if the settings of a declared key simply follow it.
+  [[nodiscard]] CONFMAN_DECL std::optional<settings_report::deviation> deviation_of(
+      const std::string& key, const std::vector<declared_setting>& declared) const;
+  // Returns the callbacks of `value` that hang, or that have thrown and are not being called again.
+  [[nodiscard]] CONFMAN_DECL std::vector<failed_call> failed_calls(const kept_value& value) const;
+
   // --- settings_callbacks.ipp ---
   [[nodiscard]] callback_clock* clock() const noexcept { return source_ ? source_->clock() : nullptr; }
   // Returns the time until which the callbacks on other threads than `updater` delay an update.
@@ -320,6 +415,8 @@ class settings_registry : public std::enable_shared_from_this<settings_registry>
 
   // --- settings_problems.ipp ---
   [[nodiscard]] CONFMAN_DECL std::string whole_key(std::string_view key) const;
+  // Returns why the source can never give a value to a setting of `key`, or no failure.
+  [[nodiscard]] CONFMAN_DECL failure refuse_key(const std::string& key, bool takes_keys) const;
   // Explains why `other` does not share the value of `one`.
   [[nodiscard]] CONFMAN_DECL static std::string difference(const kept_value& one, const kept_value& other,
                                                            audience to);
@@ -372,6 +469,13 @@ class settings_registry : public std::enable_shared_from_this<settings_registry>
   std::vector<std::weak_ptr<followed_call>> postponed_;
   std::vector<running_callback> running_;
   std::vector<std::shared_ptr<waiting_update>> waiting_;
+
+  bool reports_ = false;  // The source's process names its program. Only then are the fields below used.
+  std::map<std::string, std::vector<declared_setting>, std::less<>> declared_;
+  std::uint64_t declarations_ = 0;  // It counts the changes of declared_.
+  std::uint64_t changed_at_ = 0;    // See settings_report.
+  std::vector<local_candidate> candidates_;
+  std::vector<std::shared_ptr<kept_value>> with_candidate_;  // These values are in use, and have that layer.
 };
 
 }  // namespace confman::detail

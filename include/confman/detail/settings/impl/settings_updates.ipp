@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "confman/api/map/limits.hpp"
+#include "confman/detail/settings/impl/past_inputs.ipp"
 #include "confman/detail/settings/impl/settings_registry.ipp"
 
 namespace confman::detail {
@@ -25,9 +26,7 @@ CONFMAN_DECL bool settings_registry::accept(kept_value& value, const setting_inp
   content read = input.empty() ? nullptr : input.parse(*value.value, why);
   if (!read && !input.empty()) return false;
   value.unknown.clear();
-  if (read)
-    value.unknown = input.text ? value.value->unknown_fields(*read, *input.text)
-                               : value.value->unknown_fields(*read, input.keys);
+  if (read) value.unknown = input.unknown_fields(*value.value, *read);
   // If the type knows none of the keys, the value is the default, and explain() must say so.
   const auto is_key = [](const unknown_field& unknown) { return unknown.field.empty(); };
   if (!input.text && value.unknown.size() == input.keys.size() &&
@@ -40,8 +39,8 @@ CONFMAN_DECL bool settings_registry::accept(kept_value& value, const setting_inp
   return true;
 }
 
-CONFMAN_DECL void settings_registry::replicate(kept_value& value, const setting_input& input,
-                                               calls& to_call) {
+CONFMAN_DECL void settings_registry::replicate(const moment& now, kept_value& value,
+                                               const setting_input& input, calls& to_call) {
   key_record& record = *value.key;
   std::string why;
   if (accept(value, input, why, to_call)) {
@@ -53,11 +52,29 @@ CONFMAN_DECL void settings_registry::replicate(kept_value& value, const setting_
     return;
   }
   const refused_text refused(input, std::move(why));
-  look_back(value, input, to_call);
+  look_back(now, value, input, to_call);
   value.unknown.clear();
   value.stamp = record.refused_stamp = input.stamp;
   if (std::exchange(value.refused, refused) != refused) report_refusal(value, refused);
   record.refusal = value.dynamic ? refusal(value, audience::caller) : "";
+  record.refused_at = input.revision;
+  record.kept_revision = value.replicated ? value.revision : 0;
+  if (&now != &own_) count_refusal(record, true);
+}
+
+CONFMAN_DECL void settings_registry::count_refusal(key_record& record, bool refusing) noexcept {
+  if (std::exchange(record.refusing, refusing) == refusing) return;
+  source_->count_refusal(refusing);
+  notify();
+}
+
+CONFMAN_DECL bool settings_registry::still_refuses(const moment& now, const key_record& record) {
+  bool is_used = false;
+  for (const std::shared_ptr<kept_value>& value : record.values) {
+    if (value->users != 0 && value->refused) return true;
+    is_used = is_used || value->users != 0;
+  }
+  return !is_used && read_input(now, record.key, record.takes_keys).stamp == record.refused_stamp;
 }
 
 CONFMAN_DECL void settings_registry::report_refusal(const kept_value& value, const refused_text& refused) {
@@ -70,8 +87,9 @@ CONFMAN_DECL void settings_registry::report_refusal(const kept_value& value, con
   source_->tell(refusal(value, audience::log));
 }
 
-CONFMAN_DECL void settings_registry::look_back(kept_value& value, const setting_input& refused,
-                                               calls& to_call) {
+CONFMAN_DECL void settings_registry::look_back(const moment& now, kept_value& value,
+                                               const setting_input& refused, calls& to_call) {
+  if (look_back_durably(now, value, refused, to_call)) return;
   if (origin_ != origin::own &&
       (value.value->takes_keys() && !refused.text ? look_back_at_keys(value, refused, to_call)
                                                   : look_back_at_text(value, refused.revision, to_call)))
@@ -80,6 +98,18 @@ CONFMAN_DECL void settings_registry::look_back(kept_value& value, const setting_
   std::string why;
   for (const input_memory::saved_input& earlier : value.key->inputs.all())
     if (earlier->stamp != refused.stamp && accept(value, *earlier, why, to_call)) return;
+}
+
+// A running process searches too, although it has a valid value, so that it agrees with one that starts now.
+CONFMAN_DECL bool settings_registry::look_back_durably(const moment& now, kept_value& value,
+                                                       const setting_input& refused, calls& to_call) {
+  const std::string& key = value.key->key;
+  past_inputs past(now.versions(key, value.value->takes_keys()), whole_key(key), refused.stamp);
+  if (!reports_ && !past.has_records()) return false;
+  std::string why;
+  while (const std::optional<setting_input> input = past.next())
+    if (accept(value, *input, why, to_call)) return true;
+  return false;
 }
 
 CONFMAN_DECL bool settings_registry::look_back_at_text(kept_value& value, std::uint64_t from,
@@ -140,13 +170,13 @@ CONFMAN_DECL void settings_registry::take_from(const moment& now, kept_value& va
   if (if_changed && input.stamp == value.stamp) return;
   if (origin_ == origin::newer && input.revision <= value.revision) return;
   if (input.empty()) input.revision = now.revision();
-  replicate(value, input, to_call);
+  replicate(now, value, input, to_call);
   if (!value.refused) value.valid_at = now.revision();
 }
 
 CONFMAN_DECL void settings_registry::refresh(kept_value& value, calls& to_call) {
   const setting_input own = read_input(own_, value.key->key, value.value->takes_keys());
-  if (!own.empty()) replicate(value, own, to_call);
+  if (!own.empty()) replicate(own_, value, own, to_call);
   if (origin_ == origin::own) return;
   const std::unique_ptr<moment> now = source_->now();
   declared_at_ = value.declared_at = now->revision();
@@ -179,7 +209,7 @@ CONFMAN_DECL failure settings_registry::set(std::string_view key, std::string_vi
         const std::shared_ptr<kept_value> value = record->values[i];
         value->outdated = value->users == 0;
         if (value->outdated || (is_field && !value->value->takes_keys())) continue;
-        replicate(*value, read_input(own_, record->key, is_field), to_call);
+        replicate(own_, *value, read_input(own_, record->key, is_field), to_call);
         if (value->refused) refused = {errc::bad_value, refusal(*value, audience::caller)};
       }
     }
@@ -199,16 +229,19 @@ CONFMAN_DECL failure settings_registry::attach(const settings_source& source) {
   return {};
 }
 
-CONFMAN_DECL void settings_registry::detach(const settings_source* source) noexcept {
+CONFMAN_DECL setting_calls settings_registry::detach(const settings_source* source) noexcept {
   const lock guard(mutex_);
-  if (source_ != source) return;
+  if (source_ != source) return {};
   if (callback_clock* const time = clock()) time->wake();
+  reports_ = false;
+  for (const auto& [key, record] : records_) count_refusal(*record, false);
   source_ = nullptr;
   origin_ = origin::own;
-  declared_at_ = 0;
+  declared_at_ = taken_at_ = changed_at_ = 0;
   told_.clear();
   running_.clear();
   waiting_.clear();
+  return drop_candidates();
 }
 
 CONFMAN_DECL void settings_registry::take_from(const moment& now, key_record& record, bool if_changed,
@@ -218,6 +251,7 @@ CONFMAN_DECL void settings_registry::take_from(const moment& now, key_record& re
     value->outdated = value->users == 0;
     if (!value->outdated) take_from(now, *value, if_changed, to_call);
   }
+  if (record.refusing && !still_refuses(now, record)) count_refusal(record, false);
   if (!record.node.empty() || origin_ == origin::newer) return;
   // No setting can parse the input now, so the record keeps it for the next one.
   record.inputs.note(read_input(now, record.key, record.takes_keys), false);
@@ -234,6 +268,7 @@ CONFMAN_DECL void settings_registry::take_from(const moment& now, calls& to_call
     take_from(now, *record, false, to_call);
     report_ignored(now, *record);
   }
+  take_candidates(now, to_call);
   taken_at_ = now.revision();
 }
 
@@ -242,6 +277,7 @@ CONFMAN_DECL void settings_registry::take_changed(const moment& now, calls& to_c
   for (const auto& [key, record] : records_)
     if (!record->values.empty()) all.push_back(record);
   for (const std::shared_ptr<key_record>& record : all) take_from(now, *record, true, to_call);
+  take_candidates(now, to_call);
   taken_at_ = now.revision();
 }
 
@@ -296,14 +332,16 @@ CONFMAN_DECL void settings_registry::take_changes(const std::vector<std::string_
     report_ignored(*now, *record);
   }
   // The transactions after `through` may have changed other keys too.
-  if (now->revision() > through) take_changed(*now, to_call);
+  if (now->revision() > through) return take_changed(*now, to_call);
+  take_candidates(*now, to_call);
   taken_at_ = now->revision();
 }
 
-CONFMAN_DECL setting_calls settings_registry::take_all(const settings_source* source) {
-  return update(source, [this](calls& to_call) {
+CONFMAN_DECL setting_calls settings_registry::take_all(const settings_source* source, bool after_gap) {
+  return update(source, [this, after_gap](calls& to_call) {
     if (std::exchange(origin_, origin::source) == origin::own) report_all_faults();
     take_from(*source_->now(), to_call);
+    if (after_gap) changed_at_ = taken_at_;
   });
 }
 
@@ -322,6 +360,7 @@ CONFMAN_DECL setting_calls settings_registry::take(const settings_source* source
   {
     // Changes of other keys need not wait for callbacks.
     const lock guard(mutex_);
+    if (reports_ && source_ == source) note_changes(keys);
     const auto is_known = [this](std::string_view key) { return !records_over(key).empty(); };
     if (std::none_of(keys.begin(), keys.end(), is_known)) return {};
   }

@@ -1,0 +1,208 @@
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <exception>
+#include <random>
+#include <utility>
+
+#include "confman/detail/features/process_agent.hpp"
+#include "confman/detail/platform/detach_thread.hpp"
+#include "confman/detail/platform/host_name.hpp"
+#include "confman/detail/platform/this_thread.hpp"
+#include "confman/detail/settings/setting_value.hpp"
+#include "confman/detail/transport/quiet_thread.hpp"
+
+namespace confman::detail {
+
+CONFMAN_DECL process_agent::process_agent(process_options options, process_host host, outlets out,
+                                          std::shared_ptr<const map_reader> map)
+    : options_(std::move(options)), out_(std::move(out)), map_(std::move(map)), host_(std::move(host)) {
+  identity_.member = host_.member;
+}
+
+CONFMAN_DECL void process_agent::add(std::shared_ptr<settings_binding> binding) {
+  {
+    const std::lock_guard lock(mutex_);
+    bindings_.push_back(std::move(binding));
+  }
+  on_settings_change();
+}
+
+CONFMAN_DECL void process_agent::on_settings_change() noexcept {
+  const std::lock_guard lock(mutex_);
+  settings_changed_ = true;
+  if (!std::exchange(woken_, true)) reports_wake_.notify_one();
+}
+
+CONFMAN_DECL void process_agent::wake() noexcept {
+  const std::lock_guard lock(mutex_);
+  if (!std::exchange(woken_, true)) reports_wake_.notify_one();
+}
+
+// --- the life cycle ---
+
+CONFMAN_DECL void process_agent::begin() {
+  try {
+    // The id is drawn here, because the children of a fork before the start must not share it.
+    std::random_device device;
+    const std::uint64_t id = std::uint64_t{device()} << 32 | device();
+    std::string host = name_of_this_host();
+    system_change_log::subscription candidates =
+        map_->system_changes().listen({key_tag::candidate}, [weak = weak_from_this()] {
+          if (const auto self = weak.lock()) self->wake();
+        });
+    const std::lock_guard lock(mutex_);
+    if (ended_ || begun_) return;
+    identity_ = {std::max<std::uint64_t>(id, 1), identity_.member, std::move(host), now()};
+    candidates_ = std::move(candidates);
+    process_ = fork_mark();
+    if (options_.health)
+      health_thread_ = start_quiet_thread([self = shared_from_this()] { self->run_health(); });
+    reports_thread_ = start_quiet_thread([self = shared_from_this()] { self->run_reports(); });
+    begun_ = true;
+  } catch (const std::exception& why) {
+    out_.report(
+        "this process sends no reports and takes no part in rollouts, because its threads could not "
+        "start: " +
+        std::string(why.what()));
+  }
+}
+
+CONFMAN_DECL void process_agent::on_ready() {
+  if (!begun_ || published_) return;
+  {
+    const std::lock_guard lock(mutex_);
+    if (left_) return;
+    ready_ = woken_ = true;
+    reports_wake_.notify_one();
+    health_wake_.notify_one();
+  }
+  step();
+}
+
+CONFMAN_DECL void process_agent::leave() noexcept {
+  if (begun_ && process_.forked_since()) return;  // The row belongs to the parent.
+  process_host gone;
+  {
+    const std::lock_guard lock(host_mutex_);
+    gone = std::exchange(host_, {});
+    try {
+      if (gone.publish && row_.sequence != 0) gone.publish(last_row(row_), catalog_);
+    } catch (const std::exception&) {  // NOLINT(bugprone-empty-catch): the process then counts as lost
+    }
+  }
+  const std::lock_guard lock(mutex_);
+  left_ = woken_ = true;
+  reports_wake_.notify_one();
+  health_wake_.notify_one();
+}
+
+CONFMAN_DECL void process_agent::end() noexcept {
+  leave();
+  const std::lock_guard lock(mutex_);
+  ended_ = true;
+  candidates_.reset();
+  reports_wake_.notify_one();
+}
+
+CONFMAN_DECL void process_agent::finish() {
+  // A health function or a `check` function may call exit(), which destroys a global map on its thread.
+  for (std::thread* const thread : {&reports_thread_, &health_thread_})
+    if (thread->joinable())
+      thread->get_id() == std::this_thread::get_id() ? detach_thread(std::move(*thread)) : thread->join();
+}
+
+// --- reports ---
+
+CONFMAN_DECL void process_agent::step() {
+  const std::lock_guard one_at_a_time(step_mutex_);
+  process_reporter::situation at;
+  {
+    const std::lock_guard lock(host_mutex_);
+    if (const std::optional<std::chrono::milliseconds> age = host_.age ? host_.age() : std::nullopt)
+      at.age = *age;
+    at.leads = host_.leads && host_.leads();
+  }
+  std::unique_lock lock(mutex_);
+  process_reporter& reporter = reporter_ ? *reporter_ : reporter_.emplace(options_, identity_, *map_);
+  for (; added_ < bindings_.size(); ++added_) reporter.add(*bindings_[added_]);
+  at.now = now();
+  at.health = health_;
+  at.settings_changed = std::exchange(settings_changed_, false);
+  lock.unlock();
+
+  process_reporter::outcome done = reporter.step(at);
+  out_.call(done.due);
+  if (!done.problem.empty()) out_.report(std::move(done.problem));
+  if (done.row_changed) publish(reporter);
+  lock.lock();
+  next_step_ = reporter.next_time();
+  reports_wake_.notify_one();
+}
+
+CONFMAN_DECL void process_agent::publish(const process_reporter& from) {
+  const std::lock_guard lock(host_mutex_);
+  if (!host_.publish) return;
+  row_ = from.row();
+  catalog_ = from.catalog();
+  host_.publish(row_, catalog_);
+  published_ = true;
+}
+
+CONFMAN_DECL void process_agent::run_reports() {
+  // A report visits all settings under their lock, so a busy key must not cause one for each change.
+  constexpr std::chrono::milliseconds pause{20};
+  name_this_thread("confman reports");
+  std::unique_lock lock(mutex_);
+  reports_wake_.wait(lock, [this] { return ready_ || ended_; });
+  for (bool was_last = false; !ended_ && !was_last;) {
+    if (const fleet::instant time = now(); !woken_ && time < next_step_) {
+      (void)reports_wake_.wait_for(lock, std::min<fleet::duration>(next_step_ - time, std::chrono::hours(1)));
+      continue;
+    }
+    woken_ = false;
+    was_last = left_;  // Without the host the age is unknown, so this step drops all candidates.
+    lock.unlock();
+    try {
+      step();
+    } catch (const std::exception&) {  // Memory has run out, so try again.
+      was_last = false;
+      on_settings_change();
+    }
+    lock.lock();
+    (void)reports_wake_.wait_for(lock, pause, [this] { return ended_; });
+  }
+}
+
+// --- health ---
+
+CONFMAN_DECL void process_agent::run_health() {
+  name_this_thread("confman health");
+  const auto ask = [this] {
+    try {
+      return options_.health();
+    } catch (...) {
+      return "the health function threw: " + what_was_thrown();
+    }
+  };
+  std::unique_lock lock(mutex_);
+  health_wake_.wait(lock, [this] { return ready_ || left_; });
+  while (!left_) {
+    const clock::time_point next = clock::now() + health_interval;
+    health_.begin_call(now());
+    lock.unlock();
+    try {
+      std::string reason = ask();
+      lock.lock();
+      health_.end_call(now(), std::move(reason));
+    } catch (const std::exception&) {  // Memory has run out, and the next call tries again.
+      if (!lock) lock.lock();
+    }
+    woken_ = true;
+    reports_wake_.notify_one();
+    (void)health_wake_.wait_until(lock, next, [this] { return left_; });
+  }
+}
+
+}  // namespace confman::detail
